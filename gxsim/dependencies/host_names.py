@@ -31,6 +31,13 @@ _WITH_PORT = re.compile(rf"(?<![\w./$%{{-])({_NAME}):(\d{{2,5}})(?![\w@.-])")  #
 _IN_CLUSTER = re.compile(rf"(?<![\w.$%-])({_NAME}\.svc(?:\.{_NAME})?)(?::(\d{{1,5}}))?(?![\w@-])")
 _GO_MYSQL = re.compile(rf"@tcp\(({_NAME})(?::(\d{{1,5}}))?\)")  # go-sql-driver/mysql, "DSN (Data Source Name)"
 _BASH_SOCKET = re.compile(rf"/dev/tcp/({_NAME})/(\d{{1,5}})?")  # Bash Reference Manual, "Redirections"
+_REPLICA_OF = re.compile(rf"(?<![\w.])(?:replicaof|slaveof)[ \t]+({_NAME})[ \t]+(\d{{1,5}})")  # redis.conf
+_ORACLE = re.compile(
+    rf"oracle:thin:[^@\s]{{0,200}}@(?://)?({_NAME}):(\d{{1,5}})"
+)  # JDBC Developer's Guide, "Database URLs"
+_SQL_SERVER = re.compile(  # SqlConnection.ConnectionString, keyword "Data Source"
+    rf"(?i)(?:^|[;\"'])\s*(?:Server|Data Source)\s*=\s*(?:tcp:)?({_NAME})(?:\\\w+)?(?:,(\d{{1,5}}))?\s*;"
+)
 _PROGRAM = re.compile(
     r"(?<![\w.-])(?:(nc|ncat|netcat|telnet|nslookup|dig|getent hosts|ping|curl|wget|wait-for[\w.-]*)"
     r"|pg_isready|psql|pg_dump|mysql|mysqladmin|mysqldump|mariadb|mariadb-admin|redis-cli|valkey-cli)"
@@ -53,7 +60,10 @@ _OF_HOSTS = re.compile(r"(?:(?<!V)HOST|HOST_?NAME|ADDR|ADDRESS|ADDRESSE|URL|URI|
 _PERHAPS_OF_HOSTS = re.compile(r"(?:SERVER|BROKER|NODE|SEED|UPSTREAM|BACKEND|SERVICE|SERVICE_NAME|SVC)S?$")
 _SECRET = re.compile(r"(?:PASSWORD|PASSWD|PASS|PWD|TOKEN|SECRET|KEY|USER|USERNAME|IMAGE)$")
 # Settings that say how a program is reached, or by which clients, not what it calls.
-_NOT_CALLED = re.compile(r"NO_?PROXY|ALLOWED|WHITELIST|CORS|ORIGINS|ADVERTISE|LISTEN|(?:^|_)BIND|REDIRECT|VIRTUAL_HOST")
+_NOT_CALLED = re.compile(
+    r"NO_?PROXY|ALLOWED|WHITELIST|CORS|ORIGINS|ADVERTISE|LISTEN|(?:^|_)BIND|REDIRECT|VIRTUAL_HOST"
+    r"|(?:^|_)(?:PUBLIC|SITE|CANONICAL)_(?:BASE_)?UR[LI]$"
+)
 _WITHOUT_HOST = frozenset("file unix sqlite sqlite3 s3 s3a gs classpath docker oci secret vault env k8s spiffe".split())
 _RESOLVERS = ("dns", "xds", "kubernetes")  # dns:///name:port, grpc/doc/naming.md
 _NO_NAMES = frozenset("localhost true false yes no on off none null nil auto default http https tcp udp".split())
@@ -144,6 +154,9 @@ def _of_line(line: str, setting: str) -> Iterator[Host]:
     for sign, pattern in ((".svc", _IN_CLUSTER), ("@tcp(", _GO_MYSQL), ("/dev/tcp/", _BASH_SOCKET), (":", _WITH_PORT)):
         for match in pattern.finditer(line) if sign in line else ():
             yield Host(match[1].lower(), int(match[2] or 0), setting, pattern is not _WITH_PORT)
+    for sign, pattern in (("of ", _REPLICA_OF), ("oracle:", _ORACLE), (";", _SQL_SERVER)):
+        for match in pattern.finditer(line) if sign in line else ():
+            yield Host(match[1].lower(), int(match[2] or 0), setting, pattern is not _SQL_SERVER or bool(match[2]))
     for match in _PROGRAM.finditer(line) if " " in line else ():
         names = _operands(match[2]) if match[1] else _HOST_OPTION.findall(match[2])
         yield from (Host(name.lower(), 0, setting) for name in names[:1])
