@@ -292,7 +292,7 @@ def _of_dns(workloads: Workloads, named: Sequence[Dependency], dns: Sequence[Ver
         asking = {workload for workload, templates in workloads.templates.items() if _asks_cluster_dns(templates[0])}
         asking -= set(workloads.backends[service])
         by_name = [d for d in named if d.source in asking and d.target.kind in (SERVICE, *HOSTS)]
-        for workload in dict.fromkeys(d.source for d in by_name if d.kind in (ANSWER, READY)):
+        for workload in dict.fromkeys(d.source for d in by_name if d.kind in (ANSWER, READY, ALIVE)):
             yield Dependency(source=workload, target=DNS, why="it looks up the names that it calls", certain=False)
         stated = {d.source for d in by_name if d.is_at_start and d.is_certain}
         for workload in dict.fromkeys(d.source for d in by_name if d.is_at_start):

@@ -12,10 +12,12 @@ from gxsim.dependencies.build import zone_of
 from gxsim.dependencies.graph import (
     CONTROL_PLANE,
     DISK,
+    DNS,
     DOMAIN,
     ENDED,
     FROM_MODEL,
     GROUP,
+    HOSTS,
     INFERRED,
     LINK,
     NODE,
@@ -266,6 +268,7 @@ class FirstCauses:
 
     def _of_probes(self, workload: Vertex, stopped_s: float, event: Event | None, *, serves: bool) -> _Next | None:
         """The need whose lack made a pod of *workload* not Ready, or ended it with *event*."""
+        without_dns = None
         for dependency in self.health.graph.needs(workload):
             target = dependency.target.title
             if dependency.kind == READY and serves:
@@ -279,7 +282,11 @@ class FirstCauses:
             for moment_s in (time_s, float(np.nextafter(time_s, 0.0))):
                 if self.states.of_target(dependency).at(moment_s) == FAILS:
                     return self._through(dependency, moment_s, text)
-        return None
+            if self.health.graph.looks_up(workload) and dependency.target.kind in (SERVICE, *HOSTS):
+                lookup = next(need for need in self.health.graph.needs(workload) if need.target == DNS)
+                if without_dns is None and self.states.of_target(lookup).at(time_s) == FAILS:
+                    without_dns = self._through(lookup, time_s, f"{text}, whose name it cannot look up")
+        return without_dns
 
     def _full_disk(self, pod: int, time_s: float) -> Vertex | None:
         node = int(self.state.pod_node[pod])
@@ -347,7 +354,7 @@ def _text(dependency: Dependency) -> str:
         return f"it is another name of {dependency.target.title}"
     if dependency.origin == INFERRED:
         return dependency.why or f"it may need {dependency.target.title}"
-    if not dependency.is_certain:
+    if not dependency.is_certain or (dependency.target == DNS and dependency.origin == FROM_MODEL):
         return dependency.why
     several = f"{dependency.enough} of {dependency.group}, among them " if dependency.group else ""
     return f"it needs {several if dependency.origin == FROM_MODEL else ''}{dependency.target.title}"

@@ -153,6 +153,19 @@ class Graph:
         """The Service to which what needs *target* connects, where that is DNS; else *target* itself."""
         return next((need.target for need in self.needs(DNS)), target) if target == DNS else target
 
+    def looks_up(self, workload: Vertex) -> bool:
+        """Whether the pods of *workload* ask the cluster's DNS for what they call."""
+        return any(need.target == DNS and need.kind == ANSWER for need in self.needs(workload))
+
+    def first_lookup(self, workload: Vertex) -> Dependency | None:
+        """The need for DNS that *workload* has while none of its pods has a connection to what it is stated to need."""
+        stated = (d.target for d in self.needs(workload) if d.origin == FROM_MODEL and d.kind == ANSWER)
+        called = next((target for target in stated if target.kind in (SERVICE, *HOSTS)), None)
+        if called is None or not self.looks_up(workload):
+            return None
+        why = f"its pods have started without DNS, and cannot look up {called.title}"
+        return Dependency(source=workload, target=DNS, origin=FROM_MODEL, why=why)
+
     def below(self, vertex: Vertex) -> list[Vertex]:
         """*vertex* and all that it needs to answer, itself or through others."""
         reached = {vertex: None}

@@ -81,7 +81,7 @@ class Health:
     def unplayed(self) -> States:
         """What follows from the dependencies that request paths and channels do not play themselves."""
         dependencies = (d for d in self.graph.dependencies if d.origin not in (FROM_PATHS, FROM_CHANNELS))
-        return States(self.graph, self.own, dependencies, self._cuts)
+        return with_kept_connections(States(self.graph, self.own, dependencies, self._cuts), self.own)
 
     @cached_property
     def _cuts(self) -> dict[Dependency, Steps]:

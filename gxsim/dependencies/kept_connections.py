@@ -1,11 +1,11 @@
 """Connections that pods keep open while DNS fails: a pod that has none has to look the name up, and cannot."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 
 import numpy as np
 
-from gxsim.dependencies.graph import DNS, FROM_PATHS, PATH, SERVICE, Dependency, Vertex, service_vertex
+from gxsim.dependencies.graph import DNS, FROM_PATHS, PATH, SERVICE, Dependency, Graph, Vertex, service_vertex
 from gxsim.dependencies.own_states import OwnStates, during
 from gxsim.dependencies.paths import caller_of, looks_up
 from gxsim.dependencies.states import FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
@@ -29,11 +29,16 @@ def unconnected(own: OwnStates, model: Model, *, pod: int, step: str, dns: Steps
     That is so once its containers have started during that failure, or all pods of *step* that ran before it have
     stopped. An nginx ``upstream`` keeps the address that it resolved at its start, and needs no lookup for the latter.
     """
-    station, gaps = model.station_of(step), list[Steps]()
-    ends_s = np.append(dns.times_s, np.inf)
+    station = model.station_of(step)
+    return _unconnected(own, pod=pod, step=None if station and station.upstream else step, dns=dns)
+
+
+def _unconnected(own: OwnStates, *, pod: int, step: str | None, dns: Steps) -> Steps:
+    """As ``unconnected``; without a *step* only the start of its own containers counts."""
+    ends_s, gaps = np.append(dns.times_s, np.inf), list[Steps]()
     for first, past in zip(*runs(dns.states == FAILS), strict=True):
         from_s, to_s = float(ends_s[first]), float(ends_s[past])
-        kept_s = np.inf if station and station.upstream else _last_stop_s(own, step, from_s)
+        kept_s = np.inf if step is None else _last_stop_s(own, step, from_s)
         for start_s, stop_s in _lives(own.timeline, pod):
             begin_s, end_s = kept_s if _is_before(start_s, from_s) else start_s, min(stop_s, to_s)
             gaps += [during(begin_s, end_s, FAILS)] if begin_s < end_s else []
@@ -60,25 +65,39 @@ def _lives(timeline: Timeline, pod: int) -> Iterator[tuple[float, float]]:
         yield from pairwise([float(ends_s[first]), *at_once_s.tolist(), float(ends_s[past])])
 
 
-def with_kept_connections(states: States, own: OwnStates, model: Model) -> States:
-    """*states* in which a path also fails while no pod that answers for one of its steps can call the next."""
+def with_kept_connections(states: States, own: OwnStates, model: Model | None = None) -> States:
+    """*states* in which a workload also fails while none of its pods that answer can call what it is stated to need.
+
+    With a *model*, so does a path while no pod that answers for one of its steps can call the next.
+    """
     dns, lacking = states.of(DNS), dict[Dependency, Steps]()
-    for path in model.paths if dns.states.max() == FAILS else ():
-        source = Vertex(PATH, "", path.name)
-        for need in states.graph.needs(source):
-            step = need.target.key
-            if need.kind == ANSWER and need.target.kind == SERVICE and keeps_connections(model, path, step):
-                steps = _all_unconnected(own, model, caller=caller_of(path, step), step=step, dns=dns)
-                if steps.states.any():
-                    why = f"new connections to {step} look it up"
-                    lacking[Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why)] = steps
+    if dns.states.max() != FAILS:
+        return states
+    for lookup in filter(None, map(states.graph.first_lookup, states.graph.workloads)):
+        pods = own.pods(lookup.source)
+        lacking[lookup] = _all_unconnected(own, pods, [_unconnected(own, pod=p, step=None, dns=dns) for p in pods])
+    lacking |= _of_paths(states.graph, own, model, dns) if model else {}
+    lacking = {dependency: steps for dependency, steps in lacking.items() if steps.states.any()}
     return _WithLookups(states, lacking) if lacking else states
 
 
-def _all_unconnected(own: OwnStates, model: Model, *, caller: str, step: str, dns: Steps) -> Steps:
-    """It fails while pods of *caller* answer, and each of them is ``unconnected``."""
-    pods = own.pods(service_vertex(caller))
-    gaps = [unconnected(own, model, pod=pod, step=step, dns=dns) for pod in pods]
+def _of_paths(graph: Graph, own: OwnStates, model: Model, dns: Steps) -> dict[Dependency, Steps]:
+    lacking = dict[Dependency, Steps]()
+    for path in model.paths:
+        source = Vertex(PATH, "", path.name)
+        for need in graph.needs(source):
+            step = need.target.key
+            if need.kind == ANSWER and need.target.kind == SERVICE and keeps_connections(model, path, step):
+                pods = own.pods(service_vertex(caller_of(path, step)))
+                gaps = [unconnected(own, model, pod=pod, step=step, dns=dns) for pod in pods]
+                why = f"new connections to {step} look it up"
+                lookup = Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why)
+                lacking[lookup] = _all_unconnected(own, pods, gaps)
+    return lacking
+
+
+def _all_unconnected(own: OwnStates, pods: Sequence[int], gaps: Sequence[Steps]) -> Steps:
+    """It fails while some of *pods* answer, and each of those is in one of its *gaps*."""
     if all(gap is WORKING for gap in gaps):
         return WORKING
     times_s, _, change = own.answering
@@ -93,7 +112,7 @@ class _WithLookups(States):
 
     def __init__(self, states: States, lacking: Mapping[Dependency, Steps]):
         self.lacking = lacking
-        super().__init__(states.graph, states.own, [*states.graph.dependencies, *lacking], states.cuts, states.caps)
+        super().__init__(states.graph, states.own, [*states.dependencies, *lacking], states.cuts, states.caps)
 
     def of_target(self, dependency: Dependency) -> Steps:
         return self.lacking[dependency] if dependency in self.lacking else super().of_target(dependency)

@@ -14,6 +14,7 @@ from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import (
     DNS,
     ENDED,
+    HOSTS,
     NODE,
     SERVICE,
     WEBHOOK,
@@ -28,7 +29,7 @@ from gxsim.dependencies.stores import member_count, stores, voting_groups
 from gxsim.dependencies.workloads import TO_AN_END, workloads_of_pods
 from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
-from gxsim.model.needs import ALIVE, READY
+from gxsim.model.needs import ALIVE, READY, START
 from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, ClusterState, Event, roots
 from gxsim.state.columns import AT_EACH_START, IN_INIT_CONTAINER, NO_WAIT, Unmet
 from gxsim.state.control_plane import FailingServices
@@ -44,6 +45,13 @@ class DueEnds:
     pods: dict[int, tuple[float, str]] = field(default_factory=dict)
 
 
+@dataclass(slots=True)
+class Unconnected:
+    """The pods whose containers have not run since before DNS went out of their reach; a record of the state."""
+
+    pods: set[int] = field(default_factory=set)
+
+
 class NeedsOfPods:
     """Tells kubelets what the pods on their nodes lack, and admission which Services of webhooks fail.
 
@@ -52,6 +60,7 @@ class NeedsOfPods:
 
     def __init__(self, state: ClusterState, model: Model):
         self.model, self.ends = model, state.records.take(DueEnds).pods
+        self.unconnected = state.records.take(Unconnected).pods
         self._seen = (-1, -1, b"", -1)
         self._watch(state, graph_of(state, model))
 
@@ -64,22 +73,29 @@ class NeedsOfPods:
         self._called = [d.target for d in graph.dependencies if d.source.kind == WEBHOOK]
         self._watched = dict.fromkeys([*(d.target for own in self._acting.values() for d in own), *self._called])
         self._names_pods = any(d.pods for own in self._acting.values() for d in own)
-        probing = (d.source for own in self._acting.values() for d in own if d.kind == READY)
-        self._looking_up = {workload for workload in probing if any(d.target == DNS for d in graph.needs(workload))}
-        self._watched |= dict.fromkeys([DNS] if self._looking_up else [])
-        self._below, waiting = list[Dependency](), list(self._watched)
-        while waiting:
-            for dependency in graph.needs(waiting.pop()):
-                if dependency.kind in PROPAGATING and dependency.is_certain:
-                    self._below.append(dependency)
-                    waiting += [] if dependency.target in self._watched else [dependency.target]
-                    self._watched[dependency.target] = None
+        self._below = list[Dependency]()
+        self._watch_below(list(self._watched))
+        self._first_lookups = [lookup for vertex in self._watched if (lookup := graph.first_lookup(vertex))]
+        probing = [d.source for own in self._acting.values() for d in own if d.kind != START and d.is_certain]
+        self._looking_up = dict.fromkeys([*filter(graph.looks_up, probing), *(d.source for d in self._first_lookups)])
+        if self._looking_up and DNS not in self._watched:
+            self._watched[DNS] = None
+            self._watch_below([DNS])
         self._services = {service.key: service for service in state.cluster.services}
         self._groups = {group_vertex(group.name): group for group in voting_groups(state, self.model)}
         self._stores = {group_vertex(store.name): store for store in (stores(state) if self._watched else ())}
         self._pods: dict[Vertex, Pods] = {}
-        self._pod_count, self._failing = -1, set[Vertex]()
+        self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._states = States(graph, lambda _: WORKING, ())
+
+    def _watch_below(self, waiting: list[Vertex]) -> None:
+        """Also watch all with which one of *waiting* fails for certain."""
+        while waiting:
+            for dependency in self.graph.needs(waiting.pop()):
+                if dependency.kind in PROPAGATING and dependency.is_certain:
+                    self._below.append(dependency)
+                    waiting += [] if dependency.target in self._watched else [dependency.target]
+                    self._watched[dependency.target] = None
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         if (graph := graph_of(state, self.model)) is not self.graph:
@@ -104,16 +120,44 @@ class NeedsOfPods:
         serving = state.pod_serving
         failing = {vertex for vertex in self._watched if self._fails(state, vertex, serving)}
         has_cut = self._names_pods or any(cut.is_partial for cut in state.degradations.open)
-        if not (failing or self._failing or has_cut or state.details.pod_lacks.any() or self.ends):
+        if not (failing or self._failing or has_cut or state.details.pod_lacks.any() or self.ends or self.unconnected):
             return False
         if failing != self._failing:
-            self._failing = failing
-            self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, self._below)
+            self._solve(failing, self._lookups)
+        self._find_unconnected(state, serving, now)
+        lookups = [lookup for lookup in self._first_lookups if self._are_unconnected(state, lookup.source, serving)]
+        if lookups != self._lookups:
+            self._solve(failing, lookups)
         record, called = state.records.take(FailingServices), {s.key for s in self._called if self._has_failed(s)}
         changed, record.names = called != record.names, called
         for workload, dependencies in self._acting.items():
             changed |= self._tell(state, self._pods[workload], dependencies, serving, now)
         return changed
+
+    def _solve(self, failing: set[Vertex], lookups: list[Dependency]) -> None:
+        self._failing, self._lookups = failing, lookups
+        counting = [*self._below, *lookups]
+        self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, counting)
+
+    def _find_unconnected(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
+        """What runs at 0 is taken to have its connections."""
+        has_failed = bool(self._looking_up) and self._has_failed(DNS)
+        if not has_failed and not any(cut.is_partial for cut in state.degradations.open):
+            self.unconnected.clear()
+            return
+        for pods in (self._pods[workload] for workload in self._looking_up):
+            for pod in pods[state.pod_exists[pods]].tolist():
+                if not has_failed and not self._is_cut(state, pod, DNS, serving):
+                    self.unconnected.discard(pod)
+                elif not state.pod_running[pod] or 0 < now == state.pod_started_s[pod]:
+                    self.unconnected.add(pod)
+
+    def _are_unconnected(self, state: ClusterState, workload: Vertex, serving: NDArray[np.bool_]) -> bool:
+        """Whether pods of *workload* answer, and none of them has a connection."""
+        if not self.unconnected:
+            return False
+        answering = _answering(state, self._pods[workload], serving).tolist()
+        return bool(answering) and self.unconnected.issuperset(answering)
 
     def _find_pods(self, state: ClusterState) -> None:
         self._pod_count, of_workloads = len(state.pod_names), defaultdict[Vertex, list[int]](list)
@@ -145,7 +189,7 @@ class NeedsOfPods:
         if vertex in self._stores:  # members that wait for their majority are not Ready, and vote
             return bool(serving[pods].sum() < majority(member_count(state, self._stores[vertex])))
         if vertex in self.graph.workloads and vertex.kind not in TO_AN_END:
-            return not (serving[pods] & state.pod_ready[pods] & ~state.pod_terminating[pods]).any()
+            return not len(_answering(state, pods, serving))
         return False
 
     def _endpoints(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_]) -> Pods:
@@ -191,15 +235,23 @@ class NeedsOfPods:
                 yield lost[0]
 
     def _is_lost(self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
-        """Whether *pod* does not reach the target; the probe of one that is not Ready has no open connection to it."""
+        """Whether *pod* does not reach the target, or DNS where it has to look the target up."""
         targets = [dependency.target]
         behind = self._pods[dependency.target].tolist() if dependency.pods else []
         named = [other for other in behind if state.pod_names[other] in dependency.pods]
         if named and not np.isin(named, self._endpoints(state, dependency.target, serving)).any():
             return True
-        if dependency.kind == READY and dependency.source in self._looking_up and not state.pod_ready[pod]:
-            targets += [DNS] if dependency.target.kind == SERVICE else []
+        if dependency.source in self._looking_up and dependency.target.kind in (SERVICE, *HOSTS):
+            targets += [] if self._has_connection(state, pod, dependency) else [DNS]
         return any(self._has_failed(target) or self._is_cut(state, pod, target, serving) for target in targets)
+
+    def _has_connection(self, state: ClusterState, pod: int, dependency: Dependency) -> bool:
+        """Whether *pod* can do without a lookup for *dependency*; a probe that fails has no open connection."""
+        if dependency.kind == READY:
+            return bool(state.pod_ready[pod]) and pod not in self.unconnected
+        if dependency.kind == ALIVE:
+            return bool(state.details.pod_unalive_s[pod] == np.inf) and pod not in self.unconnected
+        return dependency.ends_after_s is None or pod not in self.unconnected
 
     def _is_cut(self, state: ClusterState, pod: int, target: Vertex, serving: NDArray[np.bool_]) -> bool:
         """Whether a partition between pods keeps *pod* from all endpoints of *target*."""
@@ -218,3 +270,7 @@ class NeedsOfPods:
                 state.emit(Event(now, "Pod", state.pod_key(pod), ENDED, f"Its process ends without {lacking}"))
                 state.crash(pod)
         return bool(due)
+
+
+def _answering(state: ClusterState, pods: Pods, serving: NDArray[np.bool_]) -> Pods:
+    return pods[serving[pods] & state.pod_ready[pods] & ~state.pod_terminating[pods]]

@@ -93,6 +93,11 @@ class States:
         self._by_needs: dict[Vertex, Steps] = {}
         self._solve()
 
+    @property
+    def dependencies(self) -> list[Dependency]:
+        """Those that pass a failure on."""
+        return [dependency for needs in self._needs.values() for dependency in needs]
+
     def of(self, vertex: Vertex) -> Steps:
         """The state of *vertex*."""
         return worst(self.own(vertex), self.by_needs(vertex))
