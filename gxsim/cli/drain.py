@@ -1,5 +1,6 @@
 """``gxsim drain``: an orderly drain, or an upgrade of all nodes, planned."""
 
+from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -8,9 +9,17 @@ from gxsim.cli.output import AsJson, Files, Format, Output, Runs, Scheduler, Sha
 from gxsim.cli.progress import progress_of
 
 if TYPE_CHECKING:
+    from gxsim.plan.drain import DrainPlan
     from gxsim.plan.upgrade import UpgradePlan
 
 OF_RUNS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
+
+
+class Failure(StrEnum):
+    """What may give exit code 1."""
+
+    blocked = "blocked"
+    quorum = "quorum"
 
 
 def drain(
@@ -28,6 +37,10 @@ def drain(
     timeout: Annotated[str, typer.Option(help="Longest wait for one node, as of kubectl drain.")] = "30m",
     seed: Annotated[int | None, typer.Option(min=0, help="Seed of everything that depends on chance.")] = None,
     runs: Runs = 1,
+    fail_on: Annotated[
+        list[Failure] | None,
+        typer.Option(help="What gives exit code 1: a blocked drain (the default), a lost quorum; may be repeated."),
+    ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -40,7 +53,8 @@ def drain(
 
     With --all every node is drained, rebooted and uncordoned in turn, as in an upgrade.
 
-    Exits with 1 if a drain does not end within the time-out, in any of the runs.
+    Exits with 1 if a drain does not end within the time-out, in any of the runs. A lost quorum gives 1 only
+    with --fail-on quorum.
     """
     from gxsim.cli.output import show_grids, variables_of
     from gxsim.model.notes import ABOUT_OUTAGES
@@ -62,13 +76,21 @@ def drain(
                 case, surge=surge, duration_s=duration, timeout_s=timeout, seed=seed, runs=runs, progress=progress
             )
         _print_upgrade(whole, written, verbose=verbose)
-        raise typer.Exit(0 if whole.done_runs == runs else 1)
+        raise typer.Exit(_exit_code(whole, fail_on))
     with progress_of("drain", 1.0) as progress:
         plan = plan_drain(case, nodes, timeout_s=timeout, seed=seed, runs=runs, progress=progress)
     times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
     document = tables_document("DrainResult", plan.tables.values(), **times)
     show_grids(drain_grids(plan), document, written, plan.beginning, about=ABOUT_OUTAGES, verbose=verbose)
-    raise typer.Exit(0 if plan.done_runs == runs else 1)
+    raise typer.Exit(_exit_code(plan, fail_on))
+
+
+def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -> int:
+    from gxsim.plan.upgrade_outages import API_SERVER, is_ever_away
+
+    groups = (group for group in plan.quorums.rows() if group["group"] != API_SERVER)
+    found = {Failure.blocked: plan.done_runs < plan.runs, Failure.quorum: any(map(is_ever_away, groups))}
+    return int(any(found[failure] for failure in fail_on or [Failure.blocked]))
 
 
 def _print_upgrade(plan: "UpgradePlan", output: Format, *, verbose: bool) -> None:

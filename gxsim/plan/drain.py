@@ -20,7 +20,7 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.health import FAILING, failing_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.budgets import Remedy, switched
-from gxsim.plan.drain_jobs import DRAIN_JOBS, lost_jobs, wider_jobs, with_longer_jobs
+from gxsim.plan.drain_jobs import DRAIN_JOBS, lost_jobs, with_longer_jobs
 from gxsim.plan.drain_obstacles import (
     BEGIN_S,
     OBSTACLES,
@@ -38,12 +38,13 @@ from gxsim.plan.drain_obstacles import (
     without_majority,
 )
 from gxsim.plan.drain_ranges import as_range, figures_of, lower_s, paired, ranges_of, upper_s, wider
-from gxsim.plan.drain_times import both_assumed, extremes
+from gxsim.plan.drain_runs import wider_fields
+from gxsim.plan.drain_times import extremes
 from gxsim.plan.evictions import EVICTIONS, LONGER, NEW_NODE, UNCORDON, evicted_pods, evictions, services_until
 from gxsim.plan.majorities import has_waiting_voter
 from gxsim.plan.refusals import new_node
 from gxsim.plan.roles import back_earlier
-from gxsim.plan.upgrade_outages import QUORUMS, SERVICES_AWAY, quorums, services_away, wider_quorums, wider_services
+from gxsim.plan.upgrade_outages import QUORUMS, SERVICES_AWAY, quorums, services_away
 from gxsim.state import ClusterState, kind_of
 from gxsim.state.selection import selected
 from gxsim.study.arguments import seconds
@@ -298,14 +299,7 @@ def _wider(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan:
         nodes=DRAINS.table(_wider_nodes(plan.nodes, other.nodes)),
         pods=EVICTIONS.table(pods),
         services=INTERRUPTED.table(row | wider(row, own, "none_s") for row, own in services),
-        away=wider_services(plan.away, other.away, is_run=is_run),
-        quorums=wider_quorums(plan.quorums, other.quorums, is_run=is_run),
-        jobs=wider_jobs(plan.jobs, other.jobs, is_run=is_run),
-        assumed=both_assumed(plan.assumed, other.assumed),
-        is_drawn=plan.is_drawn or other.is_drawn,
-        done_runs=plan.done_runs + is_run * other.done_runs,
-        fastest_duration_s=lower_s(plan.fastest_duration_s, other.fastest_duration_s),
-        slowest_duration_s=upper_s(plan.slowest_duration_s, other.slowest_duration_s),
+        **wider_fields(plan, other, services="away", is_run=is_run),
         fastest_helped_s=lower_s(plan.fastest_helped_s, helped.fastest_helped_s),
         slowest_helped_s=upper_s(plan.slowest_helped_s, helped.slowest_helped_s),
     )

@@ -20,7 +20,7 @@ from gxsim.observe.pods import key_of_pod
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.budgets import budget_remedy
 from gxsim.plan.drain import TIMEOUT_S
-from gxsim.plan.drain_jobs import lost_jobs, wider_jobs, with_longer_jobs
+from gxsim.plan.drain_jobs import lost_jobs, with_longer_jobs
 from gxsim.plan.drain_obstacles import (
     BEGIN_S,
     OBSTACLES,
@@ -35,8 +35,9 @@ from gxsim.plan.drain_obstacles import (
     preempted,
     still_stopping,
 )
-from gxsim.plan.drain_ranges import as_range, figures_of, lower_s, ranges_of, upper_s, wider
-from gxsim.plan.drain_times import both_assumed, extremes
+from gxsim.plan.drain_ranges import as_range, figures_of, ranges_of, wider
+from gxsim.plan.drain_runs import wider_fields
+from gxsim.plan.drain_times import extremes
 from gxsim.plan.evictions import EVICTIONS, LONGER, evicted_pods, evictions, fates_since
 from gxsim.plan.upgrade_nodes import Order, order_of
 from gxsim.plan.upgrade_outages import (
@@ -45,8 +46,6 @@ from gxsim.plan.upgrade_outages import (
     is_ever_away,
     quorums,
     services_away,
-    wider_quorums,
-    wider_services,
 )
 from gxsim.rng import Streams
 from gxsim.scheduler import Profile
@@ -255,18 +254,7 @@ def _wider(plan: UpgradePlan, other: UpgradePlan, *, is_run: bool) -> UpgradePla
         | {"slowest_blocked": row["slowest_blocked"] or own["slowest_blocked"]}
         for row, own in zip(plan.nodes.rows(), other.nodes.rows(), strict=True)
     )
-    return replace(
-        plan,
-        nodes=UPGRADES.table(nodes),
-        services=wider_services(plan.services, other.services, is_run=is_run),
-        quorums=wider_quorums(plan.quorums, other.quorums, is_run=is_run),
-        jobs=wider_jobs(plan.jobs, other.jobs, is_run=is_run),
-        assumed=both_assumed(plan.assumed, other.assumed),
-        is_drawn=plan.is_drawn or other.is_drawn,
-        done_runs=plan.done_runs + is_run * other.done_runs,
-        fastest_duration_s=lower_s(plan.fastest_duration_s, other.fastest_duration_s),
-        slowest_duration_s=upper_s(plan.slowest_duration_s, other.slowest_duration_s),
-    )
+    return replace(plan, nodes=UPGRADES.table(nodes), **wider_fields(plan, other, services="services", is_run=is_run))
 
 
 def _finite_s(argument: str, value: float | str) -> float:
