@@ -5,6 +5,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.controllers.names import REVISION_LABEL
+from gxsim.controllers.stateful_set import revision_label
 from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.dependencies.first_causes import PROBE_KILLS, RECENT_S
 from gxsim.dependencies.graph import DNS
@@ -21,6 +23,8 @@ from gxsim.timeline import Timeline
 from gxsim.units import counted, human_duration
 
 OUT_OF_SERVICE = "taint it node.kubernetes.io/out-of-service, which lets its pods go"
+OLD_REVISION = "old revision"
+OF_TEMPLATE = ("nothing fits", "image", "image never pulled", "probe", "not ready")  # causes that a template can have
 
 REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     "volume": "bring the node back; or give this copy up: delete claim and pod, then restore the data elsewhere",
@@ -46,6 +50,7 @@ REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     "bare pod": "create it again: no controller does",
     "failed Job": "create the Job again: it has failed for good",
     "order": "bring the pod before it up: a StatefulSet goes in order",
+    OLD_REVISION: "delete the pod: its StatefulSet waits for it to get Ready, and only then gives it the new template",
     "image": "bring the registry back",
     "image never pulled": "bring the image to the node, or let it be pulled with another imagePullPolicy",
     "dependency": "bring back what it needs; a probe that asks other Services spreads their failures",
@@ -144,9 +149,12 @@ class Causes:
         volume = self._volume(pod)
         if volume.word:
             return volume
-        if node == PENDING:
-            return self._unbound(pod)
-        return self._on_lost_node(pod, node) if self._away(node) else self._starting(pod)
+        if node != PENDING and self._away(node):
+            return self._on_lost_node(pod, node)
+        cause = self._unbound(pod) if node == PENDING else self._starting(pod)
+        if cause.word in OF_TEMPLATE and _has_withdrawn_revision(state, pod):
+            return Cause(OLD_REVISION, f"it has a template that was taken back: {cause.why}")
+        return cause
 
     def of_missing(self, owner: int) -> Cause:
         """Why a controller has not made a pod that it should."""
@@ -316,6 +324,20 @@ class Causes:
         if not state.pod_ready[pod]:
             return Cause("not ready", "its containers run and are not Ready")
         return NO_CAUSE
+
+
+def _has_withdrawn_revision(state: ClusterState, pod: int) -> bool:
+    """Whether *pod* of a StatefulSet has neither the template from before the rollout nor the present one.
+
+    An undo does not replace it while it is not Ready: "Forced rollback" in
+    kubernetes.io/docs/concepts/workloads/controllers/statefulset, and kubernetes/kubernetes issue 67250.
+    """
+    if kind_of(state, pod) != "StatefulSet":
+        return False
+    owner = state.owners[state.pod_owner[pod]]
+    label = state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL)
+    wanted = (None, revision_label(owner), revision_label(owner, owner.current_template))
+    return owner.current_template is not None and label not in wanted
 
 
 def refuser(event: Event) -> str:

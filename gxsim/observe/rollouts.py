@@ -1,13 +1,24 @@
-"""Rollouts that do not go on, while the old pods answer."""
+"""Rollouts that do not go on: at the end of a run, or until an undo or another template."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
+from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.controllers.bad_revisions import (
+    CRASH,
+    LABELLED,
+    NEVER_READY,
+    BadRevisions,
+    Revision,
+    present_revision,
+    revision_of,
+)
 from gxsim.controllers.names import template_hash
-from gxsim.observe.causes import Causes
-from gxsim.state import NO_OWNER, Owner, roots
+from gxsim.observe.causes import OLD_REVISION, Causes
+from gxsim.state import NO_OWNER, ClusterState, Owner, roots
+from gxsim.state.workloads import Rollouts
 from gxsim.timeline import Timeline
 
 STUCK = {  # by the cause of the new pods
@@ -15,28 +26,108 @@ STUCK = {  # by the cause of the new pods
     "not ready": "its new pods do not get ready",
     "probe": "its new pods fail their probes",
     "attach": "the volume of its new pods is attached to another node",
+    "image": "the image of its new pods cannot be pulled",
+    "image never pulled": "the image of its new pods is not on their node",
 }
+BAD = {CRASH: "its new pods crash", NEVER_READY: STUCK["not ready"]}  # by what the pods of a release do
 
 
-def stuck_rollouts(timeline: Timeline) -> Iterator[tuple[Owner, str]]:
-    """Each Deployment that ends the run with old pods and without some ready new ones, and why."""
-    state = timeline.state
+class Stall(NamedTuple):
+    """The rollout of *workload* does not go on, and *why*; that is empty where only its deadline shows it.
+
+    *span_s* is from when to when, if it is over; *deadline_s* when it exceeded its progress deadline, if it did.
+    """
+
+    workload: Owner
+    why: str
+    span_s: tuple[float, float] | None = None
+    deadline_s: float | None = None
+
+
+def stalled_rollouts(timeline: Timeline) -> list[Stall]:
+    """Rollouts that are stuck at the end, then bad releases that were ended, then others that were late."""
+    state, causes = timeline.state, Causes(timeline)
+    stuck = dict([*_stuck_deployments(state, causes), *_stuck_in_place(state, causes)])
+    late = defaultdict[str, list[float]](list)
+    for event in timeline.events:
+        if event.reason == "ProgressDeadlineExceeded":
+            late[event.name] += sorted({event.time_s, event.last_s or event.time_s})
+
+    def deadlines_s(row: int) -> list[float]:
+        owner = state.owners[row]
+        return late[f"{owner.namespace}/{owner.name}"] if owner.kind == "Deployment" else []
+
+    ended = []
+    for row, why, (from_s, to_s) in _ended_releases(state):
+        deadline_s = next((time_s for time_s in deadlines_s(row) if from_s <= time_s <= to_s), None)
+        deadlines_s(row)[:] = [time_s for time_s in deadlines_s(row) if not from_s <= time_s <= to_s]
+        ended.append(Stall(state.owners[row], why, (from_s, to_s), deadline_s))
+    # A Deployment whose first pods never get ready exceeds its deadline, too; it has no rollout to tell of.
+    others = [row for row, owner in enumerate(state.owners) if _is_rolled(owner) and row not in stuck]
+    return [
+        *(Stall(state.owners[row], why, deadline_s=max(deadlines_s(row), default=None)) for row, why in stuck.items()),
+        *ended,
+        *(Stall(state.owners[row], "", deadline_s=deadlines_s(row)[0]) for row in others if deadlines_s(row)),
+    ]
+
+
+def _is_rolled(owner: Owner) -> bool:
+    """Whether *owner* got another template; a StatefulSet only until all its pods have it."""
+    return owner.current_template is not None and not owner.deleted
+
+
+def _stuck_deployments(state: ClusterState, causes: Causes) -> Iterator[tuple[int, str]]:
+    """Each Deployment that ends the run in a rollout without some ready new pods, and why."""
     is_ready = state.pod_active & state.pod_ready
     ready, all_ready = (Counter(rows[is_ready].tolist()) for rows in (state.pod_owner, roots(state)))
-    lacking = [
-        row
-        for row, owner in enumerate(state.owners)
-        if owner.kind == "ReplicaSet" and owner.parent != NO_OWNER and not owner.deleted
-        if ready[row] < min(owner.replicas, all_ready[owner.parent])
-        and template_hash(owner.template) == template_hash(state.owners[owner.parent].template)
-    ]
-    if not lacking:
-        return
-    causes = Causes(timeline)
-    for row in lacking:
-        deployment = state.owners[state.owners[row].parent]
-        unready = np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_owner == row)).tolist()
+    complete = state.records.take(Rollouts).complete
+    for row, owner in enumerate(state.owners):
+        if owner.kind != "ReplicaSet" or owner.parent == NO_OWNER or owner.deleted:
+            continue
+        deployment = state.owners[owner.parent]
+        is_under_way = _is_rolled(deployment) and complete.get(owner.parent) != row  # also without ready old pods
+        desired = owner.replicas if is_under_way else min(owner.replicas, all_ready[owner.parent])
+        if ready[row] >= desired or template_hash(owner.template) != template_hash(deployment.template):
+            continue
+        unready = _unready(state, row)
         if unready and (why := STUCK.get(causes.of_pod(unready[0]).word)):
-            yield deployment, why
+            yield owner.parent, why
         elif not unready and (denial := causes.refused(row).denial):
-            yield deployment, f"its new pods are refused ({denial.problem.rstrip('.')})"
+            yield owner.parent, f"its new pods are refused ({denial.problem.rstrip('.')})"
+
+
+def _stuck_in_place(state: ClusterState, causes: Causes) -> Iterator[tuple[int, str]]:
+    """The same for StatefulSets and DaemonSets, whose pods of all revisions have one owner."""
+    for row, owner in enumerate(state.owners):
+        if owner.kind not in LABELLED or not _is_rolled(owner):
+            continue
+        present, pods = present_revision(state, row), np.flatnonzero(state.pod_owner == row).tolist()
+        new = [pod for pod in pods if revision_of(state, pod) == present]
+        has_old = any(state.pod_active[pod] for pod in set(pods) - set(new))
+        is_under_way = has_old or not state.pod_ready[new].any()
+        for pod in _unready(state, row):
+            word = causes.of_pod(pod).word
+            if word == OLD_REVISION:
+                yield row, f"{state.pod_names[pod]} stays on a revision that does not get ready; delete that pod"
+                break
+            if word in STUCK and pod in new and is_under_way and owner.workload.update_strategy != "OnDelete":
+                yield row, STUCK[word]
+                break
+
+
+def _unready(state: ClusterState, owner: int) -> list[int]:
+    return np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_owner == owner)).tolist()
+
+
+def _ended_releases(state: ClusterState) -> Iterator[tuple[int, str, tuple[float, float]]]:
+    """Each bad release that has no pods any more: its workload, what they did, the first creation and last deletion."""
+    releases = state.records.take(BadRevisions).releases
+    bad = {one: BAD[how] for one, how in releases.items() if how in BAD and one != present_revision(state, one[0])}
+    pods = defaultdict[Revision, list[int]](list)
+    for pod in np.flatnonzero(np.isin(roots(state), [row for row, _ in bad])).tolist():
+        if (revision := revision_of(state, pod)) in bad:
+            pods[revision].append(pod)
+    for revision, own in pods.items():
+        deleted_s = state.pod_deleted_s[own]
+        if not state.pod_active[own].any() and not np.isnan(deleted_s).all():
+            yield revision[0], bad[revision], (float(state.pod_created_s[own].min()), float(np.nanmax(deleted_s)))

@@ -3,6 +3,7 @@
 from gxsim.observe.degradations import DEGRADATIONS, names_of, other_ends
 from gxsim.report.grid import Grid, Heading, heading, row
 from gxsim.report.words import listed, percent, time_of_day
+from gxsim.state.degradation import PARTITION
 from gxsim.study.result import Result
 from gxsim.units import human_bytes, human_cpu, human_duration
 
@@ -27,7 +28,7 @@ def degradations(result: Result) -> Grid:
             )
         )
     more = f" {len(faults) - MOST_ROWS} more are in the table degradations." if len(faults) > MOST_ROWS else ""
-    note = f"Faults that slow something down rather than stop it; several at one target add up.{more}"
+    title, note = _title_and_note({fault["action"] == PARTITION for fault, _ in faults})
     columns = (
         Heading("Fault"),
         heading(DEGRADATIONS["at"]),
@@ -35,7 +36,17 @@ def degradations(result: Result) -> Grid:
         heading(DEGRADATIONS["from_s"]),
         heading(DEGRADATIONS["to_s"]),
     )
-    return Grid(name="degradations", title="Slowed down", note=note, columns=columns, rows=tuple(rows))
+    return Grid(name="degradations", title=title, note=note + more, columns=columns, rows=tuple(rows))
+
+
+def _title_and_note(are_cuts: set[bool]) -> tuple[str, str]:
+    """What to call faults that cut links, that only slow something down, or both."""
+    cut = "No packet crosses a partition in its direction; nodes and pods run on."
+    if are_cuts == {True}:
+        return "Cut off", cut
+    if True in are_cuts:
+        return "Cut off or slowed down", f"{cut} Other faults slow something down; several at one target add up."
+    return "Slowed down", "Faults that slow something down rather than stop it; several at one target add up."
 
 
 def amount_text(amount: float | None, unit: str) -> str:

@@ -177,6 +177,8 @@ def _origins(beginning: Beginning) -> str:
     pending = len(beginning.pending)
     if not beginning.pods and len(beginning.refused):
         return "No pods: admission refuses them."
+    if not beginning.pods and beginning.has_jobs:
+        return "The input has only Jobs or CronJobs: their pods exist while a Job runs."
     if not beginning.pods:
         return "No pods at the start: the input has none, and no workload with replicas."
     if beginning.placed == beginning.pods and not beginning.rolled_out:

@@ -4,15 +4,17 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import partial
 
+from gxsim.dependencies.endpoints import ServiceSeries
 from gxsim.dependencies.graph import SERVICE
 from gxsim.engine.fault_kinds import WORKFLOW, kind_of
 from gxsim.engine.fault_operations import RESCALED
+from gxsim.kernels.intervals import durations, runs
 from gxsim.model.fault import Fault, FaultSelector
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
 from gxsim.observe.expectations import Verdict
 from gxsim.observe.jobs import run_time_assumption
 from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_figure
-from gxsim.observe.rollouts import stuck_rollouts
+from gxsim.observe.rollouts import Stall, stalled_rollouts
 from gxsim.observe.table import Table
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
@@ -41,10 +43,10 @@ def headline(result: Result) -> str:
     tables, start_s = result.tables, result.case.scenario.clock_s
     if not len(tables["node_losses"]) and not len(tables["pods"]):
         has_unready = any(tables["services"].columns["none_s"]) and len(tables["failing"]) > 0
-        meant = [_services(tables) if has_unready else "", _dependents(tables), _short(tables)]
+        meant = [_services(result) if has_unready else "", _dependents(tables), _short(tables)]
         lost = "No node is lost and no pod stops answering."
     else:
-        meant = [_quorum(tables), _services(tables), _dependents(tables), _pods(tables), _short(tables)]
+        meant = [_quorum(tables), _services(result), _dependents(tables), _pods(tables), _short(tables)]
         lost = _lost(tables, start_s)
     return " ".join(
         [
@@ -55,7 +57,7 @@ def headline(result: Result) -> str:
             *leases_and_voters(result.timeline, start_s),
             *refused_faults(result.state, start_s),
             *_refused_connections(result),
-            *_stuck_rollouts(result),
+            *_stalled_rollouts(result),
             *_bounded_scales(result),
             *_skewed(tables),
             *job_ranges(tables.get("ranges")),
@@ -111,13 +113,21 @@ def _refused_connections(result: Result) -> Iterator[str]:
             )
 
 
-def _stuck_rollouts(result: Result) -> Iterator[str]:
-    """Which rollouts are stuck at the end; their old pods answer, so that no pod counts as missing."""
-    stuck = [(f"{owner.namespace}/{owner.name}", why) for owner, why in stuck_rollouts(result.timeline)]
-    for name, why in stuck[:MOST_NAMED]:
-        yield f"The rollout of Deployment {name} is stuck: {why}."
-    if others := [name for name, _ in stuck[MOST_NAMED:]]:
-        yield f"So are those of {listed(others)}."
+def _stalled_rollouts(result: Result) -> Iterator[str]:
+    """Which rollouts are or were stuck; where their old pods answer, no pod counts as missing."""
+    stalls = stalled_rollouts(result.timeline)
+    yield from (_stall(stall, result.case.scenario.clock_s) for stall in stalls[:MOST_NAMED])
+    if others := dict.fromkeys(f"{one.workload.namespace}/{one.workload.name}" for one in stalls[MOST_NAMED:]):
+        yield f"Further rollouts stall: {listed(list(others))}."
+
+
+def _stall(stall: Stall, start_s: float) -> str:
+    rollout = f"The rollout of {stall.workload.kind} {stall.workload.namespace}/{stall.workload.name}"
+    late = f"exceeds its progress deadline at {time_of_day(stall.deadline_s, start_s)}"
+    if not stall.why:
+        return f"{rollout} {late}."
+    when = " from {} to {}".format(*(time_of_day(end_s, start_s) for end_s in stall.span_s)) if stall.span_s else ""
+    return f"{rollout} is stuck{when}: {stall.why}." + (f" It {late}." if stall.deadline_s is not None else "")
 
 
 def _bounded_scales(result: Result) -> Iterator[str]:
@@ -266,12 +276,12 @@ def _up(row: Mapping) -> str:
     return f"{row['group']} (at worst {row['up']} of {row['voters']} up)"
 
 
-def _services(tables: Tables) -> str:
+def _services(result: Result) -> str:
+    tables = result.tables
     services = list(tables["services"].rows())
     silent = [row for row in services if row["none_s"] > 0]
     degraded = sum(row["degraded_s"] > 0 for row in services)
-    undetected_s = max((row["undetected_s"] for row in services), default=0.0)
-    unseen = f"; for up to {duration(undetected_s)} traffic goes to dead endpoints" if undetected_s else ""
+    unseen = _dead_endpoints(result)
     if silent:
         worst = max(silent, key=lambda row: row["none_s"])
         of_all = f"{len(silent)} of {counted(len(services), 'Service')} {'has' if len(silent) == 1 else 'have'}"
@@ -280,6 +290,25 @@ def _services(tables: Tables) -> str:
     if degraded:
         return f"every Service keeps an endpoint, {degraded} of {len(services)} fewer than before{unseen}"
     return ""
+
+
+def _dead_endpoints(result: Result) -> str:
+    """The longest unbroken time in which dead endpoints of a Service get traffic, and its total if it has several."""
+    spans_s = {one.name: _undetected_spans_s(one, result.timeline.horizon_s) for one in result.services}
+    if not any(spans_s.values()):
+        return ""
+    longest = duration(max(span_s for own in spans_s.values() for span_s in own))
+    name, own = max(spans_s.items(), key=lambda item: sum(item[1]))
+    if len(own) == 1:
+        return f"; for up to {longest} traffic goes to dead endpoints"
+    in_all = f"{name}: {len(own)} times, {duration(sum(own))} in all"
+    return f"; for up to {longest} at a time traffic goes to dead endpoints ({in_all})"
+
+
+def _undetected_spans_s(service: ServiceSeries, horizon_s: float) -> list[float]:
+    hold_s = durations(service.times_s, horizon_s)
+    hold_s, undetected = hold_s[hold_s > 0], service.undetected[hold_s > 0]
+    return [float(hold_s[first:past].sum()) for first, past in zip(*runs(undetected > 0), strict=True)]
 
 
 def _dependents(tables: Tables) -> str:

@@ -18,6 +18,7 @@ from gxsim.model.export_command import BESIDE_PODS, EXPORTED_KINDS
 from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, UNKNOWN, Note, unknown_without
 from gxsim.model.pod import PodTemplate
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.observe.unrecovered import TO_AN_END
 from gxsim.scheduler import Framework, Profile
 from gxsim.state import PENDING, PHASE_RUNNING, ClusterState, roots, workload_of
 from gxsim.state.columns import NOT_CREATED, ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
@@ -73,6 +74,7 @@ class Beginning:
     ``lacks_pods`` says that a snapshot has workloads, and not their pods, so that gxsim chose where these run.
     ``unknown_needs`` are so many of so many workloads, in answers where one of them may fail unseen;
     ``failing_services`` fail from the start with the unready ones. ``one_run`` is set where times are of a single run.
+    ``has_jobs`` says that the input has CronJobs, or Jobs that have not ended.
     """
 
     running: int
@@ -95,6 +97,7 @@ class Beginning:
     unknown_needs: tuple[int, int] = (0, 0)
     failing_services: tuple[str, ...] = ()
     one_run: OneRun | None = None
+    has_jobs: bool = False
 
     @property
     def pods(self) -> int:
@@ -144,6 +147,7 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         files=tuple(Path(name).name for name in case.digests),
         file_names=case.file_names,
         lacks_pods=state.cluster.lacks("Pod"),
+        has_jobs=any(one.kind in TO_AN_END and not one.finished for one in state.cluster.workloads),
     )
 
 
