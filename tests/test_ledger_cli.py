@@ -66,3 +66,12 @@ def test_clients_may_be_taken_to_behave_otherwise(quiet: Path) -> None:
     assert (clients["resubmission"], clients["broadcast"]) == (["anew"], ["persistent"])
     told = CliRunner().invoke(app, ["ledger", str(quiet), "--resubmission", "never"], env={"COLUMNS": "120"})
     assert str(told.exception) == "--resubmission: expected lost, envelope or anew, got 'never'"
+
+
+@pytest.mark.slow
+def test_several_runs_give_ranges_of_a_channel(quiet: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gxsim.study.workers.in_workers", lambda work, tasks, _: (work(*task) for task in tasks))
+    result = CliRunner().invoke(app, ["ledger", str(quiet), "--runs", "2", "-o", "json"])
+    ranges = json.loads(result.stdout)["tables"]["ranges"]["columns"]
+    assert {"outbox", "projector_lag", "commit_p99"} <= set(ranges["measure"])
+    assert set(ranges["runs"]) == {2}

@@ -213,3 +213,13 @@ def test_a_surge_replaces_the_nodes_of_a_consensus_group_of_pods(tmp_path: Path)
     }
     plan = upgrade(written(tmp_path, *workers(3), *workload("db", 3), model), surge=1)
     assert plan.nodes.columns["outcome"] == ["replaced"] * 3
+
+
+@pytest.mark.parametrize(
+    ("servers", "words", "code"),
+    [("12", "--all", 0), ("12", "--all --fail-on quorum", 1), ("123", "--all --fail-on quorum --fail-on blocked", 0)],
+)
+def test_a_lost_quorum_gives_exit_code_1_on_request(tmp_path: Path, servers: str, words: str, code: int) -> None:
+    path = written(tmp_path, *(node(f"s{n}", server=True) for n in servers))
+    result = CliRunner().invoke(app, ["drain", *words.split(), "-f", str(path)])
+    assert ("Quorum is lost" in result.stdout, result.exit_code) == (len(servers) == 2, code)

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Format, MoreFiles, Output, ScenarioName, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import Format, MoreFiles, Output, Runs, ScenarioName, Shapes, Strict, Variables, Verbose
 
 
 def paths(
@@ -20,6 +20,7 @@ def paths(
     sweep: Annotated[bool, typer.Option("--sweep", help="Also raise the load up to saturation.")] = False,
     plot: Annotated[Path | None, typer.Option("--plot", help="Draw into this file (.svg, .png or .pdf).")] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
+    runs: Runs = 1,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
@@ -38,7 +39,7 @@ def paths(
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     with progress_of(case.scenario.name, 1.0) as progress:
-        answer = follow(case, delays=delays, load_sweep=sweep, seed=seed, progress=progress)
+        answer = follow(case, delays=delays, load_sweep=sweep, seed=seed, runs=runs, progress=progress)
     if plot is not None:
         from gxsim.report.paths_plot import draw
 

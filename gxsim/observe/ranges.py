@@ -14,8 +14,11 @@ DETECTED, WITHOUT, NO_ENDPOINT, NO_POD, UNAVAILABLE = "detected", "without", "no
 SKEW, WRITE_GAP, BACK, TOOK, NO_SUCCESS = "skew", "write_gap", "back", "took", "without_success"
 SUCCEEDED, FAILED, SKIPPED, LATE = "succeeded", "failed", "skipped", "late"
 DURATION = "duration"
+USERS, PHASE = "Users", "Phase"
+FAILED_REQUESTS, LASTS, NOT_ANSWERED, P99 = "failed_requests", "lasts", "not_answered", "p99"
+STALL, OUTBOX, PROJECTOR_LAG, COMMIT_P99, LOST = "stall", "outbox", "projector_lag", "commit_p99", "lost"
 # A run without such a row had no such outage.
-ZERO_IF_ABSENT = (WITHOUT, NO_ENDPOINT, NO_POD, UNAVAILABLE, WRITE_GAP)
+ZERO_IF_ABSENT = (WITHOUT, NO_ENDPOINT, NO_POD, UNAVAILABLE, WRITE_GAP, LASTS, STALL)
 RANGES = TableSchema(
     "ranges",
     "Figures over several runs with one seed each (--runs); all other tables are of the first run",
@@ -28,7 +31,8 @@ RANGES = TableSchema(
             "detected (a lost node is marked NotReady, at the latest), without (the longest downtime of a pod), "
             "no_endpoint, no_pod, unavailable (in all), skew, write_gap (the longest), back (after the last node); of "
             "Jobs and CronJobs succeeded, failed, skipped, late, took, without_success; duration (of a drain); "
-            "or that of the expectation",
+            "failed_requests of Users; lasts, not_answered, p99 of a Phase; of a Channel stall, outbox, projector_lag "
+            "(each the largest), commit_p99 (from the command), lost; or that of the expectation",
         ),
         Column("unit", str, "duration (seconds), percent, or a count"),
         Column("first", float, "Its value in the first run; empty: it has none there"),
@@ -40,7 +44,7 @@ RANGES = TableSchema(
         Column("runs", int, "Runs in which it has a value"),
         Column("runs_above_zero", int, "Those in which that is not 0"),
     ),
-    given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim drain --all"),
+    given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim drain --all", "gxsim paths", "gxsim ledger"),
 )
 
 

@@ -47,7 +47,7 @@ class Stall(NamedTuple):
 def stalled_rollouts(timeline: Timeline) -> list[Stall]:
     """Rollouts that are stuck at the end, then bad releases that were ended, then others that were late."""
     state, causes = timeline.state, Causes(timeline)
-    stuck = dict([*_stuck_deployments(state, causes), *_stuck_in_place(state, causes)])
+    stuck = dict([*_stuck_deployments(state, causes), *_stuck_in_place(timeline, causes)])
     late = defaultdict[str, list[float]](list)
     for event in timeline.events:
         if event.reason == "ProgressDeadlineExceeded":
@@ -96,15 +96,16 @@ def _stuck_deployments(state: ClusterState, causes: Causes) -> Iterator[tuple[in
             yield owner.parent, f"its new pods are refused ({denial.problem.rstrip('.')})"
 
 
-def _stuck_in_place(state: ClusterState, causes: Causes) -> Iterator[tuple[int, str]]:
+def _stuck_in_place(timeline: Timeline, causes: Causes) -> Iterator[tuple[int, str]]:
     """The same for StatefulSets and DaemonSets, whose pods of all revisions have one owner."""
+    state = timeline.state
     for row, owner in enumerate(state.owners):
         if owner.kind not in LABELLED or not _is_rolled(owner):
             continue
         present, pods = present_revision(state, row), np.flatnonzero(state.pod_owner == row).tolist()
         new = [pod for pod in pods if revision_of(state, pod) == present]
         has_old = any(state.pod_active[pod] for pod in set(pods) - set(new))
-        is_under_way = has_old or not state.pod_ready[new].any()
+        is_under_way = has_old or not any(timeline.changes("pod_ready").of(pod)[1].any() for pod in new)
         for pod in _unready(state, row):
             word = causes.of_pod(pod).word
             if word == OLD_REVISION:

@@ -21,6 +21,7 @@ from gxsim.observe.traffic import (
 from gxsim.report.connections import connections_grid
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.outside import requests_outside
+from gxsim.report.ranges import request_range_grids
 from gxsim.report.words import listed, percent
 from gxsim.study.paths import PathsAnswer
 from gxsim.study.result import Result
@@ -41,7 +42,8 @@ def answer_grids(answer: PathsAnswer) -> list[Grid]:
     grids += [sweep_grid(tables["load_latency"])] if "load_latency" in tables else []
     never = tuple(map(row, requests_outside(answer.case)))
     outside = Grid(name="outside", title="Outside the run", columns=(Heading("Requests"),), rows=never)
-    return [*([outside] if never else []), *grids, assumptions_grid(answer.traffic.settled)]
+    ranges = request_range_grids(tables.get("ranges"), answer.case.scenario.seed, answer.runs)
+    return [*([outside] if never else []), *ranges, *grids, assumptions_grid(answer.traffic.settled)]
 
 
 def path_grids(

@@ -2,26 +2,38 @@
 
 import math
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
 from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.observe.ranges import (
     BACK,
+    COMMIT_P99,
     CRON_JOB,
     DETECTED,
     DURATION,
     EXPECTATION,
     FAILED,
+    FAILED_REQUESTS,
     JOB,
+    LASTS,
     LATE,
+    LOST,
     NO_ENDPOINT,
     NO_POD,
     NO_SUCCESS,
+    NOT_ANSWERED,
+    OUTBOX,
+    P99,
+    PHASE,
+    PROJECTOR_LAG,
     SKEW,
     SKIPPED,
+    STALL,
     SUCCEEDED,
     TOOK,
     UNAVAILABLE,
+    USERS,
     WITHOUT,
     WRITE_GAP,
     by_figure,
@@ -50,6 +62,15 @@ WORDS = {
     NO_SUCCESS: "no success for",
     TOOK: "completes after",
     DURATION: "done after",
+    FAILED_REQUESTS: "failed requests",
+    LASTS: "lasts",
+    NOT_ANSWERED: "not answered",
+    P99: "p99",
+    STALL: "stalled",
+    OUTBOX: "largest outbox",
+    PROJECTOR_LAG: "projector lag",
+    COMMIT_P99: "p99 to commit",
+    LOST: "commands lost",
 }
 MOST_NAMED = 3  # Jobs and CronJobs with a sentence each
 PERIODS = {1.0: "the day", 7.0: "the week", 365.0: "the year"}  # by their days
@@ -57,7 +78,11 @@ PERIODS = {1.0: "the day", 7.0: "the week", 365.0: "the year"}  # by their days
 
 def written(figure: Row, column: str) -> str:
     """A value of a row of ``ranges`` in its unit."""
-    return "–" if figure[column] is None else WRITERS.get(figure["unit"], "{:,.4g}".format)(figure[column])
+    return "–" if figure[column] is None else WRITERS.get(figure["unit"], _number)(figure[column])
+
+
+def _number(value: float) -> str:
+    return f"{value:,.0f}" if abs(value) >= 1000 else f"{value:.4g}"
 
 
 def span(figure: Row) -> str:
@@ -78,7 +103,7 @@ def grid_of_ranges(ranges: Table | None, seed: int, runs: int) -> Grid:
     figures.sort(key=lambda one: (one["unit"] != "count", one["low"] - one["high"]))
     rows = tuple(
         row(
-            _name(one) if one["kind"] in (PATH, CHANNEL, CONTROL_PLANE.kind) else one["object"],
+            _name(one) if one["kind"] in (PATH, CHANNEL, USERS, PHASE, CONTROL_PLANE.kind) else one["object"],
             "no quorum" if (one["kind"], one["measure"]) == (GROUP, UNAVAILABLE) else WORDS[one["measure"]],
             *(written(one, column) for column in ("first", "median")),
             span(one),
@@ -94,6 +119,16 @@ def grid_of_ranges(ranges: Table | None, seed: int, runs: int) -> Grid:
     )
     columns = (Heading("Object"), Heading("Figure"), *(Heading(title, True) for title in titles))
     return Grid(name="ranges", title=f"Over {runs} runs", note=note, columns=columns, rows=rows)
+
+
+def request_range_grids(ranges: Table | None, seed: int, runs: int) -> list[Grid]:
+    """What differs between the runs of ``gxsim paths`` or ``gxsim ledger``; nothing for a single run."""
+    if ranges is None:
+        return []
+    grid = grid_of_ranges(ranges, seed, runs)
+    which = "Seed: the one with the largest value, for --seed." if grid.rows else "No figure differs between them."
+    note = f"Seeds {seed} to {seed + runs - 1}. {which} The other sections are of the first run."
+    return [replace(grid, note=note)]
 
 
 def _repeats(figure: Row, known: Mapping[Any, Row]) -> bool:

@@ -108,6 +108,10 @@ class Beginning:
         """The same with more *notes*, each once."""
         return replace(self, notes=tuple(dict.fromkeys((*self.notes, *notes))))
 
+    def of_runs(self, runs: int, seed: int, command: str) -> "Beginning":
+        """The same for an answer of *command* with so many *runs* from *seed* on; a single one says that it is one."""
+        return replace(self, one_run=OneRun(seed, command) if runs == 1 else None)
+
     def with_needs(self, graph: Graph, *, has_outage: bool = True) -> "Beginning":
         """The same with the notes of *graph*, and where the answer *has an outage* how much of it is unknown."""
         unknown = sum(known == UNKNOWN_NEEDS for known in graph.known.values()) if has_outage else 0

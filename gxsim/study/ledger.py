@@ -2,28 +2,38 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.saturation import DURATION_S, saturation_sweep
 from gxsim.loader.bounds import check_commands
+from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.model.ledger import ANEW, ENVELOPE, GATEWAY, LOST, PERSISTENT
-from gxsim.observe.answer import Answer
+from gxsim.observe.answer import Answer, by_name
+from gxsim.observe.ranges import Figures
+from gxsim.observe.request_ranges import channel_figures
 from gxsim.observe.table import Table
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, load
 from gxsim.study.result import Result
+from gxsim.study.seeds import first_with_ranges
 from gxsim.study.simulate import simulate
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LedgerAnswer(Answer):
-    """The tables of ``result`` that are about ledgers; *saturation* is the one with the rates that were tried."""
+    """The tables of ``result`` that are about ledgers; *saturation* is the one with the rates that were tried.
+
+    Of several ``runs`` they are those of the first, and ``ranges`` has the figures of all.
+    """
 
     result: Result
     saturation: Table
+    ranges: Table | None = None
+    runs: int = 1
 
     @property
     def beginning(self) -> Beginning | None:
@@ -34,7 +44,8 @@ class LedgerAnswer(Answer):
     def tables(self) -> Mapping[str, Table]:
         about = {name: table for name, table in self.result.tables.items() if name.startswith("ledger")}
         by_graph = {name: self.result.tables[name] for name in ("failing", "health")}
-        return about | {self.saturation.name: self.saturation} | by_graph
+        ranges = {} if self.ranges is None else by_name(self.ranges)
+        return about | {self.saturation.name: self.saturation} | by_graph | ranges
 
 
 def ledger(
@@ -44,12 +55,15 @@ def ledger(
     resubmission: str = "",
     broadcast: str = "",
     seed: int | None = None,
+    runs: int = 1,
+    progress: Callable[[float], None] | None = None,
 ) -> LedgerAnswer:
     """Every write to the ledgers of *case* followed to its projection: latency, stalls, peers, clients, saturation.
 
     *rates* of commands are tried in place of a search for the highest one. *resubmission* is what clients send again
     (``lost``, ``envelope`` or ``anew``), *broadcast* how they reach orderers (``gateway`` or ``persistent``); as the
-    model says where they are empty. Raises ScenarioError where no ledger is described or runs.
+    model says where they are empty. Further *runs* have the seeds after *seed*, and give the table ``ranges``;
+    *progress* gets the share of them that is done. Raises ScenarioError where no ledger is described or runs.
     """
     for rate in items_of(rates):
         check_commands(rate, DURATION_S)
@@ -67,13 +81,27 @@ def ledger(
     case = replace(
         case, scenario=replace(case.scenario, data_plane=data_plane), model=replace(case.model, ledgers=ledgers)
     )
+    case = case.with_seed(seed)
+    once = partial(_run, case, name)
+    result, ranges = first_with_ranges(once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
+    result = replace(result, beginning=result.beginning and result.beginning.of_runs(runs, result.seed, "ledger"))
+    saturation = result.tables["ledger_saturation"]
+    if rates:
+        saturation = Table.stacked([saturation_sweep(series.channel, items_of(rates)) for series in result.ledgers])
+    return LedgerAnswer(result=result, saturation=saturation, ranges=ranges, runs=runs)
+
+
+def _run(case: Case, name: str, seed: int | None, *, progress: Callable[[float], None] | None) -> Result:
     result = simulate(case, seed=seed)
     if not result.ledgers:
         raise ScenarioError(name, "no orderer of its ledgers is in the manifests; add the manifests of Fabric")
-    if not rates:
-        return LedgerAnswer(result=result, saturation=result.tables["ledger_saturation"])
-    sweeps = [saturation_sweep(series.channel, items_of(rates)) for series in result.ledgers]
-    return LedgerAnswer(result=result, saturation=Table.stacked(sweeps))
+    if progress:
+        progress(1.0)
+    return result
+
+
+def _figures(result: Result) -> Figures:
+    return channel_figures(result.tables)
 
 
 def _check(argument: str, value: str, choices: tuple[str, ...]) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -12,10 +13,13 @@ import numpy as np
 from gxsim.dependencies.health import Health
 from gxsim.errors import Argument, ScenarioError
 from gxsim.observe.answer import Answer, by_name
+from gxsim.observe.ranges import Figures
+from gxsim.observe.request_ranges import path_figures
 from gxsim.observe.table import Table
 from gxsim.observe.traffic import capacity_of, compared_table, sweep_table, tables_of
 from gxsim.rng import Streams
 from gxsim.study.case import Input, load
+from gxsim.study.seeds import first_with_ranges
 from gxsim.study.simulate import simulate
 from gxsim.traffic.load_curve import load_curve
 from gxsim.traffic.run import Traffic, run_traffic
@@ -31,12 +35,16 @@ DELAYS = ("distance", "links")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PathsAnswer(Answer):
-    """``tables`` about the requests of the scenario of ``case``; ``traffic`` is what they were made from."""
+    """``tables`` about the requests of the scenario of ``case``; ``traffic`` is what they were made from.
+
+    Of several ``runs`` they are those of the first, with the table ``ranges`` of all.
+    """
 
     case: Case
     tables: Mapping[str, Table] = field()
     traffic: Traffic
     beginning: Beginning | None
+    runs: int = 1
 
 
 def paths(
@@ -45,17 +53,36 @@ def paths(
     delays: str = "",
     load_sweep: bool = False,
     seed: int | None = None,
+    runs: int = 1,
     progress: Callable[[float], None] | None = None,
 ) -> PathsAnswer:
     """Every request of *case* followed to its end: success, latency by region and phase, bottlenecks.
 
     *delays* between nodes are by ``distance``, by ``links`` or ``both``, which adds a table that compares them; as the
-    model says where it is empty. *load_sweep* adds the latency under a load that grows up to saturation. *progress* is
-    called with the part that is done, 0 to 1. Raises ScenarioError.
+    model says where it is empty. *load_sweep* adds the latency under a load that grows up to saturation. Further *runs*
+    have the following seeds, and give the table ``ranges``. *progress* is called with the part that is done, 0 to 1.
+    Raises ScenarioError.
     """
     case = load(case).with_seed(seed)
     case.check_names("traffic")
-    names = DELAYS if delays == "both" else (delays,)
+    once = partial(_run, case, delays=delays, load_sweep=load_sweep)
+    first, ranges = first_with_ranges(once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
+    tables = first.tables if ranges is None else {**first.tables, **by_name(ranges)}
+    started = first.beginning and first.beginning.of_runs(runs, case.scenario.seed, "paths")
+    return dataclasses.replace(first, tables=tables, beginning=started, runs=runs)
+
+
+def _figures(answer: PathsAnswer) -> Figures:
+    return path_figures(answer.tables)
+
+
+def _run(
+    case: Case, seed: int | None, *, delays: str, load_sweep: bool, progress: Callable[[float], None] | None
+) -> PathsAnswer:
+    """The first run, or a further one with its *seed*; that plays only what its figures need."""
+    case, names = case.with_seed(seed), DELAYS if delays == "both" else (delays,)
+    if seed is not None:
+        names, load_sweep = names[:1], False
     models = {name: _with_delays(case.model, name) for name in names}
     # Only the cluster is played here: the requests follow, and expectations about other data planes have no tables.
     scenario = dataclasses.replace(case.scenario, data_plane=(), expect=())

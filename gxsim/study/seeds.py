@@ -3,11 +3,15 @@
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import TypeVar
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.observe.ranges import Figures, range_table
+from gxsim.observe.table import Table
 
 T = TypeVar("T")
+Progress = Callable[[float], None]
 MOST_RUNS = 10_000
 
 
@@ -37,3 +41,25 @@ def further_runs(measure: Callable[[int], T], seed: int, runs: int) -> Iterator[
     finally:
         with warnings.catch_warnings(action="ignore"):  # of the runs that an error leaves undone
             results.close()
+
+
+def first_with_ranges(
+    answer: Callable[..., T], figures: Callable[[T], Figures], *, seed: int, runs: int, progress: Progress | None = None
+) -> tuple[T, Table | None]:
+    """The *answer* of the first of so many *runs*, and the table ``ranges`` of the *figures* of all; None for one run.
+
+    *answer* takes a seed, or None for the first run, which has *seed*, and ``progress``: that gets the share done.
+    """
+    check_runs(runs)
+    advance = progress or (lambda share: None)
+    with further_runs(partial(_figures, answer, figures), seed, runs) as others:
+        first = answer(None, progress=lambda share: advance(share / runs))
+        by_seed = {seed: figures(first)} if runs > 1 else {}
+        for own_seed, own in others:
+            by_seed[own_seed] = own
+            advance(len(by_seed) / runs)
+    return first, range_table(by_seed) if by_seed else None
+
+
+def _figures(answer: Callable[..., T], figures: Callable[[T], Figures], seed: int) -> Figures:
+    return figures(answer(seed, progress=None))
