@@ -109,8 +109,8 @@ class Timeline:
         touched, self._touched = state.touched[self._touched :], len(state.touched)
         published, self._published = state.published[self._published :], len(state.published)
         changed = [self._record(now, quantity, getattr(state, quantity), None) for quantity in NODE_QUANTITIES]
-        pods = None if everything else np.unique(np.array(touched + published, np.intp))
-        if pods is None or len(pods):
+        if everything or touched or published:
+            pods = None if everything else np.array(sorted({*touched, *published}), np.intp)
             changed += [self._record(now, quantity, getattr(state, quantity), pods) for quantity in POD_QUANTITIES]
         return any(changed)
 
@@ -120,7 +120,7 @@ class Timeline:
         if last is None or len(last) < len(column):
             last = self._last[quantity] = self._extended(quantity, last, column)
         if rows is None:
-            rows = np.flatnonzero(column != last[: len(column)])
+            rows = (column != last[: len(column)]).nonzero()[0]
         else:
             rows = rows[column[rows] != last[rows]]
         if not len(rows):

@@ -135,6 +135,7 @@ def whole(text: object) -> int:
     return math.ceil(read_quantity(text).value)
 
 
+@lru_cache(maxsize=4096)
 def format_quantity(value: Fraction | int, family: Family = "decimal") -> str:
     """Return the canonical spelling: no fraction digits, the largest suffix that loses nothing."""
     value = Fraction(value)

@@ -59,11 +59,13 @@ def default_fields(obj: dict[str, Any]) -> dict[str, Any]:
 def without_nulls(value: Any, *, null: str | None = None) -> Any:
     """Return a deep copy of plain data without the fields that are null."""
     if isinstance(value, dict):
-        return {
-            key: without_nulls(inner, null=_NULLS.get(key))
-            for key, inner in ((key, null if inner is None else inner) for key, inner in value.items())
-            if inner is not None
-        }
+        result = {}
+        for key, inner in value.items():
+            if isinstance(inner, (dict, list)):
+                result[key] = without_nulls(inner, null=_NULLS.get(key))
+            elif inner is not None or null is not None:
+                result[key] = null if inner is None else inner
+        return result
     if isinstance(value, list):
         return [without_nulls(inner) for inner in value]
     return value

@@ -67,6 +67,9 @@ class WorkQueue:
         if self._queue is None:
             self._queue = state.records.take(Queue, name=self.kind)
         queue = self._queue
+        has_news = queue.owners.seen != len(state.revised) or queue.pods.seen != len(state.touched)
+        if not (has_news or queue.busy_s or self.due_s <= now + TOLERANCE_S):
+            return []
         keys: dict[int, None] = {}
         for owner in queue.owners.news(state.revised):
             self._climb(state, owner, keys)

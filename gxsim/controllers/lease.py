@@ -43,9 +43,10 @@ class Leases:
         self.since_s[alive != self.alive] = now
         self.alive = alive.copy()
         online = alive & api_up
-        lost, back = self.online & ~online, online & ~self.online
-        self.phases_s[lost] = self._floor(now)[lost]
-        self.phases_s[back] = now
+        if (online != self.online).any():
+            lost, back = self.online & ~online, online & ~self.online
+            self.phases_s[lost] = self._floor(now)[lost]
+            self.phases_s[back] = now
         self.online = online
         self.informed = (self.informed | online | reads) & self.alive
 

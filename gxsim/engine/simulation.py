@@ -22,6 +22,7 @@ from gxsim.model.node import Taint
 from gxsim.rng import Streams
 from gxsim.scheduler.queue import Framework
 from gxsim.state import ClusterState, Owner
+from gxsim.state.invariants import Checker
 from gxsim.timeline import LevelKey, Timeline
 
 LOOK_S = 60.0  # how often a run that may end early looks whether it is over
@@ -65,6 +66,7 @@ class Simulation:
             settle=self.settle,
             domains=setup.model.failure_domains,
         )
+        self._checker = Checker(state)
         self._wake = self.env.event()
         self._taints: dict[tuple[int, Taint], float] = {}
         self._node_revision = -1
@@ -140,7 +142,7 @@ class Simulation:
                 break
         else:
             raise InvariantError(f"the controllers do not come to rest at {now} s")
-        self.state.check()
+        self._checker.check()
         self.timeline.record(now)
         for key, value in {**self.components.levels(now), **self._taint_levels()}.items():
             self.timeline.level(key, now, value)

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import lru_cache
 from typing import Literal
 
 from gxsim.model.pod import PodTemplate
@@ -69,10 +70,13 @@ class Datastore:
     source: str = "chosen: what most databases do"
     quorum: Quorum | None = None
 
+    def has_image(self, image_name: str) -> bool:
+        return any(fnmatchcase(image_name, pattern) for pattern in self.images)
+
     def runs_in(self, template: PodTemplate, image_name: str, *, has_volume: bool) -> bool:
         """Whether a container with this image in pods of *template*, each with a volume or without, is this program."""
         return (
-            any(fnmatchcase(image_name, pattern) for pattern in self.images)
+            self.has_image(image_name)
             and _has_labels(template, self.labels, self.other_labels)
             and (has_volume or not self.has_volume)
         )
@@ -328,9 +332,14 @@ def datastores_of(template: PodTemplate, *, has_volume: bool) -> Iterator[Datast
     """The datastores in pods of *template*, each with a volume or without, in the order of their containers."""
     for container in template.containers:
         if not container.name.endswith("-agent"):  # such as vault-agent, which has the image of the store it asks
-            for datastore in DATASTORES:
+            for datastore in _with_image(container.image_name):
                 if datastore.runs_in(template, container.image_name, has_volume=has_volume):
                     yield datastore
+
+
+@lru_cache(maxsize=1 << 12)
+def _with_image(image_name: str) -> tuple[Datastore, ...]:
+    return tuple(datastore for datastore in DATASTORES if datastore.has_image(image_name))
 
 
 def software_of(template: PodTemplate) -> Datastore:

@@ -72,9 +72,12 @@ class DiskPressure:
 
     def _collects_s(self, now: float) -> NDArray[np.float64]:
         """(nodes,) the next image collection that finds too much used and images that nothing uses."""
+        collects = self.leases.online & (self.disks.unused_image_bytes >= 1.0)
+        if not collects.any():
+            return np.full(len(collects), math.inf)
         falls_s = self.disks.falls_to_s(self._collected_below, now)
         collects_s = np.maximum(tick_s(self.image_gc_s, self.parameters.image_gc_period_s, falls_s), self._next_gc_s)
-        return np.where(self.leases.online & (self.disks.unused_image_bytes >= 1.0), collects_s, math.inf)
+        return np.where(collects, collects_s, math.inf)
 
     def _short_of_inodes(self) -> NDArray[np.bool_]:
         return 1.0 - self.disks.inodes_used < self.parameters.inodes_free

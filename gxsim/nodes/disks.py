@@ -236,6 +236,8 @@ class Disks:
 
     def advance(self, now: float) -> None:
         """End fills that have written everything, or that have met the end of the disk."""
+        if not any(fill.rate_bytes for fill in self._fills.values()):
+            return
         full = self.is_full(now)
         for fill in self._fills.values():
             if fill.rate_bytes and (self._ends_s(fill, now) <= now + TOLERANCE_S or full[fill.node]):

@@ -14,6 +14,8 @@ from gxsim.state import NO_OWNER, ClusterState, owner_name, root_of
 # do. A Deployment then replaces them one by one, which can break a spread constraint.
 START_SPREAD_S = 0.04
 
+_UNTIMED = PodTiming()
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartUp:
@@ -145,9 +147,7 @@ class Timings:
     def _pod_timing(self, template: PodTemplate) -> PodTiming:
         """The first PodTiming that is about pods of *template*."""
         namespace, labels, annotations = template.namespace, template.labels, template.annotations
-        return next(
-            (timing for timing in self.pod_timings if timing.selects(namespace, labels, annotations)), PodTiming()
-        )
+        return next((timing for timing in self.pod_timings if timing.selects(namespace, labels, annotations)), _UNTIMED)
 
     def gives_start(self, template: PodTemplate) -> bool:
         """Whether the Model says how long the containers of *template* take to start."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import Protocol
 
 from gxsim.controllers.admission import Admission, Refused
@@ -199,6 +200,12 @@ def _renamed(workload: Workload, names: dict[str, str]) -> Workload:
 
 def _moved(template: PodTemplate, names: dict[str, str]) -> PodTemplate:
     """*template* in its new namespace, with affinity terms that follow."""
+    return _moved_by(template, tuple(sorted(names.items())))
+
+
+@lru_cache(maxsize=1 << 12)  # each counting and each loss asks for the same copies; they share what is known of them
+def _moved_by(template: PodTemplate, renamed: tuple[tuple[str, str], ...]) -> PodTemplate:
+    names = dict(renamed)
 
     def follow(affinity: PodAffinity) -> PodAffinity:
         parts = (

@@ -16,6 +16,7 @@ import numpy as np
 
 from gxsim.controllers.attach_detach import AttachedVolumes
 from gxsim.controllers.disruption import covering, key
+from gxsim.dependencies.build import graph_of
 from gxsim.engine.simulation import Simulation
 from gxsim.loader.case import Case
 from gxsim.model.cluster import PodDisruptionBudget
@@ -219,6 +220,7 @@ class Runs:
 
     def play(self, seed: int, until_s: float) -> tuple[Timeline, float]:
         """One run until *until_s*, and the moment in it that all are aligned to."""
+        graph_of(self.start.state, self.start.case.model)  # once for all seeds
         start = self.start.with_seed(seed)
         run = simulation(start, start.state.copy(), Streams(seed), [*self._faults()])
         for change in self.changes:

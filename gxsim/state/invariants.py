@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -12,6 +13,26 @@ from gxsim.state.columns import PENDING, PHASE_RUNNING
 
 if TYPE_CHECKING:
     from gxsim.state.cluster_state import ClusterState
+
+CHECKED = attrgetter(  # all columns that ``check`` reads
+    *"pod_exists pod_node pod_phase pod_template pod_ready pod_running pod_stalled node_down node_kubelet_down".split(),
+    *"requested scored_requested template_requests template_scored".split(),
+)
+
+
+class Checker:
+    """Checks one state again and again; columns that are byte for byte what they were agree as they did."""
+
+    def __init__(self, state: ClusterState):
+        self._state = state
+        self._agreed: list[bytes] = []
+
+    def check(self) -> None:
+        """Raise InvariantError unless the columns agree with one another."""
+        columns = [column.tobytes() for column in CHECKED(self._state)]
+        if columns != self._agreed:
+            self._state.check()
+            self._agreed = columns
 
 
 def check(state: ClusterState) -> None:
