@@ -1,7 +1,18 @@
-"""Options of the test run."""
+"""Options of the test run, and what makes it quick."""
+
+import gc
+import os
 
 import pytest
+
+# As gxsim.cli.main has them for a command. With Python's own, looking for garbage is a third of the time of collecting.
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+gc.set_threshold(100_000, 20, 20)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rewrite", action="store_true", help="write the transcripts under testdata anew")
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()  # modules and tests stay to the end

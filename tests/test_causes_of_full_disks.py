@@ -15,7 +15,7 @@ def chain(path: Path, at: str) -> dict[str, dict[str, Any]]:
 
 
 def test_the_node_of_a_lost_standby_is_the_first_cause_of_what_its_wal_fills(tmp_path: Path) -> None:
-    rows = chain(scenario(tmp_path, replicated(), stop("b")), "13d")
+    rows = chain(scenario(tmp_path, replicated(), stop("b")), "292h")  # an hour after the first eviction
     assert list(rows)[-2:] == ["Disk/a", "Node/b"]
     assert "WAL kept for pg-1" in rows["Disk/a"]["why"]
 

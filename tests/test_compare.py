@@ -9,6 +9,7 @@ import gzip
 import json
 from collections import Counter
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -18,8 +19,11 @@ from typer.testing import CliRunner
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.export.anonymise import anonymised
+from gxsim.loader.case import Case
 from gxsim.model.origin import Origin
 from gxsim.plan.compare import AS_PREDICTED, DIFFERS, NOT_DECIDED, OTHERWISE, Comparison, compare
+from gxsim.plan.predicted_pods import PredictedPods, Runs
+from gxsim.study.case import case_of
 from tests.later_snapshots import (
     CHANGED_AT,
     drained,
@@ -37,6 +41,29 @@ FOLDER = Path(__file__).parent / "truth" / "snapshot"
 LOST, OTHER = json.loads((FOLDER / "about.json").read_text())["lostNode"], "srv1092158"
 TYPES = ("PodScheduled", "Initialized", "ContainersReady", "Ready")  # conditions of a pod
 Object = dict[str, Any]
+PREDICTIONS: dict[str, PredictedPods] = {}
+recorded_case = cache(case_of)
+
+
+@pytest.fixture(autouse=True)
+def shared(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Read each recording once, and predict once what follows from the same changes to the same first snapshot."""
+    predict = Runs.predicted
+
+    def read_once(path: Path | str, **options: Any) -> Case:
+        return (recorded_case if Path(path).parent == FOLDER else case_of)(path, **options)
+
+    def predict_once(runs: Runs) -> PredictedPods:
+        case, pair = runs.start.case, runs.pair
+        before = (*case.digests.values(), case.cluster.disruption_budgets, pair.left_out)
+        ended = [(ended, pod, pair.pods[pod] is None) for pod, ended in runs.ended.items()]
+        asked = repr((before, runs.changes, ended, pair.after.taken_unix_s))
+        if asked not in PREDICTIONS:
+            PREDICTIONS[asked] = predict(runs)
+        return copy.deepcopy(PREDICTIONS[asked])
+
+    monkeypatch.setattr("gxsim.plan.compare.case_of", read_once)
+    monkeypatch.setattr(Runs, "predicted", predict_once)
 
 
 def file(name: str) -> Path:

@@ -110,13 +110,13 @@ def test_a_wrong_number_of_runs_is_refused(tmp_path: Path, runs: int) -> None:
 
 
 def test_shares_of_time_agree_with_failure_and_repair_rates(tmp_path: Path) -> None:
-    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["b"]}, "mtbf": "45h", "mttr": "5h"}
-    files = [*shop(tmp_path, need("web", "db")), own(tmp_path, "Scenario", "s.json", horizon="90d", faults=[fault])]
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["b"]}, "mtbf": "4h30m", "mttr": "30m"}
+    files = [*shop(tmp_path, need("web", "db")), own(tmp_path, "Scenario", "s.json", horizon="9d", faults=[fault])]
     result = gxsim.run(files, runs=6)
     web = next(row for row in result.tables["uptime"].rows() if row["object"] == "shop/web")
     assert web["available_low_percent"] < web["available_mean_percent"] < web["available_high_percent"]
     assert web["available_mean_percent"] == pytest.approx(90, abs=2)
-    assert "% of these 90d, " in headline(result)
+    assert "% of these 9d, " in headline(result)
 
 
 @pytest.mark.parametrize(("percent", "text"), [(100, "100"), (99.5432, "99.54"), (99.99712, "99.9971"), (75.2, "75")])

@@ -1,12 +1,13 @@
 """``run``, ``lose``, ``survive`` and ``explain`` ask one graph: the same Services fail, with the same first cause."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 import gxsim
-from gxsim.study.play import node_stop
+from gxsim.study.play import Future, Loss, Start, node_stop, play
 
 USERS = Path(__file__).parents[2] / "shared/review/cases/users"
 
@@ -15,7 +16,22 @@ def causes(rows) -> dict[str, tuple[str, str]]:
     return {row["object"]: (row["state"], row["first_cause"]) for row in rows if row["kind"] == "Service"}
 
 
+@pytest.fixture
+def shared_futures(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Questions about the Services of one run need not play it again for each."""
+    futures: dict[str, list[Future]] = {}
+
+    def play_once(start: Start, changes: tuple, losses: list[Loss]) -> Iterator[Future]:
+        asked = repr((changes, losses))
+        if asked not in futures:
+            futures[asked] = list(play(start, changes, losses))
+        return iter(futures[asked])
+
+    monkeypatch.setattr("gxsim.plan.explain_failure.play", play_once)
+
+
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_futures")
 @pytest.mark.parametrize(
     "files", [["gx"], [USERS / name for name in ("cluster.yaml", "rs.yaml", "pods.yaml")]], ids=["gx", "users"]
 )

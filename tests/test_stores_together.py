@@ -67,6 +67,7 @@ def scenario(
     args: str = "[]",
     disk: str = "160Gi",
     more: str = "",
+    horizon: str = "14d",
 ) -> Path:
     """A primary on the node a and its standby on b."""
     resources = {"cpu": "8", "memory": "32Gi", "pods": "110"} | ({"ephemeral-storage": disk} if disk else {})
@@ -81,7 +82,7 @@ def scenario(
     ]
     objects = CLUSTER.replace("IMAGE", image).replace("ARGS", args)
     (folder / "cluster.yaml").write_text("\n---\n".join(filter(None, [yaml.safe_dump_all(nodes), more, objects])))
-    own = {"manifests": ["cluster.yaml"], "model": "Model.yaml", "horizon": "14d", "faults": list(faults)}
+    own = {"manifests": ["cluster.yaml"], "model": "Model.yaml", "horizon": horizon, "faults": list(faults)}
     for kind, spec in (("Model", model), ("Scenario", own)):
         document = {"apiVersion": "gxsim/v1alpha1", "kind": kind, "metadata": {"name": "test"}, "spec": spec}
         (folder / f"{kind}.yaml").write_text(yaml.safe_dump(document))
@@ -101,7 +102,7 @@ def first(answer: Any, table: str, **where: str) -> dict[str, Any]:
 
 
 def test_the_slot_of_a_lost_standby_fills_the_disk_of_the_primary(tmp_path: Path) -> None:
-    disk = first(gxsim.run(scenario(tmp_path, replicated(), stop("b"))), "disks", node="a")
+    disk = first(gxsim.run(scenario(tmp_path, replicated(), stop("b"), horizon="292h")), "disks", node="a")
     assert disk["pressure_from_s"] == pytest.approx((1 + (0.95 * 160 - 18.5) / 12) * DAY_S, abs=60)
 
 

@@ -8,8 +8,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parent.parent
 PACKAGE = ROOT / "gxsim"
+FILES = sorted(PACKAGE.rglob("*.py"))
 ORDER = (
     "version errors units whole_files kernels rng model api state timeline scheduler loader controllers nodes "
     "consensus dependencies engine traffic storage observe fabric study plan recordings export report cli"
@@ -46,9 +49,9 @@ def parsed(path: Path) -> Source:
     return Source(str(path.relative_to(ROOT)), unit, tree, tuple(ast.walk(tree)))
 
 
-FILES = sorted(PACKAGE.rglob("*.py"))
-SOURCES = [parsed(path) for path in FILES]
-MODULES = {source.module for source in SOURCES}
+@pytest.fixture(scope="module")
+def sources() -> list[Source]:
+    return [parsed(path) for path in FILES]
 
 
 def imports(nodes: tuple[ast.AST, ...]) -> Iterator[str]:
@@ -59,14 +62,14 @@ def imports(nodes: tuple[ast.AST, ...]) -> Iterator[str]:
             yield node.module
 
 
-def imported_modules(source: Source) -> set[str]:
-    """Modules of gxsim that the file imports anywhere, for types and inside functions too."""
+def imported_modules(source: Source, modules: set[str]) -> set[str]:
+    """Those of *modules* that the file imports anywhere, for types and inside functions too."""
     names = {alias.name for node in source.nodes if isinstance(node, ast.Import) for alias in node.names}
     for node in source.nodes:
         if isinstance(node, ast.ImportFrom) and node.module:
             members = {f"{node.module}.{alias.name}" for alias in node.names}
-            names |= {member if member in MODULES else node.module for member in members}
-    return names & MODULES
+            names |= {member if member in modules else node.module for member in members}
+    return names & modules
 
 
 def imports_at_run_time(tree: ast.Module) -> Iterator[str]:
@@ -82,10 +85,10 @@ def calls(source: Source) -> Iterator[tuple[str, str]]:
             yield f"{source.path}:{node.lineno}", ast.unparse(node.func)
 
 
-def test_units_import_only_what_stands_before_them():
+def test_units_import_only_what_stands_before_them(sources):
     offenders = [
         f"{source.path}: {source.unit} may not import {module}"
-        for source in SOURCES
+        for source in sources
         if source.unit not in FREE
         for module in imports_at_run_time(source.tree)
         if module.startswith("gxsim.") and ORDER.index(module.split(".")[1]) > ORDER.index(source.unit)
@@ -93,9 +96,10 @@ def test_units_import_only_what_stands_before_them():
     assert not offenders, "\n".join(offenders)
 
 
-def test_no_module_imports_itself_through_others():
+def test_no_module_imports_itself_through_others(sources):
     """Imports for types and inside functions count too: they only hide that modules depend on each other."""
-    graph = {source.module: imported_modules(source) for source in SOURCES}
+    modules = {source.module for source in sources}
+    graph = {source.module: imported_modules(source, modules) for source in sources}
     for module, imported in CYCLES:
         graph[module].remove(imported)  # fails for an exception that is no longer needed
     try:
@@ -104,11 +108,11 @@ def test_no_module_imports_itself_through_others():
         raise AssertionError(" is imported by ".join(error.args[1])) from None
 
 
-def test_kernels_import_numpy_only():
+def test_kernels_import_numpy_only(sources):
     allowed = {"numpy"} | sys.stdlib_module_names
     offenders = [
         f"{source.path}: {module}"
-        for source in SOURCES
+        for source in sources
         if source.unit == "kernels"
         for module in imports(source.nodes)
         if module.split(".")[0] not in allowed and not module.startswith("gxsim.kernels")
@@ -116,20 +120,20 @@ def test_kernels_import_numpy_only():
     assert not offenders, "\n".join(offenders)
 
 
-def test_each_library_has_its_package():
+def test_each_library_has_its_package(sources):
     offenders = [
         f"{source.path}: {module} is for {ONLY_IN[module.split('.')[0]]} only"
-        for source in SOURCES
+        for source in sources
         for module in imports(source.nodes)
         if ONLY_IN.get(module.split(".")[0], source.unit) != source.unit
     ]
     assert not offenders, "\n".join(offenders)
 
 
-def test_engine_and_observers_meet_in_the_timeline_only():
+def test_engine_and_observers_meet_in_the_timeline_only(sources):
     offenders = [
         f"{source.path}: {module}"
-        for source in SOURCES
+        for source in sources
         if source.unit in ("traffic", "storage", "observe", "fabric")
         for module in imports(source.nodes)
         if module.startswith("gxsim.engine")
@@ -137,13 +141,13 @@ def test_engine_and_observers_meet_in_the_timeline_only():
     assert not offenders, "\n".join(offenders)
 
 
-def test_observers_only_read():
+def test_observers_only_read(sources):
     """What simulates, schedules or draws belongs to the package that does that; observers get the result."""
     acting = ("gxsim.scheduler", "gxsim.controllers.admission", "gxsim.rng", "gxsim.traffic.run")
     acting += ("gxsim.traffic.load_curve", "gxsim.consensus.failover", "gxsim.consensus.group")
     offenders = [
         f"{source.path}: {module}"
-        for source in SOURCES
+        for source in sources
         if source.unit == "observe"
         for module in imports_at_run_time(source.tree)
         if module.startswith(acting)
@@ -151,11 +155,11 @@ def test_observers_only_read():
     assert not offenders, "\n".join(offenders)
 
 
-def test_functions_read_a_run_from_its_timeline_alone():
+def test_functions_read_a_run_from_its_timeline_alone(sources):
     """The state that they would get beside it may be that of another run, or of another moment."""
     offenders = [
         f"{source.path}:{node.lineno}: {node.name}"
-        for source in SOURCES
+        for source in sources
         if source.unit != "engine"
         for node in source.nodes
         if isinstance(node, ast.FunctionDef)
@@ -165,23 +169,23 @@ def test_functions_read_a_run_from_its_timeline_alone():
     assert not offenders, "\n".join(offenders)
 
 
-def test_banned_calls_are_absent():
-    banned = [(source.path, place, name) for source in SOURCES for place, name in calls(source) if name in BANNED]
+def test_banned_calls_are_absent(sources):
+    banned = [(source.path, place, name) for source in sources for place, name in calls(source) if name in BANNED]
     offenders = [f"{place}: {name}()" for path, place, name in banned if (path, name) not in ALLOWED]
     assert not offenders, "\n".join(offenders)
 
 
-def test_only_commands_print():
+def test_only_commands_print(sources):
     offenders = [
-        place for source in SOURCES if source.unit != "cli" for place, name in calls(source) if name == "print"
+        place for source in sources if source.unit != "cli" for place, name in calls(source) if name == "print"
     ]
     assert not offenders, "\n".join(offenders)
 
 
-def test_random_numbers_come_from_named_streams():
+def test_random_numbers_come_from_named_streams(sources):
     drawn = re.compile(rf"(np|numpy)\.random\.({'|'.join(DRAWS)})")
-    offenders = [f"{place}: {name}()" for source in SOURCES for place, name in calls(source) if drawn.fullmatch(name)]
-    offenders += [source.path for source in SOURCES if "random" in {m.split(".")[0] for m in imports(source.nodes)}]
+    offenders = [f"{place}: {name}()" for source in sources for place, name in calls(source) if drawn.fullmatch(name)]
+    offenders += [source.path for source in sources if "random" in {m.split(".")[0] for m in imports(source.nodes)}]
     assert not offenders, "\n".join(offenders)
 
 
@@ -196,6 +200,6 @@ def test_no_word_that_does_not_belong():
     assert not offenders, "\n".join(offenders)
 
 
-def test_every_module_says_what_it_is():
-    offenders = [source.path for source in SOURCES if not ast.get_docstring(source.tree)]
+def test_every_module_says_what_it_is(sources):
+    offenders = [source.path for source in sources if not ast.get_docstring(source.tree)]
     assert not offenders, "\n".join(offenders)
