@@ -61,7 +61,7 @@ def test_the_stated_figure_is_what_the_explanations_leave_and_is_high_enough() -
     (stated,) = re.findall(r"not blind: ([\d.]+) %\*\*, ([\d,]+) of ([\d,]+) checks", EXPLANATIONS.read_text())
     percent, agreed, total = (float(number.replace(",", "")) for number in stated)
     assert total - agreed == sum(map(explained, NAMES))
-    assert percent == round(100 * agreed / total, 2) >= 96.97
+    assert percent == round(100 * agreed / total, 2) >= 97
 
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name.startswith("g_")])

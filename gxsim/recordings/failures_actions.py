@@ -170,7 +170,7 @@ def _untaint(stage: Stage, action: Action) -> None:
 
 
 def _drain(stage: Stage, action: Action) -> None:
-    """Cordon now, and evict when kubectl said that it asks for the first eviction."""
+    """Cordon now, and evict when kubectl said that it asks for the first eviction, or that it held one back."""
     node = stage.node(action.node)
     stage.sim.begin(DRAIN, node)
     drain = stage.sim.components.evictions.drains.get(node)
@@ -178,6 +178,11 @@ def _drain(stage: Stage, action: Action) -> None:
         return
     waits_s = _printed_s(stage.recording.run.events, action.node, stage.recorded_s, "evicting pod") - stage.recorded_s
     drain.next_try_s = {pod: try_s + waits_s + EVICTION_WRITES * WRITE_S for pod, try_s in drain.next_try_s.items()}
+    for pod in drain.next_try_s:
+        request = f"/pods/{stage.sim.state.pod_names[pod]}/eviction"  # ends the line about client-side throttling
+        lines = (e for e in stage.recording.run.events if e.kind == "Drain" and e.what.endswith(request))
+        if line := next((line for line in lines if line.t_ms / 1000 >= stage.recorded_s), None):
+            drain.next_try_s[pod] = stage.now + line.t_ms / 1000 - stage.recorded_s + EVICTION_WRITES * WRITE_S
     if action.timeoutSeconds:
         drain.gives_up_s = stage.now + action.timeoutSeconds
 
