@@ -13,6 +13,7 @@ import numpy as np
 from gxsim.dependencies.graph import DNS, NODE, PATH, SERVICE, Dependency, Graph, Vertex, service_vertex
 from gxsim.dependencies.own_states import OwnStates, during
 from gxsim.dependencies.paths import caller_of, looked_up
+from gxsim.dependencies.reach import Reach
 from gxsim.dependencies.states import FAILING, FAILS, MAY_FAIL, WORKING, WORKS, States, Steps, on_one_grid, worst
 from gxsim.model.model import Model
 from gxsim.state import PENDING
@@ -20,29 +21,36 @@ from gxsim.state.degradation import Degradation
 
 
 class Severed(NamedTuple):
-    """The partition *cut* leaves a workload no way to a Service while *steps* say that it fails."""
+    """The partition *cut* leaves a workload no way to what it needs while *steps* say that it fails.
+
+    While it does not fail *directly*, too, it reaches pods of that, and those lack what they need in turn.
+    """
 
     cut: Degradation
     steps: Steps
+    directly: Steps
 
 
-def severed_dependencies(own: OwnStates, model: Model) -> dict[Dependency, list[Severed]]:
-    """The dependencies of which no answering pod of the source reaches one of the target, at some time."""
+def reaches(own: OwnStates) -> list[Reach]:
+    """What pods reach during each partition between some and others."""
+    return [Reach(own, cut) for cut in own.timeline.degradations if cut.is_partial]
+
+
+def severed_dependencies(own: OwnStates, model: Model, cuts: Sequence[Reach]) -> dict[Dependency, list[Severed]]:
+    """The dependencies of which no answering pod of the source reaches the target, at some time."""
     severed: dict[Dependency, list[Severed]] = {}
-    cuts, graph = [cut for cut in own.timeline.degradations if cut.is_partial], own.graph
-    for dependency in graph.dependencies if cuts else ():
-        target = graph.called(dependency.target)
-        for caller, cut in product(_callers(graph, model, dependency) if target.kind == SERVICE else (), cuts):
-            steps = _severed(own, own.pods(caller), target, cut)
+    for dependency in own.graph.dependencies if cuts else ():
+        for caller, reach in product(_callers(own.graph, model, dependency), cuts):
+            steps = reach.severed(own.pods(caller), dependency)
             if steps.states.any():
-                severed.setdefault(dependency, []).append(Severed(cut, steps))
+                directly = reach.severed(own.pods(caller), dependency, directly=True)
+                severed.setdefault(dependency, []).append(Severed(reach.cut, steps, directly))
     return severed
 
 
-def cut_from_dns(own: OwnStates, pod: int) -> Steps:
+def cut_from_dns(cuts: Sequence[Reach], pod: int) -> Steps:
     """It fails while a partition keeps *pod* from all pods of DNS that answer."""
-    cuts = (cut for cut in own.timeline.degradations if cut.is_partial)
-    return worst(*(_severed(own, [pod], own.graph.called(DNS), cut) for cut in cuts))
+    return worst(*(reach.severed([pod], Dependency(source=DNS, target=DNS)) for reach in cuts))
 
 
 def _callers(graph: Graph, model: Model, dependency: Dependency) -> list[Vertex]:
@@ -52,19 +60,6 @@ def _callers(graph: Graph, model: Model, dependency: Dependency) -> list[Vertex]
         path = next(path for path in model.paths if path.name == source.name)
         return [service_vertex(caller_of(path, step)) for step in looked_up(model, path)]
     return [source] if source in graph.workloads else []
-
-
-def _severed(own: OwnStates, pods_of_caller: Sequence[int], service: Vertex, cut: Degradation) -> Steps:
-    callers, called = np.array(pods_of_caller, np.intp), np.array(own.pods(service), np.intp)
-    apart = cut.separates(own.state.pod_node, callers, called)
-    if not apart.any():
-        return WORKING
-    serving = own.timeline.changes("pod_serving")
-    pods = [Steps.of(*serving.of(pod)) for pod in (*callers, *called)]
-    times_s, states = on_one_grid([during(cut.begin_s, cut.end_s, FAILS), *pods])
-    lasts, calling, answering = states[0] > 0, states[1 : 1 + len(callers)] > 0, states[1 + len(callers) :] > 0
-    has_way = ((~apart).astype(int) @ answering * calling).any(axis=0)
-    return Steps.of(times_s, np.where(lasts & calling.any(axis=0) & answering.any(axis=0) & ~has_way, FAILS, WORKS))
 
 
 def caps_of_paths(own: OwnStates) -> dict[Vertex, Steps]:

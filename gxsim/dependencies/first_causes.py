@@ -139,9 +139,12 @@ class FirstCauses:
         return -int(target.at(time_s)), target.since_s(time_s), bool(self.own(dependency.target).at(time_s) != FAILS)
 
     def _through(self, dependency: Dependency, time_s: float, text: str) -> _Next:
-        cut = self.health.cut(dependency, time_s)
-        if cut is not None and self.states.of(dependency.target).at(time_s) != FAILS:
-            return _Next(f"{text}, from which it is cut off", Vertex(LINK, "", cut.fault), time_s, dependency)
+        severed = self.health.cut(dependency, time_s)
+        if severed is not None and self.states.of(dependency.target).at(time_s) != FAILS:
+            is_direct = severed.directly.at(time_s) == FAILS
+            how = "from which it is cut off" if is_direct else "whose pods on its side lack what they need"
+            how = "which has no majority on its side" if dependency.target.kind == GROUP else how
+            return _Next(f"{text}, {how}", Vertex(LINK, "", severed.cut.fault), time_s, dependency)
         return _Next(text, dependency.target, time_s, dependency)
 
     # ---- what fails by itself -----------------------------------------------------------------------------------

@@ -149,9 +149,17 @@ class Graph:
         """What has a dependency on *vertex*."""
         return self._needed_by.get(vertex, [])
 
-    def called(self, target: Vertex) -> Vertex:
-        """The Service to which what needs *target* connects, where that is DNS; else *target* itself."""
-        return next((need.target for need in self.needs(DNS)), target) if target == DNS else target
+    def called(self, dependency: Dependency) -> tuple[Vertex, tuple[str, ...]]:
+        """To what the source of *dependency* connects, and to which pods of that (none: any).
+
+        That is its target, or the Service behind it where it is DNS or an ExternalName.
+        """
+        target, pods, seen = dependency.target, dependency.pods, set[Vertex]()
+        while target not in seen and (target == DNS or target.kind == SERVICE):
+            seen.add(target)
+            for need in (need for need in self.needs(target) if need.target.kind == SERVICE):
+                target, pods = need.target, need.pods
+        return target, pods
 
     def looks_up(self, workload: Vertex) -> bool:
         """Whether the pods of *workload* ask the cluster's DNS for what they call."""

@@ -7,16 +7,17 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.dependencies.build import graph_of
-from gxsim.dependencies.cuts import Severed, caps_of_paths, severed_dependencies
+from gxsim.dependencies.cuts import Severed, caps_of_paths, reaches, severed_dependencies
 from gxsim.dependencies.endpoints import ServiceSeries, service_series
 from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, LINK, Dependency, Vertex
 from gxsim.dependencies.kept_connections import with_kept_connections
 from gxsim.dependencies.own_states import OwnStates
+from gxsim.dependencies.reach import Reach
 from gxsim.dependencies.states import FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
 from gxsim.kernels.intervals import durations
 from gxsim.kernels.uptime import Windows, windows_of
 from gxsim.model.model import Model
-from gxsim.state.degradation import LINK_ACTIONS, Degradation
+from gxsim.state.degradation import LINK_ACTIONS
 from gxsim.timeline import Timeline
 
 
@@ -73,9 +74,9 @@ class Health:
         lasts_s = durations(np.maximum(times_s, from_s), self.timeline.horizon_s)
         return float(lasts_s[(needs == FAILS) & (own != FAILS)].sum())
 
-    def cut(self, dependency: Dependency, time_s: float) -> Degradation | None:
+    def cut(self, dependency: Dependency, time_s: float) -> Severed | None:
         """The partition that keeps the source of *dependency* from its target at *time_s*."""
-        return next((one.cut for one in self._severed.get(dependency, ()) if one.steps.at(time_s) == FAILS), None)
+        return next((one for one in self._severed.get(dependency, ()) if one.steps.at(time_s) == FAILS), None)
 
     @cached_property
     def unplayed(self) -> States:
@@ -93,7 +94,12 @@ class Health:
 
     @cached_property
     def _severed(self) -> dict[Dependency, list[Severed]]:
-        return severed_dependencies(self.own, self.model)
+        return severed_dependencies(self.own, self.model, self.reaches)
+
+    @cached_property
+    def reaches(self) -> list[Reach]:
+        """What pods reach during each partition between some and others."""
+        return reaches(self.own)
 
 
 def _windows(steps: Steps) -> Windows:

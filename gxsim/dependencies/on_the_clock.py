@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.consensus.members import members_up
+from gxsim.consensus.members import member_pods, members_up, nodes_of_voters
 from gxsim.controllers.informer import TOLERANCE_S
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import (
@@ -24,18 +24,21 @@ from gxsim.dependencies.graph import (
     group_vertex,
     grouped,
 )
+from gxsim.dependencies.reach import Places, served_by_majority, together
 from gxsim.dependencies.states import FAILING, FAILS, PROPAGATING, WORKING, States
 from gxsim.dependencies.stores import member_count, stores, voting_groups
 from gxsim.dependencies.workloads import TO_AN_END, workloads_of_pods
 from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
 from gxsim.model.needs import ALIVE, READY, START
-from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, ClusterState, Event, roots
+from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, PENDING, ClusterState, Event, roots
 from gxsim.state.columns import AT_EACH_START, IN_INIT_CONTAINER, NO_WAIT, Unmet
 from gxsim.state.control_plane import FailingServices
+from gxsim.state.degradation import OUTSIDE
 from gxsim.state.selection import selected
 
 Pods = NDArray[np.intp]
+LOOKUP = Dependency(source=DNS, target=DNS)  # of any pod
 
 
 @dataclass(slots=True)
@@ -147,7 +150,7 @@ class NeedsOfPods:
             return
         for pods in (self._pods[workload] for workload in self._looking_up):
             for pod in pods[state.pod_exists[pods]].tolist():
-                if not has_failed and not self._is_cut(state, pod, DNS, serving):
+                if not has_failed and not self._is_cut(state, pod, LOOKUP, serving):
                     self.unconnected.discard(pod)
                 elif not state.pod_running[pod] or 0 < now == state.pod_started_s[pod]:
                     self.unconnected.add(pod)
@@ -166,6 +169,8 @@ class NeedsOfPods:
         for vertex in (*self._watched, *self._acting):
             if vertex.kind == SERVICE and vertex.key in self._services:
                 self._pods[vertex] = np.flatnonzero(selected(state, self._services[vertex.key]))
+            elif vertex in self._groups:
+                self._pods[vertex] = np.flatnonzero(member_pods(state, self._groups[vertex]))
             elif vertex in self._stores:
                 self._pods[vertex] = np.flatnonzero(np.isin(roots(state), self._stores[vertex].voters))
             else:
@@ -236,14 +241,14 @@ class NeedsOfPods:
 
     def _is_lost(self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
         """Whether *pod* does not reach the target, or DNS where it has to look the target up."""
-        targets = [dependency.target]
+        needs = [dependency]
         behind = self._pods[dependency.target].tolist() if dependency.pods else []
         named = [other for other in behind if state.pod_names[other] in dependency.pods]
         if named and not np.isin(named, self._endpoints(state, dependency.target, serving)).any():
             return True
         if dependency.source in self._looking_up and dependency.target.kind in (SERVICE, *HOSTS):
-            targets += [] if self._has_connection(state, pod, dependency) else [DNS]
-        return any(self._has_failed(target) or self._is_cut(state, pod, target, serving) for target in targets)
+            needs += [] if self._has_connection(state, pod, dependency) else [LOOKUP]
+        return any(self._has_failed(need.target) or self._is_cut(state, pod, need, serving) for need in needs)
 
     def _has_connection(self, state: ClusterState, pod: int, dependency: Dependency) -> bool:
         """Whether *pod* can do without a lookup for *dependency*; a probe that fails has no open connection."""
@@ -253,14 +258,35 @@ class NeedsOfPods:
             return bool(state.details.pod_unalive_s[pod] == np.inf) and pod not in self.unconnected
         return dependency.ends_after_s is None or pod not in self.unconnected
 
-    def _is_cut(self, state: ClusterState, pod: int, target: Vertex, serving: NDArray[np.bool_]) -> bool:
-        """Whether a partition between pods keeps *pod* from all endpoints of *target*."""
+    def _is_cut(self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
+        """Whether a partition between pods keeps *pod* from all endpoints of the target, or from its majority."""
         cuts = [cut for cut in state.degradations.open if cut.is_partial]
-        target = self.graph.called(target)
-        if not cuts or target.kind != SERVICE or target.key not in self._services:
+        if not cuts:
+            return False
+        target, names = self.graph.called(dependency)
+        caller = Places(state.pod_node[[pod]], np.array([pod]))
+        if target in self._groups or target in self._stores:
+            members, needed = self._voters(state, target, serving)
+            up = np.ones((len(members.pod), 1), bool)
+            has_majority = (served_by_majority(cut, caller, members, up, needed).all() for cut in cuts)
+            return bool(serving[pod] or pod not in self._pods[target]) and len(up) > 0 and not all(has_majority)
+        if target.kind != SERVICE or target.key not in self._services or target not in self._pods:
             return False
         called = self._endpoints(state, target, serving)
-        return len(called) > 0 and any(cut.separates(state.pod_node, np.array([pod]), called).all() for cut in cuts)
+        called = np.array([other for other in called if state.pod_names[other] in names] or called, np.intp)
+        places = Places(state.pod_node[called], called)
+        return len(called) > 0 and not all(together(cut, caller, places).any() for cut in cuts)
+
+    def _voters(self, state: ClusterState, group: Vertex, serving: NDArray[np.bool_]) -> tuple[Places, int]:
+        """The members of *group* in the cluster that are up, and how many of them make a majority."""
+        pods = self._pods[group][serving[self._pods[group]]]
+        if group not in self._groups:
+            return Places(state.pod_node[pods], pods), int(majority(member_count(state, self._stores[group])))
+        nodes, voters = nodes_of_voters(state, self._groups[group])
+        if self._groups[group].namespace:
+            return Places(state.pod_node[pods], pods), int(majority(voters))
+        inside = np.array([node for node in nodes if node != PENDING], np.intp)
+        return Places(inside, np.full(len(inside), OUTSIDE)), int(majority(voters)) - self._groups[group].outside
 
     def _end(self, state: ClusterState, now: float) -> bool:
         due = sorted(pod for pod, (time_s, _) in self.ends.items() if time_s <= now + TOLERANCE_S)

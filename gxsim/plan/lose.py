@@ -46,7 +46,14 @@ from gxsim.plan.loss import BEGIN_S, LOOK_S, PlayedLoss, faults_of, horizon_s
 from gxsim.plan.loss_answer import LossAnswer
 from gxsim.plan.loss_reasons import Reasons
 from gxsim.plan.lost_data import LostData
-from gxsim.plan.majorities import LOST_MAJORITIES, LOST_VOTERS, lost_majorities, lost_voters, with_hanging_volumes
+from gxsim.plan.majorities import (
+    LOST_MAJORITIES,
+    LOST_VOTERS,
+    callers_of_groups,
+    lost_majorities,
+    lost_voters,
+    with_hanging_volumes,
+)
 from gxsim.plan.out_of_memory import out_of_memory
 from gxsim.plan.roles import back_earlier
 from gxsim.plan.starting import expected
@@ -266,6 +273,7 @@ class _Answer:
             },
             anyway=anyway,
             failing_objects=failing,
+            callers_of_groups=callers_of_groups(self.loss.health),
             afterwards=self._afterwards(failing, workloads, alone),
             outlasting=self._outlasting(failing, services),
             returns=self._returns(),

@@ -41,6 +41,7 @@ class LossAnswer(Answer):
     services: Table
     workloads: Table
     failing_objects: Table
+    callers_of_groups: frozenset[str]  # workloads that are stated to need a consensus group, and are no members
     afterwards: Mapping[str, str]  # what keeps Services and workloads down once the loss is over, by name
     outlasting: Mapping[str, str]  # why Services go on failing once they have a ready endpoint again, by name
     returns: Table  # the order in which things come back, where most nodes are lost for a time

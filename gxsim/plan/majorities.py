@@ -8,7 +8,7 @@ import numpy as np
 from gxsim.consensus.lost_voters import VOTER_LOST, voter_logs, voter_of
 from gxsim.consensus.members import member_pods
 from gxsim.dependencies.endpoints import ServiceSeries, since
-from gxsim.dependencies.graph import group_vertex
+from gxsim.dependencies.graph import FROM_MODEL, GROUP, group_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.own_states import Votes
 from gxsim.dependencies.stores import Store, claims_on, group_of, has_several, stores
@@ -89,6 +89,13 @@ def lost_majorities(health: Health, lost_s: float) -> Table:
                 }
             )
     return LOST_MAJORITIES.table(rows)
+
+
+def callers_of_groups(health: Health) -> frozenset[str]:
+    """The workloads that a Model says need a consensus group of which they are no members, as chains write them."""
+    stated = (d for d in health.graph.dependencies if d.target.kind == GROUP and d.origin == FROM_MODEL)
+    pods = health.own.pods
+    return frozenset(d.source.written for d in stated if set(pods(d.source)).isdisjoint(pods(d.target)))
 
 
 def _since(votes: Votes, time_s: float) -> ServiceSeries:

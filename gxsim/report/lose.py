@@ -11,7 +11,7 @@ from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.loader.servers import run_outside
 from gxsim.loader.targets import DOMAIN, KINDS
 from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS
-from gxsim.observe.health import FAILING
+from gxsim.observe.health import FAILING, chain_of
 from gxsim.observe.ranges import DETECTED, NO_ENDPOINT, NO_POD, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.table import Table
 from gxsim.plan.lose import LossAnswer
@@ -188,9 +188,13 @@ def _users(answer: LossAnswer) -> list[str]:
 
 
 def _beside_stores(answer: LossAnswer) -> Table:
-    """What fails, without the members and users of stores that have a sentence of their own."""
+    """What fails, without the members of stores that have a sentence of their own, and those on their volumes."""
     stores = {group_vertex(name).written for name in answer.lost_majorities.columns["group"]}
-    return FAILING.table(row for row in answer.failing_objects.rows() if row["needs"] not in stores)
+    return FAILING.table(
+        row
+        for row in answer.failing_objects.rows()
+        if row["needs"] not in stores or answer.callers_of_groups.intersection(chain_of(row)[:2])
+    )
 
 
 def _lost_rows(answer: LossAnswer) -> list[tuple[str, str, str]]:

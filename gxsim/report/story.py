@@ -13,6 +13,7 @@ from gxsim.model.fault import Fault, FaultSelector
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
 from gxsim.observe.expectations import Verdict
 from gxsim.observe.jobs import run_time_assumption
+from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.rollouts import Stall, stalled_rollouts
 from gxsim.observe.table import Table
@@ -319,7 +320,10 @@ def _pods(tables: Tables) -> str:
     outcomes = Counter(tables["pods"].columns["outcome"])
     if not outcomes:
         return ""
-    total = sum(outcomes.values())
+    total, pods = sum(outcomes.values()), len(set(map(key_of_pod, tables["pods"].rows())))
+    if pods < total:
+        counts = [f"{count} {PAST[outcome]}" for outcome, count in outcomes.most_common()]
+        return f"of {total} losses of {counted(pods, 'pod')} {listed(counts, most=6)}"
     if len(outcomes) == 1:
         return f"{'the' if total == 1 else 'all'} {counted(total, 'lost pod')} {PAST[next(iter(outcomes))]}"
     counts = [f"{count} {PAST[outcome]}" for outcome, count in outcomes.most_common()]

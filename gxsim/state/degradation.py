@@ -57,11 +57,6 @@ class Degradation:
         """Whether it is a partition between some nodes or pods and others, and not between them and everything."""
         return self.severs and self.far is not None
 
-    def separates(self, pod_node: NDArray, callers: NDArray, called: NDArray) -> NDArray[np.bool_]:
-        """(callers, called) True where it acts on a call or its answer; *pod_node* has the node of each pod."""
-        ends = (pod_node[callers][:, None], callers[:, None]), (pod_node[called][None], called[None])
-        return self.meets(*ends[0], *ends[1]) | self.meets(*ends[1], *ends[0])
-
     def lasts(self, at_s: NDArray) -> NDArray[np.bool_]:
         """Where it is open; its begin is part of it, its end is not."""
         return (self.begin_s <= at_s) & (at_s < self.end_s)
