@@ -68,3 +68,10 @@ def test_lose_names_the_caller_of_a_store_without_its_majority(tmp_path: Path) -
 def test_restarts_of_one_pod_are_not_counted_as_pods(tmp_path: Path) -> None:
     files = shop(tmp_path, need("web", "db", "alive"), livenessProbe=PROBE)
     assert " losses of 2 pods " in headline(gxsim.run(scenario(files, stop("b"))))
+
+
+@pytest.mark.parametrize("kind", ["ready", "alive", "start"])
+def test_pods_notice_a_service_that_fails_through_a_cut(tmp_path: Path, kind: str) -> None:
+    files = shop(tmp_path, need("web", "api", kind), need("api", "db"), readinessProbe=PROBE, livenessProbe=PROBE)
+    kill = {"kind": "PodChaos", "action": "pod-kill", "selector": {"workloads": ["web"]}, "at": "11m"}
+    assert gxsim.run(scenario(files, cut("a", "b"), kill, expect=["no_endpoint(shop/web) > 5m"])).passed

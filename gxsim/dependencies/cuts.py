@@ -5,19 +5,20 @@ nodes that are cut off from other nodes only.
 """
 
 from collections.abc import Iterator, Sequence
+from functools import cache
 from itertools import product
 from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.dependencies.graph import DNS, NODE, PATH, SERVICE, Dependency, Graph, Vertex, service_vertex
+from gxsim.dependencies.graph import DNS, GROUP, NODE, PATH, SERVICE, Dependency, Graph, Vertex, service_vertex
 from gxsim.dependencies.own_states import OwnStates, during
 from gxsim.dependencies.paths import caller_of, looked_up
-from gxsim.dependencies.reach import Reach
+from gxsim.dependencies.reach import Moments, Places, Reach, Voters
 from gxsim.dependencies.states import FAILING, FAILS, MAY_FAIL, WORKING, WORKS, States, Steps, on_one_grid, worst
 from gxsim.model.model import Model
 from gxsim.state import PENDING
-from gxsim.state.degradation import Degradation
+from gxsim.state.degradation import OUTSIDE, Degradation
 
 
 class Severed(NamedTuple):
@@ -31,26 +32,52 @@ class Severed(NamedTuple):
     directly: Steps
 
 
-def reaches(own: OwnStates) -> list[Reach]:
-    """What pods reach during each partition between some and others."""
-    return [Reach(own, cut) for cut in own.timeline.degradations if cut.is_partial]
+class Partition:
+    """What pods reach while *cut*, a partition between some and others, lasts in the run of *own*."""
+
+    def __init__(self, own: OwnStates, cut: Degradation):
+        self.own, self.cut, timeline = own, cut, own.timeline
+        changes_s = np.union1d(timeline.changes("pod_serving").times_s, timeline.changes("node_down").times_s)
+        self.times_s = np.append(cut.begin_s, changes_s[(changes_s > cut.begin_s) & (changes_s < cut.end_s)])
+        self._serving = np.array([timeline.at("pod_serving", time_s) > 0 for time_s in self.times_s]).T
+        moments = Moments(own.state, self._serving, own.pods, cache(self._voters))
+        self._reach = Reach(own.graph, cut, moments, own.graph.workloads)
+
+    def severed(self, callers: Sequence[int], dependency: Dependency, *, directly: bool = False) -> Steps:
+        """It fails while the cut keeps all of *callers* from the target of *dependency*, as ``Reach.severs`` has it."""
+        fails = self._reach.severs(callers, dependency, directly=directly)
+        if not fails.any():
+            return WORKING
+        times_s, states = np.append(self.times_s, self.cut.end_s), np.append(np.where(fails, FAILS, WORKS), WORKS)
+        return Steps.of(times_s[np.isfinite(times_s)], states[np.isfinite(times_s)])
+
+    def _voters(self, group: Vertex) -> Voters | None:
+        own = self.own
+        if group.kind != GROUP or not (group in own.groups or group in own.stores):
+            return None
+        nodes, pods, needed = own.nodes(group), np.array(own.pods(group), np.intp), own.votes(group).needed
+        if not nodes:
+            return Voters(Places(own.state.pod_node[pods], pods), self._serving[pods], needed)
+        members = Places(np.array([own.state.node_index[node.name] for node in nodes]), np.full(len(nodes), OUTSIDE))
+        up = np.array([own(node).at(self.times_s) != FAILS for node in nodes])
+        return Voters(members, up, needed - own.groups[group].outside)
 
 
-def severed_dependencies(own: OwnStates, model: Model, cuts: Sequence[Reach]) -> dict[Dependency, list[Severed]]:
+def severed_dependencies(own: OwnStates, model: Model, cuts: Sequence[Partition]) -> dict[Dependency, list[Severed]]:
     """The dependencies of which no answering pod of the source reaches the target, at some time."""
     severed: dict[Dependency, list[Severed]] = {}
     for dependency in own.graph.dependencies if cuts else ():
-        for caller, reach in product(_callers(own.graph, model, dependency), cuts):
-            steps = reach.severed(own.pods(caller), dependency)
+        for caller, partition in product(_callers(own.graph, model, dependency), cuts):
+            steps = partition.severed(own.pods(caller), dependency)
             if steps.states.any():
-                directly = reach.severed(own.pods(caller), dependency, directly=True)
-                severed.setdefault(dependency, []).append(Severed(reach.cut, steps, directly))
+                directly = partition.severed(own.pods(caller), dependency, directly=True)
+                severed.setdefault(dependency, []).append(Severed(partition.cut, steps, directly))
     return severed
 
 
-def cut_from_dns(cuts: Sequence[Reach], pod: int) -> Steps:
+def cut_from_dns(cuts: Sequence[Partition], pod: int) -> Steps:
     """It fails while a partition keeps *pod* from all pods of DNS that answer."""
-    return worst(*(reach.severed([pod], Dependency(source=DNS, target=DNS)) for reach in cuts))
+    return worst(*(partition.severed([pod], Dependency(source=DNS, target=DNS)) for partition in cuts))
 
 
 def _callers(graph: Graph, model: Model, dependency: Dependency) -> list[Vertex]:

@@ -167,7 +167,9 @@ class Graph:
 
     def first_lookup(self, workload: Vertex) -> Dependency | None:
         """The need for DNS that *workload* has while none of its pods has a connection to what it is stated to need."""
-        stated = (d.target for d in self.needs(workload) if d.origin == FROM_MODEL and d.kind == ANSWER)
+        stated = (
+            d.target for d in self.needs(workload) if d.origin in (FROM_MODEL, FROM_CHANNELS) and d.kind == ANSWER
+        )
         called = next((target for target in stated if target.kind in (SERVICE, *HOSTS)), None)
         if called is None or not self.looks_up(workload):
             return None

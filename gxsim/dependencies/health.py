@@ -7,12 +7,11 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.dependencies.build import graph_of
-from gxsim.dependencies.cuts import Severed, caps_of_paths, reaches, severed_dependencies
+from gxsim.dependencies.cuts import Partition, Severed, caps_of_paths, severed_dependencies
 from gxsim.dependencies.endpoints import ServiceSeries, service_series
 from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, LINK, Dependency, Vertex
 from gxsim.dependencies.kept_connections import with_kept_connections
 from gxsim.dependencies.own_states import OwnStates
-from gxsim.dependencies.reach import Reach
 from gxsim.dependencies.states import FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
 from gxsim.kernels.intervals import durations
 from gxsim.kernels.uptime import Windows, windows_of
@@ -94,12 +93,12 @@ class Health:
 
     @cached_property
     def _severed(self) -> dict[Dependency, list[Severed]]:
-        return severed_dependencies(self.own, self.model, self.reaches)
+        return severed_dependencies(self.own, self.model, self.partitions)
 
     @cached_property
-    def reaches(self) -> list[Reach]:
+    def partitions(self) -> list[Partition]:
         """What pods reach during each partition between some and others."""
-        return reaches(self.own)
+        return [Partition(self.own, cut) for cut in self.timeline.degradations if cut.is_partial]
 
 
 def _windows(steps: Steps) -> Windows:

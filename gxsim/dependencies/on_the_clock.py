@@ -4,6 +4,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import cache, partial
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,7 +25,7 @@ from gxsim.dependencies.graph import (
     group_vertex,
     grouped,
 )
-from gxsim.dependencies.reach import Places, served_by_majority, together
+from gxsim.dependencies.reach import Moments, Places, Reach, Voters
 from gxsim.dependencies.states import FAILING, FAILS, PROPAGATING, WORKING, States
 from gxsim.dependencies.stores import member_count, stores, voting_groups
 from gxsim.dependencies.workloads import TO_AN_END, workloads_of_pods
@@ -75,7 +76,6 @@ class NeedsOfPods:
                 self._acting[dependency.source].append(dependency)
         self._called = [d.target for d in graph.dependencies if d.source.kind == WEBHOOK]
         self._watched = dict.fromkeys([*(d.target for own in self._acting.values() for d in own), *self._called])
-        self._names_pods = any(d.pods for own in self._acting.values() for d in own)
         self._below = list[Dependency]()
         self._watch_below(list(self._watched))
         self._first_lookups = [lookup for vertex in self._watched if (lookup := graph.first_lookup(vertex))]
@@ -84,11 +84,13 @@ class NeedsOfPods:
         if self._looking_up and DNS not in self._watched:
             self._watched[DNS] = None
             self._watch_below([DNS])
+        self._names_pods = any(d.pods for own in (*self._acting.values(), self._below) for d in own)
         self._services = {service.key: service for service in state.cluster.services}
         self._groups = {group_vertex(group.name): group for group in voting_groups(state, self.model)}
         self._stores = {group_vertex(store.name): store for store in (stores(state) if self._watched else ())}
         self._pods: dict[Vertex, Pods] = {}
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
+        self._severed, self._reaches = list[Dependency](), list[Reach]()
         self._states = States(graph, lambda _: WORKING, ())
 
     def _watch_below(self, waiting: list[Vertex]) -> None:
@@ -123,11 +125,22 @@ class NeedsOfPods:
         serving = state.pod_serving
         failing = {vertex for vertex in self._watched if self._fails(state, vertex, serving)}
         has_cut = self._names_pods or any(cut.is_partial for cut in state.degradations.open)
-        if not (failing or self._failing or has_cut or state.details.pod_lacks.any() or self.ends or self.unconnected):
+        if not (
+            failing
+            or self._failing
+            or self._severed
+            or has_cut
+            or state.details.pod_lacks.any()
+            or self.ends
+            or self.unconnected
+        ):
             return False
-        if failing != self._failing:
+        self._reaches = self._reaches_of(state, serving) if has_cut else []
+        severed = [d for d in self._below if self._is_severed(state, d, serving)] if has_cut else []
+        if failing != self._failing or severed != self._severed:
+            self._severed = severed
             self._solve(failing, self._lookups)
-        self._find_unconnected(state, serving, now)
+        self._find_unconnected(state, now)
         lookups = [lookup for lookup in self._first_lookups if self._are_unconnected(state, lookup.source, serving)]
         if lookups != self._lookups:
             self._solve(failing, lookups)
@@ -139,18 +152,18 @@ class NeedsOfPods:
 
     def _solve(self, failing: set[Vertex], lookups: list[Dependency]) -> None:
         self._failing, self._lookups = failing, lookups
-        counting = [*self._below, *lookups]
-        self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, counting)
+        counting, cuts = [*self._below, *lookups], dict.fromkeys(self._severed, FAILING)
+        self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, counting, cuts)
 
-    def _find_unconnected(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
+    def _find_unconnected(self, state: ClusterState, now: float) -> None:
         """What runs at 0 is taken to have its connections."""
         has_failed = bool(self._looking_up) and self._has_failed(DNS)
-        if not has_failed and not any(cut.is_partial for cut in state.degradations.open):
+        if not has_failed and not self._reaches:
             self.unconnected.clear()
             return
         for pods in (self._pods[workload] for workload in self._looking_up):
             for pod in pods[state.pod_exists[pods]].tolist():
-                if not has_failed and not self._is_cut(state, pod, LOOKUP, serving):
+                if not has_failed and not self._is_cut(pod, LOOKUP):
                     self.unconnected.discard(pod)
                 elif not state.pod_running[pod] or 0 < now == state.pod_started_s[pod]:
                     self.unconnected.add(pod)
@@ -242,13 +255,11 @@ class NeedsOfPods:
     def _is_lost(self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
         """Whether *pod* does not reach the target, or DNS where it has to look the target up."""
         needs = [dependency]
-        behind = self._pods[dependency.target].tolist() if dependency.pods else []
-        named = [other for other in behind if state.pod_names[other] in dependency.pods]
-        if named and not np.isin(named, self._endpoints(state, dependency.target, serving)).any():
+        if self._lacks_named_pods(state, dependency, serving):
             return True
         if dependency.source in self._looking_up and dependency.target.kind in (SERVICE, *HOSTS):
             needs += [] if self._has_connection(state, pod, dependency) else [LOOKUP]
-        return any(self._has_failed(need.target) or self._is_cut(state, pod, need, serving) for need in needs)
+        return any(self._has_failed(need.target) or self._is_cut(pod, need) for need in needs)
 
     def _has_connection(self, state: ClusterState, pod: int, dependency: Dependency) -> bool:
         """Whether *pod* can do without a lookup for *dependency*; a probe that fails has no open connection."""
@@ -258,35 +269,45 @@ class NeedsOfPods:
             return bool(state.details.pod_unalive_s[pod] == np.inf) and pod not in self.unconnected
         return dependency.ends_after_s is None or pod not in self.unconnected
 
-    def _is_cut(self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
-        """Whether a partition between pods keeps *pod* from all endpoints of the target, or from its majority."""
-        cuts = [cut for cut in state.degradations.open if cut.is_partial]
-        if not cuts:
-            return False
-        target, names = self.graph.called(dependency)
-        caller = Places(state.pod_node[[pod]], np.array([pod]))
-        if target in self._groups or target in self._stores:
-            members, needed = self._voters(state, target, serving)
-            up = np.ones((len(members.pod), 1), bool)
-            has_majority = (served_by_majority(cut, caller, members, up, needed).all() for cut in cuts)
-            return bool(serving[pod] or pod not in self._pods[target]) and len(up) > 0 and not all(has_majority)
-        if target.kind != SERVICE or target.key not in self._services or target not in self._pods:
-            return False
-        called = self._endpoints(state, target, serving)
-        called = np.array([other for other in called if state.pod_names[other] in names] or called, np.intp)
-        places = Places(state.pod_node[called], called)
-        return len(called) > 0 and not all(together(cut, caller, places).any() for cut in cuts)
+    def _is_cut(self, pod: int, dependency: Dependency) -> bool:
+        """Whether a partition between pods keeps *pod* from the target of *dependency*."""
+        return not all(reach.has(np.array([pod]), dependency).all() for reach in self._reaches)
 
-    def _voters(self, state: ClusterState, group: Vertex, serving: NDArray[np.bool_]) -> tuple[Places, int]:
-        """The members of *group* in the cluster that are up, and how many of them make a majority."""
-        pods = self._pods[group][serving[self._pods[group]]]
-        if group not in self._groups:
-            return Places(state.pod_node[pods], pods), int(majority(member_count(state, self._stores[group])))
-        nodes, voters = nodes_of_voters(state, self._groups[group])
-        if self._groups[group].namespace:
-            return Places(state.pod_node[pods], pods), int(majority(voters))
-        inside = np.array([node for node in nodes if node != PENDING], np.intp)
-        return Places(inside, np.full(len(inside), OUTSIDE)), int(majority(voters)) - self._groups[group].outside
+    def _reaches_of(self, state: ClusterState, serving: NDArray[np.bool_]) -> list[Reach]:
+        def pods(vertex: Vertex) -> Pods:
+            if vertex.kind != SERVICE:
+                return self._pods[vertex]
+            is_known = vertex.key in self._services and vertex in self._pods
+            return self._endpoints(state, vertex, serving) if is_known else np.empty(0, np.intp)
+
+        moments = Moments(state, serving[:, None], cache(pods), cache(partial(self._voters, state, serving)))
+        workloads = [vertex for vertex in self._watched if vertex in self.graph.workloads]
+        return [Reach(self.graph, cut, moments, workloads) for cut in state.degradations.open if cut.is_partial]
+
+    def _voters(self, state: ClusterState, serving: NDArray[np.bool_], group: Vertex) -> Voters | None:
+        if group in self._groups:
+            nodes, voters = nodes_of_voters(state, self._groups[group])
+            if not self._groups[group].namespace:
+                inside = np.array([node for node in nodes if node != PENDING], np.intp)
+                needed = int(majority(voters)) - self._groups[group].outside
+                return Voters(Places(inside, np.full(len(inside), OUTSIDE)), np.ones((len(inside), 1), bool), needed)
+        elif group in self._stores:
+            voters = member_count(state, self._stores[group])
+        else:
+            return None
+        pods = self._pods[group]
+        return Voters(Places(state.pod_node[pods], pods), serving[pods, None], int(majority(voters)))
+
+    def _is_severed(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
+        """Whether the source of *dependency* lacks a target that may answer others."""
+        callers = self._pods[dependency.source] if dependency.source in self.graph.workloads else ()
+        is_cut = any(reach.severs(callers, dependency).all() for reach in self._reaches)
+        return is_cut or self._lacks_named_pods(state, dependency, serving)
+
+    def _lacks_named_pods(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
+        behind = self._pods[dependency.target].tolist() if dependency.pods else []
+        named = [pod for pod in behind if state.pod_names[pod] in dependency.pods]
+        return bool(named) and not np.isin(named, self._endpoints(state, dependency.target, serving)).any()
 
     def _end(self, state: ClusterState, now: float) -> bool:
         due = sorted(pod for pod, (time_s, _) in self.ends.items() if time_s <= now + TOLERANCE_S)

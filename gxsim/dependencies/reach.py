@@ -1,16 +1,17 @@
-"""What single pods reach while one partition lasts: a pod of a Service that has what it needs, or a majority."""
+"""What single pods reach while one partition lasts: a pod of a Service that has what it needs, or a majority.
 
-from collections.abc import Sequence
+The same rules hold for a moment of the clock and for a whole run.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.dependencies.graph import GROUP, SERVICE, Dependency, Vertex, grouped
-from gxsim.dependencies.own_states import OwnStates
-from gxsim.dependencies.states import FAILS, WORKING, WORKS, Steps
-from gxsim.kernels.intervals import at
+from gxsim.dependencies.graph import SERVICE, Dependency, Graph, Vertex, grouped
 from gxsim.model.needs import ANSWER
+from gxsim.state import ClusterState
 from gxsim.state.degradation import OUTSIDE, Degradation
 
 Mask = NDArray[np.bool_]
@@ -23,80 +24,78 @@ class Places(NamedTuple):
     pod: NDArray
 
 
-def together(cut: Degradation, some: Places, others: Places) -> Mask:
-    """(some, others) True where *cut* acts neither on a call nor on its answer."""
-    near, far = (some.node[:, None], some.pod[:, None]), (others.node[None], others.pod[None])
-    return ~(cut.meets(*near, *far) | cut.meets(*far, *near)) | ((near[1] == far[1]) & (near[1] != OUTSIDE))
+class Voters(NamedTuple):
+    """The members of a consensus group in the cluster, (members, times) when each is *up*, and how many must be."""
+
+    members: Places
+    up: Mask
+    needed: int
 
 
-def served_by_majority(cut: Degradation, callers: Places, members: Places, up: Mask, needed: int) -> Mask:
-    """(callers, times) whether each reaches a member that reaches *needed* ones, of those *up* (members, times).
+class Moments(NamedTuple):
+    """The pods of *state* at some times: (pods, times) when each is *serving*, and which are those of an object."""
 
-    A caller that is a member itself counts on its own majority only.
-    """
-    has_majority = up & (together(cut, members, members).astype(int) @ up >= needed)
-    itself = (callers.pod[:, None] == members.pod[None]) & (callers.pod[:, None] != OUTSIDE)
-    asks = np.where(itself.any(axis=1, keepdims=True), itself, together(cut, callers, members))
-    return asks.astype(int) @ has_majority > 0
+    state: ClusterState
+    serving: Mask
+    pods: Callable[[Vertex], Sequence[int] | NDArray]
+    voters: Callable[[Vertex], Voters | None]
+
+    def places(self, pods: NDArray) -> Places:
+        return Places(self.state.pod_node[pods], pods)
 
 
 class Reach:
-    """Which pods have what they need at each of ``times_s``, as far as *cut* decides that."""
+    """Which pods have what they need at some *moments*, as far as *cut* decides; of *workloads* their needs count."""
 
-    def __init__(self, own: OwnStates, cut: Degradation):
-        self.own, self.graph, self.cut = own, own.graph, cut
-        serving = own.timeline.changes("pod_serving")
-        changes_s = np.union1d(serving.times_s, own.timeline.changes("node_down").times_s)
-        self.times_s = np.append(cut.begin_s, changes_s[(changes_s > cut.begin_s) & (changes_s < cut.end_s)])
-        self.serving = np.array([own.timeline.at("pod_serving", time_s) > 0 for time_s in self.times_s]).T
-        self.usable = self.serving.copy()  # (pods, times) it serves, and reaches all that it is certain to need
+    def __init__(self, graph: Graph, cut: Degradation, moments: Moments, workloads: Iterable[Vertex]):
+        self.graph, self.cut, self.moments, self._workloads = graph, cut, moments, list(workloads)
+        self.usable = moments.serving.copy()  # (pods, times) it serves, and reaches all that it is certain to need
         while self._narrow():  # from all downwards: a cycle of needs does not fail by itself
             pass
 
-    def severed(self, callers: Sequence[int], dependency: Dependency, *, directly: bool = False) -> Steps:
-        """It fails while some of *callers* serve, and the cut keeps each from the target of *dependency*.
-
-        Unless it does so *directly*, it may also leave them only pods of the target that lack what they need.
-        """
+    def severs(self, callers: Sequence[int] | NDArray, dependency: Dependency, *, directly: bool = False) -> Mask:
+        """(times,) whether some of *callers* serve, and the cut keeps each of those from the target of *dependency*."""
         pods = np.array(callers, np.intp)
-        has, calling = self._has(pods, dependency, self.serving if directly else self.usable), self.serving[pods]
-        fails = calling.any(axis=0) & ~(has & calling).any(axis=0)
-        if not fails.any():
-            return WORKING
-        times_s, states = np.append(self.times_s, self.cut.end_s), np.append(np.where(fails, FAILS, WORKS), WORKS)
-        return Steps.of(times_s[np.isfinite(times_s)], states[np.isfinite(times_s)])
+        calling = self.moments.serving[pods]
+        has_way = np.any(self.has(pods, dependency, directly=directly) & calling, axis=0)
+        return np.asarray(calling.any(axis=0) & ~has_way)
+
+    def has(self, pods: NDArray, dependency: Dependency, *, directly: bool = False) -> Mask:
+        """(pods, times) False where the cut is why a pod lacks the target; what fails for all is not its doing.
+
+        Unless it does so *directly*, it may also leave a pod only such pods of the target as lack what they need.
+        """
+        moments, (target, names) = self.moments, self.graph.called(dependency)
+        if (voters := moments.voters(target)) is not None:
+            return self._has_majority(moments.places(pods), voters)
+        behind = moments.pods(target) if target.kind == SERVICE else []
+        called = np.array([pod for pod in behind if moments.state.pod_names[pod] in names] or behind, np.intp)
+        answering = (moments.serving if directly else self.usable)[called]
+        reached = self._together(moments.places(pods), moments.places(called)).astype(int) @ answering > 0
+        return reached | ~moments.serving[called].any(axis=0)
 
     def _narrow(self) -> bool:
         """Ask the needs of all pods once more; returns whether one is usable at fewer times."""
         before = int(self.usable.sum())
-        for workload in self.graph.workloads:
-            needs = [d for d in self.graph.needs(workload) if d.is_certain and d.as_need_to_answer().kind == ANSWER]
-            pods = np.array(self.own.pods(workload) if needs else (), np.intp)
+        for workload in self._workloads:
+            needs = [d for d in self.graph.needs(workload) if d.is_certain and d.kind == ANSWER]
+            pods = np.array(self.moments.pods(workload) if needs else (), np.intp)
             for group in grouped(needs):
                 enough = min(group[0].enough, len(group)) if group[0].group else 1
-                self.usable[pods] &= np.sum([self._has(pods, need, self.usable) for need in group], axis=0) >= enough
+                self.usable[pods] &= np.sum([self.has(pods, need) for need in group], axis=0) >= enough
         return int(self.usable.sum()) < before
 
-    def _has(self, pods: NDArray, dependency: Dependency, usable: Mask) -> Mask:
-        """(pods, times) False where the cut is why a pod lacks the target; what fails for all is not its doing."""
-        target, names = self.graph.called(dependency)
-        if target.kind == GROUP and (target in self.own.groups or target in self.own.stores):
-            return self._has_majority(pods, target)
-        behind = self.own.pods(target) if target.kind == SERVICE else []
-        named = [pod for pod in behind if self.own.state.pod_names[pod] in names]
-        called = np.array(named or behind, np.intp)
-        reached = together(self.cut, self._places(pods), self._places(called)).astype(int) @ usable[called] > 0
-        return reached | ~usable[called].any(axis=0)
+    def _has_majority(self, callers: Places, voters: Voters) -> Mask:
+        """Whether each caller reaches a member that reaches a majority; one that is a member counts on itself."""
+        members, up = voters.members, voters.up
+        has_majority = self._together(members, members).astype(int) @ up >= voters.needed
+        itself = (callers.pod[:, None] == members.pod[None]) & (callers.pod[:, None] != OUTSIDE)
+        through_another = self._together(callers, members).astype(int) @ (has_majority & up) > 0
+        has = np.where(itself.any(axis=1, keepdims=True), itself.astype(int) @ has_majority > 0, through_another)
+        return has | (up.sum(axis=0) < max(voters.needed, 1))
 
-    def _has_majority(self, pods: NDArray, group: Vertex) -> Mask:
-        nodes, rows = self.own.nodes(group), np.array(self.own.pods(group), np.intp)
-        members, up = self._places(rows), self.serving[rows]
-        if nodes:
-            members = Places(np.array([self.own.state.node_index[n.name] for n in nodes]), np.full(len(nodes), OUTSIDE))
-            up = np.array([self.own(node).at(self.times_s) != FAILS for node in nodes])
-        votes, outside = self.own.votes(group), self.own.groups[group].outside if nodes else 0
-        is_lost_anyway = at(votes.times_s, votes.up, self.times_s) < votes.needed
-        return served_by_majority(self.cut, self._places(pods), members, up, votes.needed - outside) | is_lost_anyway
-
-    def _places(self, pods: NDArray) -> Places:
-        return Places(self.own.state.pod_node[pods], pods)
+    def _together(self, some: Places, others: Places) -> Mask:
+        """(some, others) True where the cut acts neither on a call nor on its answer."""
+        near, far = (some.node[:, None], some.pod[:, None]), (others.node[None], others.pod[None])
+        apart = self.cut.meets(*near, *far) | self.cut.meets(*far, *near)
+        return ~apart | ((near[1] == far[1]) & (near[1] != OUTSIDE))

@@ -60,6 +60,9 @@ def _lacking(rows: Sequence[Row]) -> str:
         if chain[-1].startswith(f"{LINK}/") and len(chain) == 2 and failing["needs"]:
             names.append(f"{_plain(failing['needs'])} behind {_plain(chain[-1])}")
             continue
+        if chain[-1].startswith(f"{LINK}/") and f"/{SERVICE}/" not in chain[-2] and len(chain) > 2:
+            names.append(f"{_plain(chain[-2])}, which {_plain(chain[-1])} cuts off")
+            continue
         named = [name for name in chain[1:] if f"/{SERVICE}/" in name or f"{GROUP}/" in name] or chain[1:] or chain
         names.append(_plain(named[-1]))
     return listed(list(dict.fromkeys(names)), 3)

@@ -49,7 +49,7 @@ def lookups_of(health: Health) -> Mapping[int, Windows]:
 def dns_reached_of(health: Health, callers: Iterable[Lanes]) -> Mapping[int, Windows]:
     """When no partition keeps a pod of *callers* from DNS, by pod; those that none ever does are left out."""
     pods = sorted({pod for lanes in callers for pod in lanes.pod.tolist()})
-    cuts = {pod: cut_from_dns(health.reaches, pod) for pod in pods}
+    cuts = {pod: cut_from_dns(health.partitions, pod) for pod in pods}
     return {pod: windows_of(cut.times_s, cut.states != FAILS) for pod, cut in cuts.items() if cut.states.any()}
 
 
