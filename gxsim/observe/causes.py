@@ -23,6 +23,7 @@ from gxsim.timeline import Timeline
 from gxsim.units import counted, human_duration
 
 OUT_OF_SERVICE = "taint it node.kubernetes.io/out-of-service, which lets its pods go"
+FAILED_JOB = "failed Job"
 OLD_REVISION = "old revision"
 OF_TEMPLATE = ("nothing fits", "image", "image never pulled", "probe", "not ready")  # causes that a template can have
 
@@ -48,7 +49,7 @@ REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     "DaemonSet": "bring the node back: the pod is meant for no other",
     "node name": "take nodeName out of the pod template, so that the scheduler chooses a node",
     "bare pod": "create it again: no controller does",
-    "failed Job": "create the Job again: it has failed for good",
+    FAILED_JOB: "create the Job again: it has failed for good",
     "order": "bring the pod before it up: a StatefulSet goes in order",
     OLD_REVISION: "delete the pod: its StatefulSet waits for it to get Ready, and only then gives it the new template",
     "image": "bring the registry back",
@@ -161,7 +162,7 @@ class Causes:
         if owner == NO_OWNER:
             return Cause("bare pod", "bare pod: nothing replaces it")
         if self.state.owners[owner].kind == "Job" and self.state.records.take(Jobs).is_decided(owner):
-            return Cause("failed Job", "its Job has failed for good")
+            return Cause(FAILED_JOB, "its Job has failed for good")
         halted = self._halted()
         if halted.word:
             return halted

@@ -165,4 +165,5 @@ class JobPods:
 
     def undisturbed(self) -> NDArray[np.bool_]:
         """(pods,) those of Jobs that are not interrupted: when they stop, nothing is lost."""
-        return np.isin(self.state.pod_owner, list(self.of_job)) & ~self.interrupted & (self.succeeded | self.replaced)
+        ended = self.succeeded | self.replaced | self._overdue()
+        return np.isin(self.state.pod_owner, list(self.of_job)) & ~self.interrupted & ended

@@ -17,8 +17,31 @@ DURATION = "duration"
 USERS, PHASE = "Users", "Phase"
 FAILED_REQUESTS, LASTS, NOT_ANSWERED, P99 = "failed_requests", "lasts", "not_answered", "p99"
 STALL, OUTBOX, PROJECTOR_LAG, COMMIT_P99, LOST = "stall", "outbox", "projector_lag", "commit_p99", "lost"
+POD, DRAIN, ALL = "Pod", "Drain", "all"
+MAY_FAIL_FOR, NO_MAJORITY, REFUSED_FOR, LAST_BACK = "may_fail", "no_majority", "refused_for", "last_back"
+# Harm that a run has (1) or has not.
+NOT_BACK, PODS_AWAY, LOST_VOTER, OUT_OF_MEMORY = "not_back", "pods_away", "lost_voter", "out_of_memory"
+FAILS_FOR_GOOD, REFUSED, HANGS, DEGRADED, DATA_LEFT = "fails_for_good", "refused", "hangs", "degraded", "data_left"
+DOWN, BLOCKED, OBSTACLE, STUCK_ROLLOUT = "down", "blocked", "obstacle", "stuck_rollout"
+HARMS = (
+    *(NOT_BACK, PODS_AWAY, LOST_VOTER, OUT_OF_MEMORY, FAILS_FOR_GOOD, REFUSED, HANGS, DEGRADED, DATA_LEFT),
+    *(DOWN, BLOCKED, OBSTACLE, STUCK_ROLLOUT),
+)
+NOT_RECOVERED = ("stuck", "Pending", "not ready yet")  # outcomes of pods in whose place none answers at the end
 # A run without such a row had no such outage.
-ZERO_IF_ABSENT = (WITHOUT, NO_ENDPOINT, NO_POD, UNAVAILABLE, WRITE_GAP, LASTS, STALL)
+ZERO_IF_ABSENT = (
+    WITHOUT,
+    NO_ENDPOINT,
+    NO_POD,
+    UNAVAILABLE,
+    WRITE_GAP,
+    LASTS,
+    STALL,
+    MAY_FAIL_FOR,
+    NO_MAJORITY,
+    REFUSED_FOR,
+    *HARMS,
+)
 RANGES = TableSchema(
     "ranges",
     "Figures over several runs with one seed each (--runs); all other tables are of the first run",
@@ -32,7 +55,10 @@ RANGES = TableSchema(
             "no_endpoint, no_pod, unavailable (in all), skew, write_gap (the longest), back (after the last node); of "
             "Jobs and CronJobs succeeded, failed, skipped, late, took, without_success; duration (of a drain); "
             "failed_requests of Users; lasts, not_answered, p99 of a Phase; of a Channel stall, outbox, projector_lag "
-            "(each the largest), commit_p99 (from the command), lost; or that of the expectation",
+            "(each the largest), commit_p99 (from the command), lost; may_fail, no_majority, refused_for, "
+            "last_back (of all of a kind); 1 for harm that a run has: not_back, pods_away, lost_voter, out_of_memory, "
+            "fails_for_good, refused, hangs, degraded, data_left, down, blocked, obstacle, stuck_rollout; or that of "
+            "the expectation",
         ),
         Column("unit", str, "duration (seconds), percent, or a count"),
         Column("first", float, "Its value in the first run; empty: it has none there"),
@@ -60,11 +86,16 @@ class Figure(NamedTuple):
 Figures = dict[Figure, float]
 
 
+def harm(kind: str, name: str, measure: str) -> Figure:
+    """The figure that is 1 in a run that has this one of the ``HARMS``."""
+    return Figure(kind, name, measure, "count")
+
+
 def figures_of(tables: Mapping[str, Table]) -> Figures:
     """The figures that *tables* of a run or of a loss have; of several values for one, the largest."""
     figures: Figures = {}
     for figure, value in _values(tables):
-        figures[figure] = max(float(value), figures.get(figure, 0.0))
+        figures[figure] = max(float(value), figures.get(figure, float(value)))
     return figures
 
 
@@ -78,6 +109,22 @@ def _values(tables: Mapping[str, Table]) -> Iterator[tuple[Figure, float]]:
     for row in rows("uptime" if "uptime" in tables else "failing"):
         if row.get("state", "fails") == "fails":
             yield Figure(row["kind"], row["object"], UNAVAILABLE), row["failing_s"]
+    for row in rows("failing"):
+        yield Figure(row["kind"], row["object"], MAY_FAIL_FOR), row["may_fail_s"]
+        if row["state"] == "fails" and row["to_s"] is None:
+            yield harm(row["kind"], row["object"], NOT_BACK), 1
+    yield from ((Figure(GROUP, row["group"], NO_MAJORITY), row["none_s"]) for row in rows("lost_majorities"))
+    for table, kind, name in (
+        ("services", SERVICE, "service"),
+        ("workloads_without_service", WORKLOAD, "workload"),
+        ("lost_majorities", GROUP, "group"),
+    ):
+        lasting = (row for row in rows(table) if row["none_s"] and row["none_to_s"] is None)
+        yield from ((harm(kind, row[name], NOT_BACK), 1) for row in lasting)
+    yield from (
+        (harm(WORKLOAD, row["workload"], PODS_AWAY), 1) for row in rows("pods") if row["outcome"] in NOT_RECOVERED
+    )
+    yield from ((harm(WORKLOAD, row["workload"], PODS_AWAY), 1) for row in rows("unrecovered"))
     yield from ((Figure(SERVICE, row["service"], NO_ENDPOINT), row["none_s"]) for row in rows("services"))
     yield from ((Figure(WORKLOAD, row["workload"], NO_POD), row["none_s"]) for row in rows("workloads_without_service"))
     yield from ((Figure(WORKLOAD, row["workload"], WITHOUT), row["without_s"]) for row in rows("pods"))
@@ -86,6 +133,8 @@ def _values(tables: Mapping[str, Table]) -> Iterator[tuple[Figure, float]]:
     for row in rows("returns"):
         if row["after_s"] is not None:
             yield Figure(row["kind"], row["object"], BACK), row["after_s"]
+        else:
+            yield harm(row["kind"], row["object"], NOT_BACK), 1
     for row in rows("cron_jobs"):
         yield Figure(CRON_JOB, row["cron_job"], NO_SUCCESS), row["without_success_s"]
         for measure in (SUCCEEDED, FAILED, SKIPPED, LATE):

@@ -18,6 +18,7 @@ from gxsim.model.fault import Fault, FaultSelector
 from gxsim.nodes.empty_dirs import empty_dirs
 from gxsim.observe.answer import Answer
 from gxsim.observe.health import FAILING, failing_table
+from gxsim.observe.ranges import Figure
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.budgets import Remedy, switched
 from gxsim.plan.drain_jobs import DRAIN_JOBS, lost_jobs, with_longer_jobs
@@ -179,9 +180,9 @@ def drain(
     once = partial(_run, case, nodes=nodes, most_s=most_s, with_range=with_range)
     with further_runs(once, case.scenario.seed, runs) as others:
         plan = once(None)
-        by_seed = {plan.seed: figures_of(plan.duration_s, plan.away, plan.quorums)}
+        by_seed = {plan.seed: _figures(plan)}
         for own_seed, other in others:
-            by_seed[own_seed] = figures_of(other.duration_s, other.away, other.quorums)
+            by_seed[own_seed] = _figures(other)
             plan = _wider(plan, other, is_run=True)
             if progress:
                 progress(len(by_seed) / runs)
@@ -189,6 +190,12 @@ def drain(
         return replace(plan, runs=runs, ranges=ranges_of(by_seed))
     one_run = OneRun(plan.seed, "drain") if len(plan.pods) else None
     return replace(plan, beginning=plan.beginning and replace(plan.beginning, one_run=one_run))
+
+
+def _figures(plan: DrainPlan) -> dict[Figure, float | None]:
+    return figures_of(
+        plan.duration_s, services=plan.away, quorums=plan.quorums, jobs=plan.jobs, obstacles=plan.obstacles
+    )
 
 
 def _run(case: Case, seed: int | None, *, nodes: str | Sequence[str], most_s: float, with_range: bool) -> DrainPlan:

@@ -11,15 +11,15 @@ from gxsim.dependencies.health import Health
 from gxsim.dependencies.stores import stores
 from gxsim.nodes.empty_dirs import IN_CONTAINER, data_directories, empty_dirs
 from gxsim.nodes.host_paths import host_paths, required_paths
-from gxsim.observe.causes import REFUSERS, Causes
+from gxsim.observe.causes import FAILED_JOB, REFUSERS, Causes
 from gxsim.observe.causes import REMEDIES as CAUSES
+from gxsim.observe.event_harms import memory_events
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.budgets import Remedy, budget_remedy
 from gxsim.plan.evictions import LONGER, NEW_NODE, evicted_pods, fates_since
 from gxsim.plan.failures import controller, returns
 from gxsim.plan.majorities import lost_majorities
-from gxsim.plan.out_of_memory import memory_events
 from gxsim.plan.refusals import gets_own_node, new_node, who_refuses, why_no_node_fits
 from gxsim.scheduler import Profile
 from gxsim.state import ClusterState, kind_of, roots, workload_of
@@ -32,7 +32,6 @@ from gxsim.units import human_duration, listed
 BEGIN_S = 1.0  # on the clock of the run, whose change-points at 0 are its start; the plan's own times count from here
 LOCAL_DATA = "emptyDir"
 NO_ROOM = "nothing fits"
-FAILED_JOB = "failed Job"
 LOST_VOTER = "lost voter"
 PREEMPTED = "preempted"
 OUT_OF_MEMORY = "out of memory"

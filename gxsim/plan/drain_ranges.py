@@ -6,11 +6,23 @@ from typing import Any
 
 from gxsim.dependencies.graph import GROUP, SERVICE
 from gxsim.dependencies.states import FAILS, STATES
-from gxsim.observe.ranges import DURATION, UNAVAILABLE, Figure, Figures, range_table
+from gxsim.observe.causes import text_of_cause
+from gxsim.observe.ranges import (
+    BLOCKED,
+    DRAIN,
+    DURATION,
+    FAILS_FOR_GOOD,
+    NOT_BACK,
+    OBSTACLE,
+    UNAVAILABLE,
+    Figure,
+    Figures,
+    harm,
+    range_table,
+)
 from gxsim.observe.table import Table
 
 Row = dict[str, Any]
-DRAIN = "Drain"  # kind of the figure that is the duration
 
 
 def lower_s(one_s: float | None, other_s: float | None) -> float | None:
@@ -40,12 +52,18 @@ def paired(table: Table, other: Table, key: Sequence[str], spared: Callable[[Row
     return ((own.get(name) or spared(row), others.get(name) or spared(row)) for name, row in (own | others).items())
 
 
-def figures_of(duration_s: float | None, services: Table, quorums: Table) -> dict[Figure, float | None]:
+def figures_of(
+    duration_s: float | None, *, services: Table, quorums: Table, jobs: Table, obstacles: Table
+) -> dict[Figure, float | None]:
     """What a run gives to the table ``ranges``; None is a time without an end."""
     failing = [(SERVICE, row["service"], row) for row in services.rows() if row["state"] == STATES[FAILS]]
     failing += [(GROUP, row["group"], row) for row in quorums.rows()]
     times_s = {Figure(kind, name, UNAVAILABLE): None if row["lasts"] else row["away_s"] for kind, name, row in failing}
-    return {Figure(DRAIN, "all nodes", DURATION): duration_s} | times_s
+    harms = [harm(kind, name, NOT_BACK) for kind, name, row in failing if row["lasts"]]
+    harms += [harm(row["kind"], row["object"], FAILS_FOR_GOOD) for row in jobs.rows() if row["failed"]]
+    harms += [harm(DRAIN, text_of_cause(cause), OBSTACLE) for cause in obstacles.columns["cause"]]
+    harms += [harm(DRAIN, "all nodes", BLOCKED)] if duration_s is None else []
+    return {Figure(DRAIN, "all nodes", DURATION): duration_s} | times_s | dict.fromkeys(harms, 1.0)
 
 
 def ranges_of(by_seed: Mapping[int, Mapping[Figure, float | None]]) -> Table:

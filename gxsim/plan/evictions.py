@@ -6,12 +6,14 @@ from typing import Any
 import numpy as np
 
 from gxsim.kernels.intervals import at
+from gxsim.observe.causes import FAILED_JOB
+from gxsim.observe.jobs import job_ends
 from gxsim.observe.pods import Successors, key_of_pod
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.drain_ranges import as_range
 from gxsim.plan.failures import returns
 from gxsim.plan.refusals import gets_own_node
-from gxsim.state import PENDING, PHASE_RUNNING, ClusterState
+from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
 from gxsim.state.selection import selected
 from gxsim.study.play import Future
 
@@ -41,7 +43,7 @@ EVICTIONS = TableSchema(
 NOT_READY = "not Ready before"  # outcome of pods that no client misses
 NEW_NODE = "new node"  # outcome and cause of pods whose successors get nodes that start with them
 UNCORDON, LONGER, NEVER = "uncordon", "longer", "never"  # until when a pod is away that found no other node
-FOR_GOOD = ("bare pod", "failed Job")  # causes of pods that nothing makes anew
+FOR_GOOD = ("bare pod", FAILED_JOB)  # causes of pods that nothing makes anew
 
 
 def evictions(future: Future, begin_s: float, uncordoned: Future | None = None) -> Table:
@@ -65,6 +67,8 @@ def evictions(future: Future, begin_s: float, uncordoned: Future | None = None) 
             node = int(state.pod_node[successor]) if successor != PENDING else PENDING
             place = state.nodes[node].name if node != PENDING else ""
             row |= {"successor_node": place, "serving_s": None, "without_s": None, "outcome": NOT_READY, "cause": ""}
+            if successor == PENDING and _fails_its_job(future, pod, evicted_s):
+                row |= {"outcome": "stuck", "cause": FAILED_JOB, "until": NEVER}
         else:
             row |= {name: fate[name] for name in ("successor_node", "without_s", "outcome", "cause")}
             row["serving_s"] = None if fate["serving_s"] is None else fate["serving_s"] - begin_s
@@ -76,6 +80,15 @@ def evictions(future: Future, begin_s: float, uncordoned: Future | None = None) 
             row["without_s"] = None  # the run would give its own length
         rows.append(row | as_range(without_s=row["without_s"]))
     return EVICTIONS.table(sorted(rows, key=itemgetter("evicted_s", "pod")))
+
+
+def _fails_its_job(future: Future, pod: int, evicted_s: float) -> bool:
+    """Whether the Job of *pod* fails once that is evicted, and its work stays undone."""
+    owner = int(future.state.pod_owner[pod])
+    if owner == NO_OWNER or future.state.owners[owner].kind != "Job":
+        return False
+    end_s, is_done = job_ends(future.timeline).get(owner, (0.0, True))
+    return not is_done and end_s >= evicted_s
 
 
 def services_until(state: ClusterState, pods: Table) -> dict[str, str]:
@@ -105,6 +118,7 @@ def evicted_pods(future: Future) -> dict[int, float]:
     for event in timeline.events:
         if event.reason == "EvictionByEvictionAPI":
             pod = max(pod for pod in rows[event.name] if state.pod_created_s[pod] <= event.time_s)
-            if at(*timeline.changes("pod_phase").of(pod), event.time_s) <= PHASE_RUNNING:
+            before_s = np.nextafter(event.time_s, 0.0)  # one that has not started yet ends with its eviction
+            if at(*timeline.changes("pod_phase").of(pod), before_s) <= PHASE_RUNNING:
                 evicted_s[pod] = event.time_s
     return evicted_s

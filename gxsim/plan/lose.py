@@ -37,13 +37,14 @@ from gxsim.model.notes import (
 )
 from gxsim.observe.causes import Causes
 from gxsim.observe.health import FAILING, chain_of, failing_table
-from gxsim.observe.ranges import Figures, figures_of, range_table
+from gxsim.observe.ranges import Figures, range_table
 from gxsim.observe.returns import RETURNS, returns_table
 from gxsim.observe.services import SERVICES, service_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.failures import failed_jobs, failed_pods, hurt_jobs, jobs_after
 from gxsim.plan.loss import BEGIN_S, LOOK_S, PlayedLoss, faults_of, horizon_s
 from gxsim.plan.loss_answer import LossAnswer
+from gxsim.plan.loss_figures import loss_figures
 from gxsim.plan.loss_reasons import Reasons
 from gxsim.plan.lost_data import LostData
 from gxsim.plan.majorities import (
@@ -118,7 +119,7 @@ def lose(
     once = partial(_lose_once, targets=targets, lasting_s=lasting_s, at=at, namespace=namespace)
     with further_runs(partial(_measured, once, case), case.scenario.seed, runs) as others:
         answer = once(case)
-        by_seed = {case.scenario.seed: (figures_of(answer.tables), answer.is_outage)} if runs > 1 else {}
+        by_seed = {case.scenario.seed: (loss_figures(answer), answer.is_outage)} if runs > 1 else {}
         for own_seed, measured in others:
             by_seed[own_seed] = measured
             if progress:
@@ -133,7 +134,7 @@ def lose(
 
 def _measured(once: Callable[[Case], LossAnswer], case: Case, seed: int) -> tuple[Figures, bool]:
     answer = once(case.with_seed(seed))
-    return figures_of(answer.tables), answer.is_outage
+    return loss_figures(answer), answer.is_outage
 
 
 def _lose_once(

@@ -15,10 +15,10 @@ from gxsim.dependencies.first_causes import why as first_reason
 from gxsim.dependencies.graph import Vertex
 from gxsim.dependencies.states import FAILS
 from gxsim.model.pod import DEFAULT_TOLERATION_S
+from gxsim.observe.event_harms import is_for_memory
 from gxsim.plan.explain_pods import what_holds
 from gxsim.plan.loss import LOOK_S, RECOVERY_S, PlayedLoss
 from gxsim.plan.lost_data import LostData, claims_of
-from gxsim.plan.out_of_memory import is_for_memory
 from gxsim.plan.refusals import new_node, who_refuses, why_no_node_fits
 from gxsim.state import PENDING, kind_of, roots, workload_of
 from gxsim.units import human_duration, listed

@@ -1,12 +1,9 @@
 """Pods that the kernel kills or a kubelet evicts for want of memory, once the pods of lost nodes have moved."""
 
-from collections import defaultdict
-
+from gxsim.observe.event_harms import memory_events
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.loss import PlayedLoss
-from gxsim.state import Event, workload_of
 from gxsim.state.names import is_in_namespace
-from gxsim.timeline import Timeline
 
 OUT_OF_MEMORY = TableSchema(
     "out_of_memory",
@@ -20,11 +17,6 @@ OUT_OF_MEMORY = TableSchema(
     ),
     given_by=("gxsim lose",),
 )
-
-
-def is_for_memory(event: Event) -> bool:
-    """Whether *event* says that a pod was killed or evicted for want of memory."""
-    return event.reason == "OOMKilling" or (event.reason, event.resource) == ("Evicted", "memory")
 
 
 def out_of_memory(loss: PlayedLoss) -> Table:
@@ -42,18 +34,3 @@ def out_of_memory(loss: PlayedLoss) -> Table:
         for (node, workload), own in events.items()
         if (node, workload) not in anyway and is_in_namespace(workload, loss.namespace)
     )
-
-
-def memory_events(timeline: Timeline, from_s: float) -> dict[tuple[str, str], list[Event]]:
-    """The events about memory from *from_s* on, by node and workload."""
-    state, by_place = timeline.state, defaultdict[tuple[str, str], list[Event]](list)
-    events = [event for event in timeline.events if event.time_s >= from_s and is_for_memory(event)]
-    rows = defaultdict[str, list[int]](list)  # pods of a StatefulSet have one name
-    for pod in range(len(state.pod_names) if events else 0):
-        rows[state.pod_key(pod)].append(pod)
-    for event in events:
-        pod = max(
-            pod for pod in rows[event.name] if state.pod_node[pod] >= 0 and state.pod_created_s[pod] < event.time_s
-        )
-        by_place[state.nodes[state.pod_node[pod]].name, workload_of(state, pod)].append(event)
-    return by_place

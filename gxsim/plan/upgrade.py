@@ -3,7 +3,7 @@
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
@@ -17,6 +17,7 @@ from gxsim.loader.node_shape import EXAMPLE
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.observe.answer import Answer
 from gxsim.observe.pods import key_of_pod
+from gxsim.observe.ranges import Figure
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.budgets import budget_remedy
 from gxsim.plan.drain import TIMEOUT_S
@@ -46,6 +47,7 @@ from gxsim.plan.upgrade_outages import (
     is_ever_away,
     quorums,
     services_away,
+    unguarded,
 )
 from gxsim.rng import Streams
 from gxsim.scheduler import Profile
@@ -117,6 +119,7 @@ class UpgradePlan(Answer):
     ranges: Table | None = None
     fastest_duration_s: float | None = None
     slowest_duration_s: float | None = None
+    unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # what the pods of each group lack
 
     @property
     def done(self) -> bool:
@@ -176,15 +179,21 @@ def upgrade(
     once = partial(_run, case, surge=surge, away_s=away_s, is_away_assumed=duration_s is None, timeout_s=most_s)
     with further_runs(once, case.scenario.seed, runs) as others:
         plan = once(None, progress=lambda share: advance(share / runs))
-        by_seed = {plan.seed: figures_of(plan.duration_s, plan.services, plan.quorums)}
+        by_seed = {plan.seed: _figures(plan)}
         for own_seed, other in others:
-            by_seed[own_seed] = figures_of(other.duration_s, other.services, other.quorums)
+            by_seed[own_seed] = _figures(other)
             plan = _wider(plan, other, is_run=True)
             advance(len(by_seed) / runs)
     if runs > 1:
         return replace(plan, runs=runs, ranges=ranges_of(by_seed))
     one_run = OneRun(plan.seed, "drain --all") if len(plan.pods) else None
     return replace(plan, beginning=replace(plan.beginning, one_run=one_run))
+
+
+def _figures(plan: UpgradePlan) -> dict[Figure, float | None]:
+    return figures_of(
+        plan.duration_s, services=plan.services, quorums=plan.quorums, jobs=plan.jobs, obstacles=plan.obstacles
+    )
 
 
 def _run(
@@ -239,7 +248,7 @@ def _run(
     )
     notes = [*_notes(order, away_s if is_away_assumed else None), *ends.notes()]
     jobs = with_longer_jobs(plan.jobs, order.start, lambda own: play(own, progress=lambda share: None).future)
-    return replace(plan, jobs=jobs, beginning=started.with_notes(notes))
+    return replace(plan, jobs=jobs, unguarded=unguarded(played.health), beginning=started.with_notes(notes))
 
 
 def _share_of_ends(progress: Callable[[float], None], number: int, count: int, share: float) -> None:

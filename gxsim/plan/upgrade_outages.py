@@ -6,7 +6,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.dependencies.graph import SERVICE, service_vertex
+from gxsim.controllers.disruption import covering
+from gxsim.dependencies.graph import SERVICE, group_vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.engine.upgrade import Turn, blocked_s
@@ -19,6 +20,7 @@ from gxsim.timeline import Timeline
 
 GIVEN_BY = ("gxsim drain", "gxsim drain --all")
 API_SERVER = "API server"
+BUDGET, PROBE = "PodDisruptionBudget", "readinessProbe"  # with both a drain waits for the members of a group
 OUTAGES = (
     Column("away_s", float, "How long in all, without outages that last, and the waits for blocked drains", "For"),
     Column("fastest_away_s", float, "The least of all times of pods and seeds that are played; empty: it always lasts"),
@@ -145,6 +147,20 @@ def quorums(health: Health, turns: Sequence[Turn]) -> Iterator[dict[str, Any]]:
     if spans := _spans(timeline, times_s, answers == 0):
         counts = dict.fromkeys(("members", "needed", "fewest_up", "lowest_up"))
         yield {"group": API_SERVER, **counts, **_outages(timeline, spans, turns), "never_had_majority": False}
+
+
+def unguarded(health: Health) -> dict[str, tuple[str, ...]]:
+    """Which of ``BUDGET`` and ``PROBE`` some member pod of each consensus group lacks; static pods need neither."""
+    state, lacking = health.timeline.state, dict[str, tuple[str, ...]]()
+    for name, _ in judged_groups(health):
+        pods = [pod for pod in health.own.pods(group_vertex(name)) if not state.pod_static[pod]]
+        templates = (state.templates[state.pod_template[pod]] for pod in pods)
+        has = {
+            BUDGET: all(covering(state, pod) for pod in pods),
+            PROBE: all(any(container.readiness_probe for container in one.containers) for one in templates),
+        }
+        lacking[name] = tuple(guard for guard in has if not has[guard])
+    return lacking
 
 
 def _spans(timeline: Timeline, times_s: NDArray, is_out: NDArray[np.bool_]) -> list[Span]:

@@ -1,16 +1,17 @@
 """What a drain or an upgrade costs, in sentences: Services, quorums and Jobs, each time with its range."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from gxsim.dependencies.states import FAILS, STATES
+from gxsim.observe.ranges import UNAVAILABLE
 from gxsim.observe.table import Table
 from gxsim.plan.drain import DrainPlan
 from gxsim.plan.upgrade import UpgradePlan
 from gxsim.plan.upgrade_outages import API_SERVER, is_ever_away
 from gxsim.report.grid import Grid
-from gxsim.report.ranges import grid_of_ranges
+from gxsim.report.ranges import grid_of_ranges, only_in_other_runs
 from gxsim.report.words import counted, duration, listed
 
 Row = Mapping[str, Any]
@@ -65,12 +66,19 @@ def services_sentence(services: Table, runs: int, lasting: Callable[[str], str] 
     may = len(services) - len(failing)
     if not failing:
         return f"No Service is away{f'; {may} may fail' if may else ''}."
-    named = [_away(one, runs, lasting(one["service"])) for one in failing[:MOST_NAMED]]
-    others = f"; and {len(failing) - len(named)} more" if len(failing) > len(named) else ""
+    shown, others = _named(failing)
+    named = [_away(one, runs, lasting(one["service"])) for one in shown]
     certain = sum(map(is_certain, failing))
     verb = "can be" if not certain else "is" if len(failing) == 1 else "are"
     count = f"{f'{certain} to ' if 0 < certain < len(failing) else ''}{counted(len(failing), 'Service')}"
     return f"{count} {verb} away: {'; '.join(named)}{others}{f'; {may} more may fail' if may else ''}."
+
+
+def _named(rows: Sequence[Row]) -> tuple[Sequence[Row], str]:
+    """The *rows* that a sentence names, and its words for the others; a single one is named rather than counted."""
+    if len(rows) <= MOST_NAMED + 1:
+        return rows, ""
+    return rows[:MOST_NAMED], f"; and {len(rows) - MOST_NAMED} more"
 
 
 def _away(service: Row, runs: int, lasting: str) -> str:
@@ -82,7 +90,7 @@ def may_fail_beside(service: Row, lasting: str = FOR_GOOD) -> str:
     may_s, away_s = service["may_fail_s"], service["slowest_away_s"]
     if may_s is None:
         return "" if service["fastest_away_s"] is None else f", may fail {lasting}"
-    return f", may fail for {duration(may_s)} more" if away_s is not None and may_s >= LEAST_BESIDE_S else ""
+    return f", may fail for up to {duration(may_s)} more" if away_s is not None and may_s >= LEAST_BESIDE_S else ""
 
 
 def lost_quorum_sentence(quorums: Table, when: Callable[[Row], str]) -> str:
@@ -90,8 +98,8 @@ def lost_quorum_sentence(quorums: Table, when: Callable[[Row], str]) -> str:
     away = [one for one in quorums.rows() if one["group"] != API_SERVER and is_ever_away(one)]
     lost = [one for one in away if not one["never_had_majority"]]
     before = [one["group"] for one in away if one["never_had_majority"]]
-    named = "; ".join(f"{one['group']} {when(one)}" for one in lost[:MOST_NAMED])
-    others = f"; and {len(lost) - MOST_NAMED} more" if len(lost) > MOST_NAMED else ""
+    shown, others = _named(lost)
+    named = "; ".join(f"{one['group']} {when(one)}" for one in shown)
     sentences = [f"Quorum {'is' if any(map(is_certain, lost)) else 'can be'} lost: {named}{others}."] if lost else []
     return " ".join(
         sentences + ([f"Without a majority from the start: {listed(before, MOST_NAMED)}."] if before else [])
@@ -101,9 +109,9 @@ def lost_quorum_sentence(quorums: Table, when: Callable[[Row], str]) -> str:
 def jobs_sentence(jobs: Table, runs: int) -> str:
     """Which Jobs fail for good; empty where none does."""
     rows = sorted(jobs.rows(), key=lambda one: (not one["fewest_failed"], one["kind"] != "Job", one["object"]))
-    named = [_jobs(one, runs) for one in rows[:MOST_NAMED]]
-    others = f"; and {len(rows) - MOST_NAMED} more" if len(rows) > MOST_NAMED else ""
-    assumed = [one["object"] for one in rows[:MOST_NAMED] if one["assumed_run_s"] is not None]
+    shown, others = _named(rows)
+    named = [_jobs(one, runs) for one in shown]
+    assumed = [one["object"] for one in shown if one["assumed_run_s"] is not None]
     basis = f" (assumed: run time of {listed(assumed)})" if assumed else ""
     return f"Failing for good: {'; '.join(named)}{others}{basis}." if rows else ""
 
@@ -127,3 +135,8 @@ def runs_grids(plan: DrainPlan | UpgradePlan) -> list[Grid]:
     )
     grid = grid_of_ranges(plan.ranges, plan.seed, plan.runs)
     return [replace(grid, note=note)] if grid.rows else []
+
+
+def other_runs_sentence(plan: DrainPlan | UpgradePlan) -> str:
+    """The harm that only other runs have; outages with an end are left out, as the grid of the runs has their seeds."""
+    return only_in_other_runs(plan.ranges, told=(UNAVAILABLE,))

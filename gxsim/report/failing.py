@@ -8,8 +8,10 @@ from gxsim.dependencies.graph import CHANNEL, DNS, GROUP, LINK, PATH, SERVICE
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.model.model import Model
 from gxsim.observe.health import FAILING, chain_of
+from gxsim.observe.ranges import MAY_FAIL_FOR
 from gxsim.observe.table import Table
 from gxsim.report.grid import Cell, Grid, heading, headings, row
+from gxsim.report.ranges import in_brackets
 from gxsim.units import counted, human_duration, listed
 
 Row = Mapping[str, Any]
@@ -22,12 +24,14 @@ def for_how_long(failing: Row) -> str:
     return f"for {human_duration(failing['failing_s'])}"
 
 
-def first_sentences(failing: Table, model: Model, span: Span = for_how_long) -> Iterator[str]:
-    """What users cannot do, which channels stop, and what follows from the loss of DNS."""
+def first_sentences(
+    failing: Table, model: Model, span: Span = for_how_long, ranges: Table | None = None
+) -> Iterator[str]:
+    """What users cannot do, which channels stop, and what follows from the loss of DNS; *ranges* are of all runs."""
     certain = [one for one in failing.rows() if one["state"] == STATES[FAILS]]
     for state, verb in ((FAILS, "fail"), (MAY_FAIL, "may fail")):
         paths = [one for one in failing.rows() if (one["kind"], one["state"]) == (PATH, STATES[state])]
-        yield from _requests(paths, model, span, verb)
+        yield from _requests(paths, model, span, verb, ranges)
     for channel in (one for one in certain if one["kind"] == CHANNEL):
         yield f"Channel {channel['object']} stops {span(channel)}, as it needs {_lacking([channel])}."
     for dns in (one for one in certain if one["kind"] == DNS.kind):
@@ -35,7 +39,7 @@ def first_sentences(failing: Table, model: Model, span: Span = for_how_long) -> 
         yield f"DNS fails{side} {span(dns)}: calls that need a name lookup fail, open connections go on."
 
 
-def _requests(paths: Sequence[Row], model: Model, span: Span, verb: str) -> Iterator[str]:
+def _requests(paths: Sequence[Row], model: Model, span: Span, verb: str, ranges: Table | None) -> Iterator[str]:
     shares = {path.name: path.share for path in model.paths}
     paths = [path for path in paths if shares[path["object"]] > 0]
     while paths:
@@ -47,7 +51,8 @@ def _requests(paths: Sequence[Row], model: Model, span: Span, verb: str) -> Iter
         if all(path["why"].endswith(ONE_SIDE) for path in alike):
             why = "as links are cut: users on the side with all their steps are answered"
         may_s = longest["may_fail_s"]
-        beside = f"; they may fail for {human_duration(may_s)} more" if may_s > longest["failing_s"] else ""
+        varies = in_brackets(ranges, PATH, longest["object"], MAY_FAIL_FOR)
+        beside = f"; they may fail for {human_duration(may_s)}{varies} more" if may_s > longest["failing_s"] else ""
         yield f"{which} {verb} {span(longest)}, {why}{beside}."
         paths = [path for path in paths if path not in alike]
 

@@ -6,20 +6,31 @@ from fractions import Fraction
 from functools import partial
 from typing import Any
 
-from gxsim.dependencies.graph import DNS, SERVICE, group_vertex
+from gxsim.dependencies.graph import DNS, GROUP, SERVICE, group_vertex
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.loader.servers import run_outside
 from gxsim.loader.targets import DOMAIN, KINDS
 from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS
 from gxsim.observe.health import FAILING, chain_of
-from gxsim.observe.ranges import DETECTED, NO_ENDPOINT, NO_POD, UNAVAILABLE, WORKLOAD, by_figure
+from gxsim.observe.ranges import (
+    DETECTED,
+    MAY_FAIL_FOR,
+    NO_ENDPOINT,
+    NO_MAJORITY,
+    NO_POD,
+    NOT_BACK,
+    REFUSED_FOR,
+    UNAVAILABLE,
+    WORKLOAD,
+    by_figure,
+)
 from gxsim.observe.table import Table
 from gxsim.plan.lose import LossAnswer
 from gxsim.report.failing import dependents, first_sentences, is_service_or_workload, more_services
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.jobs import job_sentences
 from gxsim.report.markdown import escaped
-from gxsim.report.ranges import job_ranges, span
+from gxsim.report.ranges import in_brackets, job_ranges, only_in_other_runs, span
 from gxsim.report.returns import returns_sentence
 from gxsim.report.words import time_of_day
 from gxsim.state.names import is_in_namespace
@@ -98,10 +109,17 @@ def headline(answer: LossAnswer) -> str:
         meant = f"the manifests take {listed(answer.taken_down, 2)} down before; {meant}"
     if answer.control_plane_down:
         meant += "; the control plane is down"
+    if groups := _majorities_of_other_runs(answer):
+        meant += f"; in other runs {listed(groups, 2)} {'loses its' if len(groups) == 1 else 'lose their'} majority"
     if 0 < answer.outage_runs < answer.runs:
         meant += f"; {answer.outage_runs} of {answer.runs} runs have an outage"
     lasting = "until repaired" if answer.duration_s is None else f"for {human_duration(answer.duration_s)}"
     return f"{subject(answer)} down {f'from {answer.at} ' if answer.at else ''}{lasting}: {meant}."
+
+
+def _majorities_of_other_runs(answer: LossAnswer) -> list[str]:
+    figures = by_figure(answer.ranges).values()
+    return [one["object"] for one in figures if one["measure"] == NO_MAJORITY and not one["first"]]
 
 
 def _minority(answer: LossAnswer) -> str:
@@ -184,7 +202,7 @@ def markdown(answer: LossAnswer, *, full: bool = False) -> str:
 
 def _users(answer: LossAnswer) -> list[str]:
     """What the loss means for requests, channels and name lookups."""
-    return list(first_sentences(answer.failing_objects, answer.case.model, partial(_during, answer)))
+    return list(first_sentences(answer.failing_objects, answer.case.model, partial(_during, answer), answer.ranges))
 
 
 def _beside_stores(answer: LossAnswer) -> Table:
@@ -232,7 +250,8 @@ def _may_fail(answer: LossAnswer, *, full: bool) -> str:
     parts = [f"{names.get(r['object'], r['object'])}: {r['why']}" for r in rows if r["needs"] != DNS.written]
     parts += [f"{listed(by_dns, len(by_dns) if full else MOST_NAMES)}: name lookups"] if by_dns else []
     parts += [
-        f"{names.get(row['object'], row['object'])} for {human_duration(row['may_fail_s'])} more"
+        f"{names.get(row['object'], row['object'])} for {human_duration(row['may_fail_s'])}"
+        f"{in_brackets(answer.ranges, row['kind'], row['object'], MAY_FAIL_FOR)} more"
         for row in answer.failing_objects.rows()
         if is_service_or_workload(row["kind"]) and row["state"] == STATES[FAILS] and row["may_fail_s"] >= 60
     ]
@@ -249,6 +268,7 @@ def _sentences(answer: LossAnswer, *, full: bool) -> list[str]:
     """What else the loss does, after the list of Services."""
     sentences = (
         _other_runs(answer, full=full),
+        only_in_other_runs(answer.ranges, told=(NO_ENDPOINT, NO_POD), full=full),
         _may_fail(answer, full=full),
         _degraded(answer, full=full),
         *(_refused_by(answer, webhook, full=full) for webhook in _lost_webhooks(answer)),
@@ -269,7 +289,7 @@ def _sentences(answer: LossAnswer, *, full: bool) -> list[str]:
         _directories("Start empty afterwards", answer.empty_dirs, full=full),
         _directories("hostPath data does not move with its pods", answer.host_paths, full=full),
         _control_plane(answer),
-        returns_sentence(answer.returns),
+        returns_sentence(answer.returns, answer.ranges),
         _before(answer),
     )
     return [text for text in sentences if text]
@@ -289,12 +309,33 @@ def _span(answer: LossAnswer, row: Mapping[str, Any]) -> str:
 
 
 def _range(answer: LossAnswer, row: Mapping[str, Any]) -> str:
-    """What follows the time of a row: its range over the runs, if there are several and it has an end in all."""
-    name = next(iter(row.values()))
-    kind, measure = (row["kind"], UNAVAILABLE) if "first_cause" in row else (SERVICE, NO_ENDPOINT)
-    kind, measure = (WORKLOAD, NO_POD) if "ready_before" in row else (kind, measure)
-    figure = by_figure(answer.ranges).get((kind, name, measure))
-    return f", {span(figure)}" if figure and span(figure) and "members" not in row else ""
+    """What follows the time of a row: its range over the runs, or in how many of them it has no end."""
+    kind, name, measure = _figure_of(row)
+    known = by_figure(answer.ranges)
+    figure, endless = known.get((kind, name, measure)), known.get((kind, name, NOT_BACK))
+    if figure is None:
+        return ""
+    if _lasts_s(row) is None:
+        return _in_some_runs(endless)
+    if endless:
+        return f", no end{_in_some_runs(endless)} (seed {endless['high_seed']})"
+    return f", {span(figure)}" if span(figure) else ""
+
+
+def _figure_of(row: Mapping[str, Any]) -> tuple[str, str, str]:
+    """Kind, object and measure of the time of a row of any table."""
+    if "members" in row:
+        return GROUP, row["group"], NO_MAJORITY
+    if "first_cause" in row:
+        return row["kind"], row["object"], UNAVAILABLE
+    return (WORKLOAD, row["workload"], NO_POD) if "ready_before" in row else (SERVICE, row["service"], NO_ENDPOINT)
+
+
+def _in_some_runs(figure: Mapping[str, Any] | None) -> str:
+    """`` in 5 of 8 runs``; empty for what all runs have."""
+    if figure is None or figure["runs_above_zero"] == figure["runs"]:
+        return ""
+    return f" in {figure['runs_above_zero']} of {figure['runs']} runs"
 
 
 def _other_runs(answer: LossAnswer, *, full: bool) -> str:
@@ -308,7 +349,7 @@ def _other_runs(answer: LossAnswer, *, full: bool) -> str:
         if one["runs_above_zero"] < answer.runs and one["object"] not in answer.anyway
     ]
     only = f" Down in some of them only: {listed(some, len(some) if full else MOST_NAMES)}." if some else ""
-    return f"Times are those of the first run, then their range in {answer.runs} runs.{only}"
+    return f"Times are those of the first run, then their range in {answer.runs} runs; all else is of the first.{only}"
 
 
 def _during(answer: LossAnswer, row: Mapping[str, Any]) -> str:
@@ -320,7 +361,7 @@ def _until(answer: LossAnswer, row: Mapping[str, Any]) -> str:
     """What ends the time without anything ready, where gxsim does not know when; else empty."""
     if next(iter(row.values())) in answer.on_new_nodes:
         return "until a new node starts"
-    return "until repaired" if _lasts_s(row) is None and answer.duration_s is None else ""
+    return f"until repaired{_range(answer, row)}" if _lasts_s(row) is None and answer.duration_s is None else ""
 
 
 def _rows(rows: Sequence[tuple[str, str, str]], *, full: bool, width: int) -> list[str]:
@@ -368,7 +409,8 @@ def _without_majority(answer: LossAnswer, *, full: bool) -> str:
 def _without_for(answer: LossAnswer, store: Mapping[str, Any]) -> str:
     """For how long a *store* has no majority; for good where too many of its members have lost their log."""
     with_log = store["members"] - answer.lost_voters.columns["group"].count(store["group"])
-    return "for good" if store["none_to_s"] is None and with_log < store["needed"] else _during(answer, store)
+    is_final = store["none_to_s"] is None and with_log < store["needed"]
+    return f"for good{_range(answer, store)}" if is_final else _during(answer, store)
 
 
 def _lost_voters(answer: LossAnswer, *, full: bool) -> str:
@@ -394,7 +436,8 @@ def _refused_by(answer: LossAnswer, webhook: str, *, full: bool) -> str:
     for row in (row for row in answer.refused_by_webhooks.rows() if row["webhook"] == webhook):
         remarks = ["its own"] if row["runs_webhook"] else []
         if row["created_s"] is not None:
-            remarks.append(f"by {human_duration(row['created_s'] - row['refused_from_s'])}")
+            varies = in_brackets(answer.ranges, WORKLOAD, row["workload"], REFUSED_FOR)
+            remarks.append(f"by {human_duration(row['created_s'] - row['refused_from_s'])}{varies}")
         name = f"{row['workload']} ({', '.join(remarks)})" if remarks else row["workload"]
         (never if row["created_s"] is None else late).append(name)
     sentences = [
@@ -474,7 +517,8 @@ def _hurt_jobs(answer: LossAnswer, *, full: bool) -> str:
         "cron_jobs": crons.schema.table(cron for cron in crons.rows() if cron["cron_job"] in hurt),
     }
     start_s = answer.case.scenario.clock_s
-    sentences = [*job_sentences(tables, start_s, full=full), *job_ranges(answer.ranges)]
+    first = list(job_sentences(tables, start_s, full=full))
+    sentences = [*job_ranges(answer.ranges), *(["The first run:"] if first and answer.runs > 1 else []), *first]
     return f"Until {time_of_day(answer.played_s, start_s)} UTC: {' '.join(sentences)}" if sentences else ""
 
 

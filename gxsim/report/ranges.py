@@ -1,40 +1,58 @@
 """Ranges over seeds and shares of time, as parts of sentences and as grids."""
 
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
 from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.observe.ranges import (
     BACK,
+    BLOCKED,
     COMMIT_P99,
     CRON_JOB,
+    DATA_LEFT,
+    DEGRADED,
     DETECTED,
+    DOWN,
+    DRAIN,
     DURATION,
     EXPECTATION,
     FAILED,
     FAILED_REQUESTS,
+    FAILS_FOR_GOOD,
+    HANGS,
+    HARMS,
     JOB,
     LASTS,
     LATE,
     LOST,
+    LOST_VOTER,
+    MAY_FAIL_FOR,
     NO_ENDPOINT,
+    NO_MAJORITY,
     NO_POD,
     NO_SUCCESS,
     NOT_ANSWERED,
+    NOT_BACK,
+    OBSTACLE,
+    OUT_OF_MEMORY,
     OUTBOX,
     P99,
     PHASE,
+    PODS_AWAY,
     PROJECTOR_LAG,
+    REFUSED,
     SKEW,
     SKIPPED,
     STALL,
+    STUCK_ROLLOUT,
     SUCCEEDED,
     TOOK,
     UNAVAILABLE,
     USERS,
     WITHOUT,
+    WORKLOAD,
     WRITE_GAP,
     by_figure,
 )
@@ -71,7 +89,29 @@ WORDS = {
     PROJECTOR_LAG: "projector lag",
     COMMIT_P99: "p99 to commit",
     LOST: "commands lost",
+    MAY_FAIL_FOR: "may fail",
 }
+HARM_WORDS = {  # the worst first
+    DOWN: "{} is down",
+    BLOCKED: "a drain does not end",
+    NO_MAJORITY: "{} loses its majority",
+    LOST_VOTER: "{} loses a voter",
+    NOT_BACK: "{} is not back at the end",
+    UNAVAILABLE: "{} fails",
+    NO_ENDPOINT: "{} has no ready endpoint",
+    NO_POD: "{} has no ready pod",
+    HANGS: "{} hangs with its volumes",
+    FAILS_FOR_GOOD: "{} fails for good",
+    REFUSED: "a webhook refuses pods of {}",
+    OUT_OF_MEMORY: "{} runs out of memory",
+    STUCK_ROLLOUT: "the rollout of {} is stuck",
+    PODS_AWAY: "pods of {} do not return",
+    OBSTACLE: "there is an obstacle ({})",
+    DATA_LEFT: "{} starts without its data",
+    MAY_FAIL_FOR: "{} may fail",
+    DEGRADED: "{} is degraded",
+}
+JOB_COUNTS = (SUCCEEDED, FAILED, SKIPPED, LATE)
 MOST_NAMED = 3  # Jobs and CronJobs with a sentence each
 PERIODS = {1.0: "the day", 7.0: "the week", 365.0: "the year"}  # by their days
 
@@ -100,6 +140,7 @@ def grid_of_ranges(ranges: Table | None, seed: int, runs: int) -> Grid:
     """The same for the *ranges* of so many *runs* from *seed* on."""
     known = by_figure(ranges)
     figures = [one for one in known.values() if span(one) and one["kind"] != EXPECTATION and not _repeats(one, known)]
+    figures = [one for one in figures if one["measure"] not in HARMS]
     figures.sort(key=lambda one: (one["unit"] != "count", one["low"] - one["high"]))
     rows = tuple(
         row(
@@ -137,12 +178,55 @@ def _repeats(figure: Row, known: Mapping[Any, Row]) -> bool:
     return figure["measure"] == NO_ENDPOINT and failing is not None and span(failing) == span(figure)
 
 
+def only_in_other_runs(ranges: Table | None, *, told: Collection[str] = (), full: bool = False) -> str:
+    """The harm that the first run has not, each with its count and a seed; empty where there is none.
+
+    Every kind of harm is named, with some objects unless *full*; those of the measures in *told* have another sentence.
+    """
+    known, parts = by_figure(ranges), list[str]()
+    others = [one for one in known.values() if not one["first"] and one["high"] and one["kind"] != EXPECTATION]
+    for measure in (measure for measure in HARM_WORDS if measure not in told):
+        texts = []
+        figures = [one for one in others if one["measure"] == measure and not _follows(one, known)]
+        for one in sorted(figures, key=lambda one: (-one["runs_above_zero"], -one["high"])):
+            is_group = (one["kind"], measure) == (GROUP, UNAVAILABLE)
+            words = HARM_WORDS[NO_MAJORITY if is_group else measure]
+            longest = f" for up to {written(one, 'high')}" if one["unit"] == "duration" else ""
+            often = f"{longest} in {one['runs_above_zero']} of {one['runs']} (seed {one['high_seed']})"
+            is_plain = one["kind"] in (SERVICE, GROUP, WORKLOAD, DRAIN)
+            name = one["object"] if is_plain else _name(one).replace("The control", "the control")
+            texts.append(words.format(name) + often)
+        shown = texts if full or len(texts) <= MOST_NAMED + 1 else texts[:MOST_NAMED]
+        parts += [*shown, *([f"{len(texts) - len(shown)} more alike"] if len(shown) < len(texts) else [])]
+    return f"Only in other runs: {'; '.join(parts)}." if parts else ""
+
+
+def _follows(figure: Row, known: Mapping[Any, Row]) -> bool:
+    """Whether an object fails in just as many runs as it has no endpoint, pod or majority, which says more."""
+    causes = (known.get((figure["kind"], figure["object"], measure)) for measure in (NO_ENDPOINT, NO_POD, NO_MAJORITY))
+    same = (one and not one["first"] and one["runs_above_zero"] == figure["runs_above_zero"] for one in causes)
+    return figure["measure"] == UNAVAILABLE and any(same)
+
+
+def in_brackets(ranges: Table | None, kind: str, name: str, measure: str) -> str:
+    """`` (0s–7m16s)``; empty for a single run, and where all runs have the same."""
+    figure = by_figure(ranges).get((kind, name, measure))
+    return f" ({span(figure)})" if figure and span(figure) else ""
+
+
+def of_first_run(grid: Grid, runs: int, what: str = "") -> Grid:
+    """*grid*, which says in its title that it is of the first of several *runs*; or in its legend, that *what* is."""
+    if runs == 1:
+        return grid
+    if what:
+        return replace(grid, legend=f"{grid.legend} {what}: of the first run.".strip())
+    return replace(grid, title=f"{grid.title} (first run)")
+
+
 def job_ranges(ranges: Table | None) -> Iterator[str]:
     """A sentence on each CronJob and Job whose Jobs do not end alike in all runs."""
     known = by_figure(ranges)
-    uneven = [
-        key[:2] for key, one in known.items() if key[0] in (JOB, CRON_JOB) and one["unit"] == "count" and span(one)
-    ]
+    uneven = [key[:2] for key, one in known.items() if key[0] in (JOB, CRON_JOB) and key[2] in JOB_COUNTS and span(one)]
     names = list(dict.fromkeys(uneven))
     for kind, name in names[:MOST_NAMED]:
         done, failed = known[kind, name, SUCCEEDED], known[kind, name, FAILED]
@@ -150,7 +234,7 @@ def job_ranges(ranges: Table | None) -> Iterator[str]:
             fails = f", and fails in {failed['runs_above_zero']}" if failed["high"] else ""
             yield f"Job {name} completes in {done['runs_above_zero']} of {done['runs']} runs{fails}."
             continue
-        figures = (known[kind, name, measure] for measure in (SUCCEEDED, FAILED, SKIPPED, LATE))
+        figures = (known[kind, name, measure] for measure in JOB_COUNTS)
         counts = [f"{_all_values(one)} {WORDS[one['measure']]}" for one in figures if one["high"] or one is done]
         without = _all_values(known[kind, name, NO_SUCCESS])
         yield f"CronJob {name} over {done['runs']} seeds: {', '.join(counts)}; no success for {without}."
@@ -227,4 +311,5 @@ def uptime_grid(result: Result) -> Grid:
         heading(UPTIME["longest_s"], 100 if several else 0),
     )
     note = f"Shares of {_period(result)} without a certain failure. What is not listed works always, or never."
-    return Grid(name="uptime", title="Shares of time", note=note, columns=columns, rows=rows)
+    grid = Grid(name="uptime", title="Shares of time", note=note, columns=columns, rows=rows)
+    return of_first_run(grid, result.runs, "Available, times and outages")

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, NODE, PATH, SERVICE
+from gxsim.observe.ranges import ALL, LAST_BACK, by_figure
 from gxsim.observe.returns import RETURNS
 from gxsim.observe.table import Table
 from gxsim.report.grid import Cell, Grid, Heading, heading, row
@@ -45,14 +46,14 @@ def returns_grid(returns: Table, start_s: float) -> Grid:
     )
 
 
-def returns_sentence(returns: Table) -> str:
-    """When the last object of each kind is back, and what is not; empty without rows."""
+def returns_sentence(returns: Table, ranges: Table | None = None) -> str:
+    """When the last object of each kind is back, with the *ranges* of that, and what is not; empty without rows."""
     kinds: dict[str, Rows] = {}
     for one in returns.rows():
         if one["back_s"] is not None and one["kind"] in (*NOUNS, *NAMES, SERVICE) and one["kind"] != NODE:
             kinds.setdefault(one["kind"], []).append(one)
     order = sorted(kinds.values(), key=lambda rows: rows[-1]["after_s"])
-    back = [f"{_objects(rows, most=1)} {_after(rows)}" for rows in order]
+    back = [f"{_objects(rows, most=1)} {_after(rows)}{_last_back(rows, ranges)}" for rows in order]
     lost = [
         f"the majority of {one['object']}" if one["kind"] == GROUP else NAMES.get(one["kind"], one["object"])
         for one in returns.rows()
@@ -60,6 +61,14 @@ def returns_sentence(returns: Table) -> str:
     ]
     sentences = [f"From the return of the last node: {', '.join(back)}."] if back else []
     return " ".join([*sentences, *([f"Not back: {listed(lost, 3)}."] if lost else [])])
+
+
+def _last_back(rows: Rows, ranges: Table | None) -> str:
+    """When the last object of the kind of *rows* is back in all runs; empty where they have the same."""
+    figure = by_figure(ranges).get((rows[0]["kind"], ALL, LAST_BACK))
+    if not figure or _signed(figure["low"]) == _signed(figure["high"]):
+        return ""
+    return f" ({'the last ' if rows[1:] else ''}{_signed(figure['low'])} to {_signed(figure['high'])} in all runs)"
 
 
 def _alike(returns: Table) -> list[Rows]:
@@ -89,8 +98,12 @@ def _objects(rows: Rows, most: int = 2) -> str:
 
 def _after(rows: Sequence[dict[str, Any]]) -> str:
     """``+5s``, ``-2m``, ``+4s to +8s``."""
-    times_s = (math.floor(round(one["after_s"], 3)) for one in (rows[0], rows[-1]))
-    return " to ".join(dict.fromkeys(f"{'-' if t < 0 else '+'}{human_duration(abs(t))}" for t in times_s))
+    return " to ".join(dict.fromkeys(_signed(one["after_s"]) for one in (rows[0], rows[-1])))
+
+
+def _signed(after_s: float) -> str:
+    whole_s = math.floor(round(after_s, 3))
+    return f"{'-' if whole_s < 0 else '+'}{human_duration(abs(whole_s))}"
 
 
 def _why(rows: Rows) -> str:

@@ -8,7 +8,7 @@ from gxsim.observe.causes import text_of_cause
 from gxsim.observe.nodes import coverage_at_start
 from gxsim.observe.pods import PODS
 from gxsim.observe.quorum import QUORUM
-from gxsim.observe.ranges import EXPECTATION, by_figure
+from gxsim.observe.ranges import EXPECTATION, NOT_RECOVERED, by_figure
 from gxsim.observe.services import SERVICES
 from gxsim.observe.volumes import VOLUMES
 from gxsim.observe.workloads import NODE_LOSSES, WORKLOADS
@@ -17,7 +17,7 @@ from gxsim.report.degradations import degradations
 from gxsim.report.failing import dependents_grid
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.incident import unrecovered
-from gxsim.report.ranges import range_grid, span, uptime_grid
+from gxsim.report.ranges import of_first_run, range_grid, span, uptime_grid
 from gxsim.report.returns import returns_grid
 from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL, disk_cell, disk_note, groups_note, usage_note
 from gxsim.report.words import counted, duration, percent, time_of_day
@@ -27,16 +27,17 @@ from gxsim.units import human_bytes, human_cpu
 
 Rows = list[dict[str, Any]]
 
+OF_ALL_RUNS = ("ranges", "uptime", "expectations")  # names of the sections that have ranges
 KNOWLEDGE = ("not yet detected", "known")
 HIGH_PERCENT, FULL_PERCENT = 80.0, 100.0
-NOT_RECOVERED = ("stuck", "Pending", "not ready yet")
+
 OUTCOME_TONES: dict[str, Tone] = {"stuck": "bad", "Pending": "bad", "not ready yet": "warn", "moved": "good"}
 
 
 def sections(result: Result) -> list[Grid]:
     """The sections that have rows, in the order in which an operator asks."""
     grids = [build(result) for build in SECTIONS]
-    return [grid for grid in grids if grid.rows]
+    return [grid if grid.name in OF_ALL_RUNS else of_first_run(grid, result.runs) for grid in grids if grid.rows]
 
 
 def _losses(result: Result) -> Grid:

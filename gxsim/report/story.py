@@ -21,7 +21,7 @@ from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
-from gxsim.report.ranges import job_ranges, span, uptime_sentences
+from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.words import counted, duration, listed, time_of_day
 from gxsim.study.result import Result
@@ -53,7 +53,11 @@ def headline(result: Result) -> str:
         [
             *outside(result.case),
             *uptime_sentences(result),
-            *first_sentences(tables["failing"], result.case.model, partial(_for_how_long, tables)),
+            *first_sentences(
+                tables["failing"], result.case.model, partial(_for_how_long, tables), tables.get("ranges")
+            ),
+            *job_ranges(tables.get("ranges")),
+            *([f"The first run (seed {result.seed}):"] if result.runs > 1 else []),
             *_refused_writes(result),
             *leases_and_voters(result.timeline, start_s),
             *refused_faults(result.state, start_s),
@@ -61,11 +65,10 @@ def headline(result: Result) -> str:
             *_stalled_rollouts(result),
             *_bounded_scales(result),
             *_skewed(tables),
-            *job_ranges(tables.get("ranges")),
-            *([f"The first run (seed {result.seed}):"] if result.runs > 1 else []),
             *job_sentences(tables, start_s),
             lost,
             *_sentence([part for part in meant if part]),
+            *filter(None, [only_in_other_runs(tables.get("ranges"))]),
         ]
     )
 
@@ -140,17 +143,17 @@ def _bounded_scales(result: Result) -> Iterator[str]:
 
 def verdict(result: Result) -> str:
     """How many expectations hold, which do not, and which hold only as long as nothing fails that may."""
-    doubts = [_may_not_hold(expected) for expected in result.verdicts if expected.may_fail_s]
+    doubts = [_may_not_hold(expected, result.runs) for expected in result.verdicts if expected.may_fail_s]
     run_s = {name: time_s for expected in result.verdicts for name, time_s in expected.assumed_run_s.items()}
     return " ".join([_held(result), *doubts, *([f"Assumed: {run_time_assumption(run_s)}."] if run_s else [])])
 
 
-def _may_not_hold(expected: Verdict) -> str:
+def _may_not_hold(expected: Verdict, runs: int) -> str:
     """That an expectation holds only as what may fail is not counted."""
     services = [f"{service} for {duration(time_s)}" for service, time_s in expected.may_fail_s.items()]
     return (
         f"{expected.expectation.text} holds only because what may fail is not counted: "
-        f"{listed(services, MOST_NAMED)}; needs in a Model decide it."
+        f"{listed(services, MOST_NAMED)}{' in the first run' if runs > 1 else ''}; needs in a Model decide it."
     )
 
 

@@ -18,11 +18,13 @@ from gxsim.report.drain_outages import (
     how_often,
     jobs_sentence,
     lost_quorum_sentence,
+    other_runs_sentence,
     runs_grids,
     services_sentence,
 )
 from gxsim.report.failing import dependents_grid
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, headings, row
+from gxsim.report.ranges import of_first_run
 from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL, groups_note, usage_note
 from gxsim.report.words import counted, duration, listed, percent
 from gxsim.study.beginning import Beginning
@@ -135,11 +137,11 @@ def drain_grids(plan: DrainPlan) -> list[Grid]:
     """The nodes in order, what blocks them, the pods, the Services that are interrupted."""
     failing = [grid for grid in [dependents_grid(plan.failing, lasting=_lasting(plan))] if grid.rows]
     return [
-        _drains(plan),
-        *obstacle_grids(plan.obstacles),
-        *_evictions(plan),
+        of_first_run(_drains(plan), plan.runs, "Order and counts"),
+        *(of_first_run(grid, plan.runs) for grid in obstacle_grids(plan.obstacles)),
+        *(of_first_run(grid, plan.runs, "Pods, when they are evicted and where they go") for grid in _evictions(plan)),
         *_interrupted(plan),
-        *failing,
+        *(of_first_run(grid, plan.runs) for grid in failing),
         *runs_grids(plan),
         _commands(plan),
     ]
@@ -185,6 +187,7 @@ def _opening(plan: DrainPlan) -> str:
         services_sentence(plan.away, plan.runs, partial(_lasting, plan)) if len(plan.away) else "",
         lost_quorum_sentence(plan.quorums, lambda group: how_long(group, plan.runs, "for ", _lasting(plan))),
         jobs_sentence(plan.jobs, plan.runs),
+        other_runs_sentence(plan),
     ]
     return " ".join(filter(None, sentences))
 

@@ -7,7 +7,7 @@ from gxsim.dependencies.states import FAILS, STATES
 from gxsim.engine.upgrade import NO_API, NOT_BACK, REBOOTED, REPLACED
 from gxsim.observe.causes import text_of_cause
 from gxsim.plan.upgrade import LOST_VOLUME, NOT_READY, UPGRADES, UpgradePlan
-from gxsim.plan.upgrade_outages import API_SERVER, QUORUMS, SERVICES_AWAY, is_ever_away
+from gxsim.plan.upgrade_outages import API_SERVER, BUDGET, PROBE, QUORUMS, SERVICES_AWAY, is_ever_away
 from gxsim.report.drain_outages import (
     MOST_NAMED,
     chance,
@@ -17,25 +17,32 @@ from gxsim.report.drain_outages import (
     jobs_sentence,
     lost_quorum_sentence,
     may_fail_beside,
+    other_runs_sentence,
     runs_grids,
     services_sentence,
 )
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
+from gxsim.report.ranges import of_first_run
 from gxsim.report.survival import if_placed, obstacle_grids
 from gxsim.report.words import counted, duration, listed
 
 Row = Mapping[str, Any]
 LONGEST_NAMES = 50  # characters; nodes with longer names are counted
-KEEP_QUORUM = (
-    "A group keeps its majority with three members on different nodes, all up at the start. Members in pods need a "
-    "PodDisruptionBudget, too, so that the next drain waits for them."
-)
+KEEP_QUORUM = "A group keeps its majority with three members on different nodes, all up at the start."
+GUARDS = {  # by what the pods of the members lack
+    (BUDGET,): "need a PodDisruptionBudget, too, so that the next drain waits for them",
+    (PROBE,): "need a readiness probe: without one their PodDisruptionBudget counts them as healthy before they vote",
+    (BUDGET, PROBE): "need a PodDisruptionBudget and a readiness probe, too, so that the next drain waits for them",
+}
 STOPS = {NOT_BACK: "it is not Ready again after its reboot", NO_API: "no API server answers"}
 
 
 def upgrade_lines(plan: UpgradePlan) -> list[str]:
     """Order and duration or where it stops, the Services and Jobs that suffer, and whether quorum holds."""
-    costs = filter(None, [services_sentence(plan.services, plan.runs), jobs_sentence(plan.jobs, plan.runs)])
+    costs = filter(
+        None,
+        [services_sentence(plan.services, plan.runs), jobs_sentence(plan.jobs, plan.runs), other_runs_sentence(plan)],
+    )
     return [if_placed(_course(plan), plan.beginning), " ".join(costs), _quorum_line(plan)]
 
 
@@ -133,8 +140,9 @@ def _when(plan: UpgradePlan, outages: Row) -> str:
 
 def upgrade_grids(plan: UpgradePlan) -> list[Grid]:
     """The nodes in order, the Services that are away, the consensus groups, and the obstacles."""
-    grids = [_services(plan), _quorums(plan), *runs_grids(plan), *obstacle_grids(plan.obstacles)]
-    return [_nodes(plan), *(grid for grid in grids if grid.rows)]
+    obstacles = (of_first_run(grid, plan.runs) for grid in obstacle_grids(plan.obstacles))
+    grids = [_services(plan), _quorums(plan), *runs_grids(plan), *obstacles]
+    return [of_first_run(_nodes(plan), plan.runs, "Evicted and outcome"), *(grid for grid in grids if grid.rows)]
 
 
 def _nodes(plan: UpgradePlan) -> Grid:
@@ -199,5 +207,15 @@ def _quorums(plan: UpgradePlan) -> Grid:
     )
     lost = heading(QUORUMS["away_s"])._replace(title="No majority")
     columns = (*headings(QUORUMS, "group", "members", "needed", "fewest_up"), lost)
-    note = KEEP_QUORUM if any(is_ever_away(one) and one["members"] for one in plan.quorums.rows()) else ""
-    return Grid(name=QUORUMS.name, title="Quorum", note=note, columns=columns, rows=rows)
+    return Grid(name=QUORUMS.name, title="Quorum", note=_advice(plan), columns=columns, rows=rows)
+
+
+def _advice(plan: UpgradePlan) -> str:
+    """What the groups that lose their majority lack to keep it; empty where none loses it."""
+    lost = [one["group"] for one in plan.quorums.rows() if is_ever_away(one) and one["members"]]
+    sentences = [
+        f"The members of {listed(groups, MOST_NAMED)} {advice}."
+        for lacking, advice in GUARDS.items()
+        if (groups := [group for group in lost if plan.unguarded.get(group) == lacking])
+    ]
+    return " ".join([KEEP_QUORUM, *sentences]) if lost else ""

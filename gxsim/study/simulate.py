@@ -11,6 +11,7 @@ from gxsim.loader.case import Case
 from gxsim.model.expectation import MEASURES
 from gxsim.observe.answer import by_name
 from gxsim.observe.degradations import caveats
+from gxsim.observe.event_harms import event_harms
 from gxsim.observe.expectations import Verdict, judge
 from gxsim.observe.incident_pods import EVICTED
 from gxsim.observe.placement import placement_table
@@ -28,6 +29,7 @@ from gxsim.study.result import Result
 from gxsim.study.seeds import check_runs, further_runs
 from gxsim.study.start import started, tie_breaker
 from gxsim.study.tables import NAMES, RunTables
+from gxsim.timeline import Timeline
 from gxsim.version import VERSION
 
 ASSUMPTIONS = (
@@ -62,7 +64,7 @@ def simulate(
     with further_runs(partial(_measured, case), case.scenario.seed, runs) as others:
         with case.located():
             result = _simulated(case, case.scenario.seed, progress)
-        by_seed = {result.seed: _Measured.of(result.tables, result.verdicts)} if runs > 1 else {}
+        by_seed = {result.seed: _Measured.of(result.tables, result.verdicts, result.timeline)} if runs > 1 else {}
         for own_seed, measured in others:
             by_seed[own_seed] = measured
             if progress:
@@ -77,8 +79,8 @@ class _Measured(NamedTuple):
     failed: tuple[str, ...]
 
     @classmethod
-    def of(cls, tables: Mapping[str, Table], verdicts: Sequence[Verdict]) -> "_Measured":
-        figures = figures_of(tables)
+    def of(cls, tables: Mapping[str, Table], verdicts: Sequence[Verdict], timeline: Timeline) -> "_Measured":
+        figures = figures_of(tables) | event_harms(timeline)
         for verdict in verdicts:
             text, measure = verdict.expectation.text, verdict.expectation.measure
             if not isinstance(verdict.observed, str):
@@ -97,7 +99,7 @@ def _measured(case: Case, seed: int) -> _Measured:
         else:
             played = data_plane.gap_tables(case, future.timeline, future.streams)
         tables = ChainMap(by_name(*played), run)  # type: ignore[arg-type]  # only read
-        return _Measured.of(tables, judge(case.scenario.expect, tables))
+        return _Measured.of(tables, judge(case.scenario.expect, tables), future.timeline)
 
 
 def _with_ranges(first: Result, by_seed: Mapping[int, _Measured]) -> Result:
