@@ -1,5 +1,6 @@
 """What only other runs than the first have is named, and causes that were named wrongly beside it."""
 
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -38,10 +39,12 @@ def test_each_harm_of_other_runs_has_its_count_and_a_seed(measure: str) -> None:
 
 
 def test_a_majority_that_only_other_runs_lose_is_named(tmp_path: Path) -> None:
-    path = written(tmp_path, *workers(4), *zookeeper())
-    lost = {seed: len(lose(path, ["n1", "n2"], duration_s="2m", seed=seed).lost_majorities) for seed in range(1, 7)}
-    first = next(seed for seed in range(1, 6) if not lost[seed] and lost[seed + 1])
-    text = text_of(lose(path, ["n1", "n2"], duration_s="2m", seed=first, runs=2))
+    service, members = workload("zk", 3, image="zookeeper:3.9")
+    path = written(tmp_path, *workers(4), service, members | {"kind": "StatefulSet"})
+    loss = partial(lose, path, ["n1", "n2"], duration_s="2m")
+    is_lost = cache(lambda seed: len(loss(seed=seed).lost_majorities) > 0)
+    first = next(seed for seed in range(1, 20) if not is_lost(seed) and is_lost(seed + 1))
+    text = text_of(loss(seed=first, runs=2))
     assert "in other runs default/zk loses its majority" in text
     assert f"in 1 of 2 (seed {first + 1})" in text
 

@@ -14,6 +14,7 @@ from gxsim.report.incident import NOTE, TITLE, chronicle
 from gxsim.report.palette import PALETTE
 from gxsim.report.plots import Chart, charts, svg
 from gxsim.report.printable import printable
+from gxsim.report.ranges import first_run_title, of_first_run
 from gxsim.report.sections import sections
 from gxsim.report.story import headline, verdict, what_goes_wrong
 from gxsim.report.words import duration
@@ -52,7 +53,7 @@ def _breakable(text: str) -> Markup:
 
 def _context(result: Result) -> dict[str, Any]:
     scenario = result.case.scenario
-    pictures = {chart.name: _picture(chart) for chart in charts(result)}
+    pictures = {chart.name: _picture(chart, result.runs) for chart in charts(result)}
     kinds = Counter((item.kind, item.reason) for item in result.case.cluster.unmodelled)
     return {
         "name": scenario.name,
@@ -63,9 +64,9 @@ def _context(result: Result) -> dict[str, Any]:
         "missing": input_lines(result.beginning.in_documents(), full=True) if result.beginning is not None else [],
         "faults": [what_goes_wrong(fault, scenario.clock_s) for fault in scenario.faults],
         "run": f"{duration(scenario.horizon_s)} from {scenario.clock}",
-        "incident": {"title": TITLE, "note": NOTE, **chronicle(result)},
+        "incident": {"title": first_run_title(TITLE, result.runs), "note": NOTE, **chronicle(result)},
         "parts": _parts(sections(result), pictures),
-        "details": _parts(details(result), pictures),
+        "details": _parts([of_first_run(grid, result.runs) for grid in details(result)], pictures),
         "assumptions": (*result.assumptions, *_closing_lines(result)),
         "unmodelled": [(kind, reason, count) for (kind, reason), count in sorted(kinds.items())],
         "provenance": {"gxsim": VERSION, **_flat(result), "seed": result.seed},
@@ -87,9 +88,14 @@ def _parts(grids: list[Grid], pictures: dict[str, dict[str, Any]]) -> list[dict[
     return [{"grid": grid, "picture": pictures.get(CHART_OF.get(grid.name, ""))} for grid in grids]
 
 
-def _picture(chart: Chart) -> dict[str, Any]:
+def _picture(chart: Chart, runs: int) -> dict[str, Any]:
     panels = [(p.title, Markup(svg(p, f"{chart.name}/{i}"))) for i, p in enumerate(chart.panels)]
-    return {"title": chart.title, "caption": chart.caption, "legend": chart.legend, "panels": panels}
+    return {
+        "title": first_run_title(chart.title, runs),
+        "caption": chart.caption,
+        "legend": chart.legend,
+        "panels": panels,
+    }
 
 
 def _flat(result: Result) -> dict[str, Any]:

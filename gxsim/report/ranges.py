@@ -220,7 +220,12 @@ def of_first_run(grid: Grid, runs: int, what: str = "") -> Grid:
         return grid
     if what:
         return replace(grid, legend=f"{grid.legend} {what}: of the first run.".strip())
-    return replace(grid, title=f"{grid.title} (first run)")
+    return replace(grid, title=first_run_title(grid.title, runs))
+
+
+def first_run_title(title: str, runs: int) -> str:
+    """The *title* of what shows only the first of so many *runs*."""
+    return f"{title} (first run)" if runs > 1 else title
 
 
 def job_ranges(ranges: Table | None) -> Iterator[str]:

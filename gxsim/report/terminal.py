@@ -11,6 +11,7 @@ from gxsim.report.fitted import FittedGrid, text_line
 from gxsim.report.footer import footer, input_lines, one_run
 from gxsim.report.grid import Grid
 from gxsim.report.incident import incident
+from gxsim.report.ranges import of_first_run
 from gxsim.report.sections import sections
 from gxsim.report.story import headline, verdict, what_goes_wrong
 from gxsim.report.words import duration, listed
@@ -29,7 +30,7 @@ def story(result: Result, *, full: bool = False) -> RenderableType:
 
 def story_grids(result: Result, *, full: bool = False) -> list[Grid]:
     """The incident and the sections of a run that have rows; without *full*, only those for which no page is needed."""
-    grids = [incident(result, most=LONGEST if full else SHORT)]
+    grids = [of_first_run(incident(result, most=LONGEST if full else SHORT), result.runs)]
     grids += [grid if full else _shortened(grid) for grid in sections(result) if full or grid.name not in FOR_THE_PAGE]
     grids.sort(key=lambda grid: grid.name != "ranges")
     return [grid for grid in grids if grid.rows]
