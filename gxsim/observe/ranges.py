@@ -110,7 +110,8 @@ def _values(tables: Mapping[str, Table]) -> Iterator[tuple[Figure, float]]:
         if row.get("state", "fails") == "fails":
             yield Figure(row["kind"], row["object"], UNAVAILABLE), row["failing_s"]
     for row in rows("failing"):
-        yield Figure(row["kind"], row["object"], MAY_FAIL_FOR), row["may_fail_s"]
+        if row["may_fail_s"]:
+            yield Figure(row["kind"], row["object"], MAY_FAIL_FOR), row["may_fail_s"]
         if row["state"] == "fails" and row["to_s"] is None:
             yield harm(row["kind"], row["object"], NOT_BACK), 1
     yield from ((Figure(GROUP, row["group"], NO_MAJORITY), row["none_s"]) for row in rows("lost_majorities"))
