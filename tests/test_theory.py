@@ -6,13 +6,13 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 
-from gxsim.kernels.dispatch import Call, Dispatch, Rules
 from gxsim.kernels.keyed import uniform
 from gxsim.kernels.queueing import IDLE, bounded_any_order, fifo_rows, idle_servers
 from gxsim.kernels.service_times import service_times
 from gxsim.kernels.sharing import Sharing
-from gxsim.kernels.upstream import RANDOM_TWO, Balancer
 from gxsim.kernels.waiting import erlang_b, erlang_c, mean_wait
+from tests.reference.dispatch import Call, Dispatch, Rules
+from tests.reference.upstream import RANDOM_TWO, Balancer
 
 LANES, STEPS = 1000, 4000
 T_999 = 3.3  # two-sided 99.9 % point of Student's t for hundreds of lanes

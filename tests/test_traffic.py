@@ -31,8 +31,6 @@ from gxsim.traffic.delays import great_circle_km, node_delays, user_delays
 from gxsim.traffic.entry import Entry
 from gxsim.traffic.flow import Flow
 from gxsim.traffic.hops import Hops
-from gxsim.traffic.piece import Piece
-from gxsim.traffic.retries import Again
 from gxsim.traffic.routes import plan_traffic
 from gxsim.traffic.run import Traffic, run_traffic
 from gxsim.traffic.stages import stage_of
@@ -101,18 +99,18 @@ def test_users_begin_with_the_paths_by_their_shares(tmp_path: Path) -> None:
     case = small_world(tmp_path, **TWO_PATHS)
     timeline, streams, edges_s = simulate(case).timeline, Streams(1), np.array([0.0, 120.0])
     plan = plan_traffic(case.model, timeline)
-    piece = Piece(Tally(plan, 1, edges_s))
+    tally = Tally(plan, 1, edges_s)
     ways = Ways(plan, Hops(plan.degradations, salt=1), slots=1)
-    entry = Entry(plan, [Source(plan, timeline, 0, 0.0, streams)], ways, 1, edges_s, retries=False)
-    (long, long_passes), (short, short_passes) = entry.requests(120.0, [Again.none()], piece)
+    entry = Entry(plan, [Source(plan, timeline, 0, 0.0, streams)], ways, 1, edges_s)
+    (long, long_passes), (short, short_passes) = entry.requests(120.0, tally)
     assert (long.route, short.route) == (0, 1)
     assert long_passes.all()
     assert short_passes.all()
     assert len(long.at_s) / len(short.at_s) == pytest.approx(0.6 / 0.4, rel=0.1)
-    assert piece.tally.attempts.tolist() == [len(long.at_s) + len(short.at_s)]
+    assert tally.attempts.tolist() == [len(long.at_s) + len(short.at_s)]
 
 
-def test_a_stop_serves_what_arrives_in_a_piece_of_time_and_counts_it_when_that_is_accepted(tmp_path: Path) -> None:
+def test_a_stop_serves_what_arrives_in_a_piece_of_time_and_counts_it(tmp_path: Path) -> None:
     case = small_world(tmp_path, **TWO_PATHS)
     plan, edges_s = plan_traffic(case.model, simulate(case).timeline), np.array([0.0, 120.0])
     short = plan.routes[1]
@@ -121,14 +119,11 @@ def test_a_stop_serves_what_arrives_in_a_piece_of_time_and_counts_it_when_that_i
     times = {"born_s": at_s, "left_s": at_s, "at_s": at_s}
     places = {"key": zeros, "entry": zeros, "lane": zeros, "trail": ()}
     stage.now.inbox = [Batch(route=1, step=0, here=0, ident=np.arange(4), **times, **places)]
-    piece = Piece(Tally(plan, 1, edges_s), final=False)
-    (visits,), failures = serve(stage, 1.0, piece, plan, [])
+    tally = Tally(plan, 1, edges_s)
+    (visits,) = serve(stage, 1.0, tally)
     assert visits.at_s.tolist() == [0.035, 0.035, 0.07]
-    assert failures == []
     assert [batch.at_s.tolist() for batch in stage.now.inbox] == [[5.0]]
-    assert piece.tally.steps[1][0][VISITS].tolist() == [0]
-    piece.accept()
-    assert piece.tally.steps[1][0][VISITS].tolist() == [3]
+    assert tally.steps[1][0][VISITS].tolist() == [3]
 
 
 @pytest.mark.parametrize("cuts_s", [[], [1.0, 1.5, 30.0, 30.01, 77.7], list(range(5, 120, 5))])
@@ -606,15 +601,6 @@ def test_a_station_that_works_more_than_it_can_is_noticed(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("model", "problem"),
     [
-        (
-            {
-                "paths": [
-                    path("a", ["default/front", "default/back"], share=0.5),
-                    path("b", ["default/back", "default/front"], share=0.5),
-                ]
-            },
-            "paths: requests would visit in circles: default/front -> default/back; queues need an order",
-        ),
         (
             {"network": {**network(), "regions": network()["regions"][:1], "links": []}},
             "network.regions: node two has the label topology.kubernetes.io/region=west; list that region here",

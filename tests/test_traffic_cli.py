@@ -42,7 +42,7 @@ def test_json_has_every_table_and_the_same_bytes_each_time(tmp_path: Path) -> No
     one, other = (CliRunner().invoke(app, arguments).output for _ in range(2))
     assert one == other
     tables = json.loads(one)["tables"]
-    of_requests = {"paths", "waterfall", "stations", "traffic_nodes", "saturation", "traffic_over_time"}
+    of_requests = {"paths", "waterfall", "stations", "traffic_nodes", "saturation", "traffic_over_time", "caches"}
     assert set(tables) == {*of_requests, "failing", "health"}
 
 

@@ -11,8 +11,7 @@ from gxsim.kernels.keyed import exponentials, salt_of, uniforms
 from gxsim.rng import Streams
 from gxsim.study.simulate import simulate
 from gxsim.traffic.arrivals import Source
-from gxsim.traffic.feedback import Feedback
-from gxsim.traffic.flow import Flow
+from gxsim.traffic.loop.run import Loop
 from gxsim.traffic.routes import plan_traffic
 from gxsim.traffic.tally import CAUSES
 from tests.reference import users
@@ -83,18 +82,17 @@ QUICK = ("threads and connections", "retries of the refused", "users who give up
 
 @pytest.mark.parametrize("name", slow_except(QUICK, CASES))
 @pytest.mark.parametrize("cuts_s", [(), (0.5, 7.0, 7.001, 21.0)])
-def test_feedback_settles_at_what_processes_do(tmp_path: Path, name: str, cuts_s: tuple[float, ...]) -> None:
+def test_the_loop_does_what_processes_do(tmp_path: Path, name: str, cuts_s: tuple[float, ...]) -> None:
     rate, given = CASES[name]
     case, twin = world_of(tmp_path, rate, **given)
     result = simulate(case)
     plan = plan_traffic(case.model, result.timeline)
     streams = Streams(1)
     source = Source(plan, result.timeline, 0, 0.0, streams)
-    flow = Flow(plan, [source], streams, np.array([0.0, UNTIL_S]))
-    feedback = Feedback(flow, UNTIL_S, tolerance=0.0)
-    for end_s in (*cuts_s, UNTIL_S):
-        feedback.advance(end_s)
-    tally = feedback.finish()
+    with Loop(plan, [source], streams, np.array([0.0, UNTIL_S])) as loop:
+        for end_s in (*cuts_s, UNTIL_S):
+            loop.advance(end_s)
+        tally = loop.finish()
 
     sent = Source(plan, result.timeline, 0, 0.0, Streams(1)).send(UNTIL_S)
     outcomes, latencies, attempts = users.run(twin, sent.times_s.tolist(), sent.ident.tolist())
@@ -105,6 +103,5 @@ def test_feedback_settles_at_what_processes_do(tmp_path: Path, name: str, cuts_s
     assert tally.latency_s.sum() == pytest.approx(sum(latencies), rel=1e-9)
     told = np.bincount(bins_of(np.array(latencies)), minlength=BINS)
     assert np.abs(tally.histograms.sum(axis=(0, 1)) - told).sum() <= 2  # a latency on the edge of a bin may round over
-    assert feedback.settled.unsettled == 0
     assert sum(outcomes.values()) > 1_000
     assert not given.get("attempts") or attempts > len(sent.times_s)

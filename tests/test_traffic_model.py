@@ -13,11 +13,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.errors import ScenarioError
-from gxsim.kernels.dispatch import FULL, LOST, SERVED, TIMED_OUT, Call, Dispatch, Failure, Rules, Visit
 from gxsim.kernels.disruption import Disrupted, Disruption, customers
 from gxsim.kernels.keyed import service_times_of, uniform, uniforms
 from gxsim.kernels.queueing import fifo, idle_servers
-from gxsim.kernels.upstream import HTTP_503, IP_HASH, LEAST_CONN, POLICIES, ROUND_ROBIN, Balancer
 from gxsim.loader.case import Case
 from gxsim.model.users import Dns
 from gxsim.report.outside import requests_outside
@@ -26,6 +24,8 @@ from gxsim.study.simulate import simulate
 from gxsim.traffic.dns import changed_s
 from gxsim.traffic.run import Traffic, run_traffic
 from gxsim.traffic.tally import ANSWERED, CAUSES, EDGE_DOWN, SERVICE, VISITS
+from tests.reference.dispatch import FULL, LOST, SERVED, TIMED_OUT, Call, Dispatch, Failure, Rules, Visit
+from tests.reference.upstream import HTTP_503, IP_HASH, LEAST_CONN, POLICIES, ROUND_ROBIN, Balancer
 from tests.small_world import EAST, path, small_world, traffic_table
 
 TRACES = Path(__file__).parent.parent.parent / "shared" / "traces"

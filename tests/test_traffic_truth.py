@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from gxsim.kernels.balancing import chain_pick, turn_pick
 from gxsim.kernels.ratelimit import RateLimit, Zone, limit_requests
-from gxsim.kernels.upstream import Balancer
+from gxsim.kernels.upstream import meet, new_balancer, peers_of, tried_in_turn
 from gxsim.recordings import load_balancing, pools, rate_limit
 from gxsim.recordings.record import Family
 from tests.reference import stations
@@ -131,7 +131,7 @@ def test_turns_agree_with_one_connection_at_a_time(made: list[tuple[int, int, in
 
 
 def test_an_nginx_whose_backends_all_fail_tries_each_once() -> None:
-    worker = Balancer()
-    worker.meet(range(3), (1, 1, 1))
-    assert worker.tries(0.0, frozenset({0, 1, 2})) == [0, 1, 2]
-    assert worker.tries(5.0) == []
+    worker = new_balancer(3)
+    meet(worker, peers_of(range(3), (1, 1, 1)))
+    assert tried_in_turn(worker, 0.0, frozenset({0, 1, 2})) == [0, 1, 2]
+    assert tried_in_turn(worker, 5.0) == []

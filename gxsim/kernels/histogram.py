@@ -17,6 +17,14 @@ def bins_of(durations_s: NDArray) -> NDArray:
     return ((np.ascontiguousarray(durations_s).view(np.int64) >> _SHIFT) - _FIRST).clip(0, BINS - 1)
 
 
+def bin_of(duration_s: float) -> int:
+    """The same of one duration."""
+    mantissa, exponent = math.frexp(min(max(duration_s, 2.0**LEAST_EXPONENT), 2.0**MOST_EXPONENT))
+    return min(
+        ((exponent - 1 - LEAST_EXPONENT) << MANTISSA_BITS) + int((2 * mantissa - 1) * 2**MANTISSA_BITS), BINS - 1
+    )
+
+
 def edges_s() -> NDArray:
     """(BINS + 1,) where bins begin and end; each is at most 1/64 wider than its beginning."""
     return ((np.arange(BINS + 1) + _FIRST) << _SHIFT).view(np.float64)

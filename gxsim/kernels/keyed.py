@@ -47,7 +47,7 @@ def uniforms(salt: int, idents: NDArray, draw: int = 0) -> NDArray[np.float64]:
 
 def uniform(salt: int, ident: int, draw: int = 0) -> float:
     """The same for one request, for loops."""
-    hashed = (ident * int(GOLDEN) + salt + draw * DRAW) % 2**64
+    hashed = (int(ident) * int(GOLDEN) + salt + draw * DRAW) % 2**64
     for shift, factor in MIX:
         hashed = (hashed ^ (hashed >> int(shift))) * int(factor) % 2**64
     return ((hashed ^ (hashed >> int(LAST_SHIFT))) >> int(TO_53_BITS)) * 2.0**-53

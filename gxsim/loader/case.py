@@ -36,7 +36,7 @@ from gxsim.loader.no_effect import notes_without_effect
 from gxsim.loader.node_shape import EXAMPLE, nodes_of_shapes
 from gxsim.loader.outdated import without_outdated
 from gxsim.loader.own_kinds import located, named_in, read_kind
-from gxsim.loader.path_shares import without_other_requests
+from gxsim.loader.path_shares import notes_on_waiting_users, without_other_requests
 from gxsim.loader.pod_fields import unmodelled_disk_limits
 from gxsim.loader.precedence import Identity, as_manifest, identity, is_live, manifests_last
 from gxsim.loader.priorities import notes_on_priorities
@@ -378,6 +378,7 @@ def _model(inputs: Inputs, document: Document | None, question: Question) -> tup
             model, others = without_other_requests(model)
         inputs.notes += [wrong.note(document) for wrong in wrong_names(model, names_in(cluster, model))]
         inputs.notes += [*notes_on_idle_entries(model, cluster, document), *notes_on_repeated_entries(model, document)]
+        inputs.notes += notes_on_waiting_users(model)
         inputs.notes += notes_on_usage(model, cluster.nodes, document)
     others_needs = [needs for needs in inputs.needs if not (document and needs.source == document.source)]
     model = with_needs(model, [*filter(None, [document]), *others_needs])

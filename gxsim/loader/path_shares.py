@@ -6,7 +6,7 @@ from math import ceil
 
 from gxsim.errors import ScenarioError
 from gxsim.model.model import Model
-from gxsim.model.notes import ABOUT_REQUESTS, ASSUMED, Note
+from gxsim.model.notes import ABOUT_REQUESTS, ASSUMED, UNKNOWN, Note
 from gxsim.model.paths import Path
 from gxsim.model.users import Population, Trace
 from gxsim.units import listed
@@ -30,6 +30,13 @@ def without_other_requests(model: Model) -> tuple[Model, tuple[Note, ...]]:
     reason = f"The Model's paths take {_percent(total)} of the requests; the others are not played"
     note = Note(category=ASSUMED, subject="requests", reason=reason, about=ABOUT_REQUESTS)
     return dataclasses.replace(model, paths=paths, populations=populations), (note,)
+
+
+def notes_on_waiting_users(model: Model) -> tuple[Note, ...]:
+    """One note on the populations of *model* whose rate only shows when their requests are played."""
+    names = [population.name for population in model.populations if population.users]
+    reason = "they wait for answers; storage growth, autoscalers and a ledger alone count none of their requests"
+    return (Note(category=UNKNOWN, subject=f"the rate of {listed(names)}", reason=reason),) if names else ()
 
 
 def _too_much(paths: Sequence[Path], total: float, rounding: float) -> ScenarioError:

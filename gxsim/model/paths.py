@@ -11,6 +11,7 @@ from gxsim.model.limits import RAISE, TIMES
 
 DAY_S = 86_400.0
 MOST_RETRIES = 10_000 * TIMES  # of one call: each is played
+MOST_VISITS = 1000  # of one request
 MOST_POOL = 100_000  # connections of one pod, which has 65 535 ports towards one address
 
 
@@ -42,6 +43,14 @@ class Path:
     node_port: int = spec(0, doc="NodePort the edge forwards to", ge=0, le=65535, no_effect=FOR_READERS)
     steps: tuple[str, ...] = spec(doc="The services a request visits, in order", names="Service or edge")
     callers: Mapping[str, str] = spec(doc="Who calls a step, where it is not the step before", factory=dict)
+    repeats: Mapping[str, int] = spec(
+        doc="How often a step is called in turn, with all that it calls; a step may also be listed again", factory=dict
+    )
+    lookup: str = spec(
+        "",
+        doc="The host name that a step of the cluster's DNS is asked for: it is then called once for each name that "
+        "the caller's ndots and search list make of it",
+    )
     parallel: tuple[Parallel, ...] = spec((), doc="Steps that are not called one after the other")
     connect_timeout_s: float = spec(60.0, doc="How long a caller waits for a dead endpoint; nginx's default", gt=0)
     answer_timeout_s: float = spec(60.0, doc="How long a caller waits for an answer of a pod that hangs", gt=0)
@@ -61,6 +70,13 @@ class Path:
         for step, caller in self.callers.items():
             if step in self.steps and caller not in self.steps[: self.steps.index(step)]:
                 raise ValueError(f"callers: {caller!r} calls {step!r} but is no step before it")
+        together = {step for parallel in self.parallel for step in parallel.steps}
+        for step, count in self.repeats.items():
+            if step not in self.steps[1:] or step in together:
+                problem = "is called together with others" if step in together else "is no step after the first"
+                raise ValueError(f"repeats: {step!r} {problem}")
+            if not 1 <= count <= MOST_VISITS:
+                raise ValueError(f"repeats: expected 1 to {MOST_VISITS:,} for {step!r}, got {count:,}")
         for parallel in self.parallel:
             if parallel.first_in(self.steps) is None:
                 problem = f"{', '.join(parallel.steps)} do not follow each other after the path's first step"
@@ -112,6 +128,39 @@ class Upstream:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class CallRetries:
+    """What the callers of a step do about a call that fails, as a client library or a service mesh does.
+
+    Each try picks its pod anew. A call that is given up is worked on nevertheless, with the calls that it makes.
+    """
+
+    attempts: int = spec(doc="Times a failed call is sent again; 0: it only has the timeout", ge=0, le=100)
+    timeout_s: float | None = spec(None, doc="How long a caller waits for each try; absent: as the path says", gt=0)
+    backoff_s: float = spec(0.0, doc="Pause before the first of them", ge=0, le=DAY_S)
+    factor: float = spec(1.0, doc="How many times longer each pause is than the one before", ge=1, le=1000)
+    jitter: float = spec(0.0, doc="Share of a pause that chance may take away", ge=0, le=1)
+    after_errors: bool = spec(True, doc="Whether a call is also sent again that failed further down")
+    writes: bool = spec(False, doc="Whether a write is sent again that a pod may have acted on")
+    source: str = spec(doc="Where the values come from")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PodRateLimit:
+    """nginx's limit_req in each pod of a step, such as an ingress controller: each pod counts for itself."""
+
+    rate: float = spec(doc="Requests per second and address", gt=0, le=1e9)
+    burst: int = spec(0, doc="Requests above the rate that may wait", ge=0, le=1_000_000_000)
+    delay: int = spec(0, doc="Requests of the burst that pass at once; all of them: nodelay", ge=0, le=1_000_000_000)
+    client_address: bool | None = spec(
+        None,
+        doc="Whether pods know the user's own address, as by X-Forwarded-For or the PROXY protocol; absent: only "
+        "where users call them, and their Service has externalTrafficPolicy Local. Else all users who come by one "
+        "node share its address",
+    )
+    source: str = spec(doc="Where the values come from")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Station:
     """What one visit costs at the pods behind a step of a path."""
 
@@ -121,6 +170,14 @@ class Station:
     distribution: str = spec("auto", doc="auto: the usual one of that variability", choices=DISTRIBUTIONS)
     samples_s: tuple[float, ...] = spec((), doc="Measured service times to draw from, for empirical", gt=0, le=DAY_S)
     hit_ratio: float = spec(0.0, doc="Share of visits after which the steps that follow are left out", ge=0, le=1)
+    pages: int = spec(
+        0,
+        doc="Pages that a cache's hits come from. A pod that starts in the run has none, and gets each when a request "
+        "that missed it is answered; 0: it starts warm",
+        ge=0,
+        le=50_000_000,
+    )
+    page_skew: float = spec(0.0, doc="Zipf exponent of how often pages are asked for; 0: all equally", ge=0, le=10)
     passed_over: bool = spec(False, doc="Whether a failed visit is a miss: the caller goes on to the next step")
     servers: int = spec(1, doc="Visits that one pod serves at a time: threads or connections", ge=1, le=MOST_SERVERS)
     holds: bool = spec(False, doc="Whether a server stays taken until all that the visit calls has been answered")
@@ -130,6 +187,9 @@ class Station:
     cpu_bound: bool = spec(False, doc="Whether serving is computing: all visits of a pod share its CPU")
     pool: int = spec(
         0, doc="Connections that each calling pod has; a call takes one until its answer; 0: any", ge=0, le=MOST_POOL
+    )
+    pool_timeout_s: float | None = spec(
+        None, doc="How long a call waits for a connection of that pool before it fails; absent: for ever", gt=0
     )
     max_connections: int | None = spec(
         None,
@@ -143,6 +203,8 @@ class Station:
         choices=("random", "roundRobin"),
     )
     upstream: Upstream | None = spec(None, doc="Callers balance themselves, as nginx does; absent: kube-proxy does")
+    retries: CallRetries | None = spec(None, doc="What callers do about a failed call; absent: as the path says")
+    rate_limit: PodRateLimit | None = spec(None, doc="What each pod lets pass from one address; absent: all")
     connections: int = spec(
         0, doc="Connections that each calling node keeps open; 0: each visit picks a pod", ge=0, le=MOST_SERVERS
     )
@@ -158,16 +220,17 @@ class Station:
             raise ValueError("cpuBound: visits that share the CPU are not counted; leave places out")
         if self.distribution == "empirical" and not self.samples_s:
             raise ValueError("samples: an empirical distribution needs the measured times; list them")
+        if self.pages and not self.hit_ratio:
+            raise ValueError("pages: are those of a cache; say what share of visits it answers with hitRatio")
+        if self.pool_timeout_s is not None and not self.pool:
+            raise ValueError("poolTimeout: is the wait for a connection of a pool; say how many it has with pool")
+        if self.upstream is not None and self.retries is not None:
+            raise ValueError("retries: an upstream has tries of its own; leave one of them out")
         self._check_kinds()
 
     def _check_kinds(self) -> None:
         """The kinds of queue that there is one exact method for."""
-        kinds = {
-            "cpuBound": self.cpu_bound,
-            "holds": self.holds,
-            "changes": bool(self.changes),
-            "upstream": self.upstream is not None,
-        }
+        kinds = {"cpuBound": self.cpu_bound, "holds": self.holds, "changes": bool(self.changes)}
         names = [name for name, is_set in kinds.items() if is_set]
         if len(names) > 1:
             raise ValueError(f"{names[1]}: is not modelled together with {names[0]}; leave one of them out")

@@ -130,6 +130,10 @@ class Population:
     longitude: float = spec(doc="Degrees east", ge=-180, le=180)
     edge: str = spec(doc="Node whose address DNS answers", names="node")
     rate: float = spec(0.0, doc="Requests per second on average; its trace's where there is one", ge=0)
+    users: int = spec(
+        0, doc="Users who each wait for an answer before the next request, in place of a rate", ge=0, le=1_000_000
+    )
+    think_s: float = spec(0.0, doc="Mean time that each of those lets pass after an answer; it is exponential", ge=0)
     clients: int = spec(1, doc="Client addresses the requests come from", ge=1, le=20_000_000)
     skew: float = spec(0.0, doc="Zipf exponent of the rates of the addresses; 0: all equal", ge=0)
     profile: tuple[RateChange, ...] = spec((), doc="How the rate changes over the day; none: not at all")
@@ -141,3 +145,7 @@ class Population:
     def __post_init__(self) -> None:
         if self.trace is not None and (self.profile or self.bursts):
             raise ValueError("trace: has its own course over time; leave out profile and bursts")
+        if self.users and (self.rate or self.trace is not None or self.profile or self.bursts):
+            raise ValueError("users: send as fast as they are answered; leave out rate, profile, bursts and trace")
+        if self.think_s and not self.users:
+            raise ValueError("think: is the pause of users who wait for answers; say how many with users")

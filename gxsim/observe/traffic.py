@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 from gxsim.kernels.histogram import quantile
 from gxsim.kernels.waiting import mean_wait
 from gxsim.model.paths import Station
+from gxsim.observe.caches import cache_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import CPU, ClusterState
 from gxsim.traffic.capacity import Capacity, capacity
@@ -115,9 +116,13 @@ STATIONS = TableSchema(
         Column("busiest_over_mean", float, "Requests of the busiest pod over the mean of all pods"),
         Column("wait_s", float, "Mean time in the queue", "Mean wait"),
         Column("theory_wait_s", float, "The same by queueing theory; empty where no formula applies", "Theory"),
+        Column(
+            "unserved_per_second", float, "Further calls that find a pod which hangs, refuses or is away", "Unserved"
+        ),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
+NO_VISITS = dict.fromkeys(column.name for column in STATIONS.columns) | {"visits_per_second": 0.0}
 TRAFFIC_NODES = TableSchema(
     "traffic_nodes",
     "Cores that requests keep busy on each node if serving is computing, beside the documented load of the node",
@@ -201,6 +206,7 @@ def tables_of(traffic: Traffic, state: ClusterState) -> list[Table]:
         node_traffic_table(traffic, state),
         saturation_table(traffic, state),
         curve_table(traffic),
+        cache_table(traffic),
     ]
 
 
@@ -365,7 +371,7 @@ def _each(populations: list[str]) -> list[tuple[str, slice]]:
 
 def station_table(traffic: Traffic) -> Table:
     """One row per step and phase: visits, utilisation, waits beside theory, and how unevenly its pods are used."""
-    rows = []
+    rows, has_waiting = [], any(population.users for population in traffic.plan.model.populations)
     for number, stop in enumerate(traffic.plan.stops):
         station = stop.station
         for phase, slots in _phases(traffic):
@@ -374,7 +380,10 @@ def station_table(traffic: Traffic) -> Table:
             visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
             busy_s = _done_s(traffic, number, slots, taken=station.holds)
             live = alive_s > 0
+            unserved = traffic.tally.unserved[number].reshape(len(traffic.plan.entry), -1)[:, slots].sum() / lasts_s
+            calls = {"step": stop.name, "phase": PHASES[phase], "unserved_per_second": float(unserved)}
             if not visits[live].any():
+                rows += [NO_VISITS | calls | {"pods": int(live.sum())}] if unserved else []
                 continue
             use = busy_s[live] / could_s[live]
             rates = visits[live] / alive_s[live]
@@ -384,14 +393,13 @@ def station_table(traffic: Traffic) -> Table:
             ]
             expected_s = (
                 float(np.average(theory, weights=visits[live]))
-                if station.distribution == "auto" and stop.cores is None and _queues_simply(station)
+                if station.distribution == "auto" and stop.cores is None and _queues_simply(station) and not has_waiting
                 else None
             )
             servers = round(float(could_s.sum() / alive_s.sum()), 9)
             rows.append(
                 {
-                    "step": stop.name,
-                    "phase": PHASES[phase],
+                    **calls,
                     "pods": int(live.sum()),
                     "servers_per_pod": servers,
                     "visits_per_second": float(visits.sum() / lasts_s),

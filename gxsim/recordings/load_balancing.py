@@ -9,7 +9,7 @@ from msgspec import Meta, Struct
 from numpy.typing import NDArray
 
 from gxsim.kernels.balancing import chain_pick
-from gxsim.kernels.upstream import Balancer
+from gxsim.kernels.upstream import Balancer, meet, new_balancer, peers_of, tried_in_turn
 from gxsim.recordings.record import Check, Count, Family, Form, at, has
 from gxsim.recordings.sampled import same_share
 from gxsim.rng import Streams
@@ -109,11 +109,11 @@ def _differing(sequence: Requests, phase_s: float) -> int:
     for request in sequence.requests:
         number = 0 if "zone" in sequence.upstream else request.worker
         if number not in workers:
-            workers[number] = Balancer()
-            workers[number].meet(range(3), (1, 1, 1))
+            workers[number] = new_balancer(3)
+            meet(workers[number], peers_of(range(3), (1, 1, 1)))
             for _ in range(request.tried[0]):
-                workers[number].tries(phase_s)
-        count += workers[number].tries(request.t + phase_s, failing) != list(request.tried)
+                tried_in_turn(workers[number], phase_s)
+        count += tried_in_turn(workers[number], request.t + phase_s, failing) != list(request.tried)
     return count
 
 

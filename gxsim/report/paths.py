@@ -25,7 +25,6 @@ from gxsim.report.ranges import request_range_grids
 from gxsim.report.words import listed, percent
 from gxsim.study.paths import PathsAnswer
 from gxsim.study.result import Result
-from gxsim.traffic.feedback import Settled
 from gxsim.traffic.run import ASSUMPTIONS
 from gxsim.units import human_duration
 
@@ -43,7 +42,7 @@ def answer_grids(answer: PathsAnswer) -> list[Grid]:
     never = tuple(map(row, requests_outside(answer.case)))
     outside = Grid(name="outside", title="Outside the run", columns=(Heading("Requests"),), rows=never)
     ranges = request_range_grids(tables.get("ranges"), answer.case.scenario.seed, answer.runs)
-    return [*([outside] if never else []), *ranges, *grids, assumptions_grid(answer.traffic.settled)]
+    return [*([outside] if never else []), *ranges, *grids, assumptions_grid()]
 
 
 def path_grids(
@@ -64,6 +63,10 @@ def path_grids(
 
 def _with_rate(grid: Grid, populations: Sequence[Population]) -> Grid:
     """*grid* with the rate of requests in its title; as it is where all requests are recorded ones."""
+    if waiting := sum(population.users for population in populations):
+        rate = sum(population.rate for population in populations)
+        beside = f" and {rate:g} requests/s" if rate else ""
+        return replace(grid, title=f"{grid.title} (assumes {waiting:,} users who wait for answers{beside})")
     stated = [population.rate for population in populations if population.trace is None]
     if not stated:
         return grid
@@ -86,16 +89,9 @@ def _section_of(build: Callable[[Table], Grid], name: str) -> Callable[[Result],
     return section
 
 
-def assumptions_grid(settled: Settled | None = None) -> Grid:
-    """What the figures assume; *settled* says how closely the fixed points of retries were found."""
+def assumptions_grid() -> Grid:
+    """What the figures assume."""
     rows = tuple(row(sentence) for sentence in ASSUMPTIONS)
-    if settled is not None:
-        text = f"Fixed points here: {settled.pieces} pieces of time, {settled.passes} passes"
-        text += (
-            f"; held times within {percent(100 * settled.apart)} of what was assumed" if settled.apart else "; exact"
-        )
-        text += f"; {settled.unsettled} pieces did not settle." if settled.unsettled else "."
-        rows += (row(text),)
     return Grid(name="assumptions", title="Assumptions", columns=(Heading("Assumption"),), rows=rows)
 
 
@@ -241,16 +237,19 @@ def _waterfall(table: Table, *, has_network: bool) -> Grid:
 
 
 def _stations(table: Table) -> Grid:
+    figures = ("utilisation_percent", "busiest_percent", "wait_s", "theory_wait_s")
+    has_unserved = max(table.columns["unserved_per_second"], default=0.0) >= 0.05
     rows = tuple(
         row(
             step["step"],
             step["phase"],
-            f"{step['pods']} x {step['servers_per_pod']:g}",
+            "–" if step["servers_per_pod"] is None else f"{step['pods']} x {step['servers_per_pod']:g}",
             f"{step['visits_per_second']:.1f}/s",
-            percent(step["utilisation_percent"]),
-            percent(step["busiest_percent"]),
-            _ms(step["wait_s"]),
-            "–" if step["theory_wait_s"] is None else _ms(step["theory_wait_s"]),
+            *(
+                "–" if step[name] is None else written(step[name])
+                for name, written in zip(figures, (percent, percent, _ms, _ms), strict=True)
+            ),
+            *([f"{step['unserved_per_second']:.1f}/s"] if has_unserved else []),
         )
         for step in table.rows()
     )
@@ -263,6 +262,7 @@ def _stations(table: Table) -> Grid:
         heading(STATIONS["busiest_percent"]),
         heading(STATIONS["wait_s"]),
         heading(STATIONS["theory_wait_s"], 100),
+        *([heading(STATIONS["unserved_per_second"])] if has_unserved else []),
     )
     return Grid(name="stations", title="Utilisation by step", note="Means over each phase.", columns=columns, rows=rows)
 

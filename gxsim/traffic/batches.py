@@ -21,8 +21,7 @@ class Batch:
     ``trail[i]`` is the lane it had at step i, and ``lane`` the one at this step. ``entry`` is the node the user's
     connection leads to. ``here`` is the step they go on from: the last one, or its caller where that has waited for
     several. ``ident`` is who it is for all its chances, its low bits which attempt. A call made together with others
-    has its *join*, and ``row`` is where each request stands there. ``sent_s`` is when this attempt was sent, where
-    users try again.
+    has its *join*, and ``row`` is where each request stands there.
     """
 
     route: int
@@ -36,7 +35,6 @@ class Batch:
     lane: NDArray
     ident: NDArray
     trail: tuple[NDArray, ...]
-    sent_s: NDArray | None = None
     join: "Join | None" = None
     row: NDArray | None = None
 
@@ -44,9 +42,7 @@ class Batch:
         """The requests at *which* (mask or positions)."""
         columns: dict[str, Any] = {name: getattr(self, name)[which] for name in COLUMNS}
         columns["trail"] = tuple(lane[which] for lane in self.trail)
-        for name in ("row", "sent_s"):
-            column = getattr(self, name)
-            columns[name] = None if column is None else column[which]
+        columns["row"] = None if self.row is None else self.row[which]
         return dataclasses.replace(self, **columns)
 
 

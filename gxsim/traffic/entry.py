@@ -6,21 +6,18 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kernels.keyed import uniforms
-from gxsim.traffic.arrivals import ATTEMPT_BITS, Source
+from gxsim.traffic.arrivals import Sent, Source
 from gxsim.traffic.batches import Batch
-from gxsim.traffic.piece import Piece
-from gxsim.traffic.retries import Again, attempt_of
 from gxsim.traffic.routes import USER, Plan
+from gxsim.traffic.tally import Tally
 from gxsim.traffic.ways import Ways
 
 
 class Entry:
-    """How requests of a plan begin; *retries* says whether users may send them again."""
+    """How requests of a plan begin."""
 
-    def __init__(
-        self, plan: Plan, sources: Sequence[Source], ways: Ways, salt: int, slot_edges_s: NDArray, *, retries: bool
-    ):
-        self.plan, self.sources, self.ways, self.salt, self.retries = plan, sources, ways, salt, retries
+    def __init__(self, plan: Plan, sources: Sequence[Source], ways: Ways, salt: int, slot_edges_s: NDArray):
+        self.plan, self.sources, self.ways, self.salt = plan, sources, ways, salt
         self.slot_edges_s = slot_edges_s
         self.slots = len(slot_edges_s) - 1
         self.shares = np.cumsum([route.path.share for route in plan.routes])
@@ -28,30 +25,24 @@ class Entry:
         self.limits = {edge.name: edge for edge in edges if edge is not None and edge.rate_limit}
         self.limited = {name: np.array([edge is limit for edge in edges]) for name, limit in self.limits.items()}
 
-    def requests(self, until_s: float, again: Sequence[Again], piece: Piece) -> Iterator[tuple[Batch, NDArray]]:
-        """What users send before *until_s*, and *again* in this *piece*: by path, and which pass the rate limit."""
+    def requests(self, until_s: float, tally: Tally) -> Iterator[tuple[Batch, NDArray]]:
+        """What users send before *until_s*, by path, and which of it passes the rate limit."""
         for population, source in enumerate(self.sources):
-            sent = source.send(min(until_s, float(self.slot_edges_s[-1])))
-            fresh = Again(sent.times_s, sent.times_s, sent.ident)
-            everyone = (
-                fresh if len(again[population].at_s) == 0 else Again.all_of([fresh, again[population]]).in_order()
-            )
-            yield from self._sent(population, source, everyone, piece)
+            yield from self._sent(population, source, source.send(min(until_s, float(self.slot_edges_s[-1]))), tally)
 
-    def _sent(self, population: int, source: Source, sent: Again, piece: Piece) -> Iterator[tuple[Batch, NDArray]]:
-        """The attempts of one population, each with its path, at the edge."""
-        key = self._keys(sent.born_s, population)
+    def _sent(self, population: int, source: Source, sent: Sent, tally: Tally) -> Iterator[tuple[Batch, NDArray]]:
+        """The requests of one population, each with its path, at the edge."""
+        key = self._keys(sent.times_s, population)
         choice = self._choice(sent.ident)
-        first = attempt_of(sent.ident) == 0 if self.retries else slice(None)
-        piece.count(piece.tally.begin, (choice * piece.tally.keys + key)[first])
+        tally.begin(choice * tally.keys + key)
         needs_client = bool(self.limits) or len(source.answers[0]) > 1
         client = source.client(sent.ident) if needs_client else np.zeros(len(key), np.int64)
-        node = source.node(sent.at_s, client)
-        reached_s = self.ways.from_users(population, node, sent.at_s, choice, sent.ident)
+        node = source.node(sent.times_s, client)
+        reached_s = self.ways.from_users(population, node, sent.times_s, choice, sent.ident)
         passes, held_s = self._through_limits(
             source, choice, client, node, reached_s, may_overtake=bool(self.ways.hops)
         )
-        piece.count(piece.tally.attempt, self._keys(sent.at_s, population))
+        tally.attempt(key)
         order = np.argsort(choice.astype(np.int16), kind="stable")  # 16 bits are sorted by radix
         ends = np.cumsum(np.bincount(choice, minlength=len(self.shares)))
         for route, mine in enumerate(np.split(order, ends[:-1])):
@@ -59,14 +50,13 @@ class Entry:
                 route=route,
                 step=USER,
                 here=USER,
-                born_s=sent.born_s[mine],
-                left_s=sent.at_s[mine],
+                born_s=sent.times_s[mine],
+                left_s=sent.times_s[mine],
                 at_s=reached_s[mine] + held_s[mine],
                 key=key[mine],
                 entry=node[mine],
                 lane=node[mine],
                 ident=sent.ident[mine],
-                sent_s=sent.at_s[mine] if self.retries else None,
                 trail=(),
             )
             yield batch, passes[mine]
@@ -74,16 +64,13 @@ class Entry:
     def _keys(self, times_s: NDArray, population: int) -> NDArray:
         """(requests,) the cell of statistics: population and slot of time."""
         cuts = self.slot_edges_s[1:-1]
-        if len(times_s) and times_s[-1] >= times_s[0] and (np.diff(times_s) >= 0).all():
-            ends = np.searchsorted(times_s, cuts)
-            slot = np.repeat(np.arange(self.slots), np.diff([0, *ends, len(times_s)]))
-        else:
-            slot = np.searchsorted(cuts, times_s, side="right")
+        ends = np.searchsorted(times_s, cuts)
+        slot = np.repeat(np.arange(self.slots), np.diff([0, *ends, len(times_s)]))
         return slot + population * self.slots
 
     def _choice(self, ident: NDArray) -> NDArray:
-        """(requests,) the path of each, the same for all attempts."""
-        drawn = uniforms(self.salt, (ident >> ATTEMPT_BITS) << ATTEMPT_BITS) * self.shares[-1]
+        """(requests,) the path of each."""
+        drawn = uniforms(self.salt, ident) * self.shares[-1]
         return np.searchsorted(self.shares[:-1], drawn, side="right")
 
     def _through_limits(

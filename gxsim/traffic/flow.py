@@ -2,7 +2,7 @@
 
 A piece of time is evaluated stop after stop. At each stop all visits that arrive before the piece's end are known once
 the stops before it are done; later ones are held back. Chance belongs to each request, so that cutting time elsewhere
-gives the same queues. Where something on the way changes what came before it, ``feedback`` evaluates pieces again.
+gives the same queues. Where something on the way changes what came before it, ``loop`` takes over.
 """
 
 from collections.abc import Sequence
@@ -19,9 +19,7 @@ from gxsim.traffic.batches import Batch, Join
 from gxsim.traffic.endpoints import HANGING, NOBODY, REFUSED, SILENT
 from gxsim.traffic.entry import Entry
 from gxsim.traffic.hops import Ends, Hops, outside
-from gxsim.traffic.piece import Piece
 from gxsim.traffic.read_only import refused
-from gxsim.traffic.retries import Again, Habits, verdict
 from gxsim.traffic.routes import USER, Plan, Route
 from gxsim.traffic.stages import Stage, found_by, stage_of
 from gxsim.traffic.tally import (
@@ -48,10 +46,7 @@ OUTCOMES = {REFUSED: DEAD_POD, SILENT: DEAD_NODE, NOBODY: NO_ENDPOINT, HANGING: 
 
 
 class Flow:
-    """All stages of a plan; ``advance`` moves every request as far as time allows.
-
-    ``begin_s`` is how far that is, and ``piece`` the piece of time from there that is being evaluated.
-    """
+    """All stages of a plan that does not feed back; ``advance`` moves every request as far as time allows."""
 
     def __init__(
         self,
@@ -69,45 +64,27 @@ class Flow:
         self.stages = [stage_of(plan, number, streams, slot_edges_s) for number in range(len(plan.stops))]
         self.joins: list[Join] = []
         self.written_s: dict[str, list[NDArray]] | None = {} if keep_writes else None
-        self.habits = Habits(plan.model.populations, salt_of(streams.take("traffic/retries")))
         self.ways = Ways(plan, Hops(plan.degradations, salt_of(streams.take("traffic/links"))), self.slots)
         salt = salt_of(streams.take("traffic/routes"))
-        self.entry = Entry(plan, sources, self.ways, salt, slot_edges_s, retries=self.habits.any)
-        self.begin_s = 0.0
-        self.piece = Piece(self.tally)
+        self.entry = Entry(plan, sources, self.ways, salt, slot_edges_s)
+        assert plan.order is not None
+        self.order = plan.order
 
     def advance(self, until_s: float) -> None:
         """Send what users send before *until_s*, and serve what arrives anywhere before it."""
-        self.attempt(until_s, [Again.none() for _ in self.sources])
-        self.accept(until_s)
-
-    def attempt(self, until_s: float, again: Sequence[Again]) -> None:
-        """Evaluate the piece up to *until_s*, in which users send *again* beside what they send anyway."""
-        for batch, passes in self.entry.requests(until_s, again, self.piece):
-            self.unwind(batch, RATE_LIMITED, ~passes, batch.at_s)
+        for batch, passes in self.entry.requests(until_s, self.tally):
+            self._end(batch, RATE_LIMITED, ~passes)
             self.forward(batch if passes.all() else batch.where(passes))
-        for position, number in enumerate(self.plan.order):
-            departures, failures = serve(self.stages[number], until_s, self.piece, self.plan, self.sources)
-            for visits in departures:
+        for position, number in enumerate(self.order):
+            for visits in serve(self.stages[number], until_s, self.tally):
                 self.leave(visits.batch, visits.at_s, visits.failed)
-            for calls in failures:
-                for cause in np.unique(calls.causes).tolist():
-                    self.fail(calls.batch, cause, calls.causes == cause, calls.at_s)
             self._rejoin(position, until_s)
-        if self.habits.any:
-            self._give_up(until_s)
-
-    def accept(self, until_s: float) -> None:
-        """What the piece up to *until_s* came to is true: count it."""
         for source in self.sources:
             source.forget(until_s)
-        self.piece.accept()
-        self.begin_s = until_s
 
     def finish(self) -> Tally:
         """Serve everyone who is still on the way, as if nothing changed any more, and check what must hold."""
-        if not self.plan.feeds_back:
-            self.advance(np.inf)
+        self.advance(np.inf)
         for number, stage in enumerate(self.stages):
             told_s, present_s = float(self.tally.lanes[number][[WAIT, SERVICE]].sum()), stage.now.present_s
             if abs(present_s - told_s) > 1e-6 * max(1.0, told_s) + stage.now.rounding_s:
@@ -138,9 +115,6 @@ class Flow:
         """Connect requests that are at their caller to ``batch.step``."""
         route, step = self.plan.routes[batch.route], batch.step
         stage = self.stages[route.stops[step]]
-        if stage.stop.within:
-            stage.now.inbox.append(replace(batch, lane=batch.trail[route.callers[step]]))
-            return
         if step == 0:
             down = self.plan.node_down(batch.entry, batch.at_s) | (batch.at_s == np.inf)
             if down.any():
@@ -153,9 +127,6 @@ class Flow:
         caller = (batch.entry, outside(batch.entry))
         if step > 0:
             caller = self.ways.ends(route, route.callers[step], batch.trail)
-        if stage.now.dispatch is not None:  # the upstream finds a pod when it is its turn
-            stage.now.inbox.append(replace(batch, lane=caller[0]))
-            return
         lane, at_s = self._connect(stage, route, caller, batch)
         there = lane >= 0
         if not there.all():
@@ -197,6 +168,7 @@ class Flow:
             failed = np.flatnonzero(lane < 0)
             if len(failed) == 0:
                 break
+            self.tally.miss(stage.number, batch.key[failed[lane[failed] != NOBODY]])
             at_s = at_s.copy()
             for why, wait_s in waits_s.items():
                 at_s[failed] += np.where(lane[failed] == why, wait_s, 0.0)
@@ -225,7 +197,6 @@ class Flow:
                 gone = {**gone, cause: refused(windows, batch.lane, departures) & ~over}
         for cause, which in gone.items():
             if which.any():
-                self._free(batch, batch.step, departures, which)
                 self.fail(batch, cause, which, self.ways.up(batch, batch.step, departures))
             served &= ~which
         if not served.all():
@@ -236,8 +207,7 @@ class Flow:
             batch.join.answer(batch.step, batch.row[alive], at_s[alive])
             return
         if last and route.path.writes and self.written_s is not None:
-            written = self.written_s.setdefault(route.path.steps[-1], [])
-            self.piece.count(written.append, departures)
+            self.written_s.setdefault(route.path.steps[-1], []).append(departures)
         stage = self.stages[route.stops[batch.step]]
         if last or stage.stop.station.hit_ratio == 0:
             (self._answer if last else self.proceed)(batch, departures)
@@ -251,7 +221,7 @@ class Flow:
         route = self.plan.routes[batch.route]
         caller = route.callers[batch.step + 1]
         at_s, alive = self._back(batch, departures, caller)
-        self.unwind(replace(batch, here=caller), LOST, ~alive, at_s)
+        self._end(batch, LOST, ~alive)
         moved = replace(batch, left_s=departures, at_s=at_s)
         self.forward(moved if alive.all() else moved.where(alive))
 
@@ -259,7 +229,7 @@ class Flow:
         """Let requests go on that have had enough answers, where all stops they asked are served (up to *position*)."""
         for join in self.joins:
             stops = self.plan.routes[join.batch.route].stops[join.group.first : join.group.past]
-            if max(map(self.plan.order.index, stops)) > position:
+            if max(map(self.order.index, stops)) > position:
                 continue
             rows, at_s = join.settled(until_s)
             route, group = self.plan.routes[join.batch.route], join.group
@@ -280,20 +250,19 @@ class Flow:
     def _answer(self, batch: Batch, departures: NDArray) -> None:
         """The way back: through every caller that waits, then from the entry to the user."""
         at_s, alive = self._back(batch, departures, USER)
-        at_s = self.ways.home(batch, at_s, inside=True)
+        at_s = self.ways.home(batch, at_s)
         alive &= at_s < np.inf
-        self._end(batch, LOST, ~alive, at_s)
+        self._end(batch, LOST, ~alive)
         if not alive.all():
             batch, departures, at_s = batch.where(alive), departures[alive], at_s[alive]
         latency_s = at_s - batch.born_s
         patience_s = self.plan.routes[batch.route].path.patience_s
         if patience_s is not None:
-            sent_s = batch.born_s if batch.sent_s is None else batch.sent_s
-            good = at_s - sent_s <= patience_s
-            self._end(batch, TOO_LATE, ~good, at_s)
+            good = latency_s <= patience_s
+            self._end(batch, TOO_LATE, ~good)
             batch, departures, at_s, latency_s = batch.where(good), departures[good], at_s[good], latency_s[good]
-        self.piece.count(self.tally.count, batch.route, ANSWERED, batch.key)
-        self.piece.count(self.tally.answer, batch.route, batch.key, latency_s, at_s - departures)
+        self.tally.count(batch.route, ANSWERED, batch.key)
+        self.tally.answer(batch.route, batch.key, latency_s, at_s - departures)
 
     def fail(self, batch: Batch, cause: int, which: NDArray, at_s: NDArray) -> None:
         """End the requests *which*, or tell those who wait for several answers; their caller knows at *at_s*.
@@ -310,70 +279,19 @@ class Flow:
         elif self.plan.stops[route.stops[batch.step]].station.passed_over and batch.step + 1 < len(route.stops):
             self.proceed(asking, at_s)
         else:
-            self.unwind(asking, cause, np.ones(len(at_s), bool), at_s)
+            self.tally.count(batch.route, cause, batch.key)
 
-    def unwind(self, batch: Batch, cause: int, which: NDArray, at_s: NDArray) -> None:
-        """Tell the users of *which* that their request has failed, as ``batch.here`` knows at *at_s*."""
-        if not which.any():
-            return
-        if self.plan.feeds_back:
-            batch, at_s = batch.where(which), at_s[which]
-            inside = batch.here != USER
-            at_s, _ = self._back(batch, at_s, USER)
-            at_s = self.ways.home(batch, at_s, inside=inside)
-            which = np.ones(len(at_s), bool)
-        self._end(batch, cause, which, at_s)
-
-    def _end(self, batch: Batch, cause: int, which: NDArray, at_s: NDArray) -> None:
-        """Requests *which* have failed, as their users know at *at_s*; some send them again."""
-        if not which.any():
-            return
-        batch, at_s = batch.where(which), at_s[which]
-        if batch.sent_s is None:
-            self.piece.count(self.tally.count, batch.route, cause, batch.key)
-            return
-        population = batch.key // self.slots
-        if cause == EDGE_DOWN:
-            at_s = batch.sent_s + self.habits.connect_s[population]
-        patience_s = self.plan.routes[batch.route].path.patience_s
-        deadline_s = batch.sent_s + (np.inf if patience_s is None else patience_s)
-        causes, known_s = verdict(np.full(len(at_s), cause), at_s, deadline_s)
-        retries = self.habits.tries_again(population, batch.ident, causes) & (known_s < np.inf)
-        firing = retries & (known_s >= self.begin_s)  # those before have long given up, and been sent again
-        chosen = batch.where(firing)
-        self.piece.again.append(self.habits.again(population[firing], chosen.ident, chosen.born_s, known_s[firing]))
-        for one in np.unique(causes[~retries]).tolist():
-            self.piece.count(self.tally.count, batch.route, one, batch.key[~retries & (causes == one)])
-
-    def _give_up(self, until_s: float) -> None:
-        """Send again what users have waited for too long, though it is still under way."""
-        waiting = [(batch, np.ones(len(batch.at_s), bool)) for stage in self.stages for batch in stage.now.everyone]
-        waiting = [(batch, rows) for batch, rows in waiting if batch.join is None]
-        waiting += [(join.batch, ~join.over) for join in self.joins]
-        for batch, rows in waiting:
-            patience_s = self.plan.routes[batch.route].path.patience_s
-            if patience_s is None or batch.sent_s is None:
-                continue
-            deadline_s = batch.sent_s + patience_s
-            population = batch.key // self.slots
-            retries = self.habits.tries_again(population, batch.ident, np.full(len(deadline_s), TOO_LATE))
-            firing = rows & retries & (deadline_s >= self.begin_s) & (deadline_s < until_s)
-            if firing.any():
-                chosen = batch.where(firing)
-                self.piece.again.append(
-                    self.habits.again(population[firing], chosen.ident, chosen.born_s, deadline_s[firing])
-                )
+    def _end(self, batch: Batch, cause: int, which: NDArray) -> None:
+        """Requests *which* have failed."""
+        if which.any():
+            self.tally.count(batch.route, cause, batch.key[which])
 
     def _back(self, batch: Batch, departures: NDArray, caller: int) -> tuple[NDArray, NDArray]:
-        """When answers are back at *caller* (at the first step for the user), and whether all who pass them live.
-
-        Everyone on the way has then done with the request.
-        """
+        """When answers are back at *caller* (at the first step for the user), and whether all who pass them live."""
         route = self.plan.routes[batch.route]
         trail = (*batch.trail, batch.lane)
         at_s, alive = departures, np.ones(len(departures), bool)
         for step in route.back_to(batch.here, caller):
-            self._free(batch, step, at_s)
             to = route.callers[step]
             if to == USER:
                 break
@@ -382,10 +300,3 @@ class Flow:
             alive &= (at_s <= given_up_s) & (at_s <= self.plan.stops[route.stops[to]].endpoints.lanes.end_s[trail[to]])
             at_s = np.minimum(at_s, given_up_s)
         return at_s, alive
-
-    def _free(self, batch: Batch, step: int, at_s: NDArray, which: NDArray | None = None) -> None:
-        """The server that holds each request at *step* is free again at *at_s*."""
-        number = self.plan.routes[batch.route].stops[step]
-        if self.stages[number].now.holders is not None:
-            mine = slice(None) if which is None else which
-            self.piece.freed.setdefault(number, []).append((batch.ident[mine], at_s[mine]))

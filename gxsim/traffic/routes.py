@@ -1,7 +1,7 @@
 """Request paths made ready to run: stations in the order requests reach them, and who calls whom."""
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
@@ -15,10 +15,11 @@ from gxsim.dependencies.paths import looks_up
 from gxsim.errors import ScenarioError
 from gxsim.kernels.uptime import Windows
 from gxsim.model.model import Model
-from gxsim.model.paths import Parallel, Path, Station
+from gxsim.model.paths import Path, Station
 from gxsim.model.users import Edge
 from gxsim.state.degradation import Degradation
 from gxsim.timeline import Timeline
+from gxsim.traffic.call_order import USER, Call, calls_of
 from gxsim.traffic.delays import node_delays, user_delays
 from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints
 from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of
@@ -26,7 +27,6 @@ from gxsim.traffic.partitions import away, node_changes_s
 from gxsim.traffic.processors import Cores, lane_cores
 from gxsim.traffic.read_only import room_of
 
-USER = -1  # the caller of a path's first step
 NOWHERE = -1  # column of a node that does not host the edge
 
 
@@ -50,6 +50,11 @@ class Stop:
     room: Mapping[int, Windows]
     needs_met: Mapping[int, Windows] = field(default_factory=dict)
     within: bool = False
+
+    @property
+    def starts_empty(self) -> NDArray[np.bool_]:
+        """(lanes,) those of a cache with stated pages that begin in the run."""
+        return (self.endpoints.lanes.begin_s > 0) & (self.station.pages > 0)
 
     @property
     def capacities(self) -> NDArray:
@@ -102,6 +107,7 @@ class Route:
     callers: tuple[int, ...]
     groups: Mapping[int, Group]
     lookups: frozenset[int]
+    seeing_clients: frozenset[int] = frozenset()  # steps whose rate limit tells users apart by their own addresses
 
     def back_to(self, step: int, caller: int) -> list[int]:
         """Steps whose answers pass on the way from *step* back to *caller*: *step* first, *caller* left out."""
@@ -116,14 +122,14 @@ class Route:
 class Plan:
     """Everything about the traffic of a run that no request changes.
 
-    ``order`` lists stops so that every path visits them forwards. ``node_s`` (nodes, nodes) and ``user_s``
-    (populations, nodes) are one-way delays.
+    ``order`` lists stops so that every path visits them forwards; None where one comes back to a stop.
+    ``node_s`` (nodes, nodes) and ``user_s`` (populations, nodes) are one-way delays.
     """
 
     model: Model
     routes: tuple[Route, ...]
     stops: tuple[Stop, ...]
-    order: tuple[int, ...]
+    order: tuple[int, ...] | None
     node_names: tuple[str, ...]
     node_s: NDArray
     user_s: NDArray
@@ -139,8 +145,10 @@ class Plan:
     @property
     def feeds_back(self) -> bool:
         """Whether what happens at a step, or to a user, changes what happened before it on the way."""
-        holds = any(stop.station.holds for stop in self.stops)
-        return holds or any(population.retries is not None for population in self.model.populations)
+        stations = (stop.station for stop in self.stops)
+        at_stops = any(one.holds or one.upstream or one.retries or one.rate_limit for one in stations)
+        at_users = any(population.retries or population.users for population in self.model.populations)
+        return self.order is None or at_stops or at_users or any(stop.starts_empty.any() for stop in self.stops)
 
     def node_down(self, node: NDArray, at_s: NDArray) -> NDArray:
         """(requests,) whether each node is down at each time."""
@@ -152,8 +160,7 @@ class Plan:
 def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None) -> Plan:
     """The plan of *model*'s paths that carry requests, on the cluster as *timeline* saw it.
 
-    *health* is that of the run, where it is worked out already. Raises ScenarioError for paths that visit stations in
-    circles.
+    *health* is that of the run, where it is worked out already. Raises ScenarioError for paths that cannot be played.
     """
     health = health or Health(timeline, model)
     state = timeline.state
@@ -161,10 +168,10 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
     names = list(dict.fromkeys(step for path in paths for step in path.steps))
     written = {path.steps[-1] for path in paths if path.writes}
     known = {name: _stop(model, health, name, written=name in written) for name in names}
-    ways = [_with_pools(path, known) for path in paths]
+    ways = [_with_pools(path, calls_of(path, health), known) for path in paths]
     index = {name: number for number, name in enumerate(known)}
     stops = tuple(known.values())
-    routes = tuple(_route(model, path, way, index) for path, way in zip(paths, ways, strict=True))
+    routes = tuple(_route(health, path, way, index) for path, way in zip(paths, ways, strict=True))
     down_s = node_changes_s(timeline)
     kept = {
         (number, step): (stops[route.stops[route.callers[step]]].endpoints.lanes, name)
@@ -178,7 +185,7 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
         model=model,
         routes=routes,
         stops=stops,
-        order=_order(routes, list(known)),
+        order=_order(routes, len(known)),
         node_names=tuple(node.name for node in state.nodes),
         node_s=node_delays(model.network, state.nodes),
         user_s=user_delays(model.network, model.populations, state.nodes),
@@ -219,69 +226,72 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
     )
 
 
-def _with_pools(path: Path, known: dict[str, Stop]) -> list[tuple[str, str | None]]:
-    """Steps of a path with their callers' names (None: as the step before), and pools of connections on the way.
+def _with_pools(path: Path, calls: Sequence[Call], known: dict[str, Stop]) -> list[Call]:
+    """*calls* of a path, and pools of connections on the way.
 
     A pool is a stop inside the calling pod whose servers, the connections, are held until the answer; it joins *known*.
     """
-    way: list[tuple[str, str | None]] = []
-    together = {step for parallel in path.parallel for step in parallel.steps}
-    for number, step in enumerate(path.steps):
-        pool = known[step].station.pool
-        if not pool or number == 0:
-            way.append((step, path.callers.get(step)))
-            continue
-        if step in together:
-            raise ScenarioError("paths", f"{path.name}: {step} is called together with others; leave its pool out")
-        caller = path.callers.get(step, path.steps[number - 1])
-        name = f"{caller} > {step}"
-        station = Station(step=name, service_time_s=0.0, scv=0.0, servers=pool, holds=True, source="pool")
-        if name not in known and caller in known:
-            known[name] = dataclasses.replace(
-                known[caller], name=name, station=station, cores=None, needs_met={}, within=True
-            )
-        way += [(name, caller), (step, name)]
+    way, places = list[Call](), {USER: USER}
+    for number, call in enumerate(calls):
+        called, caller = known[call.step].station, places[call.caller]
+        if called.pool and caller != USER:
+            if call.together is not None:
+                problem = f"{call.step} is called together with others; leave its pool out"
+                raise ScenarioError("paths", f"{path.name}: {problem}")
+            name = f"{way[caller].step} > {call.step}"
+            known.setdefault(name, _pool(name, known[way[caller].step], called))
+            way.append(Call(name, caller))
+            caller = len(way) - 1
+        places[number] = len(way)
+        way.append(call._replace(caller=caller))
     return way
 
 
-def _route(model: Model, path: Path, way: list[tuple[str, str | None]], index: Mapping[str, int]) -> Route:
-    steps = tuple(step for step, _ in way)
-    groups = {group.first: group for group in (_group(steps, parallel) for parallel in path.parallel)}
-    together = {step: group.first for group in groups.values() for step in range(group.first, group.past)}
-    callers: list[int] = []
-    for number, (_, caller) in enumerate(way):
-        first = together.get(number, number)
-        if first < number:
-            callers.append(callers[first])
-        elif caller is None:
-            callers.append(callers[number - 1] if number - 1 in together else number - 1)
-        else:
-            callers.append(steps.index(caller))
+def _pool(name: str, caller: Stop, called: Station) -> Stop:
+    connections = Station(
+        step=name,
+        service_time_s=0.0,
+        scv=0.0,
+        servers=called.pool,
+        holds=True,
+        pool=called.pool,
+        pool_timeout_s=called.pool_timeout_s,
+        source="pool",
+    )
+    return dataclasses.replace(caller, name=name, station=connections, cores=None, needs_met={}, within=True)
+
+
+def _route(health: Health, path: Path, way: Sequence[Call], index: Mapping[str, int]) -> Route:
+    model, steps = health.model, tuple(call.step for call in way)
+    first = {number: call.together for number, call in enumerate(way) if call.together and call.is_first}
     return Route(
         path=path,
         steps=steps,
         stops=tuple(index[step] for step in steps),
-        callers=tuple(callers),
-        groups=groups,
+        callers=tuple(call.caller for call in way),
+        groups={n: Group(n, n + len(one.steps), one.wait_for or len(one.steps)) for n, one in first.items()},
         lookups=frozenset(
             number for number, step in enumerate(steps) if step in path.steps and looks_up(model, path, step)
         ),
+        seeing_clients=frozenset(number for number, call in enumerate(way) if _sees_clients(health, call)),
     )
 
 
-def _group(steps: tuple[str, ...], parallel: Parallel) -> Group:
-    first, count = parallel.first_in(steps), len(parallel.steps)
-    assert first is not None, "a path checks what it calls together"
-    return Group(first, first + count, parallel.wait_for or count)
+def _sees_clients(health: Health, call: Call) -> bool:
+    """Whether the rate limit of a step knows the addresses of users.
+
+    kube-proxy gives what comes from outside the address of the node, unless the policy is Local ("Using Source IP").
+    """
+    station, service = health.model.station_of(call.step), health.own.services.get(call.step)
+    if station is None or station.rate_limit is None:
+        return False
+    is_kept = call.caller == USER and (service is None or getattr(service, "external_traffic_policy", "") == "Local")
+    return is_kept if station.rate_limit.client_address is None else station.rate_limit.client_address
 
 
-def _order(routes: tuple[Route, ...], names: list[str]) -> tuple[int, ...]:
+def _order(routes: Sequence[Route], stops: int) -> tuple[int, ...] | None:
     graph = nx.DiGraph()
-    graph.add_nodes_from(range(len(names)))
+    graph.add_nodes_from(range(stops))
     for route in routes:
         nx.add_path(graph, route.stops)
-    try:
-        return tuple(nx.lexicographical_topological_sort(graph))
-    except nx.NetworkXUnfeasible:
-        circle = " -> ".join(names[start] for start, _ in nx.find_cycle(graph))
-        raise ScenarioError("paths", f"requests would visit in circles: {circle}; queues need an order") from None
+    return tuple(nx.lexicographical_topological_sort(graph)) if nx.is_directed_acyclic_graph(graph) else None

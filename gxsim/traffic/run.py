@@ -1,6 +1,7 @@
 """The traffic of a run: every request of every population through its path, on the timeline the cluster left."""
 
 from collections.abc import Callable, Mapping
+from contextlib import ExitStack
 from dataclasses import dataclass
 
 import numpy as np
@@ -12,13 +13,15 @@ from gxsim.model.model import Model
 from gxsim.rng import Streams
 from gxsim.timeline import Timeline
 from gxsim.traffic.arrivals import Source
-from gxsim.traffic.feedback import Feedback, Settled
 from gxsim.traffic.flow import Flow
+from gxsim.traffic.loop.run import Loop
 from gxsim.traffic.phases import Slots, slots
 from gxsim.traffic.routes import Plan, plan_traffic
 from gxsim.traffic.tally import Tally
 
 REQUESTS_AT_ONCE = 800_000  # fewer, and each call does too little; more, and the arrays leave the cache
+FEW_VISITS = 10_000  # Python plays them in the time that it takes to load the compiled loop
+PIECES_OF_WAITING_USERS = 50  # for the progress; how many requests they send is not known before
 
 ASSUMPTIONS = (
     "A request is served at each step before it calls the next one; a thread that waits for the answer is held where "
@@ -39,10 +42,8 @@ ASSUMPTIONS = (
     "pods have stopped that they led to.",
     "A pod whose stated needs are not met serves a request and answers with an error; inferred needs fail no request.",
     "Users reach a node that is cut off from other nodes only; its kube-proxy keeps the endpoints that it knew last.",
-    "Users send a failed request again as the model says; callers try connections again as the path says, or other "
-    "pods as their upstream does, which waits for what a pod does itself and passes no write on that was sent.",
-    "What feeds back (users who send again, held servers) is evaluated to its fixed point in pieces of time: exactly "
-    "who sends again, held times within 1 % on average.",
+    "Users send a failed request again as the model says; callers try connections again as the path says, calls as the "
+    "station's `retries` say, or other pods as their upstream does. What is given up is worked on nevertheless.",
     "Work that a pod had when it stopped is lost, and so is what others had asked of it meanwhile.",
     "A dead pod on a node that lives refuses connections at once; on a node out of reach they time out, and a pod that "
     "hangs takes them without ever answering.",
@@ -56,8 +57,7 @@ class Traffic:
     """What was counted: ``tally`` by population and slot.
 
     ``writes_s`` are the times, in order, at which writes were done at the last step of their path, by that step's name;
-    none unless they were asked for. ``settled`` is how users who send again and held servers were evaluated; None where
-    there are none.
+    none unless they were asked for.
     """
 
     plan: Plan
@@ -65,7 +65,6 @@ class Traffic:
     tally: Tally
     horizon_s: float
     writes_s: Mapping[str, NDArray]
-    settled: Settled | None = None
 
 
 def run_traffic(
@@ -92,15 +91,21 @@ def run_traffic(
     plan = plan_traffic(model, timeline, health)
     cut = slots(plan, end_s)
     sources = [Source(plan, timeline, number, clock_s, streams) for number in range(len(model.populations))]
-    flow = Flow(plan, sources, streams, cut.edges_s, keep_writes=keep_writes)
     rate = sum(p.rate * max((c.factor for c in p.profile), default=1.0) for p in model.populations)
-    pieces = max(1, int(np.ceil(rate * end_s / REQUESTS_AT_ONCE)))
-    moving = Feedback(flow, end_s) if plan.feeds_back else flow
-    for piece_end_s in np.linspace(0.0, end_s, pieces + 1)[1:].tolist():
-        moving.advance(piece_end_s)
-        if progress is not None:
-            progress(piece_end_s)
-    tally = moving.finish()
-    writes_s = {name: np.sort(np.concatenate(times)) for name, times in (flow.written_s or {}).items()}
-    settled = moving.settled if isinstance(moving, Feedback) else None
-    return Traffic(plan=plan, slots=cut, tally=tally, horizon_s=end_s, writes_s=writes_s, settled=settled)
+    has_waiting = any(population.users for population in model.populations)
+    pieces = max(PIECES_OF_WAITING_USERS if has_waiting else 1, int(np.ceil(rate * end_s / REQUESTS_AT_ONCE)))
+    with ExitStack() as stack:
+        moving: Flow | Loop
+        if plan.feeds_back:
+            is_large = has_waiting or rate * end_s * max(len(route.stops) for route in plan.routes) > FEW_VISITS
+            loop = Loop(plan, sources, streams, cut.edges_s, keep_writes=keep_writes, compiled=is_large)
+            moving = stack.enter_context(loop)
+        else:
+            moving = Flow(plan, sources, streams, cut.edges_s, keep_writes=keep_writes)
+        for piece_end_s in np.linspace(0.0, end_s, pieces + 1)[1:].tolist():
+            moving.advance(piece_end_s)
+            if progress is not None:
+                progress(piece_end_s)
+        tally = moving.finish()
+    writes_s = {name: np.sort(np.concatenate(times)) for name, times in (moving.written_s or {}).items()}
+    return Traffic(plan=plan, slots=cut, tally=tally, horizon_s=end_s, writes_s=writes_s)

@@ -6,7 +6,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kernels.balancing import chain_pick, turn_pick
-from gxsim.kernels.dispatch import Dispatch
 from gxsim.kernels.disruption import Disrupted, customers
 from gxsim.kernels.keyed import salt_of, service_times_of, uniforms
 from gxsim.kernels.queueing import bounded_any_order, fifo_lanes, idle_servers
@@ -14,9 +13,7 @@ from gxsim.kernels.sharing import Sharing
 from gxsim.model.paths import Station
 from gxsim.rng import Streams
 from gxsim.traffic.batches import Batch
-from gxsim.traffic.callers import Found, dispatch_of
 from gxsim.traffic.changes import disrupted_pod
-from gxsim.traffic.holding import Holders
 from gxsim.traffic.pinning import pinned_lanes
 from gxsim.traffic.routes import Plan, Stop
 
@@ -35,26 +32,19 @@ class Salts:
 class Queues:
     """What the pods of a stop are doing at one moment, by lane; one of these methods serves them.
 
-    ``free`` are times at which servers get free (with bounded places their latest departures); ``sharing``,
-    ``disrupted``, ``holders`` and ``dispatch`` are other kinds of station. ``turns`` (nodes,) connections made by
+    ``free`` are times at which servers get free (with bounded places their latest departures); ``sharing`` and
+    ``disrupted`` are other kinds of station. ``turns`` (nodes,) connections made by
     callers on each node, where they take turns. ``under_way`` are visits not over when the moment comes.
     """
 
     free: list[NDArray]
     sharing: list[Sharing] | None = None
     disrupted: list[Disrupted] | None = None
-    holders: Holders | None = None
-    dispatch: Dispatch | None = None
     turns: NDArray | None = None
     inbox: list[Batch] = field(default_factory=list)
     under_way: list[Batch] = field(default_factory=list)
     present_s: float = 0.0  # integral over time of the number present: departures less arrivals
     rounding_s: float = 0.0  # by how much that may be off, as times are rounded
-
-    @property
-    def everyone(self) -> list[Batch]:
-        """Those on the way to the stop, and those in it."""
-        return [*self.inbox, *self.under_way]
 
 
 @dataclass(slots=True)
@@ -65,14 +55,11 @@ class Stage:
     stop: Stop
     salts: Salts
     pinned: NDArray | None  # (epochs, nodes, connections) lanes
-    world: Found  # what callers that choose find there
     now: Queues
 
     def services(self, ident: NDArray) -> NDArray:
         """(visits,) what each needs of a server."""
         station = self.stop.station
-        if station.service_time_s == 0.0:
-            return np.zeros(len(ident))
         return service_times_of(
             self.salts.service,
             ident,
@@ -117,14 +104,9 @@ def stage_of(plan: Plan, number: int, streams: Streams, slot_edges_s: NDArray) -
     if station.changes:
         rng = streams.take(f"traffic/changes/{stop.name}")
         now.disrupted = [disrupted_pod(stop, lane, rng, float(slot_edges_s[-1])) for lane in range(lanes)]
-    if station.holds:
-        now.holders = Holders.idle(lanes)
-    if station.upstream is not None:
-        now.dispatch = dispatch_of(stop)
     if station.balancing == "roundRobin":
         now.turns = np.zeros(nodes, np.int64)
-    world = Found(stop, plan.node_s, plan.node_names, salts.pick)
-    return Stage(number=number, stop=stop, salts=salts, pinned=pinned, world=world, now=now)
+    return Stage(number=number, stop=stop, salts=salts, pinned=pinned, now=now)
 
 
 # ---- who answers -----------------------------------------------------------------------------------------------------

@@ -39,7 +39,8 @@ class Tally:
     ``lanes[stop]`` (4, lanes, keys) the same by lane; ``answers`` (routes, keys) travel back to the user;
     ``busy_s[stop]`` (lanes,) service actually done; ``held_s[stop]`` (lanes, keys) how long servers were taken, where
     that is longer; ``moved_s[stop]`` (lanes, slots + 1) what to add to both for when work was done: requests that are
-    sent in one slot may be served in a later one, or after all of them.
+    sent in one slot may be served in a later one, or after all of them; ``unserved[stop]`` (keys,) calls that found an
+    endpoint which hangs, refuses or is out of reach; ``warm_s[stop]`` (lanes,) when a cache that began empty was warm.
     """
 
     def __init__(self, plan: Plan, populations: int, edges_s: NDArray):
@@ -58,6 +59,8 @@ class Tally:
         self.held_s = [np.zeros((len(stop.endpoints.lanes.node), keys)) for stop in plan.stops if stop.station.holds]
         self.held = {number: place for place, number in enumerate(_holding(plan))}
         self.moved_s = [np.zeros((len(stop.endpoints.lanes.node), len(edges_s))) for stop in plan.stops]
+        self.unserved = [np.zeros(keys, np.int64) for _ in plan.stops]
+        self.warm_s = [np.full(len(stop.endpoints.lanes.node), np.inf) for stop in plan.stops]
         self.last_s = [np.zeros(len(stop.endpoints.lanes.node)) for stop in plan.stops]
 
     def begin(self, cell: NDArray) -> None:
@@ -68,10 +71,9 @@ class Tally:
         """Requests that are sent, for the first time or again."""
         self.attempts += np.bincount(key, minlength=self.keys)
 
-    def hold(self, stop: int, cell: NDArray, seconds: NDArray) -> None:
-        """Servers that have been held; *cell* is ``lane * keys + key``."""
-        held = self.held_s[self.held[stop]]
-        held += np.bincount(cell, seconds, held.size).reshape(held.shape)
+    def miss(self, stop: int, key: NDArray) -> None:
+        """Calls that find an endpoint of *stop*, and no pod that serves them."""
+        self.unserved[stop] += np.bincount(key, minlength=self.keys)
 
     def count(self, route: int, cause: int, key: NDArray) -> None:
         """Requests that end for *cause*."""

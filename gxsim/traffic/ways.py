@@ -29,13 +29,13 @@ class Ways:
         sizes = self.first_bytes[choice]
         return self.hops.arrive(sent_s, base_s, (abroad, abroad), (node, abroad), sizes, (ident, FROM_USERS))
 
-    def home(self, batch: Batch, at_s: NDArray, *, inside: bool) -> NDArray:
-        """When users have answers, or know of failures, that leave the first step at *at_s*, or the edge's node."""
+    def home(self, batch: Batch, at_s: NDArray) -> NDArray:
+        """When users have answers that leave the first step at *at_s*."""
         route = self.plan.routes[batch.route]
         first, trail = self.plan.stops[route.stops[0]], (*batch.trail, batch.lane)
         base_s = self.plan.user_s[batch.key // self.slots, batch.entry]
         abroad, size_bytes = outside(batch.entry), first.station.answer_bytes
-        if first.edge is None and inside:
+        if first.edge is None:
             at_s = self.hop(at_s, self.ends(route, 0, trail), (batch.entry, abroad), size_bytes, (batch.ident, 3))
         if not self.hops:
             return at_s + base_s
@@ -46,7 +46,7 @@ class Ways:
         """When what leaves *step* at *at_s* is back at the caller of the step."""
         route = self.plan.routes[batch.route]
         to, stop = route.callers[step], self.plan.stops[route.stops[step]]
-        if to == USER or stop.within:
+        if to == USER:
             return at_s
         trail = (*batch.trail, batch.lane)
         sender, receiver = self.ends(route, step, trail), self.ends(route, to, trail)

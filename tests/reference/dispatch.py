@@ -1,6 +1,5 @@
-"""Requests that choose a pod by what pods are doing, and try another when one fails: an event loop.
+"""Requests that choose a pod by what pods are doing, and try another when one fails: the slow twin of one upstream.
 
-The choice depends on every request before it, so this cannot be an array function: about ten microseconds a request.
 Each worker process of a caller has its own balancer; pods are first-come first-served stations that all of them share.
 """
 
@@ -11,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple, Protocol
 
 from gxsim.kernels.queueing import IDLE, insert
-from gxsim.kernels.upstream import ERROR, HTTP_503, NON_IDEMPOTENT, TIMEOUT, Balancer
+from tests.reference.upstream import ERROR, HTTP_503, NON_IDEMPOTENT, TIMEOUT, Balancer
 
 SERVED, REFUSED, SILENT, NO_PEER, FULL, LOST, TIMED_OUT, HANGING = range(8)
 KINDS = {REFUSED: ERROR, SILENT: TIMEOUT, FULL: HTTP_503, LOST: ERROR, TIMED_OUT: TIMEOUT, HANGING: TIMEOUT}

@@ -1,0 +1,28 @@
+"""Types of contiguous arrays that say their element and their number of axes, as compiled code needs both."""
+
+from typing import Annotated
+
+import numpy as np
+from numpy.typing import NDArray
+
+Floats = Annotated[NDArray, np.float64, 1]
+Floats2 = Annotated[NDArray, np.float64, 2]
+Floats3 = Annotated[NDArray, np.float64, 3]
+Ints = Annotated[NDArray, np.int64, 1]
+Ints2 = Annotated[NDArray, np.int64, 2]
+Ints3 = Annotated[NDArray, np.int64, 3]
+Counts3 = Annotated[NDArray, np.int32, 3]
+Flags = Annotated[NDArray, np.bool_, 1]
+Flags2 = Annotated[NDArray, np.bool_, 2]
+
+
+def count_up_to(ordered: NDArray, value: float) -> int:
+    """How many of the *ordered* numbers are at most *value*: ``searchsorted`` from the right, for one number."""
+    low, high = 0, len(ordered)
+    while low < high:
+        middle = (low + high) >> 1
+        if ordered[middle] <= value:
+            low = middle + 1
+        else:
+            high = middle
+    return low

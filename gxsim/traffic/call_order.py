@@ -1,0 +1,92 @@
+"""The calls of one request in the order in which they are made: who makes each, and how often."""
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from gxsim.dependencies.build import DNS_SERVICES
+from gxsim.dependencies.graph import service_vertex
+from gxsim.dependencies.health import Health
+from gxsim.errors import ScenarioError
+from gxsim.model.paths import MOST_VISITS, Parallel, Path
+from gxsim.model.pod import PodTemplate
+
+USER = -1  # the caller of a path's first step
+# The resolv.conf of a pod that asks the cluster's DNS (generateSearchesForDNSClusterFirst and defaultDNSOptions in
+# pkg/kubelet/network/dns/dns.go). The node's own search domains follow these; no object tells them.
+NDOTS, SEARCHED = 5, ("{}.svc.cluster.local", "svc.cluster.local", "cluster.local")
+OWN_NDOTS = 1  # with dnsPolicy None: resolv.conf(5)
+
+
+class Call(NamedTuple):
+    """*step* is called by the call at position *caller*, perhaps *together* with others, of which one *is_first*."""
+
+    step: str
+    caller: int
+    together: Parallel | None = None
+    is_first: bool = False
+
+
+def calls_of(path: Path, health: Health) -> list[Call]:
+    """The calls of *path*, each before those that it makes; raises ScenarioError where they are too many."""
+    listed, calls = list(_listed(path)), list[Call]()
+
+    def make(position: int, caller: int) -> None:
+        call = listed[position]
+        for _ in range(path.repeats.get(call.step, 1) * _queries(path, call, listed, health)):
+            if len(calls) == MOST_VISITS:
+                raise ScenarioError("paths", f"{path.name}: a request makes more than {MOST_VISITS:,} calls")
+            calls.append(call._replace(caller=caller))
+            here = len(calls) - 1
+            for later in (later for later, other in enumerate(listed) if other.caller == position):
+                make(later, here)
+
+    make(0, USER)
+    if path.lookup and not any(step in DNS_SERVICES for step in path.steps[1:]):
+        raise ScenarioError(
+            "paths", f"{path.name}: lookup needs a step of the cluster's DNS, such as {DNS_SERVICES[0]}"
+        )
+    return calls
+
+
+def _listed(path: Path) -> Iterator[Call]:
+    """The steps as they are written; one that follows itself has the same caller, as do those in parallel."""
+    groups = {(one.first_in(path.steps) or 0) + n: one for one in path.parallel for n in range(len(one.steps))}
+    callers: list[int] = []
+    for position, step in enumerate(path.steps):
+        group, before = groups.get(position), path.steps[:position]
+        is_first = group is not None and groups.get(position - 1) is not group
+        named = [earlier for earlier, other in enumerate(before) if other == path.callers.get(step)]
+        caller = named[-1] if named and (group is None or is_first) else position - 1
+        if caller in groups or (not named and before[-1:] == (step,)):
+            caller = callers[caller]
+        callers.append(caller)
+        yield Call(step, caller, group, is_first)
+
+
+def _queries(path: Path, call: Call, listed: list[Call], health: Health) -> int:
+    """How many queries the one lookup *call* is; 1 for any other call."""
+    if not path.lookup or call.step not in DNS_SERVICES or call.caller == USER:
+        return 1
+    state, pods = health.timeline.state, health.own.pods(service_vertex(listed[call.caller].step))
+    if not pods:
+        return 1
+    return names_asked(path.lookup, state.templates[state.pod_template[pods[0]]], health.own.services)
+
+
+def names_asked(name: str, template: PodTemplate, services: Mapping[str, object]) -> int:
+    """How many names a pod of *template* asks for until *name* resolves, by resolv.conf(5).
+
+    A name with fewer dots than ``ndots`` is first tried in each search domain. One that is no Service's resolves as it
+    is written.
+    """
+    spec = template.manifest.get("spec") or {}
+    config, has_own = spec.get("dnsConfig") or {}, spec.get("dnsPolicy") == "None"
+    stated = [str(option.get("value")) for option in config.get("options") or () if option.get("name") == "ndots"]
+    ndots = int(stated[-1]) if stated and stated[-1].isdecimal() else OWN_NDOTS if has_own else NDOTS
+    domains = [] if has_own else [domain.format(template.namespace) for domain in SEARCHED]
+    searched = [f"{name}.{domain}" for domain in dict.fromkeys([*domains, *(config.get("searches") or ())])]
+    if name.endswith("."):
+        return 1
+    asked = [name, *searched] if name.count(".") >= ndots else [*searched, name]
+    known = {"{1}.{0}.svc.cluster.local".format(*key.split("/")) for key in services}
+    return 1 + next((place for place, one in enumerate(asked) if one in known), asked.index(name))

@@ -1,0 +1,455 @@
+"""The world of the event loop, from the plan of a run; what the loop counts goes into the arrays of a ``Tally``."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kernels import upstream as nginx
+from gxsim.kernels.keyed import MOST_PHASES, salt_of
+from gxsim.kernels.service_times import DISTRIBUTIONS, balanced_share, erlang_phases, lognormal_sigma, usual
+from gxsim.kernels.uptime import Windows, both
+from gxsim.model.limits import TIMES
+from gxsim.model.paths import Station
+from gxsim.model.users import FAILURES
+from gxsim.rng import Streams
+from gxsim.state.degradation import LINK_ACTIONS, OUTSIDE, Degradation, Ends
+from gxsim.traffic import routes as planned
+from gxsim.traffic.arrivals import Source
+from gxsim.traffic.endpoints import Endpoints
+from gxsim.traffic.loop import structs
+from gxsim.traffic.loop.structs import (
+    Agenda,
+    Change,
+    Event,
+    Limit,
+    Link,
+    Population,
+    Replica,
+    Route,
+    Service,
+    Spans,
+    Step,
+    Stop,
+    Tries,
+    View,
+    World,
+    blank,
+)
+from gxsim.traffic.routes import USER, Plan
+from gxsim.traffic.stages import Stage, stage_of
+from gxsim.traffic.tally import (
+    CAUSES,
+    DEAD_NODE,
+    DEAD_POD,
+    FULL,
+    HANGING_POD,
+    LOST,
+    NEEDS_UNMET,
+    RATE_LIMITED,
+    READ_ONLY,
+    TIMED_OUT,
+    Tally,
+)
+
+MOST_CALLS = 5_000_000 * TIMES  # under way at one time; each takes some 400 bytes
+WRITES_AT_ONCE = 1 << 16
+NO_FLOATS, NO_INTS, NO_FLAGS = np.empty(0), np.empty(0, np.int64), np.empty(0, bool)
+ALWAYS = Spans(edges_s=NO_FLOATS)
+# What the words of proxy_next_upstream mean; limit_req and a full pod answer with 503.
+NEXT_ON = {
+    nginx.ERROR: (DEAD_POD, LOST),
+    nginx.TIMEOUT: (DEAD_NODE, HANGING_POD, TIMED_OUT),
+    nginx.HTTP_500: (READ_ONLY, NEEDS_UNMET),
+    nginx.HTTP_503: (FULL, RATE_LIMITED),
+}
+
+
+def world_of(plan: Plan, sources: Sequence[Source], streams: Streams, tally: Tally, *, keep_writes: bool) -> World:
+    """The world before the first request; every chance has the salt that ``Flow`` gives it."""
+    stages = [stage_of(plan, number, streams, tally.edges_s) for number in range(len(plan.stops))]
+    addresses = np.cumsum([len(plan.node_names), *(source.noun.clients for source in sources)]).tolist()
+    stops = [_stop(plan, stage, tally, addresses[-1]) for stage in stages]
+    pods = 1 + max(int(stop.endpoints.lanes.pod.max(initial=0)) for stop in plan.stops)
+    nowhere = replace(blank(Replica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf)
+    return World(
+        agenda=Agenda(),
+        routes=[_route(plan, number, stops, tally) for number in range(len(plan.routes))],
+        route_shares=np.cumsum([route.path.share for route in plan.routes], dtype=float),
+        stops=stops,
+        populations=[_population(plan, source, first) for source, first in zip(sources, addresses, strict=False)],
+        entries=[replace(nowhere, node=node) for node in range(len(plan.node_names))],
+        outside=nowhere,
+        node_s=_floats(plan.node_s),
+        down_s=_floats(plan.down_s),
+        down=np.ascontiguousarray(plan.down),
+        links=[_link(one, len(plan.node_names), pods) for one in plan.degradations if one.action in LINK_ACTIONS],
+        link_salt=salt_of(streams.take("traffic/links")),
+        route_salt=salt_of(streams.take("traffic/routes")),
+        retry_salt=salt_of(streams.take("traffic/retries")),
+        think_salt=salt_of(streams.take("traffic/think")),
+        edges_s=_floats(tally.edges_s),
+        sent=tally.sent,
+        attempts=tally.attempts,
+        outcomes=tally.outcomes,
+        histograms=tally.histograms,
+        latency_s=tally.latency_s,
+        answers=tally.answers,
+        keeps_writes=keep_writes,
+        written_s=np.empty(WRITES_AT_ONCE),
+        written_by=np.empty(WRITES_AT_ONCE, np.int64),
+        counts=np.zeros(2, np.int64),
+        most_calls=MOST_CALLS,
+    )
+
+
+def _floats(values: NDArray | Sequence[float]) -> NDArray:
+    return np.ascontiguousarray(values, float)
+
+
+def _ints(values: NDArray) -> NDArray:
+    return np.ascontiguousarray(values, np.int64)
+
+
+def _spans(windows: Windows | None) -> Spans:
+    return ALWAYS if windows is None else Spans(edges_s=np.append(windows.ravel(), math.inf))
+
+
+def _among(causes: Sequence[int]) -> NDArray:
+    return np.isin(np.arange(len(CAUSES)), causes)
+
+
+def _limit(rate: float, *, burst: int, delay: int, shape: tuple[int, int]) -> Limit:
+    excess, last_ms = np.zeros(shape, np.int64), np.zeros(shape, np.int64)
+    return Limit(rate_milli=max(1, round(1000 * rate)), burst=burst, delay=delay, excess=excess, last_ms=last_ms)
+
+
+# ---- stops and their replicas ----------------------------------------------------------------------------------------
+
+
+def _stop(plan: Plan, stage: Stage, tally: Tally, addresses: int) -> Stop:
+    stop, station, number = stage.stop, stage.stop.station, stage.number
+    replicas, limit = len(stop.endpoints.lanes.node), station.rate_limit
+    weights = np.arange(1.0, station.pages + 1) ** -station.page_skew
+    made = Stop(
+        replicas=[],
+        service=_service(station, stage.salts.service),
+        is_plain=not (station.holds or station.changes or station.places or stop.cores is not None),
+        is_pool=stop.within,
+        is_edge=stop.edge is not None,
+        holds=station.holds,
+        shares_cpu=stop.cores is not None,
+        passed_over=station.passed_over,
+        places=station.places or 0,
+        wait_timeout_s=(station.pool_timeout_s if stop.within else None) or math.inf,
+        request_bytes=station.request_bytes,
+        answer_bytes=station.answer_bytes,
+        limit=_limit(limit.rate, burst=limit.burst, delay=limit.delay, shape=(replicas, addresses)) if limit else None,
+        times_s=_floats(stop.endpoints.times_s),
+        column=_ints(stop.column),
+        pinned=np.empty((0, 0, 0), np.int64) if stage.pinned is None else _ints(stage.pinned),
+        turns=NO_INTS if stage.now.turns is None else stage.now.turns,
+        balancers=[],
+        workers=0,
+        tries=_tries(station),
+        pick_salt=stage.salts.pick,
+        connection_salt=stage.salts.connection,
+        hit_ratio=station.hit_ratio,
+        hit_salt=stage.salts.hit,
+        page_shares=np.cumsum(weights / weights.sum()) if station.pages else NO_FLOATS,
+        warm_s=tally.warm_s[number],
+        sums=tally.lanes[number],
+        held_s=tally.held_s[tally.held[number]] if station.holds else np.empty((0, 0)),
+        busy_s=tally.busy_s[number],
+        last_s=tally.last_s[number],
+        worked_s=tally.moved_s[number],
+        unserved=tally.unserved[number],
+    )
+    made.replicas = [_replica(stage, made, replica) for replica in range(replicas)]
+    if station.upstream is not None and stop.edge is None:
+        _add_balancers(plan, stage, made)
+    return made
+
+
+def _service(station: Station, salt: int) -> Service:
+    kind = usual(station.scv) if station.distribution == "auto" else station.distribution
+    phases = erlang_phases(station.scv) if kind == "erlang" else 1
+    kind = "lognormal" if phases > MOST_PHASES else kind
+    return Service(
+        salt=salt,
+        kind=DISTRIBUTIONS.index(kind),
+        mean_s=station.service_time_s,
+        phases=phases,
+        shape=lognormal_sigma(station.scv) if kind == "lognormal" else balanced_share(station.scv),
+        samples_s=_floats(station.samples_s),
+    )
+
+
+def _tries(station: Station) -> Tries | None:
+    if upstream := station.upstream:
+        return Tries(
+            most=upstream.tries,
+            for_s=upstream.try_for_s or math.inf,
+            timeout_s=upstream.read_timeout_s,
+            backoff_s=0.0,
+            factor=1.0,
+            jitter=0.0,
+            repeated=_among([cause for word in upstream.next_upstream for cause in NEXT_ON.get(word, ())]),
+            after_errors=nginx.HTTP_500 in upstream.next_upstream,
+            repeats_writes=nginx.NON_IDEMPOTENT in upstream.next_upstream,
+        )
+    if retries := station.retries:
+        return Tries(
+            most=1 + retries.attempts,
+            for_s=math.inf,
+            timeout_s=retries.timeout_s or math.inf,
+            backoff_s=retries.backoff_s,
+            factor=retries.factor,
+            jitter=retries.jitter,
+            repeated=np.ones(len(CAUSES), bool),
+            after_errors=retries.after_errors,
+            repeats_writes=retries.writes,
+        )
+    return None
+
+
+def _replica(stage: Stage, stop: Stop, number: int) -> Replica:
+    lanes, station = stage.stop.endpoints.lanes, stage.stop.station
+    servers, changes = _servers(stage, number)
+    replica = Replica(
+        number=number,
+        node=int(lanes.node[number]),
+        pod=int(lanes.pod[number]),
+        end_s=float(lanes.end_s[number]),
+        stop=stop,
+        room=_spans(stage.stop.room.get(number)),
+        needs_met=_spans(stage.stop.needs_met.get(number)),
+        servers=servers,
+        changes=changes,
+        change=replace(blank(Event), kind=structs.CHANGE),
+        wake=replace(blank(Event), kind=structs.WAKE),
+        ends_s=np.empty(station.servers if stop.is_plain else 0),
+        sharing=Agenda(),
+        pages=np.zeros(station.pages, bool) if stage.stop.starts_empty[number] else NO_FLAGS,
+    )
+    replica.change.replica = replica.wake.replica = replica
+    if not stop.is_plain and replica.end_s < math.inf:
+        end_s = replica.end_s
+        last = Change(time_s=end_s, until_s=end_s, servers=0.0, work=structs.LOSES, keeps_queue=False)
+        replica.changes = [*(change for change in changes if change.time_s < end_s), last]
+    return replica
+
+
+def _servers(stage: Stage, replica: int) -> tuple[float, list[Change]]:
+    """The servers, or cores, with which *replica* begins, and what changes them."""
+    if stage.stop.cores is not None:
+        (_, first), *later = stage.stop.cores[replica]
+        return first, [
+            Change(time_s=at_s, until_s=at_s, servers=cores, work=structs.FINISHED, keeps_queue=True)
+            for at_s, cores in later
+        ]
+    if stage.now.disrupted is None:
+        return stage.stop.station.servers, []
+    station = stage.now.disrupted[replica]
+    return len(station.free), [
+        Change(
+            time_s=one.time_s,
+            until_s=one.until_s or one.time_s,
+            servers=one.servers,
+            work=structs.WORK.index(one.work),
+            keeps_queue=one.keeps_queue,
+        )
+        for one in station.changes
+    ]
+
+
+def _add_balancers(plan: Plan, stage: Stage, stop: Stop) -> None:
+    """One for each process of each node that calls *stop*."""
+    upstream, pods = stage.stop.station.upstream, len(stage.stop.endpoints.lanes.names)
+    assert upstream is not None
+    calls = [(route, step) for route in plan.routes for step, one in enumerate(route.stops) if one == stage.number]
+    nodes = {node for route, step in calls for node in _calling_nodes(plan, route, step)}
+    stop.workers = max(_workers(plan, route, step) for route, step in calls)
+
+    def new() -> nginx.Balancer:
+        rules = {"max_fails": upstream.max_fails, "fail_timeout_s": upstream.fail_timeout_s}
+        return nginx.new_balancer(pods, policy=upstream.policy, **rules)  # type: ignore[arg-type]
+
+    unused = new()
+    stop.balancers = [
+        new() if node in nodes else unused for node in range(len(plan.node_names)) for _ in range(stop.workers)
+    ]
+
+
+def _calling_nodes(plan: Plan, route: planned.Route, step: int) -> Sequence[int]:
+    if route.callers[step] == USER:
+        return range(len(plan.node_names))
+    return plan.stops[route.stops[route.callers[step]]].endpoints.lanes.node.tolist()
+
+
+def _workers(plan: Plan, route: planned.Route, step: int) -> int:
+    """How many processes of a node call *step*, each with its own counts of failures and connections.
+
+    They share these only with the directive ``zone``, which has no default (ngx_http_upstream_module).
+    """
+    upstream, caller = plan.stops[route.stops[step]].station.upstream, route.callers[step]
+    edge = plan.stops[route.stops[caller]] if caller != USER else None
+    return edge.station.servers if edge and edge.edge and upstream and not upstream.zone else 1
+
+
+# ---- routes ----------------------------------------------------------------------------------------------------------
+
+
+def _route(plan: Plan, number: int, stops: Sequence[Stop], tally: Tally) -> Route:
+    route, path = plan.routes[number], plan.routes[number].path
+    made = Route(
+        user=blank(Step),
+        steps=[],
+        retries=path.retries,
+        connect_timeout_s=path.connect_timeout_s,
+        answer_timeout_s=path.answer_timeout_s,
+        patience_s=path.patience_s or math.inf,
+        writes=path.writes,
+        number=number,
+    )
+    waits = _bits(structs.SEND) | _bits(structs.BACK) * (path.patience_s is not None)
+    made.user = replace(made.user, number=USER, route=made, stop=stops[route.stops[0]], in_order=waits)
+    groups = {step: group for group in route.groups.values() for step in range(group.first, group.past)}
+    for step, stop in enumerate(stops[one] for one in route.stops):
+        group = groups.get(step)
+        made.steps.append(
+            Step(
+                number=step,
+                route=made,
+                stop=stop,
+                caller=route.callers[step],
+                visit=route.stops[:step].count(route.stops[step]),
+                is_joined=group is not None,
+                past=group.past if group else step + 1,
+                enough=group.enough if group else 1,
+                workers=_workers(plan, route, step),
+                sees_client=step in route.seeing_clients,
+                views=_views(plan, route, step),
+                resolves=_resolves(plan, number, step),
+                in_order=_in_order(stop, is_joined=group is not None),
+                sums=tally.steps[number][step],
+            )
+        )
+    return made
+
+
+def _bits(*kinds: int) -> int:
+    return sum(1 << kind for kind in kinds)
+
+
+def _in_order(stop: Stop, *, is_joined: bool) -> int:
+    """The events of a call that other calls can tell from earlier or later ones."""
+    matters = {
+        structs.SEND: len(stop.turns) or stop.tries is not None,
+        structs.SERVED: len(stop.page_shares),
+        structs.DONE: stop.holds,
+        structs.BACK: is_joined or stop.tries is not None,
+    }
+    return _bits(structs.ARRIVE, structs.ENTER, *(kind for kind, is_so in matters.items() if is_so))
+
+
+def _views(plan: Plan, route: planned.Route, step: int) -> list[View]:
+    stop, known = plan.stops[route.stops[step]], dict[int, View]()
+    found = [stop.endpoints.seen_from(node) for node in range(len(plan.node_names))]
+    for endpoints in found:
+        if id(endpoints) not in known:
+            peers = _peers(plan, stop, endpoints)
+            known[id(endpoints)] = View(count=_ints(endpoints.count), target=_ints(endpoints.target), peers=peers)
+    return [known[id(endpoints)] for endpoints in found]
+
+
+def _peers(plan: Plan, stop: planned.Stop, endpoints: Endpoints) -> list[nginx.Peers]:
+    """In each epoch the pods that an upstream knows, with the weights of their nodes."""
+    upstream, peers = stop.station.upstream, list[nginx.Peers]()
+    if upstream is None:
+        return peers
+    for epoch, count in enumerate(endpoints.count.tolist()):
+        pods = endpoints.owner[epoch, :count]
+        weights = [upstream.weights.get(plan.node_names[home], 1) for home in endpoints.home[epoch, pods].tolist()]
+        peers.append(nginx.peers_of(pods.tolist(), weights))
+    return peers
+
+
+def _resolves(plan: Plan, number: int, step: int) -> list[Spans]:
+    route = plan.routes[number]
+    if route.callers[step] == USER:
+        return []
+    callers = plan.stops[route.stops[route.callers[step]]].endpoints.lanes
+    if step not in route.lookups or not (plan.dns_works or plan.dns_reached):
+        connected = plan.connected.get((number, step))
+        return [_spans(connected.get(replica)) for replica in range(len(callers.node))] if connected else []
+    always, ends = np.array([[-math.inf, math.inf]]), zip(callers.node.tolist(), callers.pod.tolist(), strict=True)
+    return [_spans(both(plan.dns_works.get(node, always), plan.dns_reached.get(pod, always))) for node, pod in ends]
+
+
+# ---- users and links -------------------------------------------------------------------------------------------------
+
+
+def _population(plan: Plan, source: Source, first_address: int) -> Population:
+    users, retries, limits = source.noun, source.noun.retries, dict[str, Limit]()
+    edges, nodes = [plan.stops[route.stops[0]].edge for route in plan.routes], int(max(source.answers[1])) + 1
+    for edge in (edge for edge in edges if edge is not None and edge.rate_limit):
+        rate = edge.rate_limit or 0.0
+        limits[edge.name] = _limit(rate, burst=edge.burst, delay=edge.delay, shape=(nodes, users.clients))
+    failures = (retries.failures or FAILURES) if retries else ()
+    tries = Tries(
+        most=1 + (retries.attempts if retries else 0),
+        for_s=math.inf,
+        timeout_s=math.inf,
+        backoff_s=retries.backoff_s if retries else 0.0,
+        factor=retries.factor if retries else 1.0,
+        jitter=retries.jitter if retries else 0.0,
+        repeated=_among([1 + FAILURES.index(name) for name in failures]),
+        after_errors=True,
+        repeats_writes=True,
+    )
+    has_zones = any(stop.station.rate_limit or stop.station.upstream for stop in plan.stops)
+    return Population(
+        number=source.number,
+        delay_s=_floats(plan.user_s[source.number]),
+        clients=users.clients,
+        first_address=first_address,
+        client_salt=source.salt,
+        client_shares=source.shares if users.skew else NO_FLOATS,
+        needs_client=bool(limits) or has_zones or len(source.answers[0]) > 1,
+        answers_s=_floats(source.answers[0]),
+        answers=_ints(source.answers[1]),
+        phases=source.phases,
+        ttl_s=_floats(source.ttl_s),
+        limits=[limits.get(edge.name if edge else "", blank(Limit)) for edge in edges],
+        tries=tries,
+        connect_timeout_s=retries.connect_timeout_s if retries else 0.0,
+        users=users.users,
+        think_s=users.think_s,
+    )
+
+
+def _link(fault: Degradation, nodes: int, pods: int) -> Link:
+    near, far = fault.near, fault.far or Ends()
+
+    def flags(rows: Sequence[int], count: int) -> NDArray:
+        return np.append(np.isin(np.arange(count), rows), False)
+
+    return Link(
+        action=LINK_ACTIONS.index(fault.action),
+        severs=fault.severs,
+        amount=fault.amount,
+        spread=fault.spread,
+        begin_s=fault.begin_s,
+        end_s=fault.end_s,
+        near_nodes=flags(near.nodes, nodes),
+        near_pods=flags(near.pods, pods),
+        far_nodes=flags(far.nodes, nodes),
+        far_pods=flags(far.pods, pods),
+        far_is_rest=fault.far is None,
+        in_pods=bool(near.pods or far.pods),
+        acts_out=fault.direction != "from",
+        acts_back=fault.direction != "to",
+    )

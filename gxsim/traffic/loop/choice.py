@@ -1,0 +1,67 @@
+"""Which endpoint a call finds: kube-proxy's pick, a connection that is kept open, or the choice of an upstream."""
+
+from gxsim.kernels.arrays import count_up_to
+from gxsim.kernels.keyed import uniform
+from gxsim.kernels.upstream import NO_PEER, Peers, choose, meet
+from gxsim.traffic.endpoints import NOBODY, SILENT
+from gxsim.traffic.loop.draws import chance_of
+from gxsim.traffic.loop.links import is_severed
+from gxsim.traffic.loop.structs import Call, Spans, View, World
+
+
+def holds_at(spans: Spans, at_s: float) -> bool:
+    """Whether *at_s* lies in one of *spans*."""
+    return len(spans.edges_s) == 0 or count_up_to(spans.edges_s, at_s) & 1 == 1
+
+
+def found_by(world: World, call: Call, at_s: float, attempt: int) -> int:
+    """The replica that the *attempt*-th connection of *call* leads to, or why it leads to none, as in ``Endpoints``."""
+    stop, node = call.step.stop, call.origin.node
+    view, epoch = call.step.views[node], count_up_to(stop.times_s, at_s) - 1
+    if stop.is_edge:
+        return view.target[epoch, stop.column[node]]
+    found = _chosen(call, view, epoch, at_s) if len(stop.balancers) else _picked(call, view, epoch, attempt)
+    if found >= 0 and len(world.links) and is_severed(world, call.origin, stop.replicas[found], at_s):
+        return SILENT
+    return found
+
+
+def _picked(call: Call, view: View, epoch: int, attempt: int) -> int:
+    stop, node, count = call.step.stop, call.origin.node, view.count[epoch]
+    if len(stop.pinned):
+        drawn = uniform(stop.connection_salt, chance_of(call), attempt)
+        kept = stop.pinned[epoch, node, int(drawn * stop.pinned.shape[2])]
+        if kept >= 0:
+            return kept
+    if count == 0:
+        return view.target[epoch, -1]
+    if len(stop.turns):
+        stop.turns[node] += 1
+        return view.target[epoch, (stop.turns[node] - 1) % count]
+    return view.target[epoch, int(uniform(stop.pick_salt, chance_of(call), attempt) * count)]
+
+
+def _chosen(call: Call, view: View, epoch: int, at_s: float) -> int:
+    """Each request comes to any worker process of its caller; each client has a /24 of its own."""
+    stop, peers = call.step.stop, view.peers[epoch]
+    worker = call.worker % call.step.workers
+    call.balancer = balancer = stop.balancers[call.origin.node * stop.workers + worker]
+    meet(balancer, peers)
+    _mark_tried(call, True)
+    call.peer = choose(balancer, at_s, call.client, stop.pick_salt, chance_of(call))
+    _mark_tried(call, False)
+    return NOBODY if call.peer == NO_PEER else view.target[epoch, _place_of(peers, call.peer)]
+
+
+def _mark_tried(call: Call, is_tried: bool) -> None:
+    record = call.tried
+    while record is not None:
+        call.balancer.tried[record.peer] = is_tried
+        record = record.tried
+
+
+def _place_of(peers: Peers, peer: int) -> int:
+    place = 0
+    while peers.names[place] != peer:
+        place += 1
+    return place

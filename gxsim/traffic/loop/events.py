@@ -1,0 +1,111 @@
+"""The loop itself: take the next event, and follow its call for as long as that meets no other one."""
+
+import math
+
+from gxsim.kernels.arrays import Floats, Ints
+from gxsim.traffic.loop.agenda import add, move, remove
+from gxsim.traffic.loop.calls import answer, arrive, back, send, served, time_out
+from gxsim.traffic.loop.queues import change, lose, wake
+from gxsim.traffic.loop.spare import dispose_of_all
+from gxsim.traffic.loop.structs import (
+    BACK,
+    CHANGE,
+    DONE,
+    SEND,
+    SERVED,
+    TIMEOUT,
+    UNDER_WAY,
+    WAKE,
+    WRITTEN,
+    Call,
+    World,
+)
+from gxsim.traffic.loop.users import answer_user, hear, new_request, plan_request, send_request
+from gxsim.traffic.routes import USER
+
+BEGIN, ADVANCE, END = range(3)
+REACHED = -1
+EVENTS_AT_ONCE = 5_000_000  # a fraction of a second: compiled code does not hear of Ctrl-C
+
+
+def run(world: World, job: int, times_s: Floats, idents: Ints, until_s: float) -> int:
+    """Do one *job*; all have one entry, so that the loop is compiled once."""
+    if job == BEGIN:
+        _begin(world)
+    elif job == END:
+        dispose_of_all(world)
+    return _advance(world, times_s, idents, until_s) if job == ADVANCE else REACHED
+
+
+def _begin(world: World) -> None:
+    for stop in range(len(world.stops)):
+        for number in range(len(world.stops[stop].replicas)):
+            replica = world.stops[stop].replicas[number]
+            if len(replica.changes):
+                move(world.agenda, replica.change, replica.changes[0].time_s)
+    for number in range(len(world.populations)):
+        population = world.populations[number]
+        for user in range(population.users):
+            plan_request(world, population, user % population.clients, 0.0, 0.0)
+
+
+def _advance(world: World, times_s: Floats, idents: Ints, until_s: float) -> int:
+    """Send the requests *idents* at *times_s*, and play all that happens before *until_s*.
+
+    Returns ``REACHED``, or how many it has sent when it stops early: to be asked again, with the others.
+    """
+    sent = 0
+    for _ in range(EVENTS_AT_ONCE):
+        if world.counts[WRITTEN] == len(world.written_s) or world.counts[UNDER_WAY] > world.most_calls:
+            break
+        event = world.agenda.first
+        if sent < len(times_s) and (event is None or times_s[sent] <= event.at_s):
+            event = new_request(world, int(idents[sent]), float(times_s[sent])).event
+            sent += 1
+        elif event is not None and event.at_s < until_s:
+            remove(world.agenda, event)
+        elif until_s == math.inf and world.counts[UNDER_WAY]:
+            _end_deadlock(world)
+            continue
+        else:
+            return REACHED
+        world.now_s = event.at_s
+        if event.kind == CHANGE:
+            change(world, event.replica, event.at_s)
+        elif event.kind == WAKE:
+            wake(world, event.replica, event.at_s)
+        else:
+            _follow(world, event.call, event.kind)
+    return sent
+
+
+def _follow(world: World, first: Call, kind: int) -> None:
+    """Handle an event of the call *first*, and what follows from it: ahead of time, while no call can tell."""
+    call: Call | None = time_out(world, first, world.now_s) if kind == TIMEOUT else first
+    while call is not None:
+        call = _handle(world, call)
+        if call is not None and (call.step.in_order >> call.event.kind & 1 or call.cache is not None):
+            add(world.agenda, call.event)
+            return
+
+
+def _handle(world: World, call: Call) -> Call | None:
+    kind, now_s, is_request = call.event.kind, call.event.at_s, call.step.number == USER
+    if kind == SEND:
+        return send_request(world, call, now_s) if is_request else send(world, call, now_s)
+    if kind == SERVED:
+        return served(world, call, now_s)
+    if kind == DONE:
+        return answer_user(world, call, now_s) if is_request else answer(world, call, now_s)
+    if kind == BACK:
+        return hear(world, call, now_s) if is_request else back(world, call, now_s)
+    return arrive(world, call, now_s)
+
+
+def _end_deadlock(world: World) -> None:
+    """Nothing happens any more, and calls still wait: for servers that are held for each other, or that are gone."""
+    for stop in range(len(world.stops)):
+        for number in range(len(world.stops[stop].replicas)):
+            replica = world.stops[stop].replicas[number]
+            lose(world, replica, max(world.now_s, world.edges_s[-1]), replica.first is None)
+    assert world.agenda.first is not None, "calls are under way and nowhere"

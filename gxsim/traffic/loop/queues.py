@@ -1,0 +1,218 @@
+"""The servers of a pod: who gets one and when, first come first served or all at once on a shared CPU."""
+
+import math
+
+from gxsim.traffic.loop.agenda import add, move, remove
+from gxsim.traffic.loop.counts import count_visit, count_work
+from gxsim.traffic.loop.structs import FINISHED, LOSES, RESUMED, SERVED, Call, Replica, World
+from gxsim.traffic.tally import FULL, LOST
+
+
+def enter(world: World, call: Call, now_s: float) -> float:
+    """Let *call* into its replica; returns when it is served or has failed, inf where the agenda will tell."""
+    replica, stop = call.replica, call.step.stop
+    call.arrived_s, call.begun_s, call.work_s = now_s, math.inf, call.service_s
+    if now_s > replica.end_s or (stop.places and replica.inside >= stop.places):
+        call.cause = LOST if now_s > replica.end_s else FULL
+        return now_s
+    if stop.is_plain:
+        call.begun_s = _take_earliest(replica, now_s, call.service_s)
+        if call.begun_s + call.service_s > replica.end_s:
+            call.cause = LOST
+        return min(call.begun_s + call.service_s, replica.end_s)
+    if stop.shares_cpu:
+        _catch_up(world, replica, now_s)
+    _append(replica, call)
+    if stop.is_pool and replica.waiting is None and replica.busy < replica.servers:
+        replica.busy, call.begun_s = replica.busy + 1, now_s
+        return now_s
+    call.event.kind = SERVED
+    if stop.shares_cpu:
+        call.begun_s, call.event.at_s = now_s, replica.virtual_s + call.service_s
+        add(replica.sharing, call.event)
+        _plan_next_served(world, replica)
+        return math.inf
+    if replica.waiting is None:
+        replica.waiting = call
+    if stop.wait_timeout_s < math.inf:
+        move(world.agenda, call.timer, now_s + stop.wait_timeout_s)
+    _begin_waiting(world, replica, now_s)
+    return math.inf
+
+
+def leave(world: World, call: Call, now_s: float) -> None:
+    """*call* has been served, or has failed in its replica; a server that is not held is free again."""
+    replica, stop = call.replica, call.step.stop
+    service_s = call.service_s if call.cause != LOST and call.cause != FULL else max(now_s - call.begun_s, 0.0)
+    service_s = min(service_s, call.service_s)
+    count_visit(call, service_s, now_s)
+    if service_s > 0 and not (stop.holds or stop.shares_cpu):
+        count_work(world, replica, now_s - service_s, now_s, 1.0)
+    if call.is_inside:
+        _unlink(replica, call)
+        if stop.holds:
+            call.is_holding = True
+        else:
+            replica.busy -= 1
+            _begin_waiting(world, replica, now_s)
+
+
+def release(world: World, call: Call, now_s: float) -> None:
+    """*call* has the answers to all its own calls: the server that it held is free."""
+    replica, until_s = call.replica, min(now_s, call.replica.end_s)
+    call.is_holding = False
+    replica.stop.held_s[replica.number, call.key] += until_s - call.begun_s
+    count_work(world, replica, call.begun_s, until_s, 1.0)
+    replica.busy -= 1
+    _begin_waiting(world, replica, now_s)
+
+
+def stop_waiting(call: Call) -> None:
+    """*call* has waited for a server for as long as it may."""
+    if call.replica.waiting is call:
+        call.replica.waiting = call.later
+    _unlink(call.replica, call)
+    call.cause = FULL
+
+
+def wake(world: World, replica: Replica, now_s: float) -> None:
+    """The pause of *replica* is over, or the next of those that share its CPU is served."""
+    served = replica.sharing.first
+    if served is None:
+        _begin_waiting(world, replica, now_s)
+        return
+    _catch_up(world, replica, now_s)
+    replica.virtual_s = served.at_s
+    remove(replica.sharing, served)
+    _unlink(replica, served.call)
+    move(world.agenda, served, now_s)
+    _plan_next_served(world, replica)
+
+
+def change(world: World, replica: Replica, now_s: float) -> None:
+    """Make the next of the changes of *replica*, as ``kernels.disruption`` describes them."""
+    made = replica.changes[replica.changed]
+    replica.changed += 1
+    if replica.changed < len(replica.changes):
+        move(world.agenda, replica.change, replica.changes[replica.changed].time_s)
+    if replica.stop.shares_cpu:
+        _catch_up(world, replica, now_s)
+    replica.servers = made.servers
+    replica.paused_until_s = max(replica.paused_until_s, made.until_s) if made.work == FINISHED else made.until_s
+    if made.work == LOSES:
+        lose(world, replica, now_s, made.keeps_queue)
+    elif made.work != FINISHED:
+        _put_back(world, replica, now_s, made.work == RESUMED)
+    if replica.stop.shares_cpu:
+        _plan_next_served(world, replica)
+    else:
+        move(world.agenda, replica.wake, replica.paused_until_s)
+
+
+def lose(world: World, replica: Replica, now_s: float, keeps_queue: bool) -> None:
+    """The calls that *replica* serves fail, and so do those that wait unless it *keeps_queue*."""
+    call, is_served = replica.first, not replica.stop.shares_cpu
+    while call is not None:
+        is_served = is_served and call is not replica.waiting
+        if keeps_queue and not is_served:
+            return
+        lost, call = call, call.later
+        replica.busy -= is_served
+        remove(replica.sharing if replica.stop.shares_cpu else world.agenda, lost.event)
+        if replica.stop.wait_timeout_s < math.inf:
+            remove(world.agenda, lost.timer)
+        _unlink(replica, lost)
+        lost.cause = LOST
+        move(world.agenda, lost.event, now_s)
+    replica.waiting = None
+
+
+def _put_back(world: World, replica: Replica, now_s: float, resumes: bool) -> None:
+    """Those in service wait again, before all others."""
+    call = replica.first
+    while call is not None and call is not replica.waiting:
+        call.work_s = call.event.at_s - now_s if resumes else call.service_s
+        remove(world.agenda, call.event)
+        replica.busy -= 1
+        call = call.later
+    replica.waiting = replica.first
+
+
+def _begin_waiting(world: World, replica: Replica, now_s: float) -> None:
+    call = replica.waiting
+    while call is not None and replica.busy < replica.servers and now_s >= replica.paused_until_s:
+        replica.busy += 1
+        call.begun_s, call.event.at_s = min(call.begun_s, now_s), now_s + call.work_s
+        add(world.agenda, call.event)
+        if replica.stop.wait_timeout_s < math.inf:
+            remove(world.agenda, call.timer)
+        call = call.later
+    replica.waiting = call
+
+
+def _take_earliest(replica: Replica, now_s: float, service_s: float) -> float:
+    """When a visit begins that takes the server which is free first; the heap has only as many as were ever busy."""
+    ends_s, busy = replica.ends_s, replica.busy
+    if busy == 0 or (ends_s[0] > now_s and busy < len(ends_s)):
+        replica.busy, place = busy + 1, busy
+        while place and ends_s[(place - 1) >> 1] > now_s + service_s:
+            ends_s[place] = ends_s[(place - 1) >> 1]
+            place = (place - 1) >> 1
+        ends_s[place] = now_s + service_s
+        return now_s
+    begin_s, place = max(now_s, ends_s[0]), 0
+    while 2 * place + 1 < busy:
+        child = 2 * place + 1
+        child += child + 1 < busy and ends_s[child + 1] < ends_s[child]
+        if ends_s[child] >= begin_s + service_s:
+            break
+        ends_s[place], place = ends_s[child], child
+    ends_s[place] = begin_s + service_s
+    return begin_s
+
+
+def _append(replica: Replica, call: Call) -> None:
+    last = replica.last
+    call.earlier, call.is_inside, replica.last = last, True, call
+    call.later = None
+    if last is None:
+        replica.first = call
+    else:
+        last.later = call
+    replica.inside += 1
+
+
+def _unlink(replica: Replica, call: Call) -> None:
+    earlier, later = call.earlier, call.later
+    if earlier is None:
+        replica.first = later
+    else:
+        earlier.later = later
+    if later is None:
+        replica.last = earlier
+    else:
+        later.earlier = earlier
+    call.is_inside = False
+    replica.inside -= 1
+
+
+# ---- a CPU that all share, as in kernels.sharing ---------------------------------------------------------------------
+
+
+def _catch_up(world: World, replica: Replica, now_s: float) -> None:
+    if replica.inside:
+        replica.virtual_s += (now_s - replica.moved_s) * _speed(replica)
+        count_work(world, replica, replica.moved_s, now_s, min(float(replica.inside), replica.servers))
+    replica.moved_s = now_s
+
+
+def _plan_next_served(world: World, replica: Replica) -> None:
+    first = replica.sharing.first
+    if first is None or replica.servers == 0:
+        remove(world.agenda, replica.wake)
+    else:
+        move(world.agenda, replica.wake, replica.moved_s + max(first.at_s - replica.virtual_s, 0.0) / _speed(replica))
+
+
+def _speed(replica: Replica) -> float:
+    return min(1.0, replica.servers / replica.inside)

@@ -1,0 +1,96 @@
+"""Requests one event after the other, for plans in which the fate of one changes what others meet before."""
+
+import math
+from collections.abc import Callable, Sequence
+from functools import partial
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.errors import ScenarioError
+from gxsim.model.limits import RAISE
+from gxsim.rng import Streams
+from gxsim.traffic.arrivals import Source
+from gxsim.traffic.loop import events
+from gxsim.traffic.loop.build import NO_FLOATS, NO_INTS, world_of
+from gxsim.traffic.loop.structs import UNDER_WAY, WRITTEN
+from gxsim.traffic.routes import Plan
+from gxsim.traffic.tally import SERVICE, VISITS, WAIT, Tally
+
+
+class Loop:
+    """The event loop of a plan, with the methods of ``Flow``; use it in a ``with``, which frees its memory.
+
+    Unless it is *compiled*, Python runs the same functions to the same result, a hundred times slower.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        sources: Sequence[Source],
+        streams: Streams,
+        slot_edges_s: NDArray,
+        *,
+        keep_writes: bool = False,
+        compiled: bool = True,
+    ):
+        self.plan, self.sources = plan, sources
+        self.tally = Tally(plan, len(sources), slot_edges_s)
+        self.written_s: dict[str, list[NDArray]] | None = {} if keep_writes else None
+        self.world = world_of(plan, sources, streams, self.tally, keep_writes=keep_writes)
+        self._run: Callable[[int, NDArray, NDArray, float], int] = partial(events.run, self.world)
+        if compiled:
+            from gxsim.traffic.loop.compiled import compiled_run  # numba takes half a second to import
+
+            self._run = compiled_run(self.world)
+
+    def __enter__(self) -> "Loop":
+        self._run(events.BEGIN, NO_FLOATS, NO_INTS, 0.0)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._run(events.END, NO_FLOATS, NO_INTS, 0.0)
+
+    def advance(self, until_s: float) -> None:
+        """Send what users send before *until_s*, and play all that happens before it.
+
+        Raises ScenarioError where a queue outgrows the memory.
+        """
+        sent = [source.send(min(until_s, float(self.tally.edges_s[-1]))) for source in self.sources]
+        times_s, idents = np.concatenate([one.times_s for one in sent]), np.concatenate([one.ident for one in sent])
+        order = np.argsort(times_s, kind="stable")
+        times_s, idents = times_s[order], idents[order]
+        for source in self.sources:
+            source.forget(until_s)
+        while (count := self._run(events.ADVANCE, times_s, idents, until_s)) != events.REACHED:
+            times_s, idents = times_s[count:], idents[count:]
+            self._take_writes()
+            if self.world.counts[UNDER_WAY] > self.world.most_calls:
+                raise ScenarioError("model", self._overflow())
+        self._take_writes()
+
+    def finish(self) -> Tally:
+        """Serve everyone who is still on the way, and check what must hold."""
+        self.advance(math.inf)
+        tally, slots = self.tally, len(self.tally.edges_s) - 1
+        for number, moved_s in enumerate(tally.moved_s):  # the loop has counted all work there, by when it was done
+            by_request_s = tally.held_s[tally.held[number]] if number in tally.held else tally.lanes[number][SERVICE]
+            moved_s[:, :slots] -= by_request_s.reshape(len(moved_s), len(self.sources), slots).sum(axis=1)
+        tally.check(self.plan)
+        return tally
+
+    def _take_writes(self) -> None:
+        world, count = self.world, int(self.world.counts[WRITTEN])
+        if self.written_s is not None:
+            for route in np.unique(world.written_by[:count]).tolist():
+                written_s = world.written_s[:count][world.written_by[:count] == route]
+                self.written_s.setdefault(self.plan.routes[route].path.steps[-1], []).append(written_s)
+        world.counts[WRITTEN] = 0
+
+    def _overflow(self) -> str:
+        waits_s = [sums[WAIT].sum() / max(sums[VISITS].sum(), 1) for sums in self.tally.lanes]
+        return (
+            f"the queue at {self.plan.stops[int(np.argmax(waits_s))].name} grows for ever, and more than "
+            f"{self.world.most_calls:,} calls are under way; bound it with places or poolTimeout, or shorten the "
+            f"horizon{RAISE}"
+        )
