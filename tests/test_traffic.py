@@ -16,6 +16,7 @@ from gxsim.errors import InvariantError, ScenarioError
 from gxsim.kernels.histogram import BINS, bins_of, quantile
 from gxsim.kernels.keyed import salt_of, uniforms
 from gxsim.loader.case import Case
+from gxsim.model.rates import factors
 from gxsim.model.users import Population, RateChange
 from gxsim.observe.table import Table
 from gxsim.observe.traffic import tables_of
@@ -24,7 +25,7 @@ from gxsim.study.data_plane import traffic_tables
 from gxsim.study.paths import sweep_load
 from gxsim.study.result import Result
 from gxsim.study.simulate import simulate
-from gxsim.traffic.arrivals import Source, factors
+from gxsim.traffic.arrivals import Source
 from gxsim.traffic.batches import Batch
 from gxsim.traffic.capacity import capacity
 from gxsim.traffic.delays import great_circle_km, node_delays, user_delays

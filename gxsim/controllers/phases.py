@@ -12,7 +12,7 @@ from gxsim.rng import Streams
 from gxsim.state import ClusterState
 
 
-def _at_once(pod: int) -> float:
+def _at_once(row: int) -> float:
     return 0.0
 
 
@@ -35,6 +35,7 @@ class Phases:
     image_gc_s: NDArray[np.float64] | float = 0.0  # (nodes,) when it looks for images to remove
     relist_s: NDArray[np.float64] | float = 0.0  # (nodes,) when it looks at its containers
     probe_share: Callable[[int], float] = _at_once  # of a probe's period before its first tick in a pod
+    autoscaler_share: Callable[[int], float] = _at_once  # of a period before the first sync for a workload
     watch_jitter: float = 0.5  # share of a watch's back-off that is added to it, from 0 to 1
     component_start_s: float | None = None  # from a restart to the first pass; None: as the parameters say
     raced: frozenset[str] | None = None  # nodes tainted while a pass ends evictions; None: as tokens are free
@@ -67,6 +68,7 @@ def draw_phases(streams: Streams, state: ClusterState, control_plane: ControlPla
         image_gc_s=of_nodes("image-gc", kubelet.image_gc_period_s),
         relist_s=of_nodes("relist", kubelet.relist_s),
         probe_share=of_pod("kubelet/probes"),
+        autoscaler_share=lambda owner: streams.draw_one("control-plane/autoscalers", state.owner_draw_key[owner]),
         watch_jitter=streams.draw_one("control-plane/watch-jitter"),
         node_order=tuple(sorted(node.name for node in state.nodes)),
         new_uid=drawn_uids(streams, state),

@@ -10,6 +10,7 @@ import numpy as np
 from gxsim.consensus.lost_voters import LostVoters
 from gxsim.controllers.admission import Admission
 from gxsim.controllers.attach_detach import AttachDetach, AttachedVolumes
+from gxsim.controllers.autoscaler_load import StatedLoad
 from gxsim.controllers.cloud_nodes import CloudNodes
 from gxsim.controllers.cron_job import CronJob
 from gxsim.controllers.daemon_set import DaemonSet
@@ -20,6 +21,7 @@ from gxsim.controllers.endpoint_slice import EndpointSlice
 from gxsim.controllers.ephemeral_claims import AwaitedClaims
 from gxsim.controllers.ephemeral_volume import EphemeralVolume
 from gxsim.controllers.eviction import Drains, Eviction
+from gxsim.controllers.horizontal_autoscaler import HorizontalAutoscaler, interrupt_syncs
 from gxsim.controllers.informer import TOLERANCE_S, Informer
 from gxsim.controllers.job import DueSyncs, Job
 from gxsim.controllers.lease import Leases
@@ -149,6 +151,8 @@ class Components:
         self.watches_memory = kubelet.memory_available_bytes > 0
         self.began_unix_s, self.budgets = setup.began_unix_s, take(Budgets)
         self.evictions = Eviction(control_plane, self.informer, self.budgets, take(Drains))
+        has_load = setup.follows_load and setup.model.populations
+        self.load = StatedLoad(setup.model, setup.began_unix_s) if has_load else None
         self.processes: dict[str, list[Controller]] = {}
         for name in (CONTROLLERS, SCHEDULER):
             if name in self.status.running:
@@ -282,6 +286,8 @@ class Components:
         up = reads and self._takes_writes()
         if self.status.api_up and not up:
             self.status.lost_s = now
+            if self.load:
+                interrupt_syncs(self.state, self.control_plane, now)
         if not serves and not self.status.lost_watches:
             self.status.lost_watches = True
             self.leases.lose_watches(now)
@@ -482,6 +488,7 @@ class Components:
                 first_pass_s=pod_gc_s,
                 quarantine_first=self.phases.quarantine_first,
             ),
+            *([HorizontalAutoscaler(parameters, self.load, self.phases.autoscaler_share)] if self.load else []),
             Deployment(parameters, informer=informer, admission=self.admission, processes=self.status),
             ReplicaSet(parameters, informer=informer, admission=self.admission, new_uid=self.phases.new_uid),
             StatefulSet(parameters, informer=informer, admission=self.admission),

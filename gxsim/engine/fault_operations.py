@@ -11,6 +11,7 @@ from gxsim.api.default_values import DEFAULT_NAMESPACE
 from gxsim.controllers.admission import Refused
 from gxsim.controllers.bad_revisions import CRASH, NEVER_READY, WORK, BadRevisions, present_revision
 from gxsim.controllers.deployment import last_revision
+from gxsim.controllers.horizontal_autoscaler import out_of_bounds, rescale_event
 from gxsim.controllers.names import HASH_LABEL, template_hash
 from gxsim.controllers.new_defaults import is_written_alike
 from gxsim.engine.components import Components
@@ -26,7 +27,6 @@ from gxsim.state.applied_objects import store_objects
 from gxsim.state.workloads import EarlierTemplates
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"  # defaultObjectRestarter in kubectl pkg/polymorphichelpers
-RESCALED = "SuccessfulRescale"  # reconcileAutoscaler in kubernetes pkg/controller/podautoscaler/horizontal.go
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,12 +43,7 @@ def scale_workload(context: FaultContext, owner: int) -> None:
     autoscaler = {autoscaler.target: autoscaler for autoscaler in state.cluster.autoscalers}.get(key)
     replicas = autoscaler.replicas(asked, 0) if autoscaler else asked
     if autoscaler and replicas != asked:
-        bound = "above Spec.MaxReplicas" if replicas < asked else "below Spec.MinReplicas"
-        name, message = (
-            f"{key[1]}/{autoscaler.name}",
-            f"New size: {replicas}; reason: Current number of replicas {bound}",
-        )
-        state.emit(Event(context.now, "HorizontalPodAutoscaler", name, RESCALED, message))
+        state.emit(rescale_event(autoscaler, replicas, out_of_bounds(autoscaler, asked), context.now))
     state.scale(owner, replicas)
 
 

@@ -18,7 +18,8 @@ class Setup:
     an entry uses what it requests. *contents* is what is on the disks and grows there; None: nothing is known of it,
     and it matters once a fault fills a disk. Time 0 is *began_unix_s* after 1970. *recoveries_s* is how long the
     pods of a workload, by namespace and name, take to answer after a crash.
-    Start times that no Model states vary by *start_spread_s*. The dependency graph is that of *model*.
+    Start times that no Model states vary by *start_spread_s*. The dependency graph is that of *model*, and so is
+    the load that autoscalers follow if the run *follows_load*.
     Each write of a pod's creation and binding takes *write_s*. One that comes with many others takes *burst_write_s*:
     of an eviction by a taint, of the start of a CronJob, of a restarted Job controller. A kubelet that
     *counts_restarts_early*, as the imitated one of recordings, does so at the end of a container and not at its start.
@@ -35,6 +36,7 @@ class Setup:
     contents: Contents | None = None
     began_unix_s: float = 0.0
     model: Model = field(default_factory=Model)
+    follows_load: bool = True
     start_spread_s: float = 0.0
     write_s: float = 0.0
     burst_write_s: float = 0.0

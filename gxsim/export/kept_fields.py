@@ -177,7 +177,16 @@ ClientConfig: service:WebhookService
 WebhookService: namespace:name name:name path:path port
 WebhookRule: operations:[rule_word] apiGroups:[rule_word] apiVersions:[rule_word] resources:[rule_word] scope:rule_word
 HorizontalPodAutoscaler: metadata:ObjectMeta spec:AutoscalerSpec
-AutoscalerSpec: scaleTargetRef:Reference minReplicas maxReplicas
+AutoscalerSpec: scaleTargetRef:Reference minReplicas maxReplicas targetCPUUtilizationPercentage metrics:[MetricSpec]
+  behavior:Behavior
+MetricSpec: type resource:MetricSource containerResource:MetricSource pods:MetricSource object:MetricSource
+  external:MetricSource
+MetricSource: name container:container metric:MetricName describedObject:Reference target:MetricTarget
+MetricName: name:name
+MetricTarget: type value averageValue averageUtilization
+Behavior: scaleUp:ScalingRules scaleDown:ScalingRules
+ScalingRules: stabilizationWindowSeconds selectPolicy tolerance policies:[ScalingPolicy]
+ScalingPolicy: type value periodSeconds
 
 Namespace: metadata:ObjectMeta
 Lease: metadata:ObjectMeta spec:LeaseSpec

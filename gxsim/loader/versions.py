@@ -418,8 +418,8 @@ RULES = (
         name="horizontal autoscaling",
         since=(35, 0),
         status=NO_CHANGE,
-        effect="an autoscaler may have its own tolerance, from v1.37 also 0 replicas; each is listed as not modelled "
-        "in every version",
+        effect="an autoscaler may have its own tolerance, from v1.37 also 0 replicas; where an object states them "
+        "they hold in every version",
         source=_gate("HPAConfigurableTolerance and HPAScaleToZero"),
     ),
     Rule(

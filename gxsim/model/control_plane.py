@@ -93,6 +93,17 @@ class ControlPlane:
 
     # ResourceQuotaSyncPeriod in pkg/controller/resourcequota/config/v1alpha1/defaults.go
     quota_sync_s: float = spec(300.0, doc="Period at which what quotas count is computed anew", gt=0)
+    # RecommendedDefaultHPAControllerConfiguration in pkg/controller/podautoscaler/config/v1alpha1/defaults.go
+    horizontal_pod_autoscaler_sync_period_s: float = spec(15.0, doc="Pause between two syncs of an autoscaler", gt=0)
+    horizontal_pod_autoscaler_tolerance: float = spec(
+        0.1, doc="Share by which a metric may miss its target before an autoscaler acts", ge=0
+    )
+    horizontal_pod_autoscaler_downscale_stabilization_s: float = spec(
+        300.0, doc="How long the highest recommendation of an autoscaler holds, unless its behavior says", ge=0
+    )
+    horizontal_pod_autoscaler_cpu_initialization_period_s: float = spec(
+        300.0, doc="How long after its start the CPU of a pod that is not ready is set aside", ge=0
+    )
     # gcCheckPeriod and quarantineTime in pkg/controller/podgc/gc_controller.go
     pod_gc_period_s: float = spec(20.0, doc="Pause between two looks for orphaned pods", gt=0)
     pod_gc_quarantine_s: float = spec(40.0, doc="How long a node must be missing before its pods are deleted", ge=0)

@@ -185,6 +185,15 @@ class Station:
         None, doc="Visits one pod holds, those in service included; absent: any number", ge=1, le=MOST_SERVERS
     )
     cpu_bound: bool = spec(False, doc="Whether serving is computing: all visits of a pod share its CPU")
+    cpu_time_s: float | None = spec(
+        None,
+        doc="CPU time of one visit, for autoscalers; absent: the service time with cpuBound, else `usage` tells",
+        gt=0,
+        le=DAY_S,
+    )
+    rate_metrics: tuple[str, ...] = spec(
+        (), doc="Names of the Pods, Object or External metrics of autoscalers that are its visits per second"
+    )
     pool: int = spec(
         0, doc="Connections that each calling pod has; a call takes one until its answer; 0: any", ge=0, le=MOST_POOL
     )

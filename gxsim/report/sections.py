@@ -19,6 +19,7 @@ from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.incident import unrecovered
 from gxsim.report.ranges import of_first_run, range_grid, span, uptime_grid
 from gxsim.report.returns import returns_grid
+from gxsim.report.scalings import scalings_grid
 from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL, disk_cell, disk_note, groups_note, usage_note
 from gxsim.report.words import counted, duration, percent, time_of_day
 from gxsim.study.node_loss_headroom import HEADROOM
@@ -359,6 +360,7 @@ SECTIONS: tuple[Callable[[Result], Grid], ...] = (
     _losses,
     degradations,
     lambda result: returns_grid(result.tables["returns"], result.case.scenario.clock_s),
+    lambda result: scalings_grid(result.tables.get("scalings"), result.case.scenario.clock_s),
     _services,
     lambda result: dependents_grid(result.tables["failing"]),
     uptime_grid,

@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import partial
 
+from gxsim.controllers.horizontal_autoscaler import RESCALED
 from gxsim.dependencies.endpoints import ServiceSeries
 from gxsim.dependencies.graph import SERVICE
 from gxsim.engine.fault_kinds import WORKFLOW, kind_of
-from gxsim.engine.fault_operations import RESCALED
 from gxsim.kernels.intervals import durations, runs
 from gxsim.model.fault import Fault, FaultSelector
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
@@ -23,6 +23,7 @@ from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
+from gxsim.report.scalings import scaling_sentences
 from gxsim.report.words import counted, duration, listed, time_of_day
 from gxsim.study.result import Result
 
@@ -64,6 +65,7 @@ def headline(result: Result) -> str:
             *_refused_connections(result),
             *_stalled_rollouts(result),
             *_bounded_scales(result),
+            *scaling_sentences(tables.get("scalings"), start_s),
             *_skewed(tables),
             *job_sentences(tables, start_s),
             lost,
@@ -136,7 +138,9 @@ def _stall(stall: Stall, start_s: float) -> str:
 
 def _bounded_scales(result: Result) -> Iterator[str]:
     """Which autoscalers did not leave a workload at the replicas of an operator."""
-    events = {event.name: event.message for event in result.timeline.events if event.reason == RESCALED}
+    rescales = [event for event in result.timeline.events if event.reason == RESCALED]
+    syncs = {(row["time_s"], row["autoscaler"]) for row in result.tables["scalings"].rows()} if rescales else set()
+    events = {event.name: event.message for event in rescales if (event.time_s, event.name) not in syncs}
     for name, message in list(events.items())[:MOST_NAMED]:
         yield f"HorizontalPodAutoscaler {name} overrides the operation scale ({message})."
 

@@ -24,6 +24,7 @@ from gxsim.state import PENDING, PHASE_RUNNING, ClusterState, roots, workload_of
 from gxsim.state.columns import NOT_CREATED, ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
 from gxsim.state.pod_addresses import pod_addresses
 from gxsim.state.selection import NO_ENDPOINTS, pods_on_unknown_nodes, selected, with_unknown_pods
+from gxsim.study.autoscaler_notes import with_autoscaler_notes
 from gxsim.study.new_volumes import notes_on_new_volumes
 from gxsim.units import listed
 
@@ -133,6 +134,7 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
     from_placement = int(np.count_nonzero(bound & (state.pod_origin == ORIGIN_PLACEMENT)))
     unready = tuple(unready_services(state))
     found = (*_unknown_endpoints(state), *_missing_ports(state), *_unknown_nodes(state), *_few_addresses(state))
+    notes = notes_of(case, [*state.notes, *found, *notes_on_new_volumes(case.cluster, state)])
     return Beginning(
         running=running,
         given=from_placement,
@@ -144,7 +146,7 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         refused=refused_pods(state),
         unready_services=unready,
         taken_down=tuple(name for name in unready if name in case.served_before),
-        notes=notes_of(case, [*state.notes, *found, *notes_on_new_volumes(case.cluster, state)]),
+        notes=with_autoscaler_notes(notes, case, state),
         not_listed=state.cluster.not_listed,
         is_limited=bool(state.cluster.exported_namespaces or state.cluster.partial_kinds),
         incomplete=_incomplete(state.cluster),

@@ -168,8 +168,10 @@ def _etcd_alarm(start: Start, horizon_s: float) -> tuple[Fault, ...]:
     return etcd_quota.etcd_alarm(start.case.model, horizon_s)
 
 
-def simulation(start: Start, state: ClusterState, streams: Streams, faults: Sequence[Fault]) -> Simulation:
-    """The clock over *state*, a copy of the start's, with *faults* before it."""
+def simulation(
+    start: Start, state: ClusterState, streams: Streams, faults: Sequence[Fault], *, follows_load: bool = True
+) -> Simulation:
+    """The clock over *state*, a copy of the start's, with *faults* before it; *follows_load* is that of ``Setup``."""
     case, contents = start.case, None
     if case.model.growth or case.model.host_growth:
         from gxsim.storage import contents as disks  # the growth model takes longer to import than most runs
@@ -193,6 +195,7 @@ def simulation(start: Start, state: ClusterState, streams: Streams, faults: Sequ
             start_spread_s=START_SPREAD_S,
             began_unix_s=case.began_unix_s,
             model=case.model,
+            follows_load=follows_load,
         ),
         faults=faults,
     )

@@ -168,7 +168,7 @@ class Rollout:
         self.evicted = {*roots(self.state)[[*self.leaving]].tolist()} - {NO_OWNER}
         self.longest_s = max(deadlines_s, default=PROGRESS_DEADLINE_S) + max(self.leaving.values(), default=0.0)
         self._last: tuple[bytes, float] = (b"", 0.0)
-        run = simulation(start, self.state, Streams(start.seed), ())
+        run = simulation(start, self.state, Streams(start.seed), (), follows_load=False)  # before its clock
         run.at(APPLIED_S, lambda _: self._apply())
         self.timeline = run.run(LONGEST_S, is_over=self._is_still)
         self.end_s = self.timeline.horizon_s

@@ -14,6 +14,7 @@ from gxsim.observe.nodes import NodeLoad, documented_table, node_load, node_tabl
 from gxsim.observe.pods import pod_counts, pod_fates
 from gxsim.observe.quorum import QuorumSeries, quorum_intervals, quorum_series
 from gxsim.observe.returns import returns_table
+from gxsim.observe.scalings import scaling_table
 from gxsim.observe.services import service_intervals, service_table
 from gxsim.observe.table import Table
 from gxsim.observe.unrecovered import unrecovered
@@ -139,6 +140,7 @@ MAKERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "service_intervals": lambda run: service_intervals(run.services, run.timeline.horizon_s),
     "quorum": lambda run: quorum_intervals(run.quorum, run.timeline.horizon_s),
     "workloads": lambda run: workload_table(run.timeline, run["unrecovered"]),
+    "scalings": lambda run: scaling_table(run.timeline),
     "jobs": _jobs,
     "cron_jobs": _jobs,
     "volumes": _volumes,

@@ -5,16 +5,15 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kernels.intervals import at
 from gxsim.kernels.keyed import salt_of, uniforms
 from gxsim.kernels.ratelimit import RateLimit, Zone, limit_requests
+from gxsim.model.rates import changes_s, profile_changes_s, rates, recorded_s
 from gxsim.model.users import Edge, Population
 from gxsim.rng import Streams
 from gxsim.timeline import Timeline
 from gxsim.traffic.dns import answers, resolved
 from gxsim.traffic.routes import Plan
 
-DAY_S = 86400.0
 BLOCK = 16_384  # requests that are drawn together, about: whatever the pieces of time, a block is the same
 ATTEMPT_BITS = 4  # of an ident: how often its user has tried before
 
@@ -53,14 +52,14 @@ class Source:
         self.zones: dict[str, Zone] = {}
         self.drawn = Sent(np.empty(0), np.empty(0, np.int64))
         self.count = 0  # requests drawn so far
-        self.edges = _changes(self.noun)
+        self.edges = changes_s(self.noun)
         self.block = 0
 
     def send(self, until_s: float) -> Sent:
         """What is sent before *until_s* and has not been forgotten."""
         if self.noun.trace is not None and not self.noun.trace.rates:
             if self.block == 0:
-                self._keep(_recorded(self.noun))
+                self._keep(recorded_s(self.noun))
                 self.block = 1
         else:
             while self._block_s(self.block) < until_s:
@@ -113,7 +112,7 @@ class Source:
     def _draw(self, begin_s: float, end_s: float) -> NDArray:
         """Times in one block, thinned where the rate is under the block's peak."""
         inside = self.edges[(self.edges > begin_s) & (self.edges < end_s)]
-        midnights = _midnights(self.noun, self.clock_s, begin_s, end_s)
+        midnights = profile_changes_s(self.noun, self.clock_s, begin_s, end_s)
         peak = float(self._rate(np.concatenate([[begin_s], inside, midnights])).max())
         count = int(self.rng.poisson(peak * (end_s - begin_s)))
         times_s = np.sort(self.rng.random(count)) * (end_s - begin_s) + begin_s
@@ -123,48 +122,6 @@ class Source:
 
     def _rate(self, times_s: NDArray) -> NDArray:
         return rates(self.noun, times_s, self.clock_s)
-
-
-def rates(population: Population, times_s: NDArray, clock_s: float) -> NDArray:
-    """(times,) requests per second at each time of the run, which begins *clock_s* after midnight."""
-    trace = population.trace
-    if trace is not None:
-        when = (np.array(trace.times_s) - trace.begin_s) / trace.speed
-        return at(when, np.array(trace.rates) * trace.speed, times_s, blank=0.0)
-    found = population.rate * factors(population, times_s + clock_s)
-    for burst in population.bursts:
-        inside = (times_s >= burst.at_s) & (times_s < burst.at_s + burst.duration_s)
-        found = np.where(inside, found * burst.factor, found)
-    return found
-
-
-def factors(population: Population, clock_s: NDArray) -> NDArray:
-    """(times,) the factor of the rate at each time since midnight; before the day's first change yesterday's last."""
-    if not population.profile:
-        return np.ones(len(clock_s))
-    changes = sorted(population.profile, key=lambda change: change.at_s)
-    when, values = (np.array([getattr(change, name) for change in changes]) for name in ("at_s", "factor"))
-    return at(when, values, clock_s % DAY_S, blank=values[-1])
-
-
-def _changes(population: Population) -> NDArray:
-    """Times of the run at which the rate changes, those of the day's profile left out."""
-    if population.trace is not None:
-        return (np.array(population.trace.times_s) - population.trace.begin_s) / population.trace.speed
-    return np.array([end for burst in population.bursts for end in (burst.at_s, burst.at_s + burst.duration_s)])
-
-
-def _midnights(population: Population, clock_s: float, begin_s: float, end_s: float) -> NDArray:
-    """Times in [*begin_s*, *end_s*) at which the profile of the day changes."""
-    first, last = int((begin_s + clock_s) // DAY_S), int((end_s + clock_s) // DAY_S)
-    times_s = [change.at_s + day * DAY_S - clock_s for day in range(first, last + 1) for change in population.profile]
-    return np.array([time_s for time_s in times_s if begin_s <= time_s < end_s])
-
-
-def _recorded(population: Population) -> NDArray:
-    assert population.trace is not None
-    times_s = (np.sort(np.array(population.trace.times_s)) - population.trace.begin_s) / population.trace.speed
-    return times_s[times_s >= 0]
 
 
 def _columns(sent: Sent) -> tuple[NDArray, NDArray]:
