@@ -80,7 +80,7 @@ class PodMetrics:
 
     def _of(self, metric: Metric, visits: float, rate: float, tolerances: Tolerances) -> Recommendation | None:
         if not metric.is_of_pods:
-            total = round(1000 * rate * visits)
+            total = _milli(rate * visits)
             return recommend_by_total(
                 metric, self.replicas, tolerances, total_milli=total, pods=self.pods, ready=self.ready
             )
@@ -91,9 +91,8 @@ class PodMetrics:
             request = cpu_request_milli(template, metric.container) if metric.target_type == UTILIZATION else 1
             if not request:
                 return None
-            pods = PodGroup(
-                count, count * request, count * self._value_milli(metric, template, rate) * (group == READY)
-            )
+            value_milli = self._value_milli(metric, template, rate) if group == READY else 0
+            pods = PodGroup(count, count * request, count * value_milli)
             if group == MISSING:
                 missing = missing.plus(pods)
             elif group == PENDING or (group == STARTING and metric.is_cpu):
@@ -110,9 +109,14 @@ class PodMetrics:
             if endpoints and step.service.reaches(template)
         ]
         if not metric.is_cpu:
-            return round(1000 * sum(share for step, share in shares if metric.name in step.station.rate_metrics))
+            return _milli(sum(share for step, share in shares if metric.name in step.station.rate_metrics))
         cores = sum(min(share, step.most_rate) * (step.cpu_time_s or 0.0) for step, share in shares)
-        return round(min(1000 * cores, cpu_limit_milli(template, metric.container)))
+        return int(min(_milli(cores), cpu_limit_milli(template, metric.container)))
+
+
+def _milli(amount: float) -> int:
+    """*amount* in whole thousandths, rounded down: the shares of pods never add up to more than the stated load."""
+    return math.floor(round(1000 * amount, 6))
 
 
 def _reached(state: ClusterState, service: Service, pods: NDArray[np.bool_]) -> int:

@@ -192,10 +192,8 @@ class HorizontalAutoscaler:
         autoscaler, load, _, history = followed
         (desired, limited_by), replicas, now = decision, history.replicas, history.synced_s
         record, recommended = state.records.take(Autoscaled), _replicas(recommendation)
-        if (
-            record.first_recommended.setdefault(load.owner, recommended if now <= self.period_s else None)
-            != recommended
-        ):
+        at_start = recommended if now <= self.period_s else None
+        if record.first_recommended.setdefault(load.owner, at_start) != recommended:
             record.first_recommended[load.owner] = None
         reaches_most = limited_by == MAX_REPLICAS != history.limited_by
         history.limited_by = limited_by

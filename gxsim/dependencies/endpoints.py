@@ -1,14 +1,15 @@
 """Endpoints of Services over a run: those that answered at the start, that are believed ready, and that answer."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kernels.intervals import at, combine, count, steps
-from gxsim.state import ENDPOINT_READY, NO_ENDPOINT
+from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, roots
 from gxsim.state.applied_objects import versions_of
+from gxsim.state.autoscaling import Autoscaled, Scaling
 from gxsim.state.selection import Members, lasting_services, members_of
 from gxsim.timeline import Changes, Timeline
 
@@ -24,6 +25,7 @@ class ServiceSeries:
     ``believed`` endpoints are ready in the EndpointSlice; of them ``answering`` truly serve, and the rest are dead
     without the control plane knowing. ``answering_at_start`` is the number that answered when the clock started.
     ``added`` says that the Service was applied in the run: it is without endpoints only once it has had one.
+    ``autoscaled`` is how many replicas autoscalers have added to its workloads by then, None where they changed none.
     """
 
     name: str
@@ -32,6 +34,20 @@ class ServiceSeries:
     believed: NDArray
     answering: NDArray
     added: bool = False
+    autoscaled: NDArray | None = None
+
+    @property
+    def expected(self) -> NDArray:
+        """The endpoints with which it is whole: those of the start, less what autoscalers took away.
+
+        What they add again counts once it has answered.
+        """
+        expected = np.full(len(self.times_s), self.answering_at_start)
+        if self.autoscaled is not None:
+            desired, last = self.answering_at_start + self.autoscaled.clip(max=0), self.answering_at_start
+            for change, (most, answering) in enumerate(zip(desired.tolist(), self.answering.tolist(), strict=True)):
+                expected[change] = last = min(most, max(last, answering))
+        return expected
 
     @property
     def undetected(self) -> NDArray:
@@ -125,7 +141,27 @@ def _series(
     ready = values[:, 0] > 0
     believed_steps = steps(times, rows, ready)
     answering_steps = steps(times, rows, ready & (values[:, 1] > 0))
-    return [_counted(name, pods, believed_steps, answering_steps) for name, pods in members.items() if pods.ever.any()]
+    series = [
+        _counted(name, pods, believed_steps, answering_steps) for name, pods in members.items() if pods.ever.any()
+    ]
+    if not (scalings := timeline.state.records.take(Autoscaled).scalings):
+        return series
+    root = roots(timeline.state)
+    owners = {one.name: set(root[members[one.name].ever].tolist()) for one in series}
+    return [_with_scalings(one, [each for each in scalings if each.owner in owners[one.name]]) for one in series]
+
+
+def _with_scalings(service: ServiceSeries, scalings: Sequence[Scaling]) -> ServiceSeries:
+    """The series with ``autoscaled`` by the *scalings* of its workloads."""
+    if not scalings:
+        return service
+    scaled_s = np.array([scaling.time_s for scaling in scalings])
+    times_s, added = np.union1d(service.times_s, scaled_s), np.cumsum([one.after - one.before for one in scalings])
+    believed, answering = (
+        at(service.times_s, levels, times_s).astype(np.int64) for levels in (service.believed, service.answering)
+    )
+    autoscaled = at(scaled_s, added, times_s, blank=0).astype(np.int64)
+    return replace(service, times_s=times_s, believed=believed, answering=answering, autoscaled=autoscaled)
 
 
 def _counted(
@@ -156,13 +192,22 @@ def since(service: ServiceSeries, time_s: float) -> ServiceSeries:
     believed, answering = (
         at(service.times_s, levels, times).astype(np.int64) for levels in (service.believed, service.answering)
     )
+    autoscaled = None
+    if service.autoscaled is not None:
+        added = at(service.times_s, service.autoscaled, np.append(np.nextafter(time_s, 0.0), times)).astype(np.int64)
+        autoscaled = added[1:] - added[0]
     return ServiceSeries(
-        name=service.name, answering_at_start=before, times_s=times, believed=believed, answering=answering
+        name=service.name,
+        answering_at_start=before,
+        times_s=times,
+        believed=believed,
+        answering=answering,
+        autoscaled=autoscaled,
     )
 
 
 def levels(service: ServiceSeries, endpoints: NDArray) -> NDArray[np.int64]:
     """(changes,) for each count of *endpoints* of a Service the position in ``STATES``."""
-    some = np.where(endpoints < service.answering_at_start, DEGRADED, WHOLE)
+    some = np.where(endpoints < service.expected, DEGRADED, WHOLE)
     had_some = np.maximum.accumulate(endpoints) > 0 if service.added else service.answering_at_start > 0
     return np.where((endpoints == 0) & had_some, NONE, some)

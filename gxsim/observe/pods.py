@@ -12,6 +12,7 @@ from gxsim.kernels.intervals import at, combine, count, steps
 from gxsim.observe.causes import NO_CAUSE, Cause, Causes, pinned, stays
 from gxsim.observe.job_pods import JobPods
 from gxsim.observe.jobs import job_ends
+from gxsim.observe.scalings import scaled_pods
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import NO_OWNER, PENDING, PHASE_SUCCEEDED, ClusterState, kind_of, roots, workload_of
 from gxsim.timeline import Changes, Timeline
@@ -61,7 +62,7 @@ POD_COUNTS = TableSchema(
 def pod_fates(timeline: Timeline, causes: Causes) -> Table:
     """One row per pod that stopped answering during the run, with the pod that took its place.
 
-    Durations count up to the horizon.
+    Durations count up to the horizon. A pod that an autoscaler takes away is not lost.
     """
     changes = [timeline.changes(q) for q in ("pod_serving", "pod_terminating")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
@@ -71,6 +72,10 @@ def pod_fates(timeline: Timeline, causes: Causes) -> Table:
     undisturbed = JobPods(timeline).undisturbed()
     losses = [(lost_s, pod) for lost_s, pod in losses if not undisturbed[pod] and not _has_ended(timeline, pod, lost_s)]
     successors, ends = Successors(timeline.state), job_ends(timeline)
+    added, removed = scaled_pods(timeline.state)
+    deleted_s = timeline.state.pod_deleted_s
+    successors.taken |= added
+    losses = [(lost_s, pod) for lost_s, pod in losses if pod not in removed or lost_s < deleted_s[pod]]
     fates = [_fate(timeline, causes, pod, lost_s, successors, ends) for lost_s, pod in sorted(losses)]
     return PODS.table(fate for fate in fates if not _was_relieved(fate))
 

@@ -1,13 +1,16 @@
 """What HorizontalPodAutoscalers did in a run and why, and whether their new pods found a node."""
 
+import math
+
 import numpy as np
 
 from gxsim.model.autoscaler import UTILIZATION
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.state import roots
+from gxsim.state import ClusterState, roots
 from gxsim.state.autoscaling import Autoscaled, Scaling
 from gxsim.timeline import Timeline
 
+ACTS_WITHIN_S = 10.0  # chosen: what a ReplicaSet creates or deletes later is not for a scaling
 SCALINGS = TableSchema(
     "scalings",
     "Each change of replicas by a HorizontalPodAutoscaler, and each time that maxReplicas begins to prevent one",
@@ -29,6 +32,7 @@ SCALINGS = TableSchema(
         Column("pending", int, "New pods for which the scheduler found no node at first", "Pending"),
         Column("why_pending", str, "What the scheduler said of the first of them"),
     ),
+    given_by=("gxsim run", "gxsim lose"),
 )
 
 
@@ -39,13 +43,10 @@ def scaling_table(timeline: Timeline) -> Table:
     if not scalings:
         return SCALINGS.table(())
     unscheduled = {event.name: event for event in timeline.events if event.reason == "FailedScheduling"}
-    root = roots(state)
-    pods_of = {owner: np.flatnonzero(root == owner) for owner in {scaling.owner for scaling in scalings}}
     rows = []
-    for scaling in scalings:
-        owner, pods = state.owners[scaling.owner], pods_of[scaling.owner]
-        new = pods[state.pod_created_s[pods] >= scaling.time_s][: max(0, scaling.after - scaling.before)]
-        events = filter(None, (unscheduled.get(state.pod_key(pod)) for pod in new.tolist()))
+    for scaling, pods in zip(scalings, _pods_by_scaling(state), strict=True):
+        owner, new = state.owners[scaling.owner], pods if scaling.after > scaling.before else []
+        events = filter(None, (unscheduled.get(state.pod_key(pod)) for pod in new))
         messages = [event.message for event in events if (event.last_s or event.time_s) >= scaling.time_s]
         rows.append(
             {
@@ -65,6 +66,33 @@ def scaling_table(timeline: Timeline) -> Table:
             }
         )
     return SCALINGS.table(rows)
+
+
+def scaled_pods(state: ClusterState) -> tuple[set[int], set[int]]:
+    """The pods that autoscalers added, and those that they took away: neither takes the place of another one."""
+    added, removed = set[int](), set[int]()
+    for scaling, pods in zip(state.records.take(Autoscaled).scalings, _pods_by_scaling(state), strict=True):
+        (added if scaling.after > scaling.before else removed).update(pods)
+    return added, removed
+
+
+def _pods_by_scaling(state: ClusterState) -> list[list[int]]:
+    """The pods that were created or deleted for each scaling; of a StatefulSet the first of each ordinal."""
+    scalings = state.records.take(Autoscaled).scalings
+    root = roots(state) if scalings else np.empty(0)
+    pods_of = {owner: np.flatnonzero(root == owner) for owner in {scaling.owner for scaling in scalings}}
+    by_scaling = []
+    for scaling in scalings:
+        owner, pods = state.owners[scaling.owner], pods_of[scaling.owner]
+        fewer, more = sorted((scaling.before, scaling.after))
+        times_s = (state.pod_created_s if scaling.after == more else state.pod_deleted_s)[pods]
+        until_s = math.inf if owner.kind == "StatefulSet" else scaling.time_s + ACTS_WITHIN_S
+        pods = pods[(times_s >= scaling.time_s) & (times_s <= until_s)]
+        if owner.kind == "StatefulSet":
+            numbers, first = np.unique(state.pod_ordinal[pods] - owner.workload.first_ordinal, return_index=True)
+            pods = pods[first[(numbers >= fewer) & (numbers < more)]]
+        by_scaling.append(pods[: more - fewer].tolist())
+    return by_scaling
 
 
 def _metric_columns(scaling: Scaling) -> dict[str, object]:

@@ -435,7 +435,7 @@ def _plan(
     earlier = _on_new_nodes(state, pods) | back_earlier(state, {row["service"] for row in silent}, elsewhere)
     until = services_until(state, pods)
     series = service_series(drains.future.timeline) if silent else []
-    degraded = {one.name for one in series if 0 < one.answering[-1] < one.answering_at_start}
+    degraded = {one.name for one in series if 0 < one.answering[-1] < one.expected[-1]}
     interrupted = []
     for row in silent:
         name, lasts = row["service"], row["none_to_s"] is None

@@ -39,6 +39,7 @@ from gxsim.observe.causes import Causes
 from gxsim.observe.health import FAILING, chain_of, failing_table
 from gxsim.observe.ranges import Figures, range_table
 from gxsim.observe.returns import RETURNS, returns_table
+from gxsim.observe.scalings import SCALINGS, scaling_table
 from gxsim.observe.services import SERVICES, service_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.failures import failed_jobs, failed_pods, hurt_jobs, jobs_after
@@ -252,6 +253,11 @@ class _Answer:
             failed_pods=failed_pods(self.timeline, float(np.nextafter(self.loss.lost_s, 0.0)), self.loss.namespace),
             jobs=jobs,
             cron_jobs=cron_jobs,
+            scalings=SCALINGS.table(
+                row
+                for row in scaling_table(self.timeline).rows()
+                if row["time_s"] >= self.loss.lost_s and self._is_asked_for(row["workload"])
+            ),
             hurt_jobs=hurt_jobs(self.loss, jobs, cron_jobs),
             played_s=self.timeline.horizon_s,
             out_of_memory=out_of_memory(self.loss),

@@ -53,6 +53,7 @@ class LossAnswer(Answer):
     failed_pods: Table
     jobs: Table
     cron_jobs: Table
+    scalings: Table  # of autoscalers, from the loss on
     hurt_jobs: frozenset[str]  # CronJobs, and Jobs without one, that fare otherwise than without the loss
     played_s: float  # how long the cluster is followed, from the start
     out_of_memory: Table

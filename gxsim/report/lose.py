@@ -32,6 +32,7 @@ from gxsim.report.jobs import job_sentences
 from gxsim.report.markdown import escaped
 from gxsim.report.ranges import in_brackets, job_ranges, only_in_other_runs, span
 from gxsim.report.returns import returns_sentence
+from gxsim.report.scalings import scaling_sentences
 from gxsim.report.words import time_of_day
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import lasting_services, pods_on_unknown_nodes, with_unknown_pods
@@ -279,6 +280,7 @@ def _sentences(answer: LossAnswer, *, full: bool) -> list[str]:
         _out_of_memory(answer, full=full),
         _required_paths(answer),
         _reduced(answer, full=full),
+        *scaling_sentences(answer.scalings, partial(_after_loss, answer)),
         _contending(answer, full=full),
         EVICTED_BY_CHANCE if answer.partly_evicted else "",
         _hurt_jobs(answer, full=full),
@@ -481,7 +483,9 @@ def _out_of_memory(answer: LossAnswer, *, full: bool) -> str:
 
 def _reduced(answer: LossAnswer, *, full: bool) -> str:
     """Services and workloads that keep some of their ready pods."""
-    rows = [(row["service"], row["fewest_answering"], row["answering_at_start"]) for row in answer.services.rows()]
+    autoscaled = len(answer.scalings) > 0  # what an autoscaler takes away is not lost
+    services = [row for row in answer.services.rows() if row["degraded_s"] or not autoscaled]
+    rows = [(row["service"], row["fewest_answering"], row["answering_at_start"]) for row in services]
     rows += [(row["workload"], row["fewest_ready"], row["ready_before"]) for row in answer.workloads.rows()]
     rows = [row for row in rows if 0 < row[1] < row[2]]
     if not rows:
@@ -491,6 +495,10 @@ def _reduced(answer: LossAnswer, *, full: bool) -> str:
     names = _short_names(answer)
     counts = [f"{names[name]} {fewest} of {before}" for name, fewest, before in shown]
     return f"Reduced: {', '.join(counts)}{_more(rows, shown)}."
+
+
+def _after_loss(answer: LossAnswer, time_s: float) -> str:
+    return f"after {human_duration(time_s - answer.lost_s)}"
 
 
 def _contending(answer: LossAnswer, *, full: bool) -> str:

@@ -1,7 +1,7 @@
 """What HorizontalPodAutoscalers did: sentences for the opening of a report, and a grid."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.observe.scalings import SCALINGS
@@ -11,17 +11,22 @@ from gxsim.report.words import counted, listed, time_of_day
 from gxsim.state.autoscaling import MAX_REPLICAS
 
 Row = Mapping[str, Any]
+When = Callable[[float], str]  # a time of the run in words, such as ``at 00:10:17``
 MOST_NAMED, MOST_ROWS = 2, 12  # autoscalers with sentences of their own; rows of the grid
 
 
-def scaling_sentences(table: Table | None, start_s: float) -> Iterator[str]:
+def scaling_sentences(table: Table | None, when: When) -> Iterator[str]:
     """How far each autoscaler scales, and what stops it; those that are stopped come first."""
     by_name = defaultdict(list)
     for scaling in table.rows() if table is not None else ():
         by_name[scaling["autoscaler"]].append(scaling)
     names = sorted(by_name, key=lambda name: not any(map(_is_stopped, by_name[name])))
     for name in names[:MOST_NAMED]:
-        yield f"HorizontalPodAutoscaler {name} {'; '.join(_clauses(by_name[name], start_s))}."
+        yield f"HorizontalPodAutoscaler {name} {'; '.join(_clauses(by_name[name], when))}."
+        first = by_name[name][0]
+        if first["from_start"] and first["replicas"] != first["replicas_before"]:
+            asked = f"asks for {first['recommended']} from the start, not {first['replicas_before']}"
+            yield f"The Model's load {asked} ({_metric(first)})."
     if names[MOST_NAMED:]:
         yield f"The table scalings also has {listed(names[MOST_NAMED:])}."
 
@@ -30,33 +35,31 @@ def _is_stopped(scaling: Row) -> bool:
     return scaling["limited_by"] == MAX_REPLICAS or scaling["pending"] > 0
 
 
-def _clauses(scalings: Sequence[Row], start_s: float) -> Iterator[str]:
+def _clauses(scalings: Sequence[Row], when: When) -> Iterator[str]:
     changes = [scaling for scaling in scalings if scaling["replicas"] != scaling["replicas_before"]]
     if changes:
-        yield _course(changes, start_s)
-        if changes[0]["from_start"]:
-            yield f"the Model's load asks for {changes[0]['recommended']} from the start ({_metric(changes[0])})"
+        yield _course(changes, when)
     if at_most := [scaling for scaling in scalings if scaling["limited_by"] == MAX_REPLICAS]:
         first = at_most[0]
-        since = f"at maxReplicas ({first['replicas']}) at {time_of_day(first['time_s'], start_s)}"
+        since = f"at maxReplicas ({first['replicas']}) {when(first['time_s'])}"
         yield f"{'it ' if changes else ''}is {since}, where its metrics ask for {first['recommended']}"
     if pending := [scaling for scaling in scalings if scaling["pending"]]:
         count, why = pending[0]["pending"], pending[0]["why_pending"].partition(" preemption:")[0].rstrip(".")
-        since = f"Pending at {time_of_day(pending[0]['time_s'], start_s)}"
+        since = f"Pending {when(pending[0]['time_s'])}"
         yield f"{counted(count, 'new pod')} {'is' if count == 1 else 'are'} {since} ({why})"
 
 
-def _course(changes: Sequence[Row], start_s: float) -> str:
+def _course(changes: Sequence[Row], when: When) -> str:
     """From the first replicas over the highest, or else the lowest, to the last."""
     before, last = changes[0]["replicas_before"], changes[-1]
     farthest = max(changes, key=lambda scaling: scaling["replicas"])
     if farthest["replicas"] <= before:
         farthest = min(changes, key=lambda scaling: scaling["replicas"])
-    course = f"scales from {before} to {counted(farthest['replicas'], 'replica')}"
-    course += f" by {time_of_day(farthest['time_s'], start_s)}"
+    course = f"scales {'up' if farthest['replicas'] > before else 'down'} from {counted(before, 'replica')}"
+    course += f", reaches {farthest['replicas']} {when(farthest['time_s'])}"
     if last["replicas"] == farthest["replicas"]:
         return course
-    return f"{course}, and to {last['replicas']} by {time_of_day(last['time_s'], start_s)}"
+    return f"{course} and {last['replicas']} {when(last['time_s'])}"
 
 
 def _metric(scaling: Row) -> str:

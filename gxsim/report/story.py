@@ -65,7 +65,7 @@ def headline(result: Result) -> str:
             *_refused_connections(result),
             *_stalled_rollouts(result),
             *_bounded_scales(result),
-            *scaling_sentences(tables.get("scalings"), start_s),
+            *scaling_sentences(tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}"),
             *_skewed(tables),
             *job_sentences(tables, start_s),
             lost,
