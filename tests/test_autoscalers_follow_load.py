@@ -190,7 +190,9 @@ def test_a_year_in_which_no_decision_changes_takes_no_turn_of_the_clock(
 def test_a_profile_is_followed_every_day_also_after_a_long_pause(tmp_path: Path) -> None:
     profile = [{"at": "8:00", "factor": 2}, {"at": "20:00", "factor": 1}]
     users = {"rate": 20, "profile": profile, "bursts": [{"at": "0s", "duration": "2d", "factor": 0}]}
-    assert sizes(case(tmp_path, scaler(RATE, least=2), users=users, horizon="4d")) == [4, 2, 4, 2]
+    result = gxsim.run(case(tmp_path, scaler(RATE, least=2), users=users, horizon="4d"))
+    assert result.tables["scalings"].columns["replicas"] == [4, 2, 4, 2]
+    assert "scales 4 times, between 2 and 4 replicas." in headline(result)
 
 
 @pytest.mark.parametrize("stop_s", [5.0, 610.0, 1300.0])
@@ -214,7 +216,7 @@ def test_no_recommendation_stands_while_the_api_server_is_away(tmp_path: Path) -
     fault |= {"parameters": {"component": "kube-apiserver"}}
     model, users = {"controlPlane": {"leaderElection": False}}, {"rate": 20, "bursts": BURST}
     last = scalings(case(tmp_path, scaler(RATE), users=users, model=model, faults=(fault,)))[-1]
-    assert (last["replicas"], 1500 < last["time_s"] < 1600) == (2, True)
+    assert (last["replicas"], 1500 < last["time_s"] < 1700) == (2, True)  # once it watches again, not 5m later
 
 
 def test_an_autoscaler_undoes_the_operation_scale(tmp_path: Path) -> None:

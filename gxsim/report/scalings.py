@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import groupby
 from typing import Any
 
 from gxsim.observe.scalings import SCALINGS
@@ -50,8 +51,11 @@ def _clauses(scalings: Sequence[Row], when: When) -> Iterator[str]:
 
 
 def _course(changes: Sequence[Row], when: When) -> str:
-    """From the first replicas over the highest, or else the lowest, to the last."""
+    """From the first replicas over the highest, or else the lowest, to the last; the range if they turn again."""
     before, last = changes[0]["replicas_before"], changes[-1]
+    if len(list(groupby(scaling["replicas"] > scaling["replicas_before"] for scaling in changes))) > 2:
+        sizes = [before, *(scaling["replicas"] for scaling in changes)]
+        return f"scales {len(changes):,} times, between {min(sizes)} and {max(sizes)} replicas"
     farthest = max(changes, key=lambda scaling: scaling["replicas"])
     if farthest["replicas"] <= before:
         farthest = min(changes, key=lambda scaling: scaling["replicas"])
