@@ -284,6 +284,19 @@ def test_usage_grows_with_the_rate_and_a_snapshot_stays_until_that_changes(tmp_p
     assert rows[0]["time_s"] > 600
 
 
+@pytest.mark.parametrize(
+    ("target", "reason"),
+    [
+        ({"averageUtilization": 50}, "cpu container resource utilization (percentage of request) above target"),
+        ({"averageValue": "50m"}, "cpu resource above target"),
+    ],
+)
+def test_the_cpu_of_a_container_is_followed(tmp_path: Path, target: Object, reason: str) -> None:
+    metric = {"type": "ContainerResource", "containerResource": cpu(**target)["resource"] | {"container": "web"}}
+    (row,) = scalings(case(tmp_path, scaler(metric), users={"rate": 40}))
+    assert (row["replicas"], row["reason"]) == (4, reason)
+
+
 def test_a_pod_uses_no_more_than_its_limit(tmp_path: Path) -> None:
     web = requesting("100m", replicas=2)
     web["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"] = {"cpu": "100m"}

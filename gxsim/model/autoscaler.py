@@ -34,9 +34,10 @@ class Metric:
     @property
     def wording(self) -> str:
         """What Events call it (computeStatusFor… in kubernetes pkg/controller/podautoscaler/horizontal.go)."""
+        if self.target_type == UTILIZATION:
+            return f"{self.name} {'container ' if self.container else ''}resource utilization (percentage of request)"
         if self.source in RESOURCE_SOURCES:
-            share = " utilization (percentage of request)" if self.target_type == UTILIZATION else ""
-            return f"{self.name} {'container ' if self.container else ''}resource{share}"
+            return f"{self.name} resource"
         if self.source == "Pods":
             return f"pods metric {self.name}"
         if self.source == "Object" and self.target_type == VALUE:
