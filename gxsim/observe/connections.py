@@ -1,6 +1,6 @@
 """Connections that pods keep open to a database, against those that it accepts."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -9,11 +9,9 @@ from numpy.typing import NDArray
 from gxsim.dependencies.endpoints import ServiceSeries
 from gxsim.kernels.intervals import at
 from gxsim.model.model import Model
-from gxsim.model.paths import Station
-from gxsim.nodes.connections import Accepted, accepted_connections
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import ClusterState
-from gxsim.state.selection import members_of
+from gxsim.traffic.pool_sizes import accepted_by, callers_by_step
 
 CONNECTIONS = TableSchema(
     "connections",
@@ -41,9 +39,9 @@ def connection_table(
     """
     series = {service.name: service for service in services}
     rows = []
-    for step, callers in _callers(model).items():
+    for step, callers in callers_by_step(model).items():
         station = model.station_of(step)
-        accepted = _accepted(state, station, step) if station is not None and station.pool else None
+        accepted = accepted_by(state, station, step) if station is not None and station.pool else None
         if station is None or accepted is None or step not in series:
             continue
         times_s = np.unique(
@@ -74,33 +72,6 @@ def _compared(times_s: NDArray, wanted: NDArray, room: NDArray, horizon_s: float
         "refused_from_s": float(times_s[np.argmax(over)]) if over.any() else None,
         "refused_for_s": float(lasts_s[over].sum()),
     }
-
-
-def _callers(model: Model) -> Mapping[str, list[str]]:
-    """The steps that are called, each with its callers."""
-    callers: dict[str, list[str]] = {}
-    for path in model.paths:
-        for before, step in zip(path.steps, path.steps[1:], strict=False):
-            caller = path.callers.get(step, before)
-            if caller not in callers.setdefault(step, []):
-                callers[step].append(caller)
-    return callers
-
-
-def _accepted(state: ClusterState, station: Station, step: str) -> Accepted | None:
-    """What one pod behind *step* accepts: by the model, else by what it runs."""
-    if station.max_connections is not None:
-        return Accepted(station.max_connections, stated=True)
-    return min(_of_pods(state, step), default=None)
-
-
-def _of_pods(state: ClusterState, step: str) -> Iterator[Accepted]:
-    for service in state.cluster.services:
-        if f"{service.namespace}/{service.name}" == step:
-            for index in np.unique(state.pod_template[members_of(state, service).ever]).tolist():
-                accepted = accepted_connections(state.templates[index])
-                if accepted is not None:
-                    yield accepted
 
 
 def _pods(model: Model, series: Mapping[str, ServiceSeries], name: str, times_s: NDArray) -> NDArray:

@@ -17,6 +17,7 @@ from gxsim.model.notes import UNKNOWN
 from gxsim.observe.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.observe.nodes import GIVE_DISK_SIZE
 from gxsim.observe.table import Table
+from gxsim.observe.traffic import is_endless
 from gxsim.units import human_duration, listed
 
 Tables = Mapping[str, Table]
@@ -230,6 +231,8 @@ def _p99(tables: Tables, expectation: Expectation) -> float:
     if not rows:
         names = sorted({f"{r['path']}/{r['population']}" for r in paths})
         raise LookupError(f"no path/users matches; {unknown_name(expectation.argument, names)}")
+    if any(r["answered"] and is_endless(r, "p99") for r in rows):
+        return float("inf")
     p99_s = max((float(r["p99_s"]) for r in rows if r["p99_s"] is not None), default=None)
     return _known(p99_s, "no request was answered; it takes answers to give it")
 

@@ -20,7 +20,7 @@ from gxsim.observe.ranges import (
     figures_of,
 )
 from gxsim.observe.table import Table
-from gxsim.observe.traffic import ALL
+from gxsim.observe.traffic import ALL, is_endless
 
 
 def failing_figures(tables: Mapping[str, Table], kind: str) -> Figures:
@@ -42,7 +42,7 @@ def path_figures(tables: Mapping[str, Table]) -> Figures:
                 figures[Figure(PHASE, row["phase"], NOT_ANSWERED, "percent")] = 100 * (
                     1 - row["answered"] / row["sent"]
                 )
-            if row["p99_s"] is not None:
+            if row["p99_s"] is not None and not is_endless(row, "p99"):
                 figures[Figure(PHASE, row["phase"], P99)] = row["p99_s"]
     return figures
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,11 +13,13 @@ from gxsim.kernels.histogram import quantile
 from gxsim.kernels.waiting import mean_wait
 from gxsim.model.paths import Station
 from gxsim.observe.caches import cache_table
+from gxsim.observe.growing_queues import GrowingQueue, growing_queue_table, growing_queues, in_endless_queues
+from gxsim.observe.replica_sums import replica_sums, work_done_s
+from gxsim.observe.saturation import saturation_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import CPU, ClusterState
-from gxsim.traffic.capacity import Capacity, capacity
 from gxsim.traffic.phases import IN_ORDER, PHASES, PHASES_OF_USERS, with_stops
-from gxsim.traffic.tally import ANSWERED, CAUSES, SERVICE, VISITS, WAIT
+from gxsim.traffic.tally import ANSWERED, CAUSES, VISITS, WAIT
 
 if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
@@ -82,6 +84,11 @@ PATHS = TableSchema(
                 ("_high", "Upper end of its 95 % interval"),
             )
         ),
+        Column(
+            "endless_queue_percent",
+            float,
+            "Share of requests that wait in a queue that grows without end; their latency grows with the horizon",
+        ),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
@@ -137,22 +144,6 @@ TRAFFIC_NODES = TableSchema(
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
-SATURATION = TableSchema(
-    "saturation",
-    "The rate of all requests together that keeps each step busy always; without a node its pods are gone and none "
-    "has been replaced; the lowest rate is the bottleneck",
-    (
-        STEP,
-        Column("visits_per_request", float, "How often a request comes there, on average", "Visits per request"),
-        Column("servers", float, "Requests that all its pods serve at once", "Servers"),
-        Column("saturation_rate", float, "Requests of all users per second at which it is always busy", "Saturates at"),
-        Column("now_percent", float, "Share of that rate which the users of the model send", "Now"),
-        Column("worst_node", str, "Node whose loss lowers the rate most"),
-        Column("rate_without_it", float, "The rate without that node"),
-        Column("bottleneck", bool, "Whether this step saturates first"),
-    ),
-    given_by=("gxsim run", "gxsim paths"),
-)
 TRAFFIC_OVER_TIME = TableSchema(
     "traffic_over_time",
     "Rate, success and latency of all paths together over time; each figure is of a whole interval, not a peak",
@@ -199,25 +190,27 @@ LOAD_LATENCY = TableSchema(
 
 def tables_of(traffic: Traffic, state: ClusterState) -> list[Table]:
     """The tables of a *traffic* that has been run."""
+    queues = growing_queues(traffic)
     return [
-        path_table(traffic),
+        path_table(traffic, queues),
         waterfall_table(traffic),
         station_table(traffic),
         node_traffic_table(traffic, state),
-        saturation_table(traffic, state),
+        saturation_table(traffic),
         curve_table(traffic),
         cache_table(traffic),
+        *([growing_queue_table(traffic, queues)] if queues else []),
     ]
 
 
 # ---- paths ----------------------------------------------------------------------------------------------------------
 
 
-def path_table(traffic: Traffic) -> Table:
+def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
     """One row per path, population and phase: rate, success, failures by cause, quantiles with their intervals."""
-    rows = []
+    rows, queued = [], in_endless_queues(traffic, queues)
     for path, population, outcomes, histogram, latency_s in _groups(traffic):
-        attempts = _attempts(traffic, population)
+        attempts, waiting = _attempts(traffic, population), _of_group(traffic, queued, path, population)
         for phase, slots in _slots_by_phase(_phases_of_users(traffic, outcomes)):
             lasts_s = float(traffic.slots.lengths_s[slots].sum())
             counts = outcomes[:, slots].sum(axis=1)
@@ -236,11 +229,24 @@ def path_table(traffic: Traffic) -> Table:
                 "answered_low_percent": low,
                 "answered_high_percent": high,
                 "mean_s": float(latency_s[slots].sum() / counts[ANSWERED]) if counts[ANSWERED] else None,
+                "endless_queue_percent": min(100.0, float(100 * waiting[slots].sum() / sent)) if sent else 0.0,
             }
             for name, probability in QUANTILES.items():
                 row[f"{name}_s"], row[f"{name}_low_s"], row[f"{name}_high_s"] = _interval(histogram[slots], probability)
             rows.append(row)
     return PATHS.table(rows)
+
+
+def is_endless(phase: Mapping[str, Any], name: str) -> bool:
+    """Whether the quantile *name* of a row of ``paths`` is the latency of a request in a queue that keeps growing."""
+    return bool(phase["endless_queue_percent"] > 100 * (1 - QUANTILES[name]))
+
+
+def _of_group(traffic: Traffic, counts: NDArray, path: str, population: str) -> NDArray:
+    """(slots,) the sum of *counts* (routes, populations, slots) for a path and a population, or all of them."""
+    routes = [path in (ALL, route.path.name) for route in traffic.plan.routes]
+    users = [population in (ALL, one.name) for one in traffic.plan.model.populations]
+    return counts[routes][:, users].sum(axis=(0, 1))
 
 
 def _attempts(traffic: Traffic, population: str) -> NDArray:
@@ -375,10 +381,10 @@ def station_table(traffic: Traffic) -> Table:
     for number, stop in enumerate(traffic.plan.stops):
         station = stop.station
         for phase, slots in _phases(traffic):
-            sums, alive_s = _lanes(traffic, number, slots)
+            sums, alive_s = replica_sums(traffic, number, slots)
             could_s = stop.could_s(traffic.slots.edges_s[:-1][slots], traffic.slots.edges_s[1:][slots])
             visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
-            busy_s = _done_s(traffic, number, slots, taken=station.holds)
+            busy_s = work_done_s(traffic, number, slots, taken=station.holds)
             live = alive_s > 0
             unserved = traffic.tally.unserved[number].reshape(len(traffic.plan.entry), -1)[:, slots].sum() / lasts_s
             calls = {"step": stop.name, "phase": PHASES[phase], "unserved_per_second": float(unserved)}
@@ -418,28 +424,6 @@ def _queues_simply(station: Station) -> bool:
     return not (station.holds or station.changes or station.upstream or station.places)
 
 
-def _done_s(traffic: Traffic, number: int, slots: NDArray, taken: bool = False) -> NDArray:
-    """(lanes,) work that a stop did within some slots, for any request; *taken*: how long servers were taken."""
-    sums_s = _taken_s(traffic, number, slots) if taken else _lanes(traffic, number, slots)[0][SERVICE]
-    return (sums_s + traffic.tally.moved_s[number][:, slots].sum(axis=1)).clip(min=0.0)
-
-
-def _taken_s(traffic: Traffic, number: int, slots: NDArray) -> NDArray:
-    """(lanes,) how long servers of a stop were taken in some slots."""
-    taken_s = traffic.tally.held_s[traffic.tally.held[number]]
-    by_slot = taken_s.reshape(len(taken_s), len(traffic.plan.entry), len(traffic.slots.phase))
-    return by_slot[..., slots].sum(axis=(1, 2))
-
-
-def _lanes(traffic: Traffic, number: int, slots: NDArray) -> tuple[NDArray, NDArray]:
-    """Sums (4, lanes) of a stop in some slots, and how long each lane lived in them."""
-    edges_s, lanes = traffic.slots.edges_s, traffic.plan.stops[number].endpoints.lanes
-    by_slot = traffic.tally.lanes[number].reshape(4, len(lanes.node), len(traffic.plan.entry), len(traffic.slots.phase))
-    begin, end = edges_s[:-1][slots], edges_s[1:][slots]
-    overlap_s = np.minimum(lanes.end_s[:, None], end) - np.maximum(lanes.begin_s[:, None], begin)
-    return by_slot[..., slots].sum(axis=(2, 3)), overlap_s.clip(min=0.0).sum(axis=1)
-
-
 def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
     """One row per node and phase: cores that requests keep busy, beside what the node has and what is documented."""
     documented = {entry.node: entry.cpu_milli / 1000 for entry in traffic.plan.model.node_usage}
@@ -448,8 +432,8 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
         lasts_s = float(traffic.slots.lengths_s[slots].sum())
         busy_s, visits = np.zeros(len(state.nodes)), np.zeros(len(state.nodes))
         for number, stop in enumerate(traffic.plan.stops):
-            sums, _ = _lanes(traffic, number, slots)
-            done_s = _done_s(traffic, number, slots)
+            sums, _ = replica_sums(traffic, number, slots)
+            done_s = work_done_s(traffic, number, slots)
             busy_s += np.bincount(stop.endpoints.lanes.node, done_s, len(state.nodes))
             visits += np.bincount(stop.endpoints.lanes.node, sums[VISITS], len(state.nodes))
         for index, node in enumerate(state.nodes):
@@ -467,39 +451,6 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
                 }
             )
     return TRAFFIC_NODES.table(rows)
-
-
-def saturation_table(traffic: Traffic, state: ClusterState) -> Table:
-    """One row per step: the rate of all requests at which it saturates, with every node and with the worst one lost."""
-    capacities = capacity_of(traffic, len(state.nodes))
-    used = np.flatnonzero(capacities.visits > 0)
-    rows = []
-    for number in used[np.argsort(capacities.saturation_rate[used], kind="stable")].tolist():
-        worst = int(np.argmin(capacities.without[:, number]))
-        rows.append(
-            {
-                "step": traffic.plan.stops[number].name,
-                "visits_per_request": float(capacities.visits[number]),
-                "servers": float(capacities.servers[number]),
-                "saturation_rate": float(capacities.saturation_rate[number]),
-                "now_percent": float(100 * capacities.rate / capacities.saturation_rate[number]),
-                "worst_node": state.nodes[worst].name,
-                "rate_without_it": float(capacities.without[worst, number]),
-                "bottleneck": number == capacities.bottleneck,
-            }
-        )
-    return SATURATION.table(rows)
-
-
-def capacity_of(traffic: Traffic, nodes: int) -> Capacity:
-    """What the stops can carry, where servers are held as long as in the first phase."""
-    first = np.flatnonzero(traffic.slots.phase == traffic.slots.phase[0])
-    taken_s = {}
-    for number in traffic.tally.held:
-        visits = _lanes(traffic, number, first)[0][VISITS].sum()
-        if visits:
-            taken_s[number] = float(_taken_s(traffic, number, first).sum() / visits)
-    return capacity(traffic.plan, nodes, taken_s)
 
 
 # ---- over time ------------------------------------------------------------------------------------------------------

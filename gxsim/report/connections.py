@@ -22,8 +22,8 @@ def connections_grid(table: Table) -> Grid:
     note = "Connections that callers keep open, idle ones included."
     if any(table.columns["refused_for_s"]):
         note += (
-            " A database without a free one refuses every client. The requests that fail for that are not played: "
-            "fewer are answered than the tables say."
+            " A database without a free one refuses every client. Where its limit is stated, calls wait for the "
+            "connections that their pod got. Errors of refused connections are not played."
         )
     columns = headings(CONNECTIONS, "step", "callers", "at_start", "most", "accepted", "refused_from_s")
     return Grid(name="connections", title="Connections to databases", note=note, columns=columns, rows=rows)

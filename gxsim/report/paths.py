@@ -13,15 +13,16 @@ from gxsim.observe.traffic import (
     LOAD_LATENCY,
     PATHS,
     QUANTILES,
-    SATURATION,
     STATIONS,
     TRAFFIC_NODES,
     WATERFALL,
+    is_endless,
 )
 from gxsim.report.connections import connections_grid
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.outside import requests_outside
 from gxsim.report.ranges import request_range_grids
+from gxsim.report.saturation import queue_sentences, saturation_grid
 from gxsim.report.words import listed, percent
 from gxsim.study.paths import PathsAnswer
 from gxsim.study.result import Result
@@ -29,6 +30,7 @@ from gxsim.traffic.run import ASSUMPTIONS
 from gxsim.units import human_duration
 
 FEW = "not enough data"
+GROWS = "queue grows"
 BRIEF = ("p50", "p99")
 GOOD_PERCENT = 99.0  # of answers: a tone, not a verdict
 
@@ -51,13 +53,13 @@ def path_grids(
     """The grids of one run, from the requests of users to the capacity; *populations* are those that sent them."""
     return [
         *([connections_grid(tables["connections"])] if "connections" in tables else []),
-        _with_rate(_users(tables["paths"]), populations),
+        _with_rate(_with_queues(_users(tables["paths"]), tables), populations),
         _latency(tables["paths"]),
         _paths(tables["paths"]),
         _waterfall(tables["waterfall"], has_network=has_network),
         _stations(tables["stations"]),
         _nodes(tables["traffic_nodes"]),
-        _with_rate(_saturation(tables["saturation"]), populations),
+        _with_rate(saturation_grid(tables["saturation"]), populations),
     ]
 
 
@@ -72,6 +74,11 @@ def _with_rate(grid: Grid, populations: Sequence[Population]) -> Grid:
         return grid
     recorded = " beside the recorded ones" if len(stated) < len(populations) else ""
     return replace(grid, title=f"{grid.title} (assumes {sum(stated):g} requests/s{recorded})")
+
+
+def _with_queues(grid: Grid, tables: Mapping[str, Table]) -> Grid:
+    """*grid* under the sentence on the queue that grows, if one does."""
+    return replace(grid, note=" ".join([*queue_sentences(tables), grid.note]))
 
 
 def _users_section(result: Result) -> Grid:
@@ -123,6 +130,8 @@ def _users(table: Table) -> Grid:
     )
     if "stopped" in table.columns["phase"]:
         note += " Stopped: the part of a phase in which requests get no answers."
+    if any(is_endless(phase, "p99") for phase in lines):
+        note += f" {GROWS.capitalize()}: the longer the run, the longer these requests wait."
     if any(phase["attempts"] > phase["sent"] for phase in lines):
         note += " Rate in brackets: with the retries of users."
     return Grid(name="paths", title="Requests of users", note=note, columns=columns, rows=rows)
@@ -199,6 +208,9 @@ def _latencies(phase: Mapping[str, Any], names: Iterable[str]) -> list[Cell]:
     cells = []
     for name in names:
         value, low, high = (phase[f"{name}{side}_s"] for side in ("", "_low", "_high"))
+        if phase["answered"] and is_endless(phase, name):
+            cells.append(Cell(GROWS, "bad"))
+            continue
         if value is None:
             cells.append(Cell(FEW if phase["answered"] else "–", "quiet"))
             continue
@@ -285,33 +297,6 @@ def _nodes(table: Table) -> Grid:
     return Grid(name="traffic_nodes", title="Nodes", note=note, columns=columns, rows=rows)
 
 
-def _saturation(table: Table) -> Grid:
-    rows = tuple(
-        row(
-            Cell(step["step"], "warn" if step["bottleneck"] else ""),
-            f"{step['visits_per_request']:.2f}",
-            f"{step['servers']:g}",
-            f"{step['saturation_rate']:.0f}/s",
-            percent(step["now_percent"]),
-            Cell(
-                f"{step['rate_without_it']:.0f}/s without {step['worst_node']}",
-                "" if step["rate_without_it"] else "bad",
-            ),
-        )
-        for step in table.rows()
-    )
-    columns = (
-        heading(SATURATION["step"]),
-        heading(SATURATION["visits_per_request"], 90),
-        heading(SATURATION["servers"]),
-        heading(SATURATION["saturation_rate"]),
-        heading(SATURATION["now_percent"]),
-        Heading("Worst node lost"),
-    )
-    note = "Requests per second at which each step saturates, all paths together. The first row is the bottleneck."
-    return Grid(name="saturation", title="Capacity", note=note, columns=columns, rows=rows)
-
-
 def compared_grid(table: Table) -> Grid:
     """The same run under several delays between nodes."""
     names = [name.removesuffix("_p50_s") for name in table.columns if name.endswith("_p50_s")]
@@ -351,7 +336,7 @@ def _optional_latency(seconds: float | None) -> Cell:
     return Cell(FEW, "quiet") if seconds is None else Cell(_ms(seconds))
 
 
-SECTIONS = (_section_of(connections_grid, "connections"), _users_section)
+SECTIONS = (_section_of(connections_grid, "connections"), _users_section, _section_of(saturation_grid, "saturation"))
 DETAILS = (
     _section_of(_latency, "paths"),
     _section_of(_paths, "paths"),

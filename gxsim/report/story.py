@@ -23,6 +23,7 @@ from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
+from gxsim.report.saturation import capacity_sentences
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.words import counted, duration, listed, time_of_day
 from gxsim.study.result import Result
@@ -63,6 +64,7 @@ def headline(result: Result) -> str:
             *leases_and_voters(result.timeline, start_s),
             *refused_faults(result.state, start_s),
             *_refused_connections(result),
+            *capacity_sentences(tables, only_warnings=True),
             *_stalled_rollouts(result),
             *_bounded_scales(result),
             *scaling_sentences(tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}"),

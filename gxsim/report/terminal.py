@@ -18,7 +18,8 @@ from gxsim.report.words import duration, listed
 from gxsim.study.result import Result
 
 SHORT, LONGEST = 18, 1000  # rows of a table
-FOR_THE_PAGE = ("node_losses", "nodes", "headroom")  # the incident tells of the first, the others are no news
+# The incident tells of the first and the headline of a limit that is reached; the others are no news.
+FOR_THE_PAGE = ("node_losses", "saturation", "nodes", "headroom")
 
 
 def story(result: Result, *, full: bool = False) -> RenderableType:

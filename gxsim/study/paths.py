@@ -15,8 +15,9 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.ranges import Figures
 from gxsim.observe.request_ranges import path_figures
+from gxsim.observe.saturation import capacity_of
 from gxsim.observe.table import Table
-from gxsim.observe.traffic import capacity_of, compared_table, sweep_table, tables_of
+from gxsim.observe.traffic import compared_table, sweep_table, tables_of
 from gxsim.rng import Streams
 from gxsim.study.case import Input, load
 from gxsim.study.seeds import first_with_ranges
@@ -116,7 +117,7 @@ def sweep_load(timeline: Timeline, seed: int, traffic: Traffic) -> Table:
     rate = float(capacity.saturation_rate[capacity.bottleneck])
     later = np.flatnonzero(traffic.slots.phase != traffic.slots.phase[0])
     calm_s = float(traffic.slots.edges_s[later[0]]) if len(later) else traffic.horizon_s
-    curve = load_curve(traffic.plan.model, timeline, seed, saturation_rate=rate, calm_s=calm_s)
+    curve = load_curve(traffic.plan.model, timeline, seed, rate=capacity.rate, saturation_rate=rate, calm_s=calm_s)
     return sweep_table(curve, rate)
 
 

@@ -1,68 +1,327 @@
-"""How much traffic the stations of a plan can carry."""
+"""How much traffic the steps of a plan can carry: the rate at which the busiest pod of each is always busy.
+
+This is the bottleneck law of operational analysis (Denning and Buzen, 1978), with each pod as a device of its own.
+"""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
+from functools import cache
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.routes import Plan
+from gxsim.traffic.endpoints import Endpoints
+from gxsim.traffic.routes import USER, Plan, Route, Stop
+
+NO_NODE = -1
+SERVERS, CPU, POOL, MAX_CONNECTIONS = LIMITS = ("servers", "CPU", "pool", "max connections")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Measured:
+    """What only requests that were played tell.
+
+    ``rates`` (populations,) are requests per second. By stop: ``wait_s`` is the mean wait, during which callers hold
+    their threads and connections; ``visits`` (replicas,) are given where kept connections or hashes choose the pod.
+    ``admitted`` is, by route, the share of requests that rate limits let pass.
+    """
+
+    rates: NDArray
+    wait_s: Mapping[int, float] = field(default_factory=dict)
+    visits: Mapping[int, NDArray] = field(default_factory=dict)
+    admitted: Mapping[int, float] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Shortage:
+    """At ``time_s`` a ``replica`` gets only ``connections`` of its pool, which are all in use at ``rate``."""
+
+    time_s: float
+    replica: int
+    connections: int
+    rate: float
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Capacity:
-    """Arrays (stops,): ``servers`` (or cores) at the start, and the rate of all requests together that fills each.
+    """Arrays (stops,) of the start of the run. Rates are of all requests together; ``rate`` is what users send.
 
-    ``rate`` is that of the model; ``without`` (nodes, stops) are the saturation rates when a node is lost and nothing
-    moves: 0 where nobody is left.
+    At ``saturation_rate`` the ``replica`` of a stop is always busy; it has ``replica_servers`` of all ``servers`` (or
+    cores), and a visit takes one for ``taken_s``. ``without`` (nodes, stops) are the saturation rates when a node is
+    lost and nothing moves: 0 where no pod is left. ``without_caches`` are those when no cache has a hit.
+    ``shortages`` are, by pool, the worst of the whole run that a database's limit causes, be it only its default.
     """
 
     rate: float
     visits: NDArray  # per request sent
     servers: NDArray
     saturation_rate: NDArray
+    replica: NDArray
+    replica_servers: NDArray
+    taken_s: NDArray
     without: NDArray
+    without_caches: NDArray
+    shortages: Mapping[int, Shortage]
 
     @property
     def bottleneck(self) -> int:
         """The stop that saturates first."""
-        return int(np.argmin(np.where(self.visits > 0, self.saturation_rate, np.inf)))
+        return int(np.argmin(self.saturation_rate))
 
 
-def capacity(plan: Plan, nodes: int, taken_s: Mapping[int, float] | None = None) -> Capacity:
-    """What the plan's stops can carry at the start of the run; *taken_s* is how long a visit holds a server, by stop.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Situation:
+    """The cluster at ``time_s`` without the node ``lost``, with or without hits of ``caches``."""
 
-    Visits are spread evenly over pods, as random picks do in the long run; over the hosts of an edge as DNS sends them.
+    plan: Plan
+    measured: Measured
+    time_s: float = 0.0
+    lost: int = NO_NODE
+    caches: bool = True
+    endpoints: dict[tuple[int, int, int], NDArray] = field(default_factory=dict)  # of ``_endpoints``, once found
+
+
+def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capacity:
+    """What the plan's stops can carry at the start of the run; without *measured*, by the model alone."""
+    measured = measured or Measured(rates=np.array([population.rate for population in plan.model.populations]))
+    start = _Situation(plan=plan, measured=measured)
+    servers = [_servers_at_start(stop) for stop in plan.stops]
+    visits, work_s = _demand(start)
+    rates = _saturation_rates(servers, work_s)
+    worst = [int(np.argmin(_rates(*pair))) if len(pair[0]) else -1 for pair in zip(servers, work_s, strict=True)]
+
+    def of_worst(values: list[NDArray]) -> NDArray:
+        return np.array([own[replica] if len(own) else 0.0 for own, replica in zip(values, worst, strict=True)])
+
+    without = np.tile(rates, (nodes, 1))
+    for node in np.unique(np.concatenate([stop.endpoints.lanes.node[_listed(stop)] for stop in plan.stops])).tolist():
+        without[node] = _without(replace(start, lost=node), servers, rates)
+    return Capacity(
+        rate=float(measured.rates.sum()),
+        visits=np.array([own.sum() for own in visits]),
+        servers=np.array([own[_listed(stop)].sum() for own, stop in zip(servers, plan.stops, strict=True)]),
+        saturation_rate=rates,
+        replica=np.array(worst),
+        replica_servers=of_worst(servers),
+        taken_s=of_worst(work_s) / np.maximum(of_worst(visits), np.finfo(float).tiny),
+        without=without,
+        without_caches=_saturation_rates(servers, _demand(replace(start, caches=False))[1]),
+        shortages=_shortages(start),
+    )
+
+
+def _servers_at_start(stop: Stop) -> NDArray:
+    """(replicas,) servers, cores or connections of each."""
+    sizes = stop.pool_sizes
+    return sizes.connections[0].astype(float) if sizes is not None and sizes.accepted.stated else stop.capacities
+
+
+def _shortages(start: _Situation) -> dict[int, Shortage]:
+    """By pool, when a pod that lacks connections has the lowest saturation rate."""
+    shortages: dict[int, Shortage] = {}
+    work_at = cache(lambda time_s: _demand(replace(start, time_s=time_s, endpoints={}))[1])
+    for number, stop in enumerate(start.plan.stops):
+        sizes = stop.pool_sizes
+        if sizes is None:
+            continue
+        # A pod has its connections from when it answers, and gets requests from when it is an endpoint.
+        for time_s in np.union1d(sizes.times_s, stop.endpoints.times_s).tolist():
+            connections = sizes.at(time_s)
+            if (connections[_listed(stop, time_s)] == sizes.wanted).all():
+                continue
+            rates = np.where(connections < sizes.wanted, _rates(connections, work_at(time_s)[number]), np.inf)
+            replica = int(np.argmin(rates))
+            if rates[replica] < (shortages[number].rate if number in shortages else np.inf):
+                shortages[number] = Shortage(
+                    time_s=time_s, replica=replica, connections=int(connections[replica]), rate=float(rates[replica])
+                )
+    return shortages
+
+
+def limit_of(stop: Stop, replica: int, time_s: float = 0.0) -> str:
+    """Which of ``LIMITS`` bounds a *replica* of *stop* at *time_s*."""
+    if not stop.within:
+        return SERVERS if stop.cores is None else CPU
+    sizes = stop.pool_sizes
+    if sizes is None or not sizes.accepted.stated:
+        return POOL
+    return MAX_CONNECTIONS if sizes.at(time_s)[replica] < sizes.wanted else POOL
+
+
+def _epoch(endpoints: Endpoints, time_s: float) -> int:
+    return max(0, int(np.searchsorted(endpoints.times_s, time_s, side="right")) - 1)
+
+
+def _listed(stop: Stop, time_s: float = 0.0) -> NDArray:
+    """The replicas that answer as endpoints at *time_s*."""
+    target = stop.endpoints.target[_epoch(stop.endpoints, time_s)]
+    return target[target >= 0]
+
+
+def _rates(servers: NDArray, work_s: NDArray) -> NDArray:
+    """(replicas,) requests per second at which each is always busy; inf for one without work."""
+    return np.divide(servers, work_s, out=np.full(len(servers), np.inf), where=work_s > 0)
+
+
+def _saturation_rates(servers: list[NDArray], work_s: list[NDArray]) -> NDArray:
+    return np.array([_rates(*pair).min(initial=np.inf) for pair in zip(servers, work_s, strict=True)])
+
+
+def _without(situation: _Situation, servers: list[NDArray], whole: NDArray) -> NDArray:
+    """(stops,) saturation rates without a node; none is above that of the *whole* cluster, as failures are no relief.
+
+    A stop without a pod carries nothing. One that is passed over then carries what the steps after it do.
     """
-    rates = np.array([population.rate for population in plan.model.populations])
-    rate = float(rates.sum())
-    visits = _visits(plan)
-    servers, alone = np.zeros(len(plan.stops)), np.zeros((nodes, len(plan.stops)))
-    saturation, without = np.zeros(len(plan.stops)), np.zeros((nodes, len(plan.stops)))
-    for number, stop in enumerate(plan.stops):
-        lanes = stop.endpoints.target[0]
-        where = stop.endpoints.lanes.node[lanes[lanes >= 0]]
-        alone[:, number] = np.bincount(where, stop.capacities[lanes[lanes >= 0]], nodes)
-        servers[number] = alone[:, number].sum()
-        demand = visits[number] * (taken_s or {}).get(number, stop.station.service_time_s)
-        if stop.edge is not None and rate:  # DNS may send one host more than its even share
-            demand *= max(1.0, len(where) * np.bincount(plan.entry, rates, nodes).max() / rate)
-        with np.errstate(divide="ignore", invalid="ignore"):  # nobody asks, or nobody is there
-            saturation[number] = servers[number] / np.float64(demand)
-            without[:, number] = (servers[number] - alone[:, number]) / np.float64(demand)
-    return Capacity(rate=rate, visits=visits, servers=servers, saturation_rate=saturation, without=without)
-
-
-def _visits(plan: Plan) -> NDArray:
-    """(stops,) visits per request sent, caches counted."""
-    visits = np.zeros(len(plan.stops))
-    total = sum(route.path.share for route in plan.routes)
+    plan = situation.plan
+    rates = np.minimum(_saturation_rates(servers, _demand(situation)[1]), whole)
+    gone = np.array([(stop.endpoints.lanes.node[_listed(stop)] == situation.lost).all() for stop in plan.stops])
+    after: dict[int, set[int]] = {}
     for route in plan.routes:
-        reaching = route.path.share / total
-        together = {step for group in route.groups.values() for step in range(group.first, group.past)}
-        for step, stop in enumerate(route.stops):
-            if not (plan.stops[stop].endpoints.target[0] >= 0).any():
-                break  # refused here: nothing goes further
-            visits[stop] += reaching
-            reaching *= 1 - (0.0 if step in together else plan.stops[stop].station.hit_ratio)
-    return visits
+        for step, number in enumerate(route.stops):
+            if gone[number] and _is_passed_over(plan, route, step):
+                after.setdefault(number, set()).update(route.stops[step + 1 :])
+    rates[gone] = 0.0
+    for number, later in after.items():
+        rates[number] = min((rates[one] for one in later - after.keys()), default=0.0)
+    return rates
+
+
+def _is_passed_over(plan: Plan, route: Route, step: int) -> bool:
+    return plan.stops[route.stops[step]].station.passed_over and step + 1 < len(route.stops)
+
+
+# ---- visits and work of each replica ---------------------------------------------------------------------------------
+
+
+def _demand(situation: _Situation) -> tuple[list[NDArray], list[NDArray]]:
+    """By stop, (replicas,) visits and seconds for which servers are taken, both per request sent."""
+    plan = situation.plan
+    visits = [np.zeros(len(stop.endpoints.lanes.node)) for stop in plan.stops]
+    work_s = [own.copy() for own in visits]
+    total = sum(route.path.share for route in plan.routes)
+    for number, route in enumerate(plan.routes):
+        tree = _CallTree(situation, number)
+        share = route.path.share / total * situation.measured.admitted.get(number, 1.0)
+        for step, reaching in enumerate(tree.visits(share)):
+            station = plan.stops[route.stops[step]].station
+            visits[route.stops[step]] += reaching
+            work_s[route.stops[step]] += reaching * (tree.busy_s[step] if station.holds else station.service_time_s)
+    return visits, work_s
+
+
+class _CallTree:
+    """The mean course of a request on one route, by step and replica.
+
+    ``busy_s[step]`` (replicas,) is the time from the beginning of a visit to its answer, and ``goes_on[step]`` the
+    share of visits after which the request is neither answered by a cache nor has failed. ``calls[step]`` are pairs of
+    a calling step and the visits (its replicas, replicas) that one visit of the caller makes.
+    """
+
+    def __init__(self, situation: _Situation, number: int):
+        self.situation, self.number = situation, number
+        self.plan, self.route = situation.plan, situation.plan.routes[number]
+        self.stops = [self.plan.stops[stop] for stop in self.route.stops]
+        self.busy_s: dict[int, NDArray] = {}
+        self.goes_on: dict[int, NDArray] = {}
+        self.calls: list[list[tuple[int, NDArray]]] = [[] for _ in self.stops]
+        together = {step for group in self.route.groups.values() for step in range(group.first, group.past)}
+        for step, stop in reversed(list(enumerate(self.stops))):
+            hit_ratio = stop.station.hit_ratio if situation.caches and step not in together else 0.0
+            hit_ratio *= step + 1 < len(self.stops)
+            misses = np.full(len(stop.endpoints.lanes.node), 1.0 - hit_ratio)
+            self.goes_on[step], calling_s = self._call_steps(step, step, misses)
+            self.busy_s[step] = stop.station.service_time_s + calling_s
+
+    def visits(self, share: float) -> list[NDArray]:
+        """By step, (replicas,) visits per request sent, of which *share* take this route."""
+        rates = self.situation.measured.rates
+        senders = rates / rates.sum() if rates.any() else np.full(len(rates), 1 / len(rates))
+        visits = [share * senders @ self._shares(0, self._entries())]
+        for stop, calls in zip(self.stops[1:], self.calls[1:], strict=True):
+            visits.append(sum((visits[caller] @ made for caller, made in calls), np.zeros(len(stop.capacities))))
+        return visits
+
+    def _entries(self) -> NDArray:
+        """(populations,) the node that each sends to: in place of a lost one the nearest that takes requests."""
+        plan, lost, edge = self.plan, self.situation.lost, self.stops[0].edge
+        hosts = np.arange(len(plan.node_names)) if edge is None else np.flatnonzero(self.stops[0].column >= 0)
+        hosts = hosts[hosts != lost]
+        if len(hosts) == 0:
+            return plan.entry
+        return np.where(plan.entry == lost, hosts[np.argmin(plan.user_s[:, hosts], axis=1)], plan.entry)
+
+    def _call_steps(self, caller: int, parent: int, asking: NDArray) -> tuple[NDArray, NDArray]:
+        """Let the share *asking* (replicas,) of the visits of *caller* call the steps that *parent* calls.
+
+        Returns the share that goes on afterwards and the mean time, both (replicas,). Steps that are called together
+        take the mean time of the last one that is waited for.
+        """
+        spent_s, past = np.zeros(len(asking)), 0
+        for step, called_by in enumerate(self.route.callers):
+            if called_by != parent or called_by == USER or step < past:
+                continue
+            group = self.route.groups.get(step)
+            past, enough = (step + 1, 1) if group is None else (group.past, group.enough)
+            calls = [self._call(caller, member, asking) for member in range(step, past)]
+            asking = np.sort([going_on for going_on, _ in calls], axis=0)[-enough]
+            spent_s += np.sort([call_s for _, call_s in calls], axis=0)[enough - 1]
+        return asking, spent_s
+
+    def _call(self, caller: int, step: int, asking: NDArray) -> tuple[NDArray, NDArray]:
+        """As ``_call_steps``, for one *step*."""
+        stop, nodes = self.stops[step], self.stops[caller].endpoints.lanes.node
+        answer_s = self.busy_s[step] + self.situation.measured.wait_s.get(self.route.stops[step], 0.0)
+        if stop.within and caller == self.route.callers[step]:
+            made = np.diag(asking)
+        else:
+            made = asking[:, None] * self._shares(step, nodes)
+            answer_s = answer_s + 2 * self.plan.node_s[np.ix_(nodes, stop.endpoints.lanes.node)]
+        self.calls[step].append((caller, made))
+        going_on, spent_s = made @ self.goes_on[step], (made * answer_s).sum(axis=1)
+        if _is_passed_over(self.plan, self.route, step):
+            missed, further_s = self._call_steps(caller, step, (asking - made.sum(axis=1)).clip(min=0.0))
+            return going_on + missed, spent_s + further_s
+        return going_on, spent_s
+
+    def _shares(self, step: int, nodes: NDArray) -> NDArray:
+        """(callers, replicas) which share of its calls a caller on each of *nodes* sends to each replica of *step*."""
+        distinct, of_caller = np.unique(nodes, return_inverse=True)
+        shares = [self._shares_from(step, node) for node in distinct.tolist()]
+        return np.array(shares).reshape(len(distinct), len(self.stops[step].endpoints.lanes.node))[of_caller]
+
+    def _shares_from(self, step: int, node: int) -> NDArray:
+        """(replicas,) the shares of one node; they add up to less than 1 where endpoints are dead, or there is none."""
+        stop = self.stops[step]
+        left = stop.endpoints.lanes.node != self.situation.lost
+        shares = self._endpoints(step, node)
+        if left[shares > 0].all():
+            return shares
+        if stop.edge is not None:
+            return shares * left
+        others = (shares > 0) & left
+        if not others.any():  # kube-proxy falls back from near endpoints to all
+            others = np.isin(np.arange(len(left)), _listed(stop)) & left
+        return shares * left + others * shares[~left].sum() / max(1, others.sum())
+
+    def _endpoints(self, step: int, node: int) -> NDArray:
+        """As ``_shares_from``, with every node."""
+        key, known = (self.number, step, node), self.situation.endpoints
+        if key not in known:
+            stop = self.stops[step]
+            endpoints = stop.endpoints.seen_from(node)
+            epoch = _epoch(endpoints, self.situation.time_s)
+            targets = endpoints.target[epoch, : endpoints.count[epoch]]
+            if stop.edge is not None and stop.column[node] >= 0:
+                targets = endpoints.target[epoch, stop.column[[node]]]
+            answering, weights = targets[targets >= 0], np.zeros(len(stop.endpoints.lanes.node))
+            weights[answering] = self._weights(step, answering)
+            known[key] = weights / weights.sum() * len(answering) / len(targets) if weights.any() else weights
+        return known[key]
+
+    def _weights(self, step: int, replicas: NDArray) -> NDArray:
+        stop = self.stops[step]
+        visits, upstream = self.situation.measured.visits.get(self.route.stops[step]), stop.station.upstream
+        if visits is not None and visits[replicas].any():
+            return visits[replicas]
+        by_node = upstream.weights if upstream is not None else {}
+        return np.array([by_node.get(self.plan.node_names[node], 1) for node in stop.endpoints.lanes.node[replicas]])

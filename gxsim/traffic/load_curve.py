@@ -1,6 +1,7 @@
 """How latency grows with the load, up to the rate at which the bottleneck is always busy."""
 
 import dataclasses
+import math
 
 from gxsim.dependencies.health import Health
 from gxsim.model.model import Model
@@ -13,14 +14,15 @@ REQUESTS_PER_LEVEL = 200_000
 
 
 def load_curve(
-    model: Model, timeline: Timeline, seed: int, *, saturation_rate: float, calm_s: float
+    model: Model, timeline: Timeline, seed: int, *, rate: float, saturation_rate: float, calm_s: float
 ) -> list[tuple[float, Traffic]]:
     """The rate and the traffic at each of ``LEVELS``, with more users rather than busier ones.
 
-    *calm_s* is how long the run stays as it began. Every level has the same random numbers, so that levels differ in
-    the rate only.
+    *rate* is what the users of *model* send, and *calm_s* how long the run stays as it began. Every level has the same
+    random numbers, so that levels differ in the rate only. There is none where nothing is sent or carried.
     """
-    rate = sum(population.rate for population in model.populations)
+    if rate == 0 or not 0 < saturation_rate < math.inf:
+        return []
     curve, health = [], Health(timeline, model)
     for level in LEVELS:
         factor = level * saturation_rate / rate

@@ -24,6 +24,7 @@ from gxsim.traffic.delays import node_delays, user_delays
 from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints
 from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of
 from gxsim.traffic.partitions import away, node_changes_s
+from gxsim.traffic.pool_sizes import PoolSizes, pool_sizes
 from gxsim.traffic.processors import Cores, lane_cores
 from gxsim.traffic.read_only import room_of
 
@@ -39,6 +40,7 @@ class Stop:
     serve in turn. ``within`` is set for connections that a pod of the step before keeps: visits stay in that pod.
     ``room`` is when lanes took writes, of those that refuse them at some time; none where no path writes.
     ``needs_met`` is when lanes had what they need to answer, of those that lack it at some time.
+    ``pool_sizes`` is set for a pool whose database accepts too few connections at some time.
     """
 
     name: str
@@ -50,6 +52,13 @@ class Stop:
     room: Mapping[int, Windows]
     needs_met: Mapping[int, Windows] = field(default_factory=dict)
     within: bool = False
+    pool_sizes: PoolSizes | None = None
+
+    def name_of(self, replica: int) -> str:
+        """``namespace/pod`` of a *replica*, or the name of the host of an edge."""
+        replicas = self.endpoints.lanes
+        name = replicas.names[replicas.owner[replica]]
+        return name if self.edge is not None else f"{self.name.partition('/')[0]}/{name}"
 
     @property
     def starts_empty(self) -> NDArray[np.bool_]:
@@ -169,6 +178,7 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
     written = {path.steps[-1] for path in paths if path.writes}
     known = {name: _stop(model, health, name, written=name in written) for name in names}
     ways = [_with_pools(path, calls_of(path, health), known) for path in paths]
+    known |= _bounded_pools(model, timeline, known)
     index = {name: number for number, name in enumerate(known)}
     stops = tuple(known.values())
     routes = tuple(_route(health, path, way, index) for path, way in zip(paths, ways, strict=True))
@@ -259,6 +269,18 @@ def _pool(name: str, caller: Stop, called: Station) -> Stop:
         source="pool",
     )
     return dataclasses.replace(caller, name=name, station=connections, cores=None, needs_met={}, within=True)
+
+
+def _bounded_pools(model: Model, timeline: Timeline, known: Mapping[str, Stop]) -> dict[str, Stop]:
+    """The pools among *known* that get fewer connections than they want; servers are the most that a pod gets."""
+    bounded = {}
+    for step in (name for name, stop in known.items() if stop.station.pool and not stop.within):
+        for caller, sizes in pool_sizes(model, timeline, step).items():
+            if pool := known.get(f"{caller} > {step}"):
+                most = int(sizes.connections.max(initial=1)) if sizes.accepted.stated else sizes.wanted
+                station = dataclasses.replace(pool.station, servers=most)
+                bounded[pool.name] = dataclasses.replace(pool, station=station, pool_sizes=sizes)
+    return bounded
 
 
 def _route(health: Health, path: Path, way: Sequence[Call], index: Mapping[str, int]) -> Route:

@@ -33,7 +33,8 @@ ASSUMPTIONS = (
     "The servers of an edge are nginx worker processes, over which requests are spread evenly. Each learns by itself "
     "that a pod of an `upstream` fails, unless that has `zone: true`.",
     "Connections are held against what a database accepts only where its station has a `pool`; PostgreSQL accepts 97 "
-    "by default (max_connections less superuser_reserved_connections). Requests that it would refuse are not played.",
+    "by default (max_connections less superuser_reserved_connections). Only a stated limit makes pools smaller: a pod "
+    "keeps its connections, idle or not, later pods get what is free, and calls wait for those of their pod.",
     "The public name leads to a node's own address, which clients keep for `dns.ttl`. Behind Cloudflare's proxy no "
     "address changes, and its DNS-only load balancers have a TTL of their own (Load Balancing, Proxy status).",
     "Each call of a pod begins with a name lookup, and fails at once while the cluster's DNS does, unless the station "

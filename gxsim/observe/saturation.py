@@ -1,0 +1,109 @@
+"""The rate of requests at which each step saturates: at which pod, by which limit, and without a node or a cache."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from gxsim.kernels.upstream import IP_HASH
+from gxsim.observe.replica_sums import replica_sums, work_done_s
+from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.traffic.capacity import LIMITS, Capacity, Measured, capacity, limit_of
+from gxsim.traffic.tally import RATE_LIMITED, VISITS, WAIT
+
+if TYPE_CHECKING:
+    from gxsim.traffic.run import Traffic
+
+ALWAYS_BUSY = 0.97  # chosen: the utilisation from which waits tell of the callers' load, and not of the pod
+
+SATURATION = TableSchema(
+    "saturation",
+    "The rate of all requests together that keeps the busiest pod of each step always busy; without a node its pods "
+    "are gone, none has been replaced, and its users send to the nearest other one; the lowest rate is the bottleneck",
+    (
+        Column("step", str, "Step of a request path; `A > B`: the connections of A to B", "Step"),
+        Column("visits_per_request", float, "How often a request comes there, on average", "Visits per request"),
+        Column("servers", float, "Requests that all its pods serve at once", "Servers"),
+        Column("saturation_rate", float, "Requests of all users per second that saturate it", "Saturates at"),
+        Column("now_percent", float, "Share of that rate which the users of the model send", "Now"),
+        Column("worst_node", str, "Node whose loss lowers the rate most"),
+        Column("rate_without_it", float, "The rate without that node; of a lost step that is passed over, the next's"),
+        Column("bottleneck", bool, "Whether this step saturates first"),
+        Column("offered_rate", float, "Requests per second that the users of the model send"),
+        Column("pod", str, "Pod, or host of an edge, that saturates first", "Busiest pod"),
+        Column("node", str, "Node of that pod"),
+        Column("limit", str, f"What it has too few of: {', '.join(LIMITS)}", "Limit"),
+        Column("pod_servers", float, "Servers, cores or connections of that pod"),
+        Column("taken_s", float, "Mean time for which a visit takes one of them"),
+        Column("rate_without_cache", float, "The rate if no cache has a hit; empty: the same", "Without cache"),
+        Column("short_pod", str, "Pod that is worst off when the database accepts fewer connections than pools want"),
+        Column("short_from_s", float, "From when it is"),
+        Column("short_connections", int, "Connections that it gets then"),
+        Column("short_rate", float, "Requests of all users per second at which those are always in use"),
+        Column("short_by_default", bool, "Whether that limit is the database's default, which bounds no other column"),
+    ),
+    given_by=("gxsim run", "gxsim paths"),
+)
+
+
+def saturation_table(traffic: Traffic) -> Table:
+    """One row per step that has work, the bottleneck first; one that has work only without a cache has the rate inf."""
+    capacities = capacity_of(traffic, len(traffic.plan.node_names))
+    used = np.flatnonzero(np.isfinite(np.minimum(capacities.saturation_rate, capacities.without_caches)))
+    in_order = used[np.argsort(capacities.saturation_rate[used], kind="stable")]
+    return SATURATION.table(_row(traffic, capacities, number) for number in in_order.tolist())
+
+
+def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
+    stop, node_names = traffic.plan.stops[number], traffic.plan.node_names
+    replicas, replica = stop.endpoints.lanes, int(capacities.replica[number])
+    rate, worst = float(capacities.saturation_rate[number]), int(np.argmin(capacities.without[:, number]))
+    without_cache, shortage = float(capacities.without_caches[number]), capacities.shortages.get(number)
+    return {
+        "step": stop.name,
+        "visits_per_request": float(capacities.visits[number]),
+        "servers": float(capacities.servers[number]),
+        "saturation_rate": rate,
+        "now_percent": 100 * capacities.rate / rate if rate else math.inf,
+        "worst_node": node_names[worst],
+        "rate_without_it": float(capacities.without[worst, number]),
+        "bottleneck": number == capacities.bottleneck,
+        "offered_rate": capacities.rate,
+        "pod": stop.name_of(replica),
+        "node": node_names[replicas.node[replica]],
+        "limit": limit_of(stop, replica),
+        "pod_servers": float(capacities.replica_servers[number]),
+        "taken_s": float(capacities.taken_s[number]),
+        "rate_without_cache": without_cache if without_cache < rate * (1 - 1e-9) else None,
+        "short_pod": shortage and stop.name_of(shortage.replica),
+        "short_from_s": shortage and shortage.time_s,
+        "short_connections": shortage and shortage.connections,
+        "short_rate": shortage and shortage.rate,
+        "short_by_default": shortage and stop.pool_sizes and not stop.pool_sizes.accepted.stated,
+    }
+
+
+def capacity_of(traffic: Traffic, nodes: int) -> Capacity:
+    """What the stops can carry, with the waits and the kept connections of the run before its first fault."""
+    first = np.flatnonzero(traffic.slots.stretch == traffic.slots.stretch[0])
+    begin_s, end_s = traffic.slots.edges_s[:-1][first], traffic.slots.edges_s[1:][first]
+    wait_s, visits = {}, {}
+    for number, stop in enumerate(traffic.plan.stops):
+        station, (sums, _) = stop.station, replica_sums(traffic, number, first)
+        if not sums[VISITS].any():
+            continue
+        if (work_done_s(traffic, number, first, station.holds) <= ALWAYS_BUSY * stop.could_s(begin_s, end_s)).all():
+            wait_s[number] = float(sums[WAIT].sum() / sums[VISITS].sum())
+        if station.connections or (station.upstream is not None and station.upstream.policy == IP_HASH):
+            visits[number] = sums[VISITS]
+    by_slot = (len(traffic.plan.routes), len(traffic.plan.entry), -1)
+    sent, limited = (
+        counts.reshape(by_slot)[..., first].sum(axis=2)
+        for counts in (traffic.tally.sent, traffic.tally.outcomes[:, RATE_LIMITED])
+    )
+    stated = np.array([population.rate for population in traffic.plan.model.populations])
+    rates = np.where(stated > 0, stated, sent.sum(axis=0) / (end_s - begin_s).sum())  # users who wait state none
+    admitted = dict(enumerate((1 - limited.sum(axis=1) / sent.sum(axis=1).clip(min=1)).tolist()))
+    return capacity(traffic.plan, nodes, Measured(rates=rates, wait_s=wait_s, visits=visits, admitted=admitted))
