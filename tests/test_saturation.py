@@ -109,6 +109,13 @@ def test_a_queue_that_grows_is_called_that_and_no_percentile(tmp_path: Path) -> 
     assert {cell.text for cells in users.rows for cell in cells[-2:]} == {"queue grows"}
 
 
+def test_users_with_a_patience_keep_their_percentiles_while_a_queue_grows(tmp_path: Path) -> None:
+    page = path("page", ["proxy", "default/front", "default/back"], patience="3s")
+    answer = paths(world(tmp_path, back={"serviceTime": "100ms"}, paths=[page]))
+    assert "growing_queues" in answer.tables
+    assert not any(answer.tables["paths"].columns["endless_queue_percent"])
+
+
 def test_a_run_opens_with_the_queue_that_grows(tmp_path: Path) -> None:
     case = world(tmp_path, back={"serviceTime": "100ms"})
     result = simulate(dataclasses.replace(case, scenario=dataclasses.replace(case.scenario, data_plane=("traffic",))))

@@ -116,7 +116,8 @@ def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Tab
 def in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArray:
     """(routes, populations, slots) requests that wait in an endless one of *queues*.
 
-    A stop whose queue grows both before any fault and at the end of the run counts for all the time between.
+    A stop whose queue grows both before any fault and at the end of the run counts for all the time between. Paths
+    with a patience have none: what waits so long is no answer.
     """
     tally, slots = traffic.tally, len(traffic.slots.phase)
     waiting = np.zeros((len(traffic.plan.routes), len(traffic.plan.entry), slots))
@@ -130,7 +131,7 @@ def in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArr
             grows |= grows.any(axis=2, keepdims=True) & ~grows.any(axis=0, keepdims=True)
         share = (visits * grows).sum(axis=0) / visits.sum(axis=0).clip(min=1.0)
         for index, route in enumerate(traffic.plan.routes):
-            if number in route.stops:
+            if number in route.stops and route.path.patience_s is None:
                 reaching = tally.steps[index][route.stops.index(number)][VISITS].reshape(share.shape)
                 waiting[index] = np.maximum(waiting[index], share * reaching)
     return waiting

@@ -87,7 +87,7 @@ PATHS = TableSchema(
         Column(
             "endless_queue_percent",
             float,
-            "Share of requests that wait in a queue that grows without end; their latency grows with the horizon",
+            "Share of requests whose latency grows with the horizon, as they wait in a queue that grows without end",
         ),
     ),
     given_by=("gxsim run", "gxsim paths"),
