@@ -109,6 +109,15 @@ def test_a_queue_that_grows_is_called_that_and_no_percentile(tmp_path: Path) -> 
     assert {cell.text for cells in users.rows for cell in cells[-2:]} == {"queue grows"}
 
 
+def test_a_queue_that_grows_while_a_link_is_slow_is_not_endless(tmp_path: Path) -> None:
+    slow = {"kind": "NetworkChaos", "action": "delay", "selector": {"nodes": ["two"]}, "at": "5s", "duration": "40s"}
+    faults = [{**slow, "parameters": {"latency": "200ms"}}]
+    answer = paths(world(tmp_path, back={"pool": 1, "scv": 0}, rates=(8, 8), faults=faults))
+    (queue,) = answer.tables["growing_queues"].rows()
+    assert (queue["phase"], queue["endless"]) == ("degraded", False)
+    assert queue["served_rate"] == pytest.approx(1 / 0.405, rel=0.05)
+
+
 def test_users_with_a_patience_keep_their_percentiles_while_a_queue_grows(tmp_path: Path) -> None:
     page = path("page", ["proxy", "default/front", "default/back"], patience="3s")
     answer = paths(world(tmp_path, back={"serviceTime": "100ms"}, paths=[page]))

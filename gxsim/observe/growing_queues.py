@@ -55,12 +55,12 @@ class GrowingQueue:
 
 
 def growing_queues(traffic: Traffic) -> list[GrowingQueue]:
-    """The queues that grow in the second half of a stretch, and still do in its last slot."""
+    """The queues that grow up to the end of a stretch, fastest growth first."""
     queues, stretch = [], traffic.slots.stretch
     for index in np.unique(stretch).tolist():
         slots = np.flatnonzero(stretch == index)
         for number in range(len(traffic.plan.stops)):
-            offered, served = _growth(traffic, number, slots[len(slots) // 2 :])
+            offered, served = _growth(traffic, number, slots)
             queues += [
                 GrowingQueue(
                     stop=number,
@@ -75,20 +75,30 @@ def growing_queues(traffic: Traffic) -> list[GrowingQueue]:
     return sorted(queues, key=lambda queue: queue.served_rate - queue.offered_rate)
 
 
-def _growth(traffic: Traffic, number: int, slots: NDArray) -> tuple[NDArray, NDArray]:
-    """(replicas,) visits per second that are offered and served in *slots*; the same where no queue grows."""
-    station = traffic.plan.stops[number].station
+def _growth(traffic: Traffic, number: int, stretch: NDArray) -> tuple[NDArray, NDArray]:
+    """(replicas,) visits per second offered and served in the second half of a *stretch*; equal if no queue grows."""
+    scv, slots = traffic.plan.stops[number].station.scv, stretch[len(stretch) // 2 :]
     sums, alive_s = replica_sums(traffic, number, slots)
     visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
-    asked_s, done_s = (work(traffic, number, slots, station.holds) for work in (work_asked_s, work_done_s))
-    served = visits * np.divide(done_s, asked_s, out=np.ones(len(visits)), where=asked_s > 0)
-    grows = visits - served > SIGMAS * np.sqrt(visits * (1 + max(station.scv, 1.0)))
+    excess = _excess(traffic, number, slots, stretch=stretch)
+    grows = excess > SIGMAS * np.sqrt(visits * (1 + max(scv, 1.0)))
     if grows.any():
-        last = slots[-max(1, len(slots) // 4) :]
-        grows &= work_asked_s(traffic, number, last, station.holds) > work_done_s(traffic, number, last, station.holds)
-        grows &= sums[WAIT] > OWN_WAIT * (visits - served) * lasts_s
-        grows &= alive_s > lasts_s / 2
-    return visits / lasts_s, np.where(grows, served, visits) / lasts_s
+        grows &= _excess(traffic, number, slots[-max(1, len(slots) // 4) :], stretch=stretch) > 0
+        grows &= (sums[WAIT] > OWN_WAIT * excess * lasts_s) & (alive_s > lasts_s / 2)
+    return visits / lasts_s, (visits - excess * grows) / lasts_s
+
+
+def _excess(traffic: Traffic, number: int, slots: NDArray, *, stretch: NDArray) -> NDArray:
+    """(replicas,) visits of the requests sent in *slots* of a *stretch*, less those served in them.
+
+    Requests that wait beyond the stretch hold servers as long as is usual in the next one, so its first requests
+    tell how long that is within it.
+    """
+    holds = traffic.plan.stops[number].station.holds
+    typical = stretch[: max(1, len(stretch) // 8)] if holds and stretch[-1] + 1 < len(traffic.slots.phase) else slots
+    visits, typical_visits = (replica_sums(traffic, number, part)[0][VISITS] for part in (slots, typical))
+    asked_s, done_s = work_asked_s(traffic, number, typical, holds), work_done_s(traffic, number, slots, holds)
+    return visits - np.divide(typical_visits * done_s, asked_s, out=visits.copy(), where=asked_s > 0)
 
 
 def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Table:
