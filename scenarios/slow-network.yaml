@@ -34,7 +34,9 @@ spec:
     - commit(orderers) < 700ms
     - stuck == 0                                                # a heartbeat has ten seconds to get through
     - moved == 0
-    - p99(all/asia) > 2s                                        # several round trips to Asia, each 0.4 s longer
-    - p99(all/asia) < 6s
+    # A call from Boston holds its connection for 0.63 s: the pool of 15 serves 24 of the 28 a second that the pod of
+    # svc-identity is sent. After the hour some 14,000 wait there, for up to ten minutes.
+    - p99(all/asia) > 5m
+    - p99(all/asia) < 12m
     - p99(all/emea) > 1s                                        # those whose request goes by a pod in Asia
     - answered(all) > 91%                                       # as before: routes without a workload are refused, no more
