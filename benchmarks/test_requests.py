@@ -1,0 +1,94 @@
+"""Requests through whole paths: five stations in a row beside SimPy, and an hour with and without what feeds back.
+
+Process CPU, the best of three in turn; the ratios stand in the extra information.
+"""
+
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from pytest_benchmark.fixture import BenchmarkFixture
+
+from gxsim.rng import Streams
+from gxsim.study.simulate import simulate
+from gxsim.traffic.run import Traffic, run_traffic
+from tests.reference import stations
+from tests.small_world import EAST, path, small_world
+from tests.test_dependencies import application, node, own
+from tests.test_horizontal_autoscalers import saved
+
+pytestmark = pytest.mark.benchmark(timer=time.process_time)
+CHOSEN = {"source": "chosen"}
+
+
+def best_s(*runs: Callable[[], object]) -> list[float]:
+    times_s = np.zeros((3, len(runs)))
+    for turn, number in np.ndindex(times_s.shape):
+        began_s = time.process_time()
+        runs[number]()
+        times_s[turn, number] = time.process_time() - began_s
+    return times_s.min(axis=0).tolist()
+
+
+def player(case: Any) -> Callable[[], Traffic]:
+    result = simulate(case)
+    return lambda: run_traffic(result.case.model, result.timeline, Streams(1))
+
+
+@pytest.mark.parametrize("feeds_back", [False, True])
+@pytest.mark.parametrize("servers", [1, 3])
+def test_five_stations(benchmark: BenchmarkFixture, tmp_path: Path, servers: int, feeds_back: bool) -> None:
+    """1.2 million requests through five M/M/c stations at 80 %; users who would retry choose the event loop."""
+    hops, retries = list("abcde"), {"retries": {"attempts": 1, **CHOSEN}} if feeds_back else {}
+    case = small_world(
+        tmp_path,
+        edges=[{"name": name, "nodes": ["one"], **CHOSEN} for name in hops],
+        paths=[path("row", hops)],
+        stations=[{"step": "*", "serviceTime": f"{400 * servers}us", "servers": servers, **CHOSEN}],
+        populations=[{"name": "all", **EAST, "edge": "one", "rate": 2000, **retries, **CHOSEN}],
+    )
+    play, rng, few = player(case), np.random.default_rng(1), 8000
+    gaps, services = rng.standard_exponential(few) / (0.8 * servers), rng.standard_exponential((5, few))
+    sent = benchmark.pedantic(play, rounds=1, warmup_rounds=1).tally.sent.sum()
+    own_s, simpy_s = best_s(play, lambda: stations.tandem(gaps, services, servers))
+    benchmark.extra_info["times_simpy"] = round(sent / own_s / (few / simpy_s), 1)
+
+
+def hour(folder: Path, *, troubled: bool) -> list[Path]:
+    """1,000 requests a second to three pods, a cache and a database that carries 400."""
+    folder.mkdir()
+    web = application("web", "a")
+    web[0]["spec"]["replicas"] = 3
+    cluster = saved(folder, "c.json", *map(node, "abc"), *web, *application("cache", "b"), *application("db", "c"))
+    retries = {"retries": {"attempts": 3, "jitter": 0.5, **CHOSEN}} if troubled else {}
+    steps = ["door", "shop/web", "shop/cache", "shop/db"]
+    model = own(
+        folder,
+        "Model",
+        "model.json",
+        edges=[{"name": "door", "nodes": ["a"], **CHOSEN}],
+        populations=[{"name": "all", **EAST, "edge": "a", "rate": 1000, **retries, **CHOSEN}],
+        paths=[path("page", steps, callers={"shop/db": "shop/web"}, patience="2s")],
+        stations=[
+            {"step": "door", "serviceTime": "200us", "servers": 8, **CHOSEN},
+            {"step": "shop/web", "serviceTime": "5ms", "servers": 16, **CHOSEN},
+            {"step": "shop/db", "serviceTime": "20ms", "servers": 8, "places": 400, **CHOSEN},
+            {"step": "*", "serviceTime": "200us", "hitRatio": 0.9, "passedOver": True, "pages": 10_000, **CHOSEN},
+        ],
+    )
+    faults = [
+        {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["web"]}, "at": "10m"},
+        {"kind": "PodChaos", "action": "pod-kill", "selector": {"workloads": ["cache"]}, "at": "30m"},
+    ]
+    return [cluster, model, own(folder, "Scenario", "s.json", horizon="1h", faults=faults if troubled else [])]
+
+
+def test_an_hour_with_a_rollout_a_cold_cache_and_retries(benchmark: BenchmarkFixture, tmp_path: Path) -> None:
+    calm, troubled = (player(hour(tmp_path / str(is_so), troubled=is_so)) for is_so in (False, True))
+    tally = benchmark.pedantic(troubled, rounds=1, warmup_rounds=1).tally
+    assert tally.attempts.sum() > tally.sent.sum() + 10_000
+    calm_s, troubled_s = best_s(calm, troubled)
+    benchmark.extra_info["times_the_calm_hour"] = round(troubled_s / calm_s, 2)
