@@ -189,3 +189,17 @@ def test_each_pod_lets_its_rate_pass_from_each_address(tmp_path: Path, clients: 
     found = row(played(tmp_path, [FRONT], limited, populations=users(rate=100, clients=clients)), "paths")
     assert found["answered"] == pytest.approx(2 * addresses * (5 * 600 + 25), rel=0.002)
     assert found["rate_limited"] == found["sent"] - found["answered"]
+
+
+# ---- the limit of the database ---------------------------------------------------------------------------------------
+
+
+def test_a_pod_that_gets_no_connection_fails_its_calls(tmp_path: Path) -> None:
+    """Two pods keep all four connections, though they hardly use them; a third gets none."""
+    more = {"kind": "Operation", "action": "scale", "selector": {"workloads": ["default/Deployment/front"]}}
+    bounded, faults = (
+        station(BACK, "1ms", pool=2, maxConnections=4),
+        [more | {"parameters": {"replicas": 3}, "at": "1s"}],
+    )
+    found = list(played(tmp_path, [FRONT, BACK], bounded, populations=users(rate=50), faults=faults)["paths"].rows())
+    assert sum(one["full"] for one in found) / sum(one["sent"] for one in found) == pytest.approx(1 / 3, abs=0.02)

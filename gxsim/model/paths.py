@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from gxsim.kernels.disruption import FINISHED, LOST, RESTARTED, RESUMED
 from gxsim.kernels.service_times import DISTRIBUTIONS
@@ -10,6 +11,7 @@ from gxsim.model.fields import FOR_READERS, MOST_SERVERS, spec
 from gxsim.model.limits import RAISE, TIMES
 
 DAY_S = 86_400.0
+USER = -1  # the caller of a path's first step
 MOST_RETRIES = 10_000 * TIMES  # of one call: each is played
 MOST_VISITS = 1000  # of one request
 MOST_POOL = 100_000  # connections of one pod, which has 65 535 ports towards one address
@@ -32,6 +34,15 @@ class Parallel:
         count = len(self.steps)
         found = (i for i in range(1, len(steps)) if count and tuple(steps[i : i + count]) == self.steps)
         return next(found, None)
+
+
+class Call(NamedTuple):
+    """*step* is called by the call at position *caller*, perhaps *together* with others, of which one *is_first*."""
+
+    step: str
+    caller: int
+    together: Parallel | None = None
+    is_first: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,6 +92,27 @@ class Path:
             if parallel.first_in(self.steps) is None:
                 problem = f"{', '.join(parallel.steps)} do not follow each other after the path's first step"
                 raise ValueError(f"parallel: {problem}")
+
+    def calls(self) -> list[Call]:
+        """The steps as they are written; one that follows itself has the same caller, as do those in parallel."""
+        groups = {(one.first_in(self.steps) or 0) + n: one for one in self.parallel for n in range(len(one.steps))}
+        calls: list[Call] = []
+        for position, step in enumerate(self.steps):
+            group, before = groups.get(position), self.steps[:position]
+            is_first = group is not None and groups.get(position - 1) is not group
+            named = [earlier for earlier, other in enumerate(before) if other == self.callers.get(step)]
+            caller = named[-1] if named and (group is None or is_first) else position - 1
+            if caller in groups or (not named and before[-1:] == (step,)):
+                caller = calls[caller].caller
+            calls.append(Call(step, caller, group, is_first))
+        return calls
+
+    def times_called(self, position: int) -> int:
+        """How often ``repeats``, its own and those of its callers, make a request call the step at *position*."""
+        calls, count = self.calls(), 1
+        while position != USER:
+            count, position = count * self.repeats.get(calls[position].step, 1), calls[position].caller
+        return count
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -63,7 +63,7 @@ def visits_by_step(model: Model) -> dict[str, float]:
         firsts = ((parallel.first_in(path.steps) or 0, len(parallel.steps)) for parallel in path.parallel)
         together = {number for first, count in firsts for number in range(first, first + count)}
         for number, step in enumerate(path.steps):
-            visits[step] += reaching
+            visits[step] += reaching * path.times_called(number)
             if number not in together and (station := model.station_of(step)):
                 reaching *= 1 - station.hit_ratio
     return dict(visits)

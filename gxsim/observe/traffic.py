@@ -391,7 +391,7 @@ def station_table(traffic: Traffic) -> Table:
             if not visits[live].any():
                 rows += [NO_VISITS | calls | {"pods": int(live.sum())}] if unserved else []
                 continue
-            use = busy_s[live] / could_s[live]
+            use = busy_s[live] / np.maximum(could_s[live], np.finfo(float).tiny)
             rates = visits[live] / alive_s[live]
             theory = [
                 mean_wait(station.servers, arrival_rate=r, service_time_s=station.service_time_s, scv=station.scv)

@@ -1,34 +1,23 @@
 """The calls of one request in the order in which they are made: who makes each, and how often."""
 
-from collections.abc import Iterator, Mapping
-from typing import NamedTuple
+from collections.abc import Mapping
 
 from gxsim.dependencies.build import DNS_SERVICES
 from gxsim.dependencies.graph import service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.errors import ScenarioError
-from gxsim.model.paths import MOST_VISITS, Parallel, Path
+from gxsim.model.paths import MOST_VISITS, USER, Call, Path
 from gxsim.model.pod import PodTemplate
 
-USER = -1  # the caller of a path's first step
 # The resolv.conf of a pod that asks the cluster's DNS (generateSearchesForDNSClusterFirst and defaultDNSOptions in
 # pkg/kubelet/network/dns/dns.go). The node's own search domains follow these; no object tells them.
 NDOTS, SEARCHED = 5, ("{}.svc.cluster.local", "svc.cluster.local", "cluster.local")
 OWN_NDOTS = 1  # with dnsPolicy None: resolv.conf(5)
 
 
-class Call(NamedTuple):
-    """*step* is called by the call at position *caller*, perhaps *together* with others, of which one *is_first*."""
-
-    step: str
-    caller: int
-    together: Parallel | None = None
-    is_first: bool = False
-
-
 def calls_of(path: Path, health: Health) -> list[Call]:
     """The calls of *path*, each before those that it makes; raises ScenarioError where they are too many."""
-    listed, calls = list(_listed(path)), list[Call]()
+    listed, calls = path.calls(), list[Call]()
 
     def make(position: int, caller: int) -> None:
         call = listed[position]
@@ -46,21 +35,6 @@ def calls_of(path: Path, health: Health) -> list[Call]:
             "paths", f"{path.name}: lookup needs a step of the cluster's DNS, such as {DNS_SERVICES[0]}"
         )
     return calls
-
-
-def _listed(path: Path) -> Iterator[Call]:
-    """The steps as they are written; one that follows itself has the same caller, as do those in parallel."""
-    groups = {(one.first_in(path.steps) or 0) + n: one for one in path.parallel for n in range(len(one.steps))}
-    callers: list[int] = []
-    for position, step in enumerate(path.steps):
-        group, before = groups.get(position), path.steps[:position]
-        is_first = group is not None and groups.get(position - 1) is not group
-        named = [earlier for earlier, other in enumerate(before) if other == path.callers.get(step)]
-        caller = named[-1] if named and (group is None or is_first) else position - 1
-        if caller in groups or (not named and before[-1:] == (step,)):
-            caller = callers[caller]
-        callers.append(caller)
-        yield Call(step, caller, group, is_first)
 
 
 def _queries(path: Path, call: Call, listed: list[Call], health: Health) -> int:

@@ -27,10 +27,14 @@ def load_curve(
     for level in LEVELS:
         factor = level * saturation_rate / rate
         users = tuple(
-            dataclasses.replace(p, rate=p.rate * factor, clients=max(1, round(p.clients * factor)))
+            dataclasses.replace(
+                p, rate=p.rate * factor, clients=max(1, round(p.clients * factor)), users=math.ceil(p.users * factor)
+            )
             for p in model.populations
         )
         until_s = min(calm_s, REQUESTS_PER_LEVEL / (level * saturation_rate))
         scaled = dataclasses.replace(model, populations=users)
-        curve.append((rate * factor, run_traffic(scaled, timeline, Streams(seed), health=health, until_s=until_s)))
+        traffic = run_traffic(scaled, timeline, Streams(seed), health=health, until_s=until_s)
+        has_waiting = any(population.users for population in users)  # they send less as answers take longer
+        curve.append((traffic.tally.sent.sum() / until_s if has_waiting else rate * factor, traffic))
     return curve

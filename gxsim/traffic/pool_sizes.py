@@ -102,8 +102,7 @@ def callers_by_step(model: Model) -> Mapping[str, list[str]]:
     """The steps that are called, each with its callers; also those of paths without requests."""
     callers: dict[str, list[str]] = {}
     for path in model.paths:
-        for before, step in zip(path.steps, path.steps[1:], strict=False):
-            caller = path.callers.get(step, before)
+        for step, caller in ((call.step, path.steps[call.caller]) for call in path.calls()[1:]):
             if caller not in callers.setdefault(step, []):
                 callers[step].append(caller)
     return callers

@@ -15,11 +15,11 @@ from gxsim.dependencies.paths import looks_up
 from gxsim.errors import ScenarioError
 from gxsim.kernels.uptime import Windows
 from gxsim.model.model import Model
-from gxsim.model.paths import Path, Station
+from gxsim.model.paths import USER, Call, Path, Station
 from gxsim.model.users import Edge
 from gxsim.state.degradation import Degradation
 from gxsim.timeline import Timeline
-from gxsim.traffic.call_order import USER, Call, calls_of
+from gxsim.traffic.call_order import calls_of
 from gxsim.traffic.delays import node_delays, user_delays
 from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints
 from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of
@@ -72,10 +72,26 @@ class Stop:
             return np.full(len(self.endpoints.lanes.node), float(self.station.servers))
         return np.array([own[0][1] for own in self.cores], float)
 
+    @property
+    def over_time(self) -> Sequence[Cores] | None:
+        """(lanes,) the cores of each, or the connections that its pool gets, from when on; None where they stay."""
+        sizes, replicas = self.pool_sizes, self.endpoints.lanes
+        if sizes is None or not sizes.accepted.stated:
+            return self.cores
+        lives = (
+            (sizes.times_s >= begin_s) & (sizes.times_s < end_s)
+            for begin_s, end_s in zip(replicas.begin_s, replicas.end_s, strict=True)
+        )
+        return [
+            list(zip(sizes.times_s[life].tolist(), sizes.connections[life, replica].tolist(), strict=True))
+            for replica, life in enumerate(lives)
+        ]
+
     def could_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
         """(lanes,) seconds of service that each could do within the stretches of time from *begin_s* to *end_s*."""
         lanes = self.endpoints.lanes
-        steps = self.cores or [[(begin, cores)] for begin, cores in zip(lanes.begin_s, self.capacities, strict=True)]
+        fixed = [[(begin, servers)] for begin, servers in zip(lanes.begin_s, self.capacities, strict=True)]
+        steps = self.over_time or fixed
         found = np.zeros(len(lanes.node))
         for lane, own in enumerate(steps):
             times_s = [time_s for time_s, _ in own[1:]]

@@ -38,6 +38,7 @@ from gxsim.traffic.loop.structs import (
     World,
     blank,
 )
+from gxsim.traffic.processors import Cores
 from gxsim.traffic.routes import USER, Plan
 from gxsim.traffic.stages import Stage, stage_of
 from gxsim.traffic.tally import (
@@ -167,7 +168,7 @@ def _stop(plan: Plan, stage: Stage, tally: Tally, addresses: int) -> Stop:
         worked_s=tally.moved_s[number],
         unserved=tally.unserved[number],
     )
-    made.replicas = [_replica(stage, made, replica) for replica in range(replicas)]
+    made.replicas = [_replica(stage, made, *one) for one in enumerate(stop.over_time or [None] * replicas)]
     if station.upstream is not None and stop.edge is None:
         _add_balancers(plan, stage, made)
     return made
@@ -215,9 +216,9 @@ def _tries(station: Station) -> Tries | None:
     return None
 
 
-def _replica(stage: Stage, stop: Stop, number: int) -> Replica:
+def _replica(stage: Stage, stop: Stop, number: int, over_time: Cores | None) -> Replica:
     lanes, station = stage.stop.endpoints.lanes, stage.stop.station
-    servers, changes = _servers(stage, number)
+    servers, changes = _servers(stage, number, over_time)
     replica = Replica(
         number=number,
         node=int(lanes.node[number]),
@@ -242,10 +243,10 @@ def _replica(stage: Stage, stop: Stop, number: int) -> Replica:
     return replica
 
 
-def _servers(stage: Stage, replica: int) -> tuple[float, list[Change]]:
-    """The servers, or cores, with which *replica* begins, and what changes them."""
-    if stage.stop.cores is not None:
-        (_, first), *later = stage.stop.cores[replica]
+def _servers(stage: Stage, replica: int, over_time: Cores | None) -> tuple[float, list[Change]]:
+    """The servers, cores or connections with which *replica* begins, and what changes them."""
+    if over_time is not None:
+        (_, first), *later = over_time
         return first, [
             Change(time_s=at_s, until_s=at_s, servers=cores, work=structs.FINISHED, keeps_queue=True)
             for at_s, cores in later

@@ -12,7 +12,8 @@ def enter(world: World, call: Call, now_s: float) -> float:
     """Let *call* into its replica; returns when it is served or has failed, inf where the agenda will tell."""
     replica, stop = call.replica, call.step.stop
     call.arrived_s, call.begun_s, call.work_s = now_s, math.inf, call.service_s
-    if now_s > replica.end_s or (stop.places and replica.inside >= stop.places):
+    is_refused = stop.is_pool and replica.servers == 0  # the database accepts no connection of this pod
+    if now_s > replica.end_s or is_refused or (stop.places and replica.inside >= stop.places):
         call.cause = LOST if now_s > replica.end_s else FULL
         return now_s
     if stop.is_plain:
