@@ -452,6 +452,9 @@ def _service(service: Service) -> Object:
         "publishNotReadyAddresses": service.publish_not_ready_addresses,
         "sessionAffinity": service.session_affinity,
     }
+    spec |= {"externalTrafficPolicy": "Local"} if service.external_traffic_policy == "Local" else {}
+    spec |= {"internalTrafficPolicy": "Local"} if service.internal_traffic_policy == "Local" else {}
+    spec |= {"trafficDistribution": service.traffic_distribution} if service.traffic_distribution else {}
     spec |= {"clusterIP": "None"} if service.headless else {}
     return {**_object("v1", "Service", service.name, service.namespace), "spec": spec}
 

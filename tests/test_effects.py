@@ -19,7 +19,7 @@ from mypy.types import AnyType, Instance, UnionType, get_proper_type
 import gxsim
 from gxsim.engine.fault_kinds import FAULTS
 from gxsim.loader import kubernetes
-from gxsim.loader.not_modelled import unmodelled_parts
+from gxsim.loader.not_modelled import IN_GRAPH, unmodelled_parts
 from gxsim.loader.objects import cluster
 from gxsim.model.cluster import Cluster
 from gxsim.model.control_plane import POD_BACKOFF
@@ -166,9 +166,9 @@ def test_parameters_of_faults_without_effect_are_listed_wherever_the_scenario_is
 @pytest.mark.parametrize(
     ("spec", "named"),
     [
-        ({"externalTrafficPolicy": "Local"}, "externalTrafficPolicy Local"),
-        ({"internalTrafficPolicy": "Local"}, "internalTrafficPolicy Local"),
-        ({"trafficDistribution": "PreferClose"}, "trafficDistribution PreferClose"),
+        ({"externalTrafficPolicy": "Local"}, f"externalTrafficPolicy Local {IN_GRAPH}"),
+        ({"internalTrafficPolicy": "Local"}, f"internalTrafficPolicy Local {IN_GRAPH}"),
+        ({"trafficDistribution": "PreferClose"}, f"trafficDistribution PreferClose {IN_GRAPH}"),
         ({"externalTrafficPolicy": "Cluster", "internalTrafficPolicy": "Cluster"}, None),
     ],
 )

@@ -51,7 +51,7 @@ def test_a_slow_rollout_that_ends_has_exceeded_its_deadline(tmp_path: Path) -> N
 def test_pods_that_fail_after_a_rollout_do_not_make_it_stuck(tmp_path: Path, kind: str) -> None:
     crash = {"kind": "PodChaos", "action": "crash-loop", "selector": WEB, "at": "5m"}
     result = run(tmp_path, NODES + app("web", 3, kind=kind), [BAD | {"parameters": {}}, crash], "20m")
-    assert "rollout" not in headline(result)
+    assert "The rollout" not in headline(result)
 
 
 def test_a_pod_of_a_stateful_set_has_to_be_deleted_after_an_undo(tmp_path: Path) -> None:

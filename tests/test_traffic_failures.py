@@ -219,7 +219,7 @@ def test_a_stop_is_not_averaged_with_a_time_in_which_a_replica_is_missing(tmp_pa
 
 def test_an_outage_that_is_a_stop_as_a_whole_keeps_its_name(tmp_path: Path) -> None:
     rows = phases(small_world(tmp_path, faults=[scale("default/Deployment/front", 0, "100s")]))
-    assert list(rows) == ["before", "outage"]
+    assert list(rows) == ["before", "undetected", "outage"]
 
 
 def test_the_rate_of_requests_is_named_beside_the_figures(tmp_path: Path) -> None:

@@ -505,7 +505,7 @@ def test_held_servers_are_busy_while_they_wait(tmp_path: Path) -> None:
 @pytest.mark.parametrize("kind", [{}, {"cpuBound": True}, {"holds": True}, {"upstream": {"source": "chosen"}}])
 def test_no_pod_is_busier_than_it_can_be_however_late_it_serves_what_was_sent(tmp_path: Path, kind: dict) -> None:
     """Twice as much as pods can do: requests of one stretch of time are served in later ones, and after the end."""
-    stations = front(serviceTime="40ms", servers=1, **kind)
+    stations = front(serviceTime="40ms", servers=1, endpointDelay="0s", **kind)
     case = small_world(tmp_path, stations=stations, limits={"cpu": "1"}, loss=("one", "200s", "100s"))
     result = simulate(case)
     traffic = run_traffic(case.model, result.timeline, Streams(1))

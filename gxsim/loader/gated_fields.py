@@ -94,7 +94,10 @@ def _without_unmodelled(cluster: Cluster, model: Model, documents: Sequence[Docu
     if not dropped:
         return cluster
     unmodelled = tuple(entry for entry in cluster.unmodelled if entry.note not in dropped)
-    return replace(cluster, unmodelled=unmodelled, notes=tuple(dropped.get(note, note) for note in cluster.notes))
+    undistributed = {e.name for e in cluster.unmodelled if e.note in dropped and e.kind == "Service"}
+    services = tuple(replace(s, traffic_distribution="") if s.key in undistributed else s for s in cluster.services)
+    notes = tuple(dropped.get(note, note) for note in cluster.notes)
+    return replace(cluster, services=services, unmodelled=unmodelled, notes=notes)
 
 
 def _stored_templates(cluster: Cluster) -> Iterator[PodTemplate]:

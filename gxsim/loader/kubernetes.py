@@ -562,6 +562,9 @@ class ServiceSpec(Fields):
     ports: list[ServicePort] | None = None
     publish_not_ready_addresses: bool | None = None
     external_name: str | None = None
+    external_traffic_policy: str | None = None
+    internal_traffic_policy: str | None = None
+    traffic_distribution: str | None = None
     session_affinity: str = DEFAULTS["ServiceSpec"]["sessionAffinity"]
 
 

@@ -117,6 +117,9 @@ def _unfollowed_fields(before: Cluster, after: Cluster, peers: Container[str]) -
             "other pods behind a peer of a ledger": new.key in peers and new.beside(old).live is not None,
             "another sessionAffinity": old.session_affinity != new.session_affinity,
             "another publishNotReadyAddresses": old.publish_not_ready_addresses != new.publish_not_ready_addresses,
+            "another externalTrafficPolicy": old.external_traffic_policy != new.external_traffic_policy,
+            "another internalTrafficPolicy": old.internal_traffic_policy != new.internal_traffic_policy,
+            "another trafficDistribution": old.traffic_distribution != new.traffic_distribution,
         }
         yield from ((new.source, f"Service {new.key}", what) for what, differs in changes.items() if differs)
 

@@ -11,6 +11,7 @@ Object = Mapping[str, Any]
 JOB_CONTROLLER = "kubernetes.io/job-controller"  # JobControllerName in k8s.io/api batch/v1/types.go
 NODE_PORTS = range(30_000, 32_768)  # DefaultServiceNodePortRange in kubernetes pkg/kubeapiserver/options/options.go
 NO_SOURCE = "whether the dataSource of its volume exists, without which it gets none"
+IN_GRAPH = "in the dependency graph; only the requests of paths follow it"
 TOPOLOGY_MODES = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints")
 # EnforceLevelLabel in k8s.io/pod-security-admission api/constants.go, and the levels that refuse any pod.
 ENFORCE, ENFORCED_LEVELS = "pod-security.kubernetes.io/enforce", ("baseline", "restricted")
@@ -66,16 +67,21 @@ def _restricts(policy: Object) -> bool:
     return any({} not in (policy.get(direction.lower()) or ()) for direction in directions)
 
 
+def has_topology_mode(annotations: Object) -> bool:
+    """Whether a Service asks for topology aware routing, which comes before its trafficDistribution."""
+    return any(str(annotations.get(name)).lower() == "auto" for name in TOPOLOGY_MODES)
+
+
 def _of_service(spec: Object, annotations: Object) -> Iterator[str]:
-    """What is not followed of a Service."""
+    """What is not followed of a Service; requests follow its traffic policies, the dependency graph does not."""
     if spec.get("externalTrafficPolicy") == "Local":
-        yield "externalTrafficPolicy Local: only nodes with one of its pods take requests from outside"
+        yield f"externalTrafficPolicy Local {IN_GRAPH}"
     if spec.get("internalTrafficPolicy") == "Local":
-        yield "internalTrafficPolicy Local: callers reach only pods on their own node"
-    if spec.get("trafficDistribution"):
-        yield f"trafficDistribution {spec['trafficDistribution']}: callers prefer pods that are near"
-    elif any(str(annotations.get(name)).lower() == "auto" for name in TOPOLOGY_MODES):
+        yield f"internalTrafficPolicy Local {IN_GRAPH}"
+    if has_topology_mode(annotations):
         yield "topology-mode Auto: callers prefer pods of their own zone"
+    elif spec.get("trafficDistribution"):
+        yield f"trafficDistribution {spec['trafficDistribution']} {IN_GRAPH}"
     if spec.get("loadBalancerSourceRanges"):
         yield "loadBalancerSourceRanges: the load balancer refuses other clients"
 

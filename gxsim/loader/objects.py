@@ -15,7 +15,7 @@ from gxsim.loader.denials import denial_of
 from gxsim.loader.endpoints import api_server_addresses, with_endpoints, written_endpoints
 from gxsim.loader.jobs import job_progress, job_rules
 from gxsim.loader.kubernetes import fields_of
-from gxsim.loader.not_modelled import unmodelled_parts
+from gxsim.loader.not_modelled import has_topology_mode, unmodelled_parts
 from gxsim.loader.pod_fields import unmodelled_fields
 from gxsim.loader.pods import (
     amounts,
@@ -335,6 +335,9 @@ def service(obj: Object, source: str = "") -> Service:
         ),
         publish_not_ready_addresses=bool(spec.publish_not_ready_addresses),
         session_affinity=spec.session_affinity,
+        external_traffic_policy=spec.external_traffic_policy or "Cluster",
+        internal_traffic_policy=spec.internal_traffic_policy or "Cluster",
+        traffic_distribution="" if has_topology_mode(metadata.annotations or {}) else spec.traffic_distribution or "",
         external_name=(spec.external_name or "") if spec.type == "ExternalName" else "",
         owner=owner_reference(metadata),
         source=source,

@@ -41,7 +41,7 @@ from gxsim.model.selectors import LabelSelector, Requirement
 Object = Mapping[str, Any]
 MIRROR = "kubernetes.io/config.mirror"  # annotation of a static pod's mirror (pkg/kubelet/types/pod_update.go)
 WRITTEN = "written"  # beside the spec of a pod or template that the loader has admitted: that spec before
-SLEEP = re.compile(r"\bsleep\s+(\d+(?:\.\d+)?)\s*$")
+SLEEP = re.compile(r"(?<!\bdo )\bsleep\s+(\d+(?:\.\d+)?)s?\s*(?:$|&&|;(?!\s*done\b))")  # not in a loop
 
 
 def pod(obj: Object, source: str = "") -> Pod:
@@ -349,7 +349,7 @@ def _probe(probe: kubernetes.Probe | None) -> Probe | None:
 
 
 def _pre_stop_s(hook: kubernetes.Hook | None) -> float:
-    """What a preStop hook takes: a sleep, by itself or as the last word of a command; anything else is over at once."""
+    """What a preStop hook takes: a sleep, by itself or among commands; anything else is over at once."""
     if hook is None:
         return 0.0
     if hook.sleep:

@@ -388,7 +388,8 @@ RULES = (
         name="traffic distribution",
         since=(31, 0),
         status=NOT_SIMULATED,
-        effect="callers of a Service with trafficDistribution prefer pods of their zone, from v1.34 also of their node",
+        effect="callers of a Service with trafficDistribution prefer pods of their zone, from v1.34 also of their node"
+        " (requests follow it, the dependency graph does not)",
         source=_gate("ServiceTrafficDistribution and PreferSameTrafficDistribution"),
         fields=("trafficDistribution ",),
     ),

@@ -233,6 +233,9 @@ class Service:
     ports: tuple[ServicePort, ...] = ()
     publish_not_ready_addresses: bool = False
     session_affinity: str = "None"
+    external_traffic_policy: str = "Cluster"
+    internal_traffic_policy: str = "Cluster"
+    traffic_distribution: str = ""
     external_name: str = ""
     owner: OwnerReference | None = None
     live: "Service | None" = None

@@ -9,7 +9,7 @@ from gxsim.model.fields import FOR_READERS, spec
 from gxsim.model.ledger import Ledger
 from gxsim.model.needs import Need
 from gxsim.model.node import Node
-from gxsim.model.paths import Path, Station
+from gxsim.model.paths import Callers, Path, Station
 from gxsim.model.release import Release
 from gxsim.model.storage import Backup, Growth, HostGrowth, SampleStore, StorageStatement, Store
 from gxsim.model.users import Dns, Edge, Population
@@ -260,6 +260,7 @@ class Model:
     populations: tuple[Population, ...] = spec((), doc="Users by region")
     paths: tuple[Path, ...] = spec((), doc="Request paths")
     stations: tuple[Station, ...] = spec((), doc="What a visit costs at each step; the first that matches holds")
+    callers: Callers = spec(doc="When callers know of changes to endpoints", factory=Callers)
     ledgers: tuple[Ledger, ...] = spec((), doc="The way of a write through the blockchain")
     growth: tuple[Growth, ...] = spec((), doc="How volumes grow")
     host_growth: tuple[HostGrowth, ...] = spec((), doc="What is on nodes' disks outside volumes")

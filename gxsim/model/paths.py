@@ -249,6 +249,12 @@ class Station:
     connections: int = spec(
         0, doc="Connections that each calling node keeps open; 0: each visit picks a pod", ge=0, le=MOST_SERVERS
     )
+    endpoint_delay_s: float | None = spec(
+        None, doc="Until its callers know that an endpoint has come or gone; absent: as `callers` says", ge=0, le=DAY_S
+    )
+    accepts_while_stopping: bool = spec(
+        False, doc="Whether a pod takes new connections until it ends; else it refuses them from SIGTERM on"
+    )
     request_bytes: int = spec(1_000, doc="Size of a request, for faults that limit the bandwidth", ge=0, small=True)
     answer_bytes: int = spec(10_000, doc="Size of an answer, for faults that limit the bandwidth", ge=0, small=True)
     changes: tuple[StationChange, ...] = spec((), doc="Pauses, other numbers of servers, and crashes of its pods")
@@ -279,3 +285,23 @@ class Station:
             raise ValueError(f"places: are not modelled together with {names[0]}; leave one of them out")
         if self.upstream is not None and (self.connections or self.balancing != "random"):
             raise ValueError("upstream: balances itself; leave balancing and connections out")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Callers:
+    """How long after the control plane callers know that an endpoint has come or gone.
+
+    kube-proxy writes its rules at most once a second (minSyncPeriod), and the workers of ingress-nginx read endpoints
+    once a second (BACKENDS_SYNC_INTERVAL in balancer.lua). CoreDNS answers with a TTL of 5 s (defaultTTL in
+    plugin/kubernetes) unless its Corefile has `ttl`, as kubeadm's does with 30 s.
+    """
+
+    endpoint_delay_s: float = spec(1.0, doc="For kube-proxy and ingress controllers", ge=0, le=DAY_S)
+    headless_delay_s: float = spec(5.0, doc="For callers of a headless Service: the TTL of its name", ge=0, le=DAY_S)
+    source: str = spec("", doc="Where the values come from")
+
+    def delay_s(self, station: Station, *, headless: bool) -> float:
+        """The delay of the callers of a Service with *station*."""
+        if station.endpoint_delay_s is not None:
+            return station.endpoint_delay_s
+        return self.headless_delay_s if headless else self.endpoint_delay_s

@@ -46,6 +46,20 @@ class Dns:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class HealthCheck:
+    """A load balancer checks nodes, and sends the users of one that fails to the nearest one that passes.
+
+    A node fails while it is down, and while it has no ready pod of a Service with externalTrafficPolicy Local that the
+    edge calls (healthCheckNodePort). Defaults are those of Google Cloud's load balancers for Services
+    (gceHcCheckIntervalSeconds and the thresholds beside it in kubernetes/cloud-provider-gce).
+    """
+
+    interval_s: float = spec(8.0, doc="Period of the checks, from the start of the run on", gt=0)
+    failures: int = spec(3, doc="Checks in a row that must fail until a node gets no requests", ge=1)
+    successes: int = spec(1, doc="Checks in a row that must pass until it gets them again", ge=1)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Edge:
     """A reverse proxy on some nodes, outside Kubernetes, that forwards to NodePorts of its own node."""
 
@@ -54,6 +68,9 @@ class Edge:
     rate_limit: float | None = spec(None, doc="Requests per second and client address; absent: no limit", gt=0)
     burst: int = spec(0, doc="Requests above the rate that may wait, as in nginx's limit_req", ge=0)
     delay: int = spec(0, doc="Requests of the burst that pass at once; all of them: nginx's nodelay", ge=0)
+    health_check: HealthCheck | None = spec(
+        None, doc="Checks of a load balancer in front of these nodes; absent: users stay with the node that DNS answers"
+    )
     source: str = spec(doc="Where the values come from")
 
     def __post_init__(self) -> None:

@@ -46,6 +46,17 @@ class RunTimes:
     run_s: dict[int, float] = field(default_factory=dict)
 
 
+@dataclass(slots=True)
+class StopSignals:
+    """When the kubelet tells the containers of deleted pods to stop, after preStop; a record of the state."""
+
+    signal_s: dict[int, float] = field(default_factory=dict)
+
+    def send(self, pod: int, at_s: float) -> None:
+        """Take note of a signal; the first one counts."""
+        self.signal_s[pod] = min(at_s, self.signal_s.get(pod, math.inf))
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timing:
     """Durations of the pods of one template, and its probes."""
@@ -66,10 +77,14 @@ class Timing:
     ranges_s: Mapping[str, tuple[float, float]]  # of the durations that vary, which are their means until drawn
     stated: PodTiming  # what the Model says of such pods
 
+    def signalled_after_s(self, grace_s: float) -> float:
+        """From a deletion with *grace_s* to SIGTERM: preStop hooks run until the grace is over at most."""
+        return min(self.pre_stop_s, grace_s)
+
     def stops_after_s(self, grace_s: float) -> float:
         """From a deletion with *grace_s* to the end: preStop hooks, then the signal, then what is left of the grace."""
         left_s = max(grace_s - self.pre_stop_s, self.minimum_grace_s)
-        return min(self.pre_stop_s, grace_s) + min(self.stop_s, left_s)
+        return self.signalled_after_s(grace_s) + min(self.stop_s, left_s)
 
     def hangs_for_s(self, grace_s: float) -> float:
         """The same for an application that hangs: it heeds no signal and is killed when the grace is over."""

@@ -18,7 +18,7 @@ from gxsim.controllers.informer import TOLERANCE_S, Informer, Log, tick_s
 from gxsim.controllers.lease import Leases
 from gxsim.controllers.phases import Phases
 from gxsim.model.control_plane import Kubelet as Parameters
-from gxsim.nodes.durations import Timing, Timings
+from gxsim.nodes.durations import StopSignals, Timing, Timings
 from gxsim.nodes.exit_codes import own_exit_code, stop_exit_code
 from gxsim.nodes.image_pulls import ImagePulls, Images
 from gxsim.nodes.probes import Failure, Run, begun_s, hanging, passing_s, starting, unready_s
@@ -328,6 +328,7 @@ class Kubelet:
             return math.inf  # a finalizer, or a volume that cannot be unmounted, kept it in the snapshot
         if deleted_s >= 0 and _has_no_container(state, pod):
             return max(deleted_s, resumed_s, seen_s)
+        state.records.take(StopSignals).send(pod, max(deleted_s, resumed_s) + timing.signalled_after_s(grace_s))
         stops_s = max(deleted_s, resumed_s) + timing.stops_after_s(grace_s)
         return stops_s if stops_s >= seen_s else max(seen_s, deleted_s + timing.hangs_for_s(grace_s))
 

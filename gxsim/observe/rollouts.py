@@ -1,7 +1,8 @@
-"""Rollouts that do not go on: at the end of a run, or until an undo or another template."""
+"""Pods that rollouts replace; rollouts that do not go on, at the end of a run or until an undo or another template."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from functools import cache, partial
 from typing import NamedTuple
 
 import numpy as np
@@ -42,6 +43,21 @@ class Stall(NamedTuple):
     why: str
     span_s: tuple[float, float] | None = None
     deadline_s: float | None = None
+
+
+def replaced_pods(state: ClusterState) -> list[int]:
+    """Pods that a rollout deleted during the run: a pod of another revision was there by then, or was the next one."""
+    root, replaced = roots(state), []
+    is_deleted = (state.pod_deleted_s >= 0) & (state.pod_grace_s > 0) & ~state.details.pod_disrupted[: len(root)]
+    revision = cache(partial(revision_of, state))
+    for pod in np.flatnonzero(is_deleted & (root != NO_OWNER)).tolist():
+        if state.owners[root[pod]].kind not in ("Deployment", *LABELLED):
+            continue
+        later = pod + 1 + np.flatnonzero(root[pod + 1 :] == root[pod])
+        by_then = np.count_nonzero(state.pod_created_s[later] < state.pod_deleted_s[pod])
+        if any(revision(other) != revision(pod) for other in later[by_then::-1].tolist()):
+            replaced.append(pod)
+    return replaced
 
 
 def stalled_rollouts(timeline: Timeline) -> list[Stall]:

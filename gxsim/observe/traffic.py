@@ -16,6 +16,7 @@ from gxsim.observe.caches import cache_table
 from gxsim.observe.growing_queues import GrowingQueue, growing_queue_table, growing_queues, in_endless_queues
 from gxsim.observe.replica_sums import replica_sums, work_done_s
 from gxsim.observe.saturation import saturation_table
+from gxsim.observe.stopping_pods import caller_tables
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import CPU, ClusterState
 from gxsim.traffic.phases import IN_ORDER, PHASES, PHASES_OF_USERS, with_stops
@@ -200,6 +201,7 @@ def tables_of(traffic: Traffic, state: ClusterState) -> list[Table]:
         curve_table(traffic),
         cache_table(traffic),
         *([growing_queue_table(traffic, queues)] if queues else []),
+        *caller_tables(traffic, state),
     ]
 
 

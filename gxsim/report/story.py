@@ -15,7 +15,7 @@ from gxsim.observe.expectations import Verdict
 from gxsim.observe.jobs import run_time_assumption
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_figure
-from gxsim.observe.rollouts import Stall, stalled_rollouts
+from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
 from gxsim.observe.table import Table
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
@@ -25,7 +25,9 @@ from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sen
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.saturation import capacity_sentences
 from gxsim.report.scalings import scaling_sentences
+from gxsim.report.stopping_pods import caller_sentences
 from gxsim.report.words import counted, duration, listed, time_of_day
+from gxsim.state import workload_of
 from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
@@ -43,11 +45,16 @@ PAST = {
 
 def headline(result: Result) -> str:
     """What the run never came to, if anything; then two sentences: what was lost, and what that meant."""
-    tables, start_s = result.tables, result.case.scenario.clock_s
+    start_s = result.case.scenario.clock_s
+    replaced, tables = _without_rollouts(result)
     if not len(tables["node_losses"]) and not len(tables["pods"]):
         has_unready = any(tables["services"].columns["none_s"]) and len(tables["failing"]) > 0
-        meant = [_services(result) if has_unready else "", _dependents(tables), _short(tables)]
-        lost = "No node is lost and no pod stops answering."
+        meant = [
+            _services(result) if has_unready or len(result.tables["pods"]) else "",
+            _dependents(tables),
+            _short(tables),
+        ]
+        lost = "No node and no pod is lost." if replaced else "No node is lost and no pod stops answering."
     else:
         meant = [_quorum(tables), _services(result), _dependents(tables), _pods(tables), _short(tables)]
         lost = _lost(tables, start_s)
@@ -70,11 +77,39 @@ def headline(result: Result) -> str:
             *scaling_sentences(tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}"),
             *_skewed(tables),
             *job_sentences(tables, start_s),
+            *_rollouts(replaced),
             lost,
             *_sentence([part for part in meant if part]),
+            *caller_sentences(tables),
             *filter(None, [only_in_other_runs(tables.get("ranges"))]),
         ]
     )
+
+
+def _without_rollouts(result: Result) -> tuple[Counter[str], Tables]:
+    """How many pods rollouts replaced, by workload, and the tables without those among the pods that were lost.
+
+    A pod in whose place none answers in the end stays among the lost.
+    """
+    state, fates = result.state, result.tables["pods"]
+    replaced = {
+        (state.pod_key(pod), round(float(state.pod_deleted_s[pod]), 3)): workload_of(state, pod)
+        for pod in replaced_pods(state)
+    }
+    lost = []
+    for fate in fates.rows():
+        key = (key_of_pod(fate), round(fate["lost_s"], 3))
+        if key not in replaced or (fate["serving_s"] is None and fate["outcome"] != "no longer wanted"):
+            lost.append(fate)
+            replaced.pop(key, None)
+    return Counter(replaced.values()), {**result.tables, "pods": fates.schema.table(lost)}
+
+
+def _rollouts(replaced: Counter[str]) -> list[str]:
+    if not replaced:
+        return []
+    pods, names = counted(replaced.total(), "pod"), listed(list(replaced), MOST_NAMED)
+    return [f"Rollouts replace {pods} of {names}." if len(replaced) > 1 else f"A rollout replaces {pods} of {names}."]
 
 
 def _range(tables: Tables, kind: str, name: str, measure: str) -> str:

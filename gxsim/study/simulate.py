@@ -43,7 +43,7 @@ ASSUMPTIONS = (
     "message by message, so their gaps stand among the write gaps, and a member that is cut off runs on and may "
     "believe that it leads; the API server is taken to follow the quorum, not the election.",
     "An endpoint is dead from the moment its node or its containers stop, and answers again once its application has "
-    "started up and it is believed ready; kube-proxy's own delay is not added.",
+    "started up and it is believed ready.",
     "A pod uses what the model states or a snapshot measured; only autoscalers see it follow the load. Without "
     "either, memory that runs short counts what the pod requests; its containers share one limit, the sum of theirs.",
 )

@@ -11,7 +11,7 @@ from gxsim.model.rates import changes_s, profile_changes_s, rates, recorded_s
 from gxsim.model.users import Edge, Population
 from gxsim.rng import Streams
 from gxsim.timeline import Timeline
-from gxsim.traffic.dns import answers, resolved
+from gxsim.traffic.dns import answers, cached_name, resolved
 from gxsim.traffic.routes import Plan
 
 BLOCK = 16_384  # requests that are drawn together, about: whatever the pieces of time, a block is the same
@@ -36,14 +36,14 @@ class Source:
     def __init__(self, plan: Plan, timeline: Timeline, population: int, clock_s: float, streams: Streams):
         self.noun: Population = plan.model.populations[population]
         self.number, self.populations = population, len(plan.model.populations)
-        self.answers = answers(plan, timeline, population)
+        self.answers = answers(plan, population)
         self.clock_s = clock_s
         name = f"traffic/users/{self.noun.name}"
         self.rng = streams.take(name)
         self.salt = salt_of(streams.take(f"{name}/clients"))
         caches = streams.take(f"{name}/caches")
         self.phases = caches.random(self.noun.clients)
-        dns = plan.model.dns
+        dns = cached_name(plan, population)
         self.ttl_s = np.full(self.noun.clients, dns.ttl_s if dns else 0.0)
         if dns is not None and dns.overstaying:
             self.ttl_s[caches.random(self.noun.clients) < dns.overstaying] = max(dns.ttl_s, dns.overstay_s)

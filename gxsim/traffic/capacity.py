@@ -10,8 +10,9 @@ from functools import cache
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.traffic.dns import first_entries
 from gxsim.traffic.endpoints import Endpoints
-from gxsim.traffic.routes import USER, Plan, Route, Stop
+from gxsim.traffic.routes import USER, Plan, Route, Stop, found_from
 
 NO_NODE = -1
 SERVERS, CPU, POOL, MAX_CONNECTIONS = LIMITS = ("servers", "CPU", "pool", "max connections")
@@ -245,10 +246,10 @@ class _CallTree:
         """(populations,) the node that each sends to: in place of a lost one the nearest that takes requests."""
         plan, lost, edge = self.plan, self.situation.lost, self.stops[0].edge
         hosts = np.arange(len(plan.node_names)) if edge is None else np.flatnonzero(self.stops[0].column >= 0)
-        hosts = hosts[hosts != lost]
+        hosts, entry = hosts[hosts != lost], first_entries(plan)
         if len(hosts) == 0:
-            return plan.entry
-        return np.where(plan.entry == lost, hosts[np.argmin(plan.user_s[:, hosts], axis=1)], plan.entry)
+            return entry
+        return np.where(entry == lost, hosts[np.argmin(plan.user_s[:, hosts], axis=1)], entry)
 
     def _call_steps(self, caller: int, parent: int, asking: NDArray) -> tuple[NDArray, NDArray]:
         """Let the share *asking* (replicas,) of the visits of *caller* call the steps that *parent* calls.
@@ -308,7 +309,7 @@ class _CallTree:
         key, known = (self.number, step, node), self.situation.endpoints
         if key not in known:
             stop = self.stops[step]
-            endpoints = stop.endpoints.seen_from(node)
+            endpoints = found_from(self.plan, self.route, step, node)
             epoch = _epoch(endpoints, self.situation.time_s)
             targets = endpoints.target[epoch, : endpoints.count[epoch]]
             if stop.edge is not None and stop.column[node] >= 0:

@@ -7,22 +7,25 @@ from numpy.typing import NDArray
 
 from gxsim.kernels.intervals import at
 from gxsim.model.users import Dns
-from gxsim.timeline import Timeline
+from gxsim.traffic.load_balancers import balanced, load_balancer_of
 from gxsim.traffic.routes import Plan
 
 
-def answers(plan: Plan, timeline: Timeline, population: int) -> tuple[NDArray, NDArray]:
+def answers(plan: Plan, population: int) -> tuple[NDArray, NDArray]:
     """(changes,) times and nodes of what the name servers answer this population.
 
     While its own node is down the answer becomes the nearest edge that is up, and goes back the same way; where nobody
-    looks, it never changes. A population has one answer (geo policy).
+    looks, it never changes. A population has one answer (geo policy). Behind a load balancer it is the node to
+    which that sends.
     """
+    if balancer := load_balancer_of(plan, population):
+        return balanced(plan, balancer, population)
     own = int(plan.entry[population])
     dns = plan.model.dns
     if dns is None or not changes(dns):
         return np.array([-np.inf]), np.array([own])
     edges = {name for edge in plan.model.edges for name in edge.nodes}
-    hosts = np.array([i for i, name in enumerate(timeline.node_names) if name in edges or i == own])
+    hosts = np.array([i for i, name in enumerate(plan.node_names) if name in edges or i == own])
     nearest_first = hosts[np.argsort(plan.user_s[population, hosts], kind="stable")]
     times_s, nodes = [-np.inf], [own]
     for time_s, down in zip(plan.down_s.tolist(), plan.down, strict=True):
@@ -32,6 +35,20 @@ def answers(plan: Plan, timeline: Timeline, population: int) -> tuple[NDArray, N
         times_s.append(changed_s(dns, time_s))
         nodes.append(own if not down[own] or len(up) == 0 else int(up[0]))
     return np.array(times_s), np.array(nodes)
+
+
+def first_entries(plan: Plan) -> NDArray:
+    """(populations,) the node that each sends to at the start."""
+    entry = plan.entry.copy()
+    for population in range(len(entry)):
+        if balancer := load_balancer_of(plan, population):
+            entry[population] = balanced(plan, balancer, population)[1][0]
+    return entry
+
+
+def cached_name(plan: Plan, population: int) -> Dns | None:
+    """The name whose answers the clients of *population* cache; none behind a load balancer, whose address stays."""
+    return None if load_balancer_of(plan, population) else plan.model.dns
 
 
 def changes(dns: Dns) -> bool:

@@ -1,4 +1,4 @@
-"""Who answers behind a step, over time: endpoints as the control plane believes them, pods as they truly are.
+"""Who answers behind a step, over time: endpoints as callers know them, pods as they truly are.
 
 A lane is one life of a pod (or of an edge's host): from when it begins to answer until it stops. What is in it when it
 ends is lost with it, and the next life begins empty.
@@ -12,10 +12,12 @@ from numpy.typing import NDArray
 from gxsim.kernels.intervals import runs
 from gxsim.model.cluster import Service
 from gxsim.model.users import Edge
+from gxsim.nodes.durations import StopSignals
 from gxsim.state import ENDPOINT_READY, ENDPOINT_SERVING, NO_ENDPOINT
 from gxsim.state.degradation import OUTSIDE
 from gxsim.state.selection import members_of
 from gxsim.timeline import Timeline
+from gxsim.traffic.kube_proxy import ANYWHERE, Slices, alike, policy_of, usable, zones_of
 from gxsim.traffic.partitions import Side, away, cut_off, node_changes_s, sides
 
 # Instead of a lane: the pod is gone from a node that lives; packets go nowhere; there is no endpoint; the pod hangs.
@@ -44,7 +46,12 @@ class Endpoints:
     ``count`` (epochs,) endpoints are believed; ``target`` (epochs, most + 1) is the lane each leads to, or ``REFUSED``,
     ``SILENT`` or ``HANGING``; ``NOBODY`` in the columns after them. ``owner`` (epochs, most) are the pods in the same
     columns, and ``home`` (epochs, owners) the node of each pod. That is what the control plane's side finds; in a run
-    with partitions ``views`` has what callers on each side find.
+    with partitions, or where the ``policy`` prefers near pods, ``views`` has what callers on each node find.
+    ``outside`` is all that for callers outside the cluster, where it differs.
+
+    ``accepts_until_s`` (replicas,) is when each stops to take connections. ``stopping`` (epochs, owners) are pods that
+    have been told to stop while callers still take them for ready, and others are. ``has_ready`` (epochs,) is whether
+    callers use ready endpoints; ``dropped`` whether their node drops calls, which shows as one ``SILENT`` endpoint.
     """
 
     lanes: Lanes
@@ -53,19 +60,80 @@ class Endpoints:
     target: NDArray
     owner: NDArray
     home: NDArray
+    accepts_until_s: NDArray
+    stopping: NDArray
+    has_ready: NDArray
+    dropped: NDArray
+    policy: str = ANYWHERE
     views: tuple[tuple[Side, "Endpoints"], ...] = ()
+    outside: "Endpoints | None" = None
+
+    def for_callers(self, *, external: bool) -> "Endpoints":
+        """What callers outside the cluster find, or pods."""
+        return self.outside if external and self.outside is not None else self
 
     def seen_from(self, node: int) -> "Endpoints":
         """What callers on *node* find."""
         return next((view for side, view in self.views if node in side.nodes), self)
 
 
-def service_endpoints(timeline: Timeline, service: Service) -> Endpoints:
-    """The endpoints of a Service: those believed ready; where there are none, those that still serve while they end.
+def service_endpoints(
+    timeline: Timeline,
+    service: Service,
+    *,
+    delay_s: float = 0.0,
+    accepts_while_stopping: bool = True,
+    by_kube_proxy: bool = True,
+) -> Endpoints:
+    """The endpoints of a Service as callers know them, *delay_s* after the control plane.
 
-    kube-proxy falls back to the latter (ProxyTerminatingEndpoints). On a node that is cut off from the control plane
-    it keeps the endpoints that it knew last.
+    On a node that is cut off from the control plane they keep the endpoints that they knew last. A pod refuses
+    connections once it is told to stop, unless it *accepts_while_stopping*. Traffic policies hold for calls that are
+    routed *by_kube_proxy*.
     """
+    pods, changes_s, published, replicas, behind = _history(timeline, service)
+    signals_s = timeline.state.records.take(StopSignals).signal_s
+    signal_s = np.array([signals_s.get(pod, np.inf) for pod in pods.tolist()])
+    closes_s = np.full(len(pods), np.inf) if accepts_while_stopping else signal_s
+    listing = np.hstack([published.ready, published.terminating])
+    news = np.flatnonzero(np.append(True, (listing[1:] != listing[:-1]).any(axis=1)))
+    learnt_s = np.append(0.0, changes_s[news[1:]] + delay_s)
+    epochs = np.unique(np.concatenate([changes_s, learnt_s, signal_s[np.isfinite(signal_s)].clip(min=0.0)]))
+    now = np.searchsorted(changes_s, epochs, side="right") - 1
+    actual = published.at(now)
+    known = replace(published.at(news[np.searchsorted(learnt_s, epochs, side="right") - 1]), node=actual.node)
+    behind = np.where((behind[now] >= 0) & (epochs[:, None] >= closes_s), REFUSED, behind[now])
+    withdrawn = (epochs[:, None] >= signal_s) & ~actual.ready
+    zones, is_cut_off = zones_of(timeline.state.nodes), cut_off(timeline, epochs)
+
+    def view(slices: Slices, apart: NDArray, policy: str = ANYWHERE, node: int = 0) -> Endpoints:
+        listed = usable(slices, policy, node=node, zones=zones)
+        endpoints = _endpoints(epochs, replicas, listed, np.where(_on(apart, known.node), SILENT, behind), known.node)
+        # Without a local endpoint a node drops packets; it refuses them where the Service has none at all
+        # (syncProxyRules in kubernetes pkg/proxy/iptables/proxier.go).
+        dropped = np.logical_and(usable(slices).any(axis=1), endpoints.count == 0)
+        endpoints.target[dropped, 0] = SILENT
+        has_other = (usable(actual, policy, node=node, zones=zones) & actual.ready).any(axis=1, keepdims=True)
+        return replace(
+            endpoints,
+            count=endpoints.count + dropped,
+            accepts_until_s=np.minimum(replicas.end_s, closes_s[replicas.owner]),
+            stopping=withdrawn & slices.ready & has_other,
+            has_ready=(listed & slices.ready).any(axis=1),
+            dropped=dropped,
+        )
+
+    def routed(policy: str) -> Endpoints:
+        groups = sides(timeline, epochs, None if policy == ANYWHERE else alike(policy, zones, known.node))
+        views = [(side, view(known.at(_last_heard(side)), side.apart, policy, int(side.nodes[0]))) for side in groups]
+        return replace(view(known, is_cut_off), policy=policy, views=tuple(views))
+
+    inner, outer = (policy_of(service, external=external) if by_kube_proxy else ANYWHERE for external in (False, True))
+    return replace(routed(inner), outside=None if outer == inner else routed(outer))
+
+
+def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Slices, Lanes, NDArray]:
+    """The pods of *service*, the times of changes, its EndpointSlices, its replicas, and what is behind each pod."""
     state = timeline.state
     over_time = members_of(state, service)
     members = over_time.ever
@@ -84,18 +152,14 @@ def service_endpoints(timeline: Timeline, service: Service) -> Endpoints:
         node[epoch] = timeline.at("pod_node", time_s)[pods]
         hanging[epoch] = running & stalled
     believed[~over_time.pods[:, pods][over_time.period(epochs)]] = NO_ENDPOINT
-    listed = believed != NO_ENDPOINT if service.publish_not_ready_addresses else believed == ENDPOINT_READY
-    listed |= (believed == ENDPOINT_SERVING) & ~listed.any(axis=1, keepdims=True)
+    ready = believed != NO_ENDPOINT if service.publish_not_ready_addresses else believed == ENDPOINT_READY
+    # The name of a headless Service resolves to ready endpoints only.
+    terminating = (believed == ENDPOINT_SERVING) & ~ready & (not service.headless)
     names = tuple(timeline.pod_names[pod] for pod in pods)
     silent = _on(away(timeline, epochs), node) | _severed(timeline, epochs, pods)
     gone = np.select([silent, hanging], [SILENT, HANGING], REFUSED)
     lanes, behind = _lanes(epochs, serving & ~silent & (node >= 0), node, pods, gone, names)
-
-    def listing(known: NDArray, apart: NDArray) -> Endpoints:
-        return _endpoints(epochs, lanes, known, np.where(_on(apart, node), SILENT, behind), node)
-
-    views = tuple((side, listing(listed[_last_heard(side)], side.apart)) for side in sides(timeline, epochs))
-    return replace(listing(listed, cut_off(timeline, epochs)), views=views)
+    return pods, epochs, Slices(ready=ready, terminating=terminating, node=node), lanes, behind
 
 
 def _on(of_nodes: NDArray, node: NDArray) -> NDArray:
@@ -173,4 +237,15 @@ def _endpoints(epochs: NDArray, lanes: Lanes, listed: NDArray, lane: NDArray, no
     target[:, :-1] = np.where(
         np.take_along_axis(listed, front, axis=1), np.take_along_axis(lane, front, axis=1), NOBODY
     )
-    return Endpoints(lanes=lanes, times_s=epochs, count=count, target=target, owner=front, home=node)
+    return Endpoints(
+        lanes=lanes,
+        times_s=epochs,
+        count=count,
+        target=target,
+        owner=front,
+        home=node,
+        accepts_until_s=lanes.end_s,
+        stopping=np.zeros_like(listed),
+        has_ready=count > 0,
+        dropped=np.zeros(len(epochs), bool),
+    )

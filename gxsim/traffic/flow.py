@@ -20,7 +20,7 @@ from gxsim.traffic.endpoints import HANGING, NOBODY, REFUSED, SILENT
 from gxsim.traffic.entry import Entry
 from gxsim.traffic.hops import Ends, Hops, outside
 from gxsim.traffic.read_only import refused
-from gxsim.traffic.routes import USER, Plan, Route
+from gxsim.traffic.routes import USER, Plan, Route, is_external
 from gxsim.traffic.stages import Stage, found_by, stage_of
 from gxsim.traffic.tally import (
     ANSWERED,
@@ -161,7 +161,8 @@ class Flow:
 
         Whoever finds a dead endpoint waits for its time-out, or is refused at once, and may try again.
         """
-        at_s, lane = batch.at_s, self._reached(stage, caller, batch.at_s, batch.ident, 0)
+        external = is_external(self.plan, route, batch.step)
+        at_s, lane = batch.at_s, self._reached(stage, caller, batch.at_s, batch.ident, 0, external)
         waits_s = {SILENT: route.path.connect_timeout_s, HANGING: route.path.answer_timeout_s}
         attempts = 0 if stage.stop.edge is not None else route.path.retries
         for number in range(attempts + 1):
@@ -174,12 +175,14 @@ class Flow:
                 at_s[failed] += np.where(lane[failed] == why, wait_s, 0.0)
             if number < attempts:
                 ends = (caller[0][failed], caller[1][failed])
-                lane[failed] = self._reached(stage, ends, at_s[failed], batch.ident[failed], number + 1)
+                lane[failed] = self._reached(stage, ends, at_s[failed], batch.ident[failed], number + 1, external)
         return lane, at_s
 
-    def _reached(self, stage: Stage, caller: Ends, at_s: NDArray, ident: NDArray, attempt: int) -> NDArray:
+    def _reached(
+        self, stage: Stage, caller: Ends, at_s: NDArray, ident: NDArray, attempt: int, external: bool
+    ) -> NDArray:
         """What callers find at *at_s*, and whether the network lets them through to it."""
-        lane = found_by(stage, caller[0], at_s, ident, attempt)
+        lane = found_by(stage, caller[0], at_s, ident, attempt, external=external)
         if self.ways.hops and stage.stop.edge is None:
             lane[self.ways.severed(stage, caller, lane, at_s)] = SILENT
         return lane

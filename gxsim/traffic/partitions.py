@@ -54,18 +54,22 @@ def cut_off(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
     return is_cut_off
 
 
-def sides(timeline: Timeline, times_s: NDArray) -> list[Side]:
-    """Every node on one side; no sides in a run without a partition of nodes."""
+def sides(timeline: Timeline, times_s: NDArray, alike: NDArray | None = None) -> list[Side]:
+    """Every node on one side; no sides in a run without a partition of nodes.
+
+    With *alike* (nodes,) there always are sides, and the nodes of one have the same number in it.
+    """
     partitions = _partitions(timeline)
-    if not partitions:
+    if not partitions and alike is None:
         return []
     nodes, is_cut_off = np.arange(len(timeline.node_names)), cut_off(timeline, times_s)
-    near = np.array([np.isin(nodes, partition.near.nodes) for partition in partitions])
-    far = np.array(
-        [~ends if p.far is None else np.isin(nodes, p.far.nodes) for p, ends in zip(partitions, near, strict=True)]
-    )
-    lasts = np.array([partition.lasts(times_s) for partition in partitions]).T
-    _, firsts, side_of = np.unique(np.vstack([near, far, is_cut_off]), axis=1, return_index=True, return_inverse=True)
+    near, far = np.zeros((2, len(partitions), len(nodes)), bool)
+    lasts = np.zeros((len(times_s), len(partitions)), bool)
+    for number, partition in enumerate(partitions):
+        near[number], lasts[:, number] = np.isin(nodes, partition.near.nodes), partition.lasts(times_s)
+        far[number] = ~near[number] if partition.far is None else np.isin(nodes, partition.far.nodes)
+    traits = np.vstack([near, far, is_cut_off, *([] if alike is None else [alike])])
+    _, firsts, side_of = np.unique(traits, axis=1, return_index=True, return_inverse=True)
     return [
         Side(
             nodes=np.flatnonzero(side_of.ravel() == side),

@@ -1,5 +1,6 @@
 """Before, during and after: stretches of a run that differ for requests, cut into slots for statistics."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 
@@ -9,9 +10,11 @@ from numpy.typing import NDArray
 from gxsim.kernels.intervals import at
 from gxsim.kernels.uptime import within
 from gxsim.state.degradation import change_times
-from gxsim.traffic.endpoints import NOBODY
+from gxsim.traffic.dns import answers
+from gxsim.traffic.endpoints import NOBODY, Endpoints
+from gxsim.traffic.kube_proxy import ANYWHERE
 from gxsim.traffic.read_only import changes_s, refused
-from gxsim.traffic.routes import Plan, Stop
+from gxsim.traffic.routes import Plan, is_external
 
 PHASES = ("before", "degraded", "undetected", "outage", "after")
 BEFORE, DEGRADED, UNDETECTED, OUTAGE, AFTER, STOPPED = range(6)
@@ -45,7 +48,7 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     ``degraded`` is when everyone answers and a fault slows some link, processor or disk down; ``undetected`` when some
     step of a path has endpoints that are dead and still listed; ``outage`` when one has fewer that answer than at the
     start, refuses writes because its disk is full or lacks what it needs, when name lookups fail, or when a node that
-    DNS answers is down; ``after`` when all is well again.
+    DNS answers is down or drops requests; ``after`` when all is well again.
     """
     slow_s = change_times(plan.degradations)
     answers_s = (stop.endpoints.times_s for stop in plan.stops)
@@ -57,7 +60,7 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     stoppers = [degradation.lasts(grid) for degradation in plan.degradations if degradation.severs]
     for stop in plan.stops:
         times_s = stop.endpoints.times_s
-        listed, answering = _counts(stop)
+        listed, answering = _counts(stop.endpoints)
         missing |= at(times_s, answering < answering[0], grid).astype(bool)
         refusing = [refused(stop.room, np.full(len(grid), lane), grid) for lane in stop.room]
         refusing += [_since_start(~within(grid, windows)) for windows in stop.needs_met.values()]
@@ -69,6 +72,12 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     for node in np.unique(plan.entry):
         stoppers.append(plan.node_down(np.full(len(grid), node), grid))
         missing |= stoppers[-1]
+    for view in _views_by_policy(plan):
+        drops = _since_start(at(view.times_s, view.dropped, grid).astype(bool))
+        missing |= drops
+        stoppers.append(drops)
+        listed, answering = _counts(view)
+        undetected |= at(view.times_s, (listed > answering) & ~view.dropped, grid).astype(bool)
     for windows in (windows for by_caller in lookups for windows in by_caller.values()):
         stoppers.append(_since_start(~within(grid, windows)))
         missing |= stoppers[-1]
@@ -105,9 +114,21 @@ def _since_start(fails: NDArray) -> NDArray:
     return fails & np.logical_or.accumulate(~fails)
 
 
-def _counts(stop: Stop) -> tuple[NDArray, NDArray]:
+def _views_by_policy(plan: Plan) -> Iterator[Endpoints]:
+    """What callers find where a traffic policy chooses for them: on the nodes of users, or of the pods that call."""
+    entries = np.concatenate([answers(plan, population)[1] for population in range(len(plan.entry))])
+    for route in plan.routes:
+        for step, number in enumerate(route.stops):
+            external = is_external(plan, route, step)
+            endpoints = plan.stops[number].endpoints.for_callers(external=external)
+            if endpoints.policy != ANYWHERE and not plan.stops[number].within:
+                nodes = entries if external else plan.stops[route.stops[route.callers[step]]].endpoints.lanes.node
+                yield from (view for side, view in endpoints.views if np.isin(nodes, side.nodes).any())
+
+
+def _counts(endpoints: Endpoints) -> tuple[NDArray, NDArray]:
     """(epochs,) endpoints that are listed, and those of them that answer."""
-    target = stop.endpoints.target
+    target = endpoints.target
     return (target != NOBODY).sum(axis=1), (target >= 0).sum(axis=1)
 
 

@@ -14,6 +14,7 @@ from gxsim.dependencies.kept_connections import keeps_connections
 from gxsim.dependencies.paths import looks_up
 from gxsim.errors import ScenarioError
 from gxsim.kernels.uptime import Windows
+from gxsim.model.cluster import Service
 from gxsim.model.model import Model
 from gxsim.model.paths import USER, Call, Path, Station
 from gxsim.model.users import Edge
@@ -41,6 +42,7 @@ class Stop:
     ``room`` is when lanes took writes, of those that refuse them at some time; none where no path writes.
     ``needs_met`` is when lanes had what they need to answer, of those that lack it at some time.
     ``pool_sizes`` is set for a pool whose database accepts too few connections at some time.
+    Callers know of changes to the endpoints of its ``service`` after ``delay_s``.
     """
 
     name: str
@@ -52,6 +54,8 @@ class Stop:
     room: Mapping[int, Windows]
     needs_met: Mapping[int, Windows] = field(default_factory=dict)
     within: bool = False
+    service: Service | None = None
+    delay_s: float = 0.0
     pool_sizes: PoolSizes | None = None
 
     def name_of(self, replica: int) -> str:
@@ -182,6 +186,18 @@ class Plan:
         return self.down[np.searchsorted(self.down_s, at_s, side="right") - 1, node]
 
 
+def is_external(plan: Plan, route: Route, step: int) -> bool:
+    """Whether *step* of *route* is called from outside the cluster: by users or by an edge."""
+    caller = route.callers[step]
+    return caller == USER or plan.stops[route.stops[caller]].edge is not None
+
+
+def found_from(plan: Plan, route: Route, step: int, node: int) -> Endpoints:
+    """What a caller on *node* finds behind *step* of *route*, with the epochs, replicas and columns of its stop."""
+    endpoints = plan.stops[route.stops[step]].endpoints
+    return endpoints.for_callers(external=is_external(plan, route, step)).seen_from(node)
+
+
 def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None) -> Plan:
     """The plan of *model*'s paths that carry requests, on the cluster as *timeline* saw it.
 
@@ -235,7 +251,14 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         endpoints = edge_endpoints(timeline, edge)
         return Stop(name=name, station=station, endpoints=endpoints, edge=edge, column=column, cores=None, room={})
     service = next(service for service in state.cluster.services if f"{service.namespace}/{service.name}" == name)
-    endpoints = service_endpoints(timeline, service)
+    delay_s = model.callers.delay_s(station, headless=service.headless)
+    endpoints = service_endpoints(
+        timeline,
+        service,
+        delay_s=delay_s,
+        accepts_while_stopping=station.accepts_while_stopping,
+        by_kube_proxy=station.upstream is None,
+    )
     if service.session_affinity == "ClientIP" and station.upstream is None:
         station = dataclasses.replace(station, connections=1)  # all that comes from one address goes to one pod
     room = room_of(timeline, endpoints.lanes) if written else {}
@@ -249,6 +272,8 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         cores=cores,
         room=room,
         needs_met=needs_met_of(health, endpoints.lanes),
+        service=service,
+        delay_s=delay_s,
     )
 
 

@@ -46,6 +46,11 @@ ASSUMPTIONS = (
     "Users send a failed request again as the model says; callers try connections again as the path says, calls as the "
     "station's `retries` say, or other pods as their upstream does. What is given up is worked on nevertheless.",
     "Work that a pod had when it stopped is lost, and so is what others had asked of it meanwhile.",
+    "Callers know of an endpoint's start and end 1 s after the control plane, those of a headless Service 5 s, unless "
+    "the model states `callers` or a station's `endpointDelay`. A pod refuses new connections from SIGTERM on, after "
+    "its longest preStop sleep, unless its station has `acceptsWhileStopping`.",
+    "Calls of users and edges follow externalTrafficPolicy, those of pods internalTrafficPolicy; an `upstream` follows "
+    "neither. A load balancer sends all users of a node that fails its checks to the nearest one that passes.",
     "A dead pod on a node that lives refuses connections at once; on a node out of reach they time out, and a pod that "
     "hangs takes them without ever answering.",
     "Pods whose work is computing have their CPU limit, or their fair share by requests where the node is short of CPU "

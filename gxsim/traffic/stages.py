@@ -14,7 +14,7 @@ from gxsim.model.paths import Station
 from gxsim.rng import Streams
 from gxsim.traffic.batches import Batch
 from gxsim.traffic.changes import disrupted_pod
-from gxsim.traffic.pinning import pinned_lanes
+from gxsim.traffic.pinning import pinned_at
 from gxsim.traffic.routes import Plan, Stop
 
 
@@ -54,7 +54,7 @@ class Stage:
     number: int
     stop: Stop
     salts: Salts
-    pinned: NDArray | None  # (epochs, nodes, connections) lanes
+    pinned: dict[bool, NDArray]  # (epochs, nodes, connections) replicas, by whether callers are external
     now: Queues
 
     def services(self, ident: NDArray) -> NDArray:
@@ -88,10 +88,7 @@ def stage_of(plan: Plan, number: int, streams: Streams, slot_edges_s: NDArray) -
     """The *number*-th stop of *plan* before its first visit; its station changes up to the last of *slot_edges_s*."""
     stop = plan.stops[number]
     endpoints, station, nodes = stop.endpoints, stop.station, len(plan.node_s)
-    pinned = None
-    if station.connections and stop.edge is None:
-        rng = streams.take(f"traffic/connections/{stop.name}")
-        pinned = pinned_lanes(endpoints, nodes, station.connections, rng)
+    pinned = pinned_at(stop, nodes, streams)
     names = ("service", "picks", "keptopen", "hits")
     salts = Salts(*(salt_of(streams.take(f"traffic/{name}/{stop.name}")) for name in names))
     lanes = len(endpoints.lanes.node)
@@ -112,12 +109,14 @@ def stage_of(plan: Plan, number: int, streams: Streams, slot_edges_s: NDArray) -
 # ---- who answers -----------------------------------------------------------------------------------------------------
 
 
-def found_by(stage: Stage, node: NDArray, at_s: NDArray, ident: NDArray, attempt: int = 0) -> NDArray:
+def found_by(
+    stage: Stage, node: NDArray, at_s: NDArray, ident: NDArray, attempt: int = 0, *, external: bool = False
+) -> NDArray:
     """(connections,) what the callers on *node* find at *at_s*: a lane, or why there is none.
 
     Callers that take turns do so in order of time among the connections of one call, which are of one path.
     """
-    endpoints = stage.stop.endpoints
+    endpoints = stage.stop.endpoints.for_callers(external=external)
     if len(at_s) == 0:
         return np.empty(0, np.int64)
     epochs = np.searchsorted(endpoints.times_s, [at_s.min(), at_s.max()], side="right") - 1
@@ -138,10 +137,10 @@ def found_by(stage: Stage, node: NDArray, at_s: NDArray, ident: NDArray, attempt
     picked = endpoints.target[epoch, pick]  # a pick of -1 is the last column: nobody
     for callers, view in views:
         picked[callers] = view.target[epoch[callers], pick[callers]]
-    if stage.pinned is None:
+    if not stage.pinned:
         return picked
     drawn = uniforms(stage.salts.connection, ident, attempt)
-    pinned = stage.pinned[epoch, node, (drawn * stage.pinned.shape[2]).astype(np.int64)]
+    pinned = stage.pinned[external][epoch, node, (drawn * stage.stop.station.connections).astype(np.int64)]
     return np.where(pinned >= 0, pinned, picked)
 
 

@@ -77,7 +77,7 @@ def world_of(plan: Plan, sources: Sequence[Source], streams: Streams, tally: Tal
     nowhere = replace(blank(Replica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf)
     return World(
         agenda=Agenda(),
-        routes=[_route(plan, number, stops, tally) for number in range(len(plan.routes))],
+        routes=[_route(plan, number, stages, stops, tally) for number in range(len(plan.routes))],
         route_shares=np.cumsum([route.path.share for route in plan.routes], dtype=float),
         stops=stops,
         populations=[_population(plan, source, first) for source, first in zip(sources, addresses, strict=False)],
@@ -150,7 +150,6 @@ def _stop(plan: Plan, stage: Stage, tally: Tally, addresses: int) -> Stop:
         limit=_limit(limit.rate, burst=limit.burst, delay=limit.delay, shape=(replicas, addresses)) if limit else None,
         times_s=_floats(stop.endpoints.times_s),
         column=_ints(stop.column),
-        pinned=np.empty((0, 0, 0), np.int64) if stage.pinned is None else _ints(stage.pinned),
         turns=NO_INTS if stage.now.turns is None else stage.now.turns,
         balancers=[],
         workers=0,
@@ -303,7 +302,7 @@ def _workers(plan: Plan, route: planned.Route, step: int) -> int:
 # ---- routes ----------------------------------------------------------------------------------------------------------
 
 
-def _route(plan: Plan, number: int, stops: Sequence[Stop], tally: Tally) -> Route:
+def _route(plan: Plan, number: int, stages: Sequence[Stage], stops: Sequence[Stop], tally: Tally) -> Route:
     route, path = plan.routes[number], plan.routes[number].path
     made = Route(
         user=blank(Step),
@@ -332,7 +331,7 @@ def _route(plan: Plan, number: int, stops: Sequence[Stop], tally: Tally) -> Rout
                 enough=group.enough if group else 1,
                 workers=_workers(plan, route, step),
                 sees_client=step in route.seeing_clients,
-                views=_views(plan, route, step),
+                views=_views(plan, route, step, stages[route.stops[step]]),
                 resolves=_resolves(plan, number, step),
                 in_order=_in_order(stop, is_joined=group is not None),
                 sums=tally.steps[number][step],
@@ -356,13 +355,16 @@ def _in_order(stop: Stop, *, is_joined: bool) -> int:
     return _bits(structs.ARRIVE, structs.ENTER, *(kind for kind, is_so in matters.items() if is_so))
 
 
-def _views(plan: Plan, route: planned.Route, step: int) -> list[View]:
+def _views(plan: Plan, route: planned.Route, step: int, stage: Stage) -> list[View]:
     stop, known = plan.stops[route.stops[step]], dict[int, View]()
-    found = [stop.endpoints.seen_from(node) for node in range(len(plan.node_names))]
+    found = [planned.found_from(plan, route, step, node) for node in range(len(plan.node_names))]
+    pinned = _ints(stage.pinned.get(planned.is_external(plan, route, step), np.empty((0, 0, 0))))
     for endpoints in found:
         if id(endpoints) not in known:
             peers = _peers(plan, stop, endpoints)
-            known[id(endpoints)] = View(count=_ints(endpoints.count), target=_ints(endpoints.target), peers=peers)
+            known[id(endpoints)] = View(
+                count=_ints(endpoints.count), target=_ints(endpoints.target), pinned=pinned, peers=peers
+            )
     return [known[id(endpoints)] for endpoints in found]
 
 

@@ -28,9 +28,9 @@ def found_by(world: World, call: Call, at_s: float, attempt: int) -> int:
 
 def _picked(call: Call, view: View, epoch: int, attempt: int) -> int:
     stop, node, count = call.step.stop, call.origin.node, view.count[epoch]
-    if len(stop.pinned):
+    if len(view.pinned):
         drawn = uniform(stop.connection_salt, chance_of(call), attempt)
-        kept = stop.pinned[epoch, node, int(drawn * stop.pinned.shape[2])]
+        kept = view.pinned[epoch, node, int(drawn * view.pinned.shape[2])]
         if kept >= 0:
             return kept
     if count == 0:

@@ -195,7 +195,6 @@ class Stop:
     # Who answers.
     times_s: Floats
     column: Ints
-    pinned: Ints3  # empty without kept connections
     turns: Ints  # empty where callers do not take turns
     balancers: list[Balancer]  # of an upstream: ``workers`` for each node
     workers: int
@@ -222,6 +221,7 @@ class View:
 
     count: Ints
     target: Ints2
+    pinned: Ints3  # empty without kept connections
     peers: list[Peers]  # for an upstream
 
 
