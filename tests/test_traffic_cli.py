@@ -32,7 +32,7 @@ def test_it_prints_what_users_feel_and_compares_both_hypotheses(tmp_path: Path) 
         "Latency under load",
     ):
         assert title in told.output
-    assert "the address DNS gives is out of reach" in told.output
+    assert "the users' node is out of reach" in told.output
     assert "not enough data" in told.output
 
 
@@ -43,7 +43,7 @@ def test_json_has_every_table_and_the_same_bytes_each_time(tmp_path: Path) -> No
     assert one == other
     tables = json.loads(one)["tables"]
     of_requests = {"paths", "waterfall", "stations", "traffic_nodes", "saturation", "traffic_over_time", "caches"}
-    assert set(tables) == {*of_requests, "failing", "health"}
+    assert set(tables) == {*of_requests, "failing", "health", "request_failures", "remedies"}
 
 
 def test_an_unknown_hypothesis_is_refused(tmp_path: Path) -> None:

@@ -2,17 +2,31 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Format, MoreFiles, Output, Runs, ScenarioName, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import Format, MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
+
+
+class PathsFormat(StrEnum):
+    """How the answer is printed, or the Model in its place."""
+
+    table = "table"
+    json = "json"
+    markdown = "markdown"
+    yaml = "yaml"
 
 
 def paths(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
+    rate: Annotated[
+        list[str] | None,
+        typer.Option("--rate", help="Requests a second: 200 in all, or shop/web=100 to one Service. Repeatable."),
+    ] = None,
     delays: Annotated[
         str,
         typer.Option("--delays", help="Delays between nodes: distance, links, or both to compare; as the model says."),
@@ -24,27 +38,46 @@ def paths(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
+    output: Annotated[
+        PathsFormat,
+        typer.Option("--output", "-o", help="How to print; yaml is the Model, to correct and give with -f."),
+    ] = PathsFormat.table,
+    verbose: Annotated[
+        bool, typer.Option("--verbose", "-v", help="Also all assumptions and notes, and what assumed times give.")
+    ] = False,
 ) -> None:
-    """Follow every request of a scenario: success, latency by region and phase, bottlenecks, how much more fits."""
-    from gxsim.cli.output import case_from, show_grids
+    """Which requests fail, for how long and why; latency, bottlenecks, how much more fits.
+
+    Needs no Model: paths come from Ingresses, Services and the dependency graph.
+    """
+    from gxsim.cli.output import case_from, echo, show_grids
     from gxsim.cli.progress import progress_of
-    from gxsim.dependencies.graph import PATH
-    from gxsim.model.notes import ABOUT_SERVICES
+    from gxsim.model.notes import ABOUT_PATHS, ABOUT_SERVICES
+    from gxsim.report.assumed_times import closing_lines, shown_grids
     from gxsim.report.document import tables_document
+    from gxsim.report.failed_requests import first_lines
+    from gxsim.report.model_file import model_file_lines
     from gxsim.report.paths import answer_grids
-    from gxsim.report.paths_opening import opening_lines
     from gxsim.study.paths import paths as follow
+    from gxsim.study.request_model import with_requests
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
+    if output is PathsFormat.yaml:
+        echo(*model_file_lines(with_requests(case, rate)))
+        return
     with progress_of(case.scenario.name, 1.0) as progress:
-        answer = follow(case, delays=delays, load_sweep=sweep, seed=seed, runs=runs, progress=progress)
+        answer = follow(case, rate=rate, delays=delays, load_sweep=sweep, seed=seed, runs=runs, progress=progress)
     if plot is not None:
         from gxsim.report.paths_plot import draw
 
         draw(answer.traffic, answer.tables, plot)
-    document = tables_document("PathsResult", answer.tables.values(), scenario=case.scenario.name)
-    grids, about = answer_grids(answer), (ABOUT_SERVICES,)
-    opening = opening_lines(answer.tables, case.model, PATH)
-    show_grids(grids, document, output, answer.beginning, about=about, opening=opening, verbose=verbose)
+    show_grids(
+        shown_grids(answer_grids(answer), answer, verbose=verbose),
+        tables_document("PathsResult", answer.tables.values(), scenario=case.scenario.name),
+        Format(output.value),
+        answer.beginning,
+        about=(ABOUT_SERVICES, ABOUT_PATHS),
+        opening=first_lines(answer),
+        closing=closing_lines(answer, verbose=verbose),
+        verbose=verbose,
+    )

@@ -42,6 +42,12 @@ def looks_up(model: Model, path: Path, step: str) -> bool:
     return not (station.pool or station.connections or station.upstream)
 
 
+def is_known_to_look_up(model: Model, path: Path, step: str) -> bool:
+    """Whether the Model says that *step* is called, and how: else its callers may keep their connections."""
+    station = model.station_of(step)
+    return step not in path.inferred and station is not None and not station.assumed
+
+
 def looked_up(model: Model, path: Path) -> list[str]:
     """The steps that *path* cannot do without, and whose names are looked up for each call."""
     return [step for step in _needed_steps(model, path) if looks_up(model, path, step)]
@@ -63,7 +69,7 @@ def path_dependencies(model: Model, backends: Backends, dns: Sequence[Vertex]) -
     through = defaultdict[str, list[Path]](list)
     for path in paths:
         for step in dict.fromkeys(path.steps):
-            if step not in proxies and service_vertex(step) not in dns:
+            if step not in proxies and step not in path.inferred and service_vertex(step) not in dns:
                 through[step].append(path)
     for step, own in through.items():
         used = [path for path in own if path.share > 0] or own
@@ -88,9 +94,12 @@ def _of_path(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]
             why="it is one of its steps",
             group=f"parallel {number}" if parallel else "",
             enough=parallel.wait_for if parallel else 1,
+            certain=step not in path.inferred,
         )
     if has_dns and (looking := looked_up(model, path)):
-        yield Dependency(source=source, target=DNS, origin=FROM_PATHS, why=f"each call of {looking[0]} looks it up")
+        known = [step for step in looking if is_known_to_look_up(model, path, step)]
+        why = f"each call of {(known or looking)[0]} looks it up"
+        yield Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why, certain=bool(known))
     for ledger in model.ledgers if path.writes else ():
         if ledger.outbox in ("", path.steps[-1]):
             target = Vertex(CHANNEL, "", ledger.name)
@@ -113,12 +122,12 @@ def _needed_steps(model: Model, path: Path) -> list[str]:
 
 
 def _called(path: Path, step: str) -> list[str]:
-    """The steps that *step* calls in *path*, itself or through others."""
+    """The steps that *step* calls in *path*, itself or through others; without those that are only inferred."""
     called = [step]
     for later in path.steps[path.steps.index(step) + 1 :]:
         if later not in called and caller_of(path, later) in called:
             called.append(later)
-    return called[1:]
+    return [later for later in called[1:] if later not in path.inferred]
 
 
 def _of_workload(model: Model, workload: Vertex, step: str, paths: Sequence[Path]) -> Iterator[Dependency]:

@@ -25,6 +25,7 @@ ABOUT_ATTACHMENTS = "attachments"  # whether a lost node keeps the volumes of it
 ABOUT_ETCD = "etcd"  # when its database is full
 ABOUT_USAGE = "usage"  # of CPU and memory, as it was measured
 ABOUT_REQUESTS = "requests"  # how many users send on the paths of the Model
+ABOUT_PATHS = "paths"  # what is assumed where the Model lacks paths, populations or stations
 ABOUT_OUTAGES = (
     ABOUT_SERVICES,
     ABOUT_START_UPS,

@@ -63,6 +63,9 @@ class Path:
         "the caller's ndots and search list make of it",
     )
     parallel: tuple[Parallel, ...] = spec((), doc="Steps that are not called one after the other")
+    inferred: tuple[str, ...] = spec(
+        (), doc="Steps that are only inferred to be called: they are played, and requests that fail there may fail"
+    )
     connect_timeout_s: float = spec(60.0, doc="How long a caller waits for a dead endpoint; nginx's default", gt=0)
     answer_timeout_s: float = spec(60.0, doc="How long a caller waits for an answer of a pod that hangs", gt=0)
     retries: int = spec(0, doc="Further endpoints a caller tries, each picked anew; up to 10,000", ge=0)
@@ -88,6 +91,9 @@ class Path:
                 raise ValueError(f"repeats: {step!r} {problem}")
             if not 1 <= count <= MOST_VISITS:
                 raise ValueError(f"repeats: expected 1 to {MOST_VISITS:,} for {step!r}, got {count:,}")
+        for step in self.inferred:
+            if step not in self.steps[1:]:
+                raise ValueError(f"inferred: {step!r} is no step after the first; remove it here, too")
         for parallel in self.parallel:
             if parallel.first_in(self.steps) is None:
                 problem = f"{', '.join(parallel.steps)} do not follow each other after the path's first step"
@@ -198,6 +204,9 @@ class Station:
 
     step: str = spec(doc="The step: namespace/service or an edge; shell patterns are allowed")
     service_time_s: float = spec(doc="Mean service time of one visit", gt=0, le=DAY_S)
+    assumed: bool = spec(
+        False, doc="Whether service time and servers are placeholders: latency and capacity are not shown as results"
+    )
     scv: float = spec(1.0, doc="Squared coefficient of variation of the service time", ge=0, le=1e6)
     distribution: str = spec("auto", doc="auto: the usual one of that variability", choices=DISTRIBUTIONS)
     samples_s: tuple[float, ...] = spec((), doc="Measured service times to draw from, for empirical", gt=0, le=DAY_S)

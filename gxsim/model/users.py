@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from gxsim.model.fields import spec
 
+MOST_CLIENTS = 20_000_000  # of one population
 FAILURES = (
     "edgeDown",
     "rateLimited",
@@ -145,13 +146,15 @@ class Population:
     name: str = spec(doc="Name of the population")
     latitude: float = spec(doc="Degrees north", ge=-90, le=90)
     longitude: float = spec(doc="Degrees east", ge=-180, le=180)
-    edge: str = spec(doc="Node whose address DNS answers", names="node")
+    edge: str = spec(
+        "", doc="Node whose address DNS answers; absent: a load balancer spreads requests over all nodes", names="node"
+    )
     rate: float = spec(0.0, doc="Requests per second on average; its trace's where there is one", ge=0)
     users: int = spec(
         0, doc="Users who each wait for an answer before the next request, in place of a rate", ge=0, le=1_000_000
     )
     think_s: float = spec(0.0, doc="Mean time that each of those lets pass after an answer; it is exponential", ge=0)
-    clients: int = spec(1, doc="Client addresses the requests come from", ge=1, le=20_000_000)
+    clients: int = spec(1, doc="Client addresses the requests come from", ge=1, le=MOST_CLIENTS)
     skew: float = spec(0.0, doc="Zipf exponent of the rates of the addresses; 0: all equal", ge=0)
     profile: tuple[RateChange, ...] = spec((), doc="How the rate changes over the day; none: not at all")
     bursts: tuple[Burst, ...] = spec((), doc="Times at which there are more requests, or fewer")

@@ -32,7 +32,7 @@ T_975 = 2.365  # Student's t for BATCHES - 1 degrees of freedom
 FEWEST_BEYOND = 100  # observations above a quantile; with fewer it is noise
 
 FAILURES = {  # causes, by the columns that count them
-    "edge_down": "the address DNS gives is out of reach",
+    "edge_down": "the users' node is out of reach",
     "rate_limited": "over the rate limit",
     "no_endpoint": "no endpoint",
     "refused": "refused by a dead pod's node",

@@ -1,7 +1,5 @@
 """The answer of ``gxsim graph`` as grids, and as a Model that its user corrects."""
 
-import json
-import re
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import fields
@@ -13,6 +11,7 @@ from gxsim.model import needs as kinds
 from gxsim.model.needs import NOTHING, Need
 from gxsim.plan.graph import DEPENDENCIES, KNOWN_NEEDS, GraphAnswer, with_kind
 from gxsim.report.grid import Cell, Grid, heading, headings, row
+from gxsim.report.model_file import scalar
 from gxsim.report.words import counted
 
 HOW_TO_CORRECT = """\
@@ -22,8 +21,6 @@ HOW_TO_CORRECT = """\
 #   to: nothing      this workload needs nothing but its other entries.
 # Other kinds: answer, start, ready, alive, degrades, asynchronous, telemetry (docs/dependencies.md)."""
 WIDE = 110  # characters from which on the reasons fit beside the names
-_PLAIN = re.compile(r"[A-Za-z][\w./-]*", re.ASCII)
-_NO_TEXTS = frozenset("y n yes no on off true false null".split())  # YAML 1.1 reads them as other values
 
 
 def summary(answer: GraphAnswer) -> str:
@@ -107,9 +104,4 @@ def _entry(need: Need) -> str:
     default = Need(workload="", to="", kind=kinds.ANSWER if need.to == NOTHING else "")
     values = {own.name: getattr(need, own.name) for own in fields(Need)}
     pairs = (("from" if key == "workload" else key, v) for key, v in values.items() if v != getattr(default, key))
-    return "{" + ", ".join(f"{key}: {_scalar(value)}" for key, value in pairs) + "}"
-
-
-def _scalar(value: object) -> str:
-    is_plain = isinstance(value, str) and _PLAIN.fullmatch(value) and value.lower() not in _NO_TEXTS
-    return str(value) if is_plain else json.dumps(value, ensure_ascii=False)
+    return "{" + ", ".join(f"{key}: {scalar(value)}" for key, value in pairs) + "}"

@@ -14,12 +14,16 @@ from gxsim.dependencies.health import Health
 from gxsim.errors import Argument, ScenarioError
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.ranges import Figures
+from gxsim.observe.remedies import remedy_table
+from gxsim.observe.request_failures import Failures
 from gxsim.observe.request_ranges import path_figures
 from gxsim.observe.saturation import capacity_of
 from gxsim.observe.table import Table
 from gxsim.observe.traffic import compared_table, sweep_table, tables_of
 from gxsim.rng import Streams
 from gxsim.study.case import Input, load
+from gxsim.study.request_model import with_requests
+from gxsim.study.request_rates import Rate
 from gxsim.study.seeds import first_with_ranges
 from gxsim.study.simulate import simulate
 from gxsim.traffic.load_curve import load_curve
@@ -29,7 +33,7 @@ if TYPE_CHECKING:
     from gxsim.loader.case import Case
     from gxsim.model.model import Model
     from gxsim.study.beginning import Beginning
-    from gxsim.timeline import Timeline
+    from gxsim.timeline import FaultEvent, Timeline
 
 DELAYS = ("distance", "links")
 
@@ -44,6 +48,8 @@ class PathsAnswer(Answer):
     case: Case
     tables: Mapping[str, Table] = field()
     traffic: Traffic
+    failures: Failures = field(repr=False)
+    fault_events: tuple[FaultEvent, ...] = field(repr=False)
     beginning: Beginning | None
     runs: int = 1
 
@@ -51,6 +57,7 @@ class PathsAnswer(Answer):
 def paths(
     case: Input,
     *,
+    rate: Rate = None,
     delays: str = "",
     load_sweep: bool = False,
     seed: int | None = None,
@@ -59,12 +66,16 @@ def paths(
 ) -> PathsAnswer:
     """Every request of *case* followed to its end: success, latency by region and phase, bottlenecks.
 
+    *rate* gives the requests a second: ``200`` in all, ``{"shop/web": 100}`` or ``"shop/web=100"`` those that users
+    send to one Service, or a list of both kinds; populations of the Model are scaled to it. What the Model lacks comes
+    from the dependency graph or is assumed, as the notes say; ``case.model`` of the answer is what was played.
+
     *delays* between nodes are by ``distance``, by ``links`` or ``both``, which adds a table that compares them; as the
     model says where it is empty. *load_sweep* adds the latency under a load that grows up to saturation. Further *runs*
     have the following seeds, and give the table ``ranges``. *progress* is called with the part that is done, 0 to 1.
     Raises ScenarioError.
     """
-    case = load(case).with_seed(seed)
+    case = with_requests(load(case).with_seed(seed), rate)
     case.check_names("traffic")
     once = partial(_run, case, delays=delays, load_sweep=load_sweep)
     first, ranges = first_with_ranges(once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
@@ -104,11 +115,21 @@ def _run(
     tables = tables_of(traffic, result.state)
     tables += [result.tables["connections"]] if "connections" in result.tables else []
     tables += [result.tables["failing"], result.tables["health"]]
+    failures = Failures(traffic)
+    failed = failures.table()
+    tables += [failed, remedy_table(failed, traffic.plan, health)]
     if len(runs) > 1:
         tables.append(compared_table(runs))
     if load_sweep:
         tables.append(sweep_load(timeline, result.seed, traffic))
-    return PathsAnswer(case=case, tables=by_name(*tables), traffic=traffic, beginning=result.beginning)
+    return PathsAnswer(
+        case=case,
+        tables=by_name(*tables),
+        traffic=traffic,
+        failures=failures,
+        fault_events=tuple(timeline.fault_events),
+        beginning=result.beginning,
+    )
 
 
 def sweep_load(timeline: Timeline, seed: int, traffic: Traffic) -> Table:

@@ -13,6 +13,7 @@ from gxsim.rng import Streams
 from gxsim.timeline import Timeline
 from gxsim.traffic.dns import answers, cached_name, resolved
 from gxsim.traffic.routes import Plan
+from gxsim.traffic.spread import SPREAD_DRAW, spread_nodes, spreads_of
 
 BLOCK = 16_384  # requests that are drawn together, about: whatever the pieces of time, a block is the same
 ATTEMPT_BITS = 4  # of an ident: how often its user has tried before
@@ -37,6 +38,7 @@ class Source:
         self.noun: Population = plan.model.populations[population]
         self.number, self.populations = population, len(plan.model.populations)
         self.answers = answers(plan, population)
+        self.spreads = () if self.noun.edge else spreads_of(plan)
         self.clock_s = clock_s
         name = f"traffic/users/{self.noun.name}"
         self.rng = streams.take(name)
@@ -80,8 +82,11 @@ class Source:
             return (drawn * self.noun.clients).astype(np.int64)
         return np.searchsorted(self.shares, drawn, side="right").clip(max=self.noun.clients - 1)
 
-    def node(self, times_s: NDArray, client: NDArray) -> NDArray:
-        """(requests,) where the name leads each client at that time."""
+    def node(self, sent: Sent, client: NDArray, route: NDArray) -> NDArray:
+        """(requests,) where the name leads each client at that time, or the load balancer of its *route*."""
+        times_s = sent.times_s
+        if self.spreads:
+            return spread_nodes(self.spreads, route, times_s, uniforms(self.salt, sent.ident, SPREAD_DRAW))
         if len(self.answers[0]) == 1:
             return np.full(len(times_s), self.answers[1][0])
         return resolved(*self.answers, times_s, self.phases[client], self.ttl_s[client])

@@ -37,7 +37,7 @@ class Entry:
         tally.begin(choice * tally.keys + key)
         needs_client = bool(self.limits) or len(source.answers[0]) > 1
         client = source.client(sent.ident) if needs_client else np.zeros(len(key), np.int64)
-        node = source.node(sent.times_s, client)
+        node = source.node(sent, client, choice)
         reached_s = self.ways.from_users(population, node, sent.times_s, choice, sent.ident)
         passes, held_s = self._through_limits(
             source, choice, client, node, reached_s, may_overtake=bool(self.ways.hops)

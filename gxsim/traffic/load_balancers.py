@@ -35,9 +35,9 @@ def load_balancer_of(plan: Plan, population: int) -> LoadBalancer | None:
                 for step, number in enumerate(route.stops)
                 if plan.stops[route.stops[0]] is stop and is_external(plan, route, step)
             ]
-            local = tuple(filter(_is_local, behind))
+            local = tuple(filter(is_local, behind))
             return LoadBalancer(check=stop.edge.health_check, hosts=np.flatnonzero(stop.column >= 0), local=local)
-    local = tuple(stop for stop in firsts if _is_local(stop) and stop.service and stop.service.type == "LoadBalancer")
+    local = tuple(stop for stop in firsts if is_local(stop) and stop.service and stop.service.type == "LoadBalancer")
     if not local or plan.model.dns is not None:
         return None
     return LoadBalancer(check=HealthCheck(), hosts=np.arange(len(plan.node_names)), local=local)
@@ -50,6 +50,14 @@ def balanced(plan: Plan, balancer: LoadBalancer, population: int) -> tuple[NDArr
     """
     own, hosts = int(plan.entry[population]), balancer.hosts
     hosts = hosts[np.lexsort((plan.user_s[population, hosts], hosts != own))]
+    changes_s, healthy = healthy_hosts(plan, balancer, hosts)
+    nodes = hosts[np.argmax(healthy, axis=1)]
+    differs = np.diff(nodes, prepend=-1) != 0
+    return changes_s[differs], nodes[differs]
+
+
+def healthy_hosts(plan: Plan, balancer: LoadBalancer, hosts: NDArray) -> tuple[NDArray, NDArray]:
+    """(changes,) times from ``-inf`` on, and (changes, hosts) which of *hosts* count as healthy from each on."""
     times_s = np.unique(np.concatenate([plan.down_s, *(stop.endpoints.times_s for stop in balancer.local)]))
     passes = ~plan.down[np.searchsorted(plan.down_s, times_s, side="right") - 1][:, hosts]
     for stop in balancer.local:
@@ -58,12 +66,10 @@ def balanced(plan: Plan, balancer: LoadBalancer, population: int) -> tuple[NDArr
         passes &= np.array([outside.seen_from(host).has_ready[epoch] for host in hosts.tolist()]).T
     verdicts = [_verdicts(balancer.check, times_s, column) for column in passes.T]
     changes_s = np.unique(np.concatenate([changes_s for changes_s, _ in verdicts]))
-    nodes = hosts[np.argmax([at(*verdict, changes_s) for verdict in verdicts], axis=0)]
-    differs = np.diff(nodes, prepend=-1) != 0
-    return changes_s[differs], nodes[differs]
+    return changes_s, np.array([at(*verdict, changes_s) for verdict in verdicts], bool).T
 
 
-def _is_local(stop: Stop) -> bool:
+def is_local(stop: Stop) -> bool:
     return stop.endpoints.for_callers(external=True).policy == LOCAL
 
 

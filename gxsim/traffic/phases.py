@@ -15,6 +15,7 @@ from gxsim.traffic.endpoints import NOBODY, Endpoints
 from gxsim.traffic.kube_proxy import ANYWHERE
 from gxsim.traffic.read_only import changes_s, refused
 from gxsim.traffic.routes import Plan, is_external
+from gxsim.traffic.spread import spreads_of
 
 PHASES = ("before", "degraded", "undetected", "outage", "after")
 BEFORE, DEGRADED, UNDETECTED, OUTAGE, AFTER, STOPPED = range(6)
@@ -54,7 +55,11 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     answers_s = (stop.endpoints.times_s for stop in plan.stops)
     errors_s = (changes_s(windows) for stop in plan.stops for windows in (stop.room, stop.needs_met))
     lookups = [plan.dns_works, plan.dns_reached, *plan.connected.values()]
-    grid = np.unique(np.concatenate([[0.0], plan.down_s, slow_s, *map(changes_s, lookups), *answers_s, *errors_s]))
+    spreads = () if all(population.edge for population in plan.model.populations) else set(spreads_of(plan))
+    checks_s = (spread.times_s for spread in spreads)
+    grid = np.unique(
+        np.concatenate([[0.0], *checks_s, plan.down_s, slow_s, *map(changes_s, lookups), *answers_s, *errors_s])
+    )
     grid = grid[(grid >= 0) & (grid < horizon_s)]
     undetected, missing = np.zeros(len(grid), bool), np.zeros(len(grid), bool)
     stoppers = [degradation.lasts(grid) for degradation in plan.degradations if degradation.severs]
@@ -69,7 +74,9 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
         stoppers += [at(times_s, answering == 0, grid).astype(bool), *refusing]
         if stop.edge is None:
             undetected |= at(times_s, listed > answering, grid).astype(bool)
-    for node in np.unique(plan.entry):
+    for spread in spreads:
+        undetected |= spread.lost_share(plan, grid) > 0
+    for node in np.unique(plan.entry[[bool(users.edge) for users in plan.model.populations]]):
         stoppers.append(plan.node_down(np.full(len(grid), node), grid))
         missing |= stoppers[-1]
     for view in _views_by_policy(plan):
@@ -116,7 +123,12 @@ def _since_start(fails: NDArray) -> NDArray:
 
 def _views_by_policy(plan: Plan) -> Iterator[Endpoints]:
     """What callers find where a traffic policy chooses for them: on the nodes of users, or of the pods that call."""
-    entries = np.concatenate([answers(plan, population)[1] for population in range(len(plan.entry))])
+    entries = np.concatenate(
+        [
+            answers(plan, number)[1] if users.edge else plan.balanced_nodes
+            for number, users in enumerate(plan.model.populations)
+        ]
+    )
     for route in plan.routes:
         for step, number in enumerate(route.stops):
             external = is_external(plan, route, step)

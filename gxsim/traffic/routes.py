@@ -16,6 +16,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kernels.uptime import Windows
 from gxsim.model.cluster import Service
 from gxsim.model.model import Model
+from gxsim.model.node import Node
 from gxsim.model.paths import USER, Call, Path, Station
 from gxsim.model.users import Edge
 from gxsim.state.degradation import Degradation
@@ -30,6 +31,8 @@ from gxsim.traffic.processors import Cores, lane_cores
 from gxsim.traffic.read_only import room_of
 
 NOWHERE = -1  # column of a node that does not host the edge
+# LabelNodeExcludeBalancers in k8s.io/api core/v1; kubeadm puts it on the nodes of the control plane.
+NOT_BALANCED = "node.kubernetes.io/exclude-from-external-load-balancers"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -162,7 +165,8 @@ class Plan:
     node_names: tuple[str, ...]
     node_s: NDArray
     user_s: NDArray
-    entry: NDArray  # (populations,) the node that DNS answers while all is well
+    entry: NDArray  # (populations,) the node that DNS answers while all is well; 0 for those without an edge
+    balanced_nodes: NDArray  # those over which a load balancer spreads populations without an edge
     down_s: NDArray  # (epochs,) when a node went down or came back
     down: NDArray  # (epochs, nodes) which are down, or cut off from users, from then on
     degradations: tuple[Degradation, ...]  # what slows links, processors and disks down
@@ -231,7 +235,8 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
         node_names=tuple(node.name for node in state.nodes),
         node_s=node_delays(model.network, state.nodes),
         user_s=user_delays(model.network, model.populations, state.nodes),
-        entry=np.array([state.node_index[p.edge] for p in model.populations], np.int64),
+        entry=np.array([state.node_index[p.edge] if p.edge else 0 for p in model.populations], np.int64),
+        balanced_nodes=_balanced_nodes(state.nodes),
         down_s=down_s,
         down=away(timeline, down_s),
         degradations=timeline.degradations,
@@ -239,6 +244,11 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
         dns_reached=dns_reached_of(health, looks),
         connected={call: lacking for call, ends in kept.items() if (lacking := connected_of(health, dns_works, *ends))},
     )
+
+
+def _balanced_nodes(nodes: Sequence[Node]) -> NDArray:
+    included = [row for row, node in enumerate(nodes) if NOT_BALANCED not in node.labels]
+    return np.array(included or range(len(nodes)), np.int64)
 
 
 def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:

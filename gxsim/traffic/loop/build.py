@@ -31,6 +31,7 @@ from gxsim.traffic.loop.structs import (
     Route,
     Service,
     Spans,
+    Spread,
     Step,
     Stop,
     Tries,
@@ -426,6 +427,10 @@ def _population(plan: Plan, source: Source, first_address: int) -> Population:
         answers=_ints(source.answers[1]),
         phases=source.phases,
         ttl_s=_floats(source.ttl_s),
+        spreads=[
+            Spread(times_s=_floats(one.times_s), count=_ints(one.count), nodes=_ints(one.nodes))
+            for one in source.spreads
+        ],
         limits=[limits.get(edge.name if edge else "", blank(Limit)) for edge in edges],
         tries=tries,
         connect_timeout_s=retries.connect_timeout_s if retries else 0.0,

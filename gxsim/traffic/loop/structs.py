@@ -260,6 +260,15 @@ class Route:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
+class Spread:
+    """The nodes of a load balancer, as in ``traffic.spread.Spread``."""
+
+    times_s: Floats
+    count: Ints
+    nodes: Ints2
+
+
+@dataclass(slots=True, eq=False, kw_only=True)
 class Population:
     """The users of one region, as in ``Source``; its ``users`` think for ``think_s`` after each answer."""
 
@@ -274,6 +283,7 @@ class Population:
     answers: Ints
     phases: Floats
     ttl_s: Floats
+    spreads: list[Spread]  # by route; none where users have an edge
     limits: list[Limit]  # by route; the rate is 0 where there is none
     tries: Tries
     connect_timeout_s: float  # 0: that of the route

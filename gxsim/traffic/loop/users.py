@@ -13,6 +13,7 @@ from gxsim.traffic.loop.limits import held_back_s
 from gxsim.traffic.loop.links import back_s, there_s
 from gxsim.traffic.loop.spare import give_back, take
 from gxsim.traffic.loop.structs import BACK, NOT_AWAITED, SEND, Call, Population, World
+from gxsim.traffic.spread import SPREAD_DRAW
 from gxsim.traffic.tally import ANSWERED, EDGE_DOWN, LOST, RATE_LIMITED, TOO_LATE
 
 LEAST_TURN_S = 1e-3  # chosen: between two requests of a user who waits, so that the clock moves while all are refused
@@ -46,7 +47,14 @@ def plan_request(world: World, population: Population, client: int, earliest_s: 
 def send_request(world: World, request: Call, now_s: float) -> Call:
     """The user sends *request*, for the first time or again, to the node that the name leads to."""
     population, route = request.population, request.step.route
-    node = _node(population, request.client, now_s)
+    if len(population.spreads):
+        spread = population.spreads[route.number]
+        epoch = count_up_to(spread.times_s, now_s) - 1
+        node = spread.nodes[
+            epoch, int(uniform(population.client_salt, request.ident, SPREAD_DRAW) * spread.count[epoch])
+        ]
+    else:
+        node = _node(population, request.client, now_s)
     request.replica, request.first_sent_s, request.left_s = world.entries[node], now_s, now_s
     request.cause, request.fails_itself, request.next_step = ANSWERED, True, 0
     world.attempts[_key(world, population, now_s)] += 1

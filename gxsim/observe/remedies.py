@@ -1,0 +1,109 @@
+"""What to change in the workloads at whose Services requests failed, where the run shows it."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+
+import numpy as np
+
+from gxsim.dependencies.graph import DNS, Vertex, service_vertex
+from gxsim.dependencies.health import Health
+from gxsim.model.cluster import Workload
+from gxsim.model.fault import Effect
+from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.traffic.endpoints import REFUSED, Endpoints, service_endpoints
+from gxsim.traffic.routes import Plan
+
+REMEDIES = TableSchema(
+    "remedies",
+    "What the run shows of the Services at which requests fail, and what to change; the most requests first",
+    (
+        Column("step", str, "The Service", "Step"),
+        Column("finding", str, "What is the matter with it", "Finding"),
+        Column("remedy", str, "What to change", "Change"),
+        Column("failed", int, "Requests that fail there, for any cause", "Failed"),
+    ),
+    given_by=("gxsim paths",),
+)
+OF_ENDPOINTS = {"no_endpoint", "refused", "no_connection", "no_answer", "timed_out", "no_lookup"}
+ONE_REPLICA = "one replica"
+
+
+def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
+    """The table ``remedies`` for the *failures* of the requests of *plan*."""
+    endpoints = {stop.name: stop.endpoints for stop in plan.stops if stop.edge is None and not stop.within}
+    dns = next((need.target.key for need in health.graph.needs(DNS)), "")
+    failed, causes = Counter[str](), defaultdict[str, set[str]](set)
+    for row in failures.rows():
+        step = dns if row["cause"] == "no_lookup" else row["step"]
+        if row["cause"] in OF_ENDPOINTS and step:
+            failed[step] += row["failed"]
+            causes[step].add(row["cause"])
+    for service in health.timeline.state.cluster.services:
+        if service.key in failed and service.key not in endpoints:
+            endpoints[service.key] = service_endpoints(health.timeline, service)
+    return REMEDIES.table(
+        {"step": step, "finding": finding, "remedy": remedy, "failed": count}
+        for step, count in failed.most_common()
+        if step in endpoints
+        for finding, remedy in _findings(health, service_vertex(step), endpoints[step], causes[step])
+    )
+
+
+def _findings(health: Health, service: Vertex, endpoints: Endpoints, causes: set[str]) -> Iterator[tuple[str, str]]:
+    state, graph, replicas = health.timeline.state, health.graph, endpoints.lanes
+    rows = (row for workload in graph.backends[service] for row in graph.workloads[workload])
+    workloads = [state.owners[row].workload for row in rows]
+    nodes = replicas.node[replicas.begin_s <= 0]
+    if not len(nodes):
+        yield "no ready pod at the start", "see why with gxsim place"
+        return
+    effects = {event.effect for event in health.timeline.fault_events}
+    is_empty = (endpoints.target >= 0).sum(axis=1) == 0
+    is_lost = [health.timeline.at("node_down", time_s)[nodes] > 0 for time_s in endpoints.times_s[is_empty].tolist()]
+    if _is_recreated(health, workloads) and is_empty.any() and Effect.CHANGES_OBJECTS in effects:
+        yield "the strategy Recreate", "use RollingUpdate, which keeps pods running"
+    elif is_empty.any() and len(nodes) == 1:
+        has_data = any(one.claim_templates or one.template.lasting_claims for one in workloads)
+        remedy = (
+            "run a standby with its own volume on another node" if has_data else "run two or more, on several nodes"
+        )
+        yield ONE_REPLICA, remedy
+    elif len(set(nodes.tolist())) == 1 and any(lost.all() for lost in is_lost):
+        yield f"all its replicas on {state.nodes[nodes[0]].name}", "spread them with topologySpreadConstraints"
+    elif causes & {"no_connection", "timed_out"} and Effect.STOPS_NODES in effects:
+        yield (
+            "dead endpoints until the node is marked NotReady",
+            "let callers try another after a short connect timeout",
+        )
+    if is_empty.any() and len(nodes) > 1 and Effect.DRAINS_NODES in effects and not _has_budget(health, workloads):
+        yield "no PodDisruptionBudget", "add one with maxUnavailable: 1, so that a drain waits for the new pod"
+    if not any(container.readiness_probe for one in workloads for container in one.template.containers):
+        if "refused" in causes and _is_listed_early(endpoints):
+            yield "no readiness probe", "add one, so that a new pod gets requests only once it answers"
+        elif "no_answer" in causes:
+            yield "no readiness probe", "add one, so that a pod that hangs gets no requests"
+
+
+def _is_recreated(health: Health, workloads: list[Workload]) -> bool:
+    """Whether one of *workloads* has the strategy Recreate, and has had pods of several revisions."""
+    state = health.timeline.state
+    revisions = Counter(state.owners[owner.parent].workload.full_key for owner in state.owners if owner.parent >= 0)
+    return any(one.update_strategy == "Recreate" and revisions[one.full_key] > 1 for one in workloads)
+
+
+def _has_budget(health: Health, workloads: list[Workload]) -> bool:
+    return any(
+        budget.namespace == one.namespace and budget.selector and budget.selector.matches(one.template.labels)
+        for budget in health.timeline.state.cluster.disruption_budgets
+        for one in workloads
+    )
+
+
+def _is_listed_early(endpoints: Endpoints) -> bool:
+    """Whether a pod refuses connections as an endpoint, and begins to answer while it still is one."""
+    replicas = endpoints.lanes
+    for owner, begin_s in zip(replicas.owner.tolist(), replicas.begin_s.tolist(), strict=True):
+        before = np.searchsorted(endpoints.times_s, begin_s) - 1
+        if before >= 0 and (endpoints.target[before, :-1][endpoints.owner[before] == owner] == REFUSED).any():
+            return True
+    return False

@@ -1,0 +1,155 @@
+"""At which step requests fail, why and when: the counts of a run, laid beside what its steps were like then."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.dependencies.paths import is_known_to_look_up
+from gxsim.kernels.uptime import within
+from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.traffic import tally
+from gxsim.traffic.endpoints import HANGING, REFUSED, SILENT
+from gxsim.traffic.phases import AFTER, BEFORE
+from gxsim.traffic.routes import Route, Stop, is_external
+
+if TYPE_CHECKING:
+    from gxsim.traffic.run import Traffic
+
+REQUEST_FAILURES = TableSchema(
+    "request_failures",
+    "Failed requests by path, cause and step, the most first. Where several steps of a path fail in one way at one "
+    "time, the requests are divided by the shares of their endpoints that do",
+    (
+        Column("path", str, "Name of the request path", "Path"),
+        Column("step", str, "Step at which they fail; empty: before the first, or it is not known", "Step"),
+        Column("cause", str, "Why, as the columns of the table `paths` name it", "Cause"),
+        Column("failed", int, "Requests that fail", "Failed"),
+        Column("certain", bool, "Whether they fail for certain; else the call is inferred, or its name lookup assumed"),
+        Column("from_start", bool, "Whether such requests fail before anything changes"),
+        Column("from_s", float, "When the first interval with such failures begins", "From"),
+        Column("to_s", float, "When the last one ends", "To"),
+    ),
+    given_by=("gxsim paths",),
+)
+SAMPLES = 16  # moments of a slot at which the steps are looked at
+UNKNOWN_STEP = -1
+# What callers find behind a step where requests fail for a cause.
+TARGETS = {
+    tally.DEAD_POD: (REFUSED,),
+    tally.DEAD_NODE: (SILENT,),
+    tally.HANGING_POD: (HANGING,),
+    tally.TIMED_OUT: (SILENT, HANGING),
+}
+
+
+class Failures:
+    """The failed requests of *traffic*; ``counts`` has (slots,) of them by route, step and cause."""
+
+    def __init__(self, traffic: Traffic):
+        self.traffic, self.slots = traffic, traffic.slots
+        shape = traffic.tally.outcomes.shape[:2]
+        outcomes = traffic.tally.outcomes.reshape(*shape, -1, len(self.slots.phase)).sum(axis=2)
+        self.times_s = self.slots.edges_s[:-1, None] + np.outer(self.slots.lengths_s, np.arange(SAMPLES) / SAMPLES)
+        self.counts = dict[tuple[int, int, int], NDArray]()
+        for route, cause in np.argwhere(outcomes.any(axis=2)).tolist():
+            if cause != tally.ANSWERED:
+                self.counts |= {
+                    (route, step, cause): n for step, n in self._by_step(route, cause, outcomes[route, cause])
+                }
+
+    def table(self) -> Table:
+        """The table ``request_failures``."""
+        return REQUEST_FAILURES.table(sorted(map(self._row, self.counts), key=lambda row: -row["failed"]))
+
+    def is_from_start(self, key: tuple[int, int, int]) -> bool:
+        """Whether the requests of *key* fail in the first half of the time before anything changes."""
+        first = np.flatnonzero(self.slots.stretch == 0)
+        is_calm = self.slots.phase[0] == BEFORE or not self.slots.stretch.any()
+        is_long = self.slots.lengths_s[first].sum() > 1.0
+        return bool((is_calm or is_long) and self.counts[key][first[: len(first) // 2]].any())
+
+    def failing(self, counts: NDArray) -> NDArray:
+        """(slots,) those with failures, but for the last of a calm time: its requests were under way at a fault."""
+        fails, stretch = counts > 0, self.slots.stretch
+        is_last = np.append(np.diff(stretch) > 0, False) & np.isin(self.slots.phase, (BEFORE, AFTER))
+        return fails & ~(is_last & (np.bincount(stretch, fails)[stretch] == 1))
+
+    def span_s(self, counts: NDArray) -> tuple[float, float]:
+        """From when to when requests with these *counts* (slots,) fail."""
+        edges_s, failing = self.slots.edges_s, np.flatnonzero(self.failing(counts))
+        if not len(failing):
+            ends_s = edges_s[np.flatnonzero(counts) + 1]
+            return float(ends_s[0]), float(ends_s[-1])
+        return float(edges_s[failing[0]]), float(edges_s[failing[-1] + 1])
+
+    def _row(self, key: tuple[int, int, int]) -> dict[str, Any]:
+        (number, step, cause), plan = key, self.traffic.plan
+        route = plan.routes[number]
+        name = "" if step == UNKNOWN_STEP else route.steps[step]
+        is_certain = name not in route.path.inferred
+        if cause == tally.NO_LOOKUP:
+            steps = [route.steps[one] for one in route.lookups] or route.path.steps
+            is_certain = any(is_known_to_look_up(plan.model, route.path, one) for one in steps)
+        from_s, to_s = self.span_s(self.counts[key])
+        return {
+            "path": route.path.name,
+            "step": name,
+            "cause": tally.CAUSES[cause],
+            "failed": int(self.counts[key].sum()),
+            "certain": is_certain,
+            "from_start": self.is_from_start(key),
+            "from_s": from_s,
+            "to_s": to_s,
+        }
+
+    def _by_step(self, number: int, cause: int, counts: NDArray) -> Iterator[tuple[int, NDArray]]:
+        """The steps at which the *counts* (slots,) of a route and *cause* arise, each with its part of them."""
+        weights = self._weights(self.traffic.plan.routes[number], cause)
+        for shift in (-1, 1):  # requests are counted when they are sent, and fail a little later
+            weights = np.where(weights.any(axis=0), weights, np.roll(weights, shift, axis=1))
+        weights = np.where(weights.any(axis=0), weights, weights.sum(axis=1, keepdims=True))
+        weights = np.vstack([~weights.any(axis=0), weights])
+        parts = np.diff(np.rint(counts * weights.cumsum(axis=0) / weights.sum(axis=0)), axis=0, prepend=0)
+        yield from ((step, part.astype(np.int64)) for step, part in enumerate(parts, UNKNOWN_STEP) if part.any())
+
+    def _weights(self, route: Route, cause: int) -> NDArray:
+        """(steps, slots) the share of requests that is to be expected to fail at each step for *cause*."""
+        plan, weights, reaching = self.traffic.plan, [], np.ones(self.times_s.shape)
+        for step, stop in enumerate(plan.stops[number] for number in route.stops):
+            shares = self._shares(stop, external=is_external(plan, route, step))
+            weights.append((reaching * shares.get(cause, 0.0)).mean(axis=1))
+            if cause == tally.LOST and not stop.within:
+                weights[-1] = np.histogram(stop.endpoints.lanes.end_s - 1e-6, self.slots.edges_s)[0].astype(float)
+            failing = sum(share for own, share in shares.items() if own not in (tally.TIMED_OUT, tally.FULL))
+            reaching = reaching * np.clip(1 - failing, 1e-6, 1)
+        return np.array(weights)
+
+    def _shares(self, stop: Stop, *, external: bool) -> dict[int, NDArray]:
+        """(slots, samples) the share of the calls of *stop* that fails, by cause."""
+        shares = defaultdict[int, NDArray](lambda: np.zeros(self.times_s.shape))
+        if stop.within or stop.edge is not None:
+            return shares
+        endpoints = stop.endpoints.for_callers(external=external)
+        epoch = np.searchsorted(endpoints.times_s, self.times_s, side="right") - 1
+        views = [view for _, view in endpoints.views if not view.dropped.all()] or [endpoints]
+        for view in views:
+            shares[tally.NO_ENDPOINT] += (view.count == 0)[epoch] / len(views)
+            for cause, codes in TARGETS.items():
+                dead = np.isin(view.target, codes).sum(axis=1) / view.count.clip(min=1)
+                shares[cause] += (dead ** _tries(stop))[epoch] / len(views)
+        for cause, by_replica in ((tally.NEEDS_UNMET, stop.needs_met), (tally.READ_ONLY, stop.room)):
+            for replica, windows in by_replica.items():
+                share = (endpoints.target == replica).sum(axis=1) / endpoints.count.clip(min=1)
+                shares[cause] += share[epoch] * ~within(self.times_s, windows)
+        shares[tally.FULL] += stop.station.places is not None
+        return shares
+
+
+def _tries(stop: Stop) -> int:
+    upstream = stop.station.upstream
+    return 1 if upstream is None else upstream.tries or max(1, int(stop.endpoints.count.max()))

@@ -1,0 +1,182 @@
+"""The first lines of ``gxsim paths``: which requests fail, for how long and why; then what to change."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.dependencies.graph import PATH
+from gxsim.observe.health import FAILING, HEALTH
+from gxsim.observe.request_failures import Failures
+from gxsim.observe.traffic import FAILURES
+from gxsim.report.failing import Row
+from gxsim.report.paths_opening import opening_lines
+from gxsim.report.words import percent, time_of_day
+from gxsim.study.paths import PathsAnswer
+from gxsim.traffic.tally import ANSWERED
+from gxsim.units import counted, human_duration, listed
+
+MOST = 3  # of paths, causes or remedies in the first lines; the tables have all
+LEAST_SHARE = 0.02  # of the failures, for a cause or a remedy to be named there
+AT_STEP = {
+    "no_endpoint": "no ready endpoint at {}",
+    "refused": "pods of {} refuse connections",
+    "no_connection": "pods of {} are out of reach and still endpoints",
+    "no_answer": "pods of {} hang",
+    "timed_out": "no pod of {} answers in time",
+    "full": "pods of {} are full",
+    "read_only": "the disk of {} is full",
+    "lost": "pods of {} end with requests in them",
+    "needs_unmet": "pods of {} lack what they need",
+}
+ANYWHERE = {
+    "edge_down": "users are sent to a node that is down",
+    "rate_limited": "users are over the rate limit",
+    "too_late": "answers come too late",
+    "no_lookup": "name lookups fail",
+}
+
+
+def first_lines(answer: PathsAnswer) -> list[str]:
+    """What stands before the tables of *answer*."""
+    rows = list(answer.tables["request_failures"].rows())
+    later, always = ([row for row in rows if row["from_start"] == is_so] for is_so in (False, True))
+    sent = int(answer.traffic.tally.sent.sum())
+    lines = [*_of_changes(answer, later, sent)] if later else []
+    if always:
+        paths = listed(list(dict.fromkeys(row["path"] for row in always)), MOST)
+        lines.append(f"{_how_many(always, sent)} from the start on, at {paths}. Why: {_why(always)}.")
+    if not rows:
+        lines.append(f"None of {sent:,} requests fails in {human_duration(answer.traffic.horizon_s)}.")
+    lines += _changes(answer.tables["remedies"].rows(), sum(row["failed"] for row in rows))
+    if not answer.case.scenario.faults:
+        lines += _without_faults(answer)
+    return [*lines, *filter(None, _of_graph(answer, {row["path"] for row in rows}))]
+
+
+def _of_changes(answer: PathsAnswer, rows: Sequence[Row], sent: int) -> Iterator[str]:
+    """The lines on the *rows* of failures that begin during the run."""
+    failures, clock_s = answer.failures, answer.case.scenario.clock_s
+    by_route = np.zeros((len(answer.traffic.plan.routes), len(failures.slots.phase)), np.int64)
+    for key, counts in failures.counts.items():
+        by_route[key[0]] += 0 if failures.is_from_start(key) else counts
+    failing, (from_s, to_s) = failures.failing(by_route.sum(axis=0)), failures.span_s(by_route.sum(axis=0))
+    lasts_s, begin = float(failures.slots.lengths_s[failing].sum()), time_of_day(from_s, clock_s)
+    if not lasts_s:
+        when = f"at {begin}"
+    elif to_s >= answer.traffic.horizon_s:
+        when = f"for {human_duration(lasts_s)} between {begin} and the end of the run"
+    elif lasts_s < 0.9 * (to_s - from_s):
+        when = f"for {human_duration(lasts_s)} in all between {begin} and {time_of_day(to_s, clock_s)}"
+    else:
+        when = f"for {human_duration(lasts_s)} from {begin} on"
+    yield f"{_how_many(rows, sent)}, {when}{_after(answer, to_s)}."
+    if lasts_s:
+        yield f"In that time: {_affected(failures, by_route, failing)}."
+    yield f"Why: {_why(rows)}."
+
+
+def _after(answer: PathsAnswer, to_s: float) -> str:
+    """``, after node-stop of worker-2``: the faults that begin up to *to_s*."""
+    events = (event for event in answer.fault_events if event.begins and event.time_s <= to_s)
+    faults = [f"{one.action} of {listed(one.targets, 2)}" if one.targets else one.action for one in events]
+    return f", after {listed(list(dict.fromkeys(faults)), 2)}" if faults else ""
+
+
+def _how_many(rows: Sequence[Row], sent: int) -> str:
+    fail, may = (sum(row["failed"] for row in rows if row["certain"] == is_so) for is_so in (True, False))
+    first = fail or may
+    verb = ("fails" if fail == 1 else "fail") if fail else "may fail"
+    more = f" and {may:,} more ({_share(may, sent)}) may fail" if fail and may else ""
+    return f"{first:,} of {sent:,} requests ({_share(first, sent)}) {verb}{more}"
+
+
+def _share(part: float, whole: float) -> str:
+    share = 100 * part / whole
+    return "over 99%" if 99.5 <= share < 100 else percent(share) if share >= 0.1 else "under 0.1%"
+
+
+def _affected(failures: Failures, by_route: NDArray, failing: NDArray) -> str:
+    """The shares of paths, and of populations where there are several, that fail in the *failing* slots."""
+    plan, tally = failures.traffic.plan, failures.traffic.tally
+    shape = (len(plan.routes), len(plan.model.populations), len(failing))
+    sent, answered = (counts.reshape(shape)[:, :, failing] for counts in (tally.sent, tally.outcomes[:, ANSWERED]))
+    names = [route.path.name for route in plan.routes]
+    failed = (sent - answered).sum(axis=(1, 2)) * by_route.any(axis=1)
+    text = _shares("the requests to", names, failed, sent.sum(axis=(1, 2)))
+    if len(plan.model.populations) > 1:
+        names = [population.name for population in plan.model.populations]
+        text += f"; {_shares('those from', names, (sent - answered).sum(axis=(0, 2)), sent.sum(axis=(0, 2)))}"
+    return text
+
+
+def _shares(words: str, names: Sequence[str], failed: NDArray, sent: NDArray) -> str:
+    """``40% of the requests to shop/web, 3% of shop/api``."""
+    alike = defaultdict[str, list[str]](list)
+    for number in np.argsort(-failed / sent.clip(min=1), kind="stable").tolist():
+        if failed[number]:
+            alike[_share(failed[number], sent[number])].append(names[number])
+    parts = [
+        f"{share} of {'' if i else f'{words} '}{listed(own, MOST)}" for i, (share, own) in enumerate(alike.items())
+    ]
+    rest = sum(map(len, list(alike.values())[MOST:]))
+    return ", ".join([*parts[:MOST], *([f"a smaller part of {counted(rest, 'other')}"] if rest else [])])
+
+
+def _why(rows: Sequence[Row]) -> str:
+    """The causes of *rows*, the most frequent first, each with its Services and its number of requests."""
+    steps = defaultdict[tuple[str, bool], Counter[str]](Counter)
+    for row in rows:
+        steps[row["cause"], row["certain"]][row["step"]] += row["failed"]
+    total = sum(row["failed"] for row in rows)
+    causes = sorted(steps.items(), key=lambda item: -item[1].total())
+    named = [(key, own) for key, own in causes[:MOST] if own.total() >= LEAST_SHARE * total]
+    certain = [cause for cause in causes if cause[0][1]]
+    named += certain[:1] if not any(is_certain for (_, is_certain), _ in named) else []
+    parts = [_cause(cause, own, is_certain=is_certain) for (cause, is_certain), own in named]
+    rest = total - sum(own.total() for _, own in named)
+    return "; ".join([*parts, *([f"other causes ({rest:,})"] if rest else [])])
+
+
+def _cause(cause: str, by_step: Counter[str], *, is_certain: bool) -> str:
+    names = [name for name, _ in by_step.most_common() if name]
+    text = ANYWHERE.get(cause) or FAILURES[cause]
+    if names and cause in AT_STEP:
+        text = AT_STEP[cause].format(listed(names, 2))
+    doubt = ", if each call looks a name up" if cause == "no_lookup" else ", by inferred calls"
+    return f"{text} ({by_step.total():,}{'' if is_certain else doubt})"
+
+
+def _changes(remedies: Iterable[Row], failed: int) -> list[str]:
+    alike = defaultdict[tuple[str, str], list[str]](list)
+    for row in remedies:
+        if row["failed"] >= LEAST_SHARE * failed:
+            alike[row["finding"], row["remedy"]].append(row["step"])
+    return [
+        f"Change: {listed(steps, MOST)} {'have' if steps[1:] else 'has'} {finding}: {remedy}."
+        for (finding, remedy), steps in list(alike.items())[:MOST]
+    ]
+
+
+def _without_faults(answer: PathsAnswer) -> Iterator[str]:
+    """What a run without faults can say of them."""
+    stops = (stop for stop in answer.traffic.plan.stops if stop.edge is None and not stop.within)
+    single = [stop.name for stop in stops if np.count_nonzero(stop.endpoints.lanes.begin_s <= 0) == 1]
+    weak = f" Requests depend on a single pod at {listed(single, MOST)}." if single else ""
+    yield f"No fault is played: add a Scenario with -f for a rollout, a drain or a loss (docs/requests.md).{weak}"
+
+
+def _of_graph(answer: PathsAnswer, failing: set[str]) -> list[str]:
+    """What else the dependency graph says: of channels, of DNS, and of paths that may fail by what is not played."""
+    model = answer.case.model
+    played = {path.name for path in model.paths if path.name in failing and path.inferred}
+    tables = {
+        "failing": FAILING.table(row for row in answer.tables["failing"].rows() if _is_other(row, failing)),
+        "health": HEALTH.table(row for row in answer.tables["health"].rows() if _is_other(row, played)),
+    }
+    return opening_lines(tables, model, PATH)
+
+
+def _is_other(row: Row, paths: set[str]) -> bool:
+    return row["kind"] != PATH or row["object"] not in paths
