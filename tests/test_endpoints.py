@@ -21,7 +21,7 @@ from gxsim.state import ClusterState
 from gxsim.state.selection import selected
 from gxsim.study.case import case_of
 from gxsim.study.play import Loss, Start, node_stop, play
-from gxsim.traffic.endpoints import NOBODY, SILENT, service_endpoints
+from gxsim.traffic.endpoints import EMPTY, SILENT, service_endpoints
 from tests.api_objects import api_objects
 from tests.test_lose import NODES, deployment, none_s
 
@@ -200,7 +200,7 @@ def test_no_controller_withdraws_a_dead_endpoint_before_its_pod_is_deleted(tmp_p
     service = next(one for one in future.state.cluster.services if one.name == "db")
     found = service_endpoints(future.timeline, service)
     assert found.count.tolist() == [1, 1, 0]
-    assert found.target[:, 0].tolist() == [0, SILENT, NOBODY]
+    assert found.target[:, 0].tolist() == [0, SILENT, EMPTY]
     assert found.times_s[2] > 300
 
 

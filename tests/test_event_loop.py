@@ -107,7 +107,7 @@ def played(folder: Path, world: dict, until_s: float):
                 moving.advance(end_s)
             tally = moving.finish()
         found = {name: getattr(tally, name) for name in ("sent", "attempts", "outcomes", "latency_s", "answers")}
-        for name in ("steps", "lanes", "busy_s", "unserved"):
+        for name in ("steps", "replicas", "busy_s", "unserved"):
             found |= {f"{name} {number}": sums for number, sums in enumerate(getattr(tally, name))}
         found |= {f"moved {number}": moved_s[:, :-1] for number, moved_s in enumerate(tally.moved_s)}
         return found | {name: np.sort(np.concatenate(times_s)) for name, times_s in moving.written_s.items()}

@@ -149,7 +149,7 @@ class _Farm:
     def peers(self, at_s: float, caller: int) -> tuple[range, list[int], range]:
         return self.known
 
-    def delay_s(self, caller: int, lane: int) -> float:
+    def delay_s(self, caller: int, replica: int) -> float:
         return 0.0
 
     def end_s(self, lane: int) -> float:

@@ -118,7 +118,7 @@ def test_a_stop_serves_what_arrives_in_a_piece_of_time_and_counts_it(tmp_path: P
     stage = stage_of(plan, short.stops[0], Streams(1), edges_s)
     at_s, zeros = np.array([0.0, 0.0, 0.0, 5.0]), np.zeros(4, np.int64)
     times = {"born_s": at_s, "left_s": at_s, "at_s": at_s}
-    places = {"key": zeros, "entry": zeros, "lane": zeros, "trail": ()}
+    places = {"key": zeros, "entry": zeros, "replica": zeros, "trail": ()}
     stage.now.inbox = [Batch(route=1, step=0, here=0, ident=np.arange(4), **times, **places)]
     tally = Tally(plan, 1, edges_s)
     (visits,) = serve(stage, 1.0, tally)
@@ -405,7 +405,7 @@ def test_callers_that_take_turns_treat_pods_alike(tmp_path: Path) -> None:
     by_pod = {}
     for balancing in ("random", "roundRobin"):
         _, traffic = traffic_of(small_world(tmp_path, stations=_front(balancing=balancing)))
-        by_pod[balancing] = traffic.tally.lanes[1][0].reshape(2, 2, -1).sum(axis=2)  # front pods by populations
+        by_pod[balancing] = traffic.tally.replicas[1][0].reshape(2, 2, -1).sum(axis=2)  # front pods by populations
     assert np.abs(np.diff(by_pod["roundRobin"], axis=0)).max() <= 1
     assert np.abs(np.diff(by_pod["random"], axis=0)).max() > 10  # two standard deviations are 350
 
@@ -416,7 +416,7 @@ def test_client_affinity_sends_all_that_comes_from_one_host_to_one_pod(tmp_path:
     services = tuple(dataclasses.replace(s, session_affinity="ClientIP") for s in case.cluster.services)
     case = dataclasses.replace(case, cluster=dataclasses.replace(case.cluster, services=services))
     _, traffic = traffic_of(case)
-    by_host = traffic.tally.lanes[1][0].reshape(2, 2, -1).sum(axis=2)  # front pods by populations, one host each
+    by_host = traffic.tally.replicas[1][0].reshape(2, 2, -1).sum(axis=2)  # front pods by populations, one host each
     assert sorted(by_host.min(axis=0)) == [0, 0]
 
 
@@ -606,7 +606,7 @@ def test_a_station_that_works_more_than_it_can_is_noticed(tmp_path: Path) -> Non
             {"network": {**network(), "regions": network()["regions"][:1], "links": []}},
             "network.regions: node two has the label topology.kubernetes.io/region=west; list that region here",
         ),
-        ({"paths": []}, "model: nobody sends a request; list populations, and paths with a share"),
+        ({"paths": []}, "model: no request is sent; list populations, and paths with a share"),
     ],
 )
 def test_paths_that_lead_nowhere_are_refused(tmp_path: Path, model: dict[str, Any], problem: str) -> None:
@@ -629,13 +629,13 @@ def test_times_of_thousands_of_years_are_rounded_and_not_lost(tmp_path: Path) ->
     """Callers that wait so long for a dead pod find another: the visits there add up all the same."""
     patient = path("page", ["proxy", "default/front"], connectTimeout="1000000d", retries=5)
     _, traffic = traffic_of(small_world(tmp_path, loss=("two", "100s", "100s"), paths=[patient], stations=FIXED))
-    assert traffic.tally.lanes[1][VISITS].sum() > 0
+    assert traffic.tally.replicas[1][VISITS].sum() > 0
 
 
 def test_traffic_without_users_is_refused(tmp_path: Path) -> None:
     case = small_world(tmp_path, populations=[])
     result = simulate(case)
-    with pytest.raises(ScenarioError, match="nobody sends a request"):
+    with pytest.raises(ScenarioError, match="no request is sent"):
         traffic_tables(case, Health(result.timeline, case.model), Streams(1))
 
 

@@ -217,7 +217,7 @@ def reached(plan: Plan, step: int) -> dict[str, str]:
         assert endpoints.target.shape == plan.stops[plan.routes[0].stops[step]].endpoints.target.shape
         targets = endpoints.target[0, : endpoints.count[0]]
         nodes[name] = " ".join(
-            sorted("dropped" if t == SILENT else plan.node_names[endpoints.lanes.node[t]] for t in targets)
+            sorted("dropped" if t == SILENT else plan.node_names[endpoints.replicas.node[t]] for t in targets)
         )
     return nodes
 

@@ -256,7 +256,7 @@ def test_a_change_of_one_pod_leaves_the_others_alone(tmp_path: Path) -> None:
     for pattern in (stuck["pods"], names[0]):
         case = small_world(tmp_path, stations=front(changes=[{**stuck, "pods": pattern}]))
         traffic = traffic_of(case)
-        waits = traffic.tally.lanes[1][2].sum(axis=1)
+        waits = traffic.tally.replicas[1][2].sum(axis=1)
         if waits.max() > 1000:
             assert waits.min() < 10
             return
@@ -266,7 +266,7 @@ def test_a_change_of_one_pod_leaves_the_others_alone(tmp_path: Path) -> None:
 def test_pauses_that_come_again_take_their_share(tmp_path: Path) -> None:
     collection = {"at": "0s", "every": "2s", "duration": "100ms", "work": "resumed", "source": "chosen"}
     traffic = traffic_of(small_world(tmp_path, stations=front(changes=[collection])))
-    waits = traffic.tally.lanes[1][2].sum() / traffic.tally.lanes[1][VISITS].sum()
+    waits = traffic.tally.replicas[1][2].sum() / traffic.tally.replicas[1][VISITS].sum()
     # One in twenty meets a pause: 50 ms on average, and it keeps a queue of 5 (or a visit in service) for a moment.
     assert waits == pytest.approx(0.1**2 / 2 / 2, rel=0.35)
 
@@ -309,11 +309,11 @@ class Pods:
     def peers(self, at_s: float, caller: int) -> Any:
         return self.known
 
-    def delay_s(self, caller: int, lane: int) -> float:
+    def delay_s(self, caller: int, replica: int) -> float:
         return 0.01
 
-    def end_s(self, lane: int) -> float:
-        return self.ends_s[lane]
+    def end_s(self, replica: int) -> float:
+        return self.ends_s[replica]
 
     def draw(self, ident: int, attempt: int) -> Callable[[int], float]:
         return lambda number: uniform(5, ident, 64 * attempt + number)
@@ -350,32 +350,32 @@ def test_turns_of_an_upstream_are_stations_of_their_own() -> None:
     calls = [Call(i, 0, one.at_s, one.service_s) for i, one in enumerate(some_calls(3000, 40.0))]
     visits, failures = played(ROUND_ROBIN, calls, Pods())
     assert failures == []
-    for lane in range(3):
-        mine = calls[lane::3]
+    for replica in range(3):
+        mine = calls[replica::3]
         starts, _ = fifo(
             np.array([c.at_s + 0.01 for c in mine]), np.array([c.service_s for c in mine]), idle_servers(2)
         )
-        assert [visit.start_s for visit in visits if visit.lane == lane] == starts.tolist()
+        assert [visit.start_s for visit in visits if visit.replica == replica] == starts.tolist()
 
 
 def test_weights_of_an_upstream_are_shares() -> None:
     visits, _ = played(ROUND_ROBIN, [Call(i, 0, float(i), 0.0) for i in range(800)], Pods(weights=(5, 2, 1)))
-    assert np.bincount([visit.lane for visit in visits]).tolist() == [500, 200, 100]
-    assert [visit.lane for visit in visits[:8]] == [0, 1, 0, 0, 2, 0, 1, 0]  # smooth: nobody twice who need not
+    assert np.bincount([visit.replica for visit in visits]).tolist() == [500, 200, 100]
+    assert [visit.replica for visit in visits[:8]] == [0, 1, 0, 0, 2, 0, 1, 0]  # smooth: nobody twice who need not
 
 
 def test_least_connections_avoids_the_busy_pod() -> None:
     calls = [Call(0, 0, 0.0, 100.0), *(Call(i, 0, float(i), 0.1) for i in range(1, 91))]
     visits, _ = played(LEAST_CONN, calls, Pods())
-    assert np.bincount([visit.lane for visit in visits]).tolist() == [1, 45, 45]
+    assert np.bincount([visit.replica for visit in visits]).tolist() == [1, 45, 45]
 
 
 def test_a_client_comes_back_to_its_pod_by_hash() -> None:
     calls = [Call(i, 0, float(i), 0.0, math.inf, (10, i % 9, 0)) for i in range(900)]
     visits, _ = played(IP_HASH, calls, Pods())
-    lanes = np.array([visit.lane for visit in visits]).reshape(-1, 9)
-    assert (lanes == lanes[0]).all()
-    assert len(set(lanes[0].tolist())) > 1
+    replicas = np.array([visit.replica for visit in visits]).reshape(-1, 9)
+    assert (replicas == replicas[0]).all()
+    assert len(set(replicas[0].tolist())) > 1
 
 
 def test_work_lost_with_a_pod_is_tried_at_another_and_the_pod_rests() -> None:
@@ -499,7 +499,7 @@ def test_held_servers_are_busy_while_they_wait(tmp_path: Path) -> None:
         (row,) = [row for row in stations.rows() if row["step"] == "default/front"]
         used.append(row["utilisation_percent"])
     assert used[1] == pytest.approx(2 * used[0], rel=0.03)
-    assert traffic.tally.lanes[1][SERVICE].sum() > 0
+    assert traffic.tally.replicas[1][SERVICE].sum() > 0
 
 
 @pytest.mark.parametrize("kind", [{}, {"cpuBound": True}, {"holds": True}, {"upstream": {"source": "chosen"}}])

@@ -13,7 +13,7 @@ from gxsim.kernels.shares import beside_threads, fair_shares
 from gxsim.kernels.sharing import Sharing
 from gxsim.rng import Streams
 from gxsim.study.simulate import simulate
-from gxsim.traffic.processors import lane_cores
+from gxsim.traffic.processors import replica_cores
 from gxsim.traffic.routes import plan_traffic
 from gxsim.traffic.run import run_traffic
 from tests.small_world import small_world
@@ -118,7 +118,7 @@ def front_cores(folder: Path, limits: dict[str, str] | None, fault: dict[str, An
     assert stop.name == "default/front"
     assert stop.cores is not None
     names = [node.name for node in result.state.nodes]
-    return {names[node]: own for node, own in zip(stop.endpoints.lanes.node, stop.cores, strict=True)}
+    return {names[node]: own for node, own in zip(stop.endpoints.replicas.node, stop.cores, strict=True)}
 
 
 def test_a_busy_host_leaves_a_pod_its_request_over_the_sum(tmp_path: Path) -> None:
@@ -142,8 +142,8 @@ def test_a_pod_without_a_limit_on_a_node_of_unknown_size_has_a_core_per_visit(tm
     result = simulate(case)
     (station,) = (dataclasses.replace(one, cpu_bound=True) for one in case.model.stations)
     result.state.nodes[:] = [dataclasses.replace(n, capacity={}, allocatable={}) for n in result.state.nodes]
-    lanes = plan_traffic(case.model, result.timeline).stops[1].endpoints.lanes
-    assert lane_cores(case.model, result.timeline, station, lanes) == ([(0.0, 3.0)], [(0.0, 3.0)])
+    replicas = plan_traffic(case.model, result.timeline).stops[1].endpoints.replicas
+    assert replica_cores(case.model, result.timeline, station, replicas) == ([(0.0, 3.0)], [(0.0, 3.0)])
 
 
 def test_a_stress_inside_a_pod_competes_by_threads(tmp_path: Path) -> None:

@@ -40,10 +40,10 @@ class Pods:
         return self.known.setdefault(epoch, (pods, [WEIGHTS[node] for node in self.found.home[epoch, pods]], behind))
 
     def delay_s(self, caller, replica):
-        return float(self.plan.node_s[caller, self.found.lanes.node[replica]])
+        return float(self.plan.node_s[caller, self.found.replicas.node[replica]])
 
     def end_s(self, replica):
-        return float(self.found.lanes.end_s[replica])
+        return float(self.found.replicas.end_s[replica])
 
     def draw(self, ident, attempt):
         return partial(uniform, self.salt, ident)
@@ -77,6 +77,6 @@ def test_an_upstream_serves_and_fails_the_calls_that_its_twin_does(tmp_path: Pat
     visits, failures = twin.advance(Pods(traffic.plan), calls, np.inf)
 
     assert traffic.tally.outcomes[0, tally.ANSWERED].sum() == len(calls) - len(failures) < len(calls)
-    by_replica = traffic.tally.lanes[0].sum(axis=2)
-    assert by_replica[tally.VISITS].tolist() == np.bincount([visit.lane for visit in visits], minlength=3).tolist()
+    by_replica = traffic.tally.replicas[0].sum(axis=2)
+    assert by_replica[tally.VISITS].tolist() == np.bincount([visit.replica for visit in visits], minlength=3).tolist()
     assert by_replica[tally.WAIT].sum() == pytest.approx(sum(visit.start_s - visit.at_s for visit in visits))

@@ -28,7 +28,7 @@ def cache_table(traffic: Traffic) -> Table:
     """One row for each start of a pod of a cache."""
     rows = []
     for stop, warm_s in zip(traffic.plan.stops, traffic.tally.warm_s, strict=True):
-        replicas = stop.endpoints.lanes
+        replicas = stop.endpoints.replicas
         for replica, begin_s in enumerate(replicas.begin_s.tolist() if stop.station.hit_ratio else ()):
             if 0 < begin_s < traffic.horizon_s:
                 rows.append(

@@ -132,7 +132,7 @@ def in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArr
     tally, slots = traffic.tally, len(traffic.slots.phase)
     waiting = np.zeros((len(traffic.plan.routes), len(traffic.plan.entry), slots))
     for number in {queue.stop for queue in queues if queue.endless}:
-        visits = tally.lanes[number][VISITS].reshape(-1, *waiting.shape[1:])
+        visits = tally.replicas[number][VISITS].reshape(-1, *waiting.shape[1:])
         grows = np.zeros((len(visits), 1, slots), bool)
         own = [queue for queue in queues if queue.stop == number and queue.endless]
         for queue in own:

@@ -50,7 +50,7 @@ def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
 
 
 def _findings(health: Health, service: Vertex, endpoints: Endpoints, causes: set[str]) -> Iterator[tuple[str, str]]:
-    state, graph, replicas = health.timeline.state, health.graph, endpoints.lanes
+    state, graph, replicas = health.timeline.state, health.graph, endpoints.replicas
     rows = (row for workload in graph.backends[service] for row in graph.workloads[workload])
     workloads = [state.owners[row].workload for row in rows]
     nodes = replicas.node[replicas.begin_s <= 0]
@@ -101,7 +101,7 @@ def _has_budget(health: Health, workloads: list[Workload]) -> bool:
 
 def _is_listed_early(endpoints: Endpoints) -> bool:
     """Whether a pod refuses connections as an endpoint, and begins to answer while it still is one."""
-    replicas = endpoints.lanes
+    replicas = endpoints.replicas
     for owner, begin_s in zip(replicas.owner.tolist(), replicas.begin_s.tolist(), strict=True):
         before = np.searchsorted(endpoints.times_s, begin_s) - 1
         if before >= 0 and (endpoints.target[before, :-1][endpoints.owner[before] == owner] == REFUSED).any():

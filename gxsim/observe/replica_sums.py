@@ -15,10 +15,12 @@ if TYPE_CHECKING:
 
 def replica_sums(traffic: Traffic, number: int, slots: NDArray) -> tuple[NDArray, NDArray]:
     """Sums (4, replicas) of a stop for the requests sent in some slots, and how long each replica lived in them."""
-    edges_s, lanes = traffic.slots.edges_s, traffic.plan.stops[number].endpoints.lanes
-    by_slot = traffic.tally.lanes[number].reshape(4, len(lanes.node), len(traffic.plan.entry), len(traffic.slots.phase))
+    edges_s, replicas = traffic.slots.edges_s, traffic.plan.stops[number].endpoints.replicas
+    by_slot = traffic.tally.replicas[number].reshape(
+        4, len(replicas.node), len(traffic.plan.entry), len(traffic.slots.phase)
+    )
     begin, end = edges_s[:-1][slots], edges_s[1:][slots]
-    overlap_s = np.minimum(lanes.end_s[:, None], end) - np.maximum(lanes.begin_s[:, None], begin)
+    overlap_s = np.minimum(replicas.end_s[:, None], end) - np.maximum(replicas.begin_s[:, None], begin)
     return by_slot[..., slots].sum(axis=(2, 3)), overlap_s.clip(min=0.0).sum(axis=1)
 
 

@@ -124,7 +124,7 @@ class Failures:
             shares = self._shares(stop, external=is_external(plan, route, step))
             weights.append((reaching * shares.get(cause, 0.0)).mean(axis=1))
             if cause == tally.LOST and not stop.within:
-                weights[-1] = np.histogram(stop.endpoints.lanes.end_s - 1e-6, self.slots.edges_s)[0].astype(float)
+                weights[-1] = np.histogram(stop.endpoints.replicas.end_s - 1e-6, self.slots.edges_s)[0].astype(float)
             failing = sum(share for own, share in shares.items() if own not in (tally.TIMED_OUT, tally.FULL))
             reaching = reaching * np.clip(1 - failing, 1e-6, 1)
         return np.array(weights)

@@ -58,7 +58,7 @@ def saturation_table(traffic: Traffic) -> Table:
 
 def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
     stop, node_names = traffic.plan.stops[number], traffic.plan.node_names
-    replicas, replica = stop.endpoints.lanes, int(capacities.replica[number])
+    replicas, replica = stop.endpoints.replicas, int(capacities.replica[number])
     rate, worst = float(capacities.saturation_rate[number]), int(np.argmin(capacities.without[:, number]))
     without_cache, shortage = float(capacities.without_caches[number]), capacities.shortages.get(number)
     return {

@@ -107,7 +107,9 @@ def _calls_by_node(nodes: int, grid: NDArray, entry: tuple[NDArray, NDArray], ca
     if callers is None:
         calls[np.arange(len(grid)), at(*entry, grid)] = 1.0
         return calls
-    for node, begin_s, end_s in zip(callers.lanes.node, callers.lanes.begin_s, callers.lanes.end_s, strict=True):
+    for node, begin_s, end_s in zip(
+        callers.replicas.node, callers.replicas.begin_s, callers.replicas.end_s, strict=True
+    ):
         calls[:, node] += (begin_s <= grid) & (grid < end_s)
     return calls / np.maximum(calls.sum(axis=1, keepdims=True), 1)
 
@@ -123,12 +125,12 @@ def _idle_pods(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]
     """Pods that came during the run, are ready at its end, and have had next to none of the visits since."""
     edges_s = traffic.slots.edges_s
     for number, stop in enumerate(traffic.plan.stops):
-        endpoints, replicas = stop.endpoints, stop.endpoints.lanes
+        endpoints, replicas = stop.endpoints, stop.endpoints.replicas
         if not stop.station.connections or stop.service is None or endpoints.policy != ANYWHERE or endpoints.outside:
             continue
         targets = endpoints.target[np.searchsorted(endpoints.times_s, edges_s[-1], side="right") - 1]
         ready = targets[targets >= 0]
-        visits = traffic.tally.lanes[number][VISITS, ready]
+        visits = traffic.tally.replicas[number][VISITS, ready]
         slot_s = np.tile(edges_s[:-1], len(traffic.plan.model.populations))
         idle = []
         for row, replica in enumerate(ready.tolist()):
@@ -147,7 +149,7 @@ def _idle_pods(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]
 def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, where: list[int]) -> dict[str, Any]:
     plan, (number, cause) = traffic.plan, key
     stop = plan.stops[number]
-    replicas = stop.endpoints.lanes
+    replicas = stop.endpoints.replicas
     names = plan.node_names if cause in (NO_POD_AT_ENTRY, NO_POD_AT_CALLER) else replicas.names
     pods = (replicas.pod[np.isin(replicas.owner, where)] if cause == STOPPING else replicas.pod).tolist()
     templates = [state.templates[state.pod_template[pod]] for pod in pods]

@@ -436,8 +436,8 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
         for number, stop in enumerate(traffic.plan.stops):
             sums, _ = replica_sums(traffic, number, slots)
             done_s = work_done_s(traffic, number, slots)
-            busy_s += np.bincount(stop.endpoints.lanes.node, done_s, len(state.nodes))
-            visits += np.bincount(stop.endpoints.lanes.node, sums[VISITS], len(state.nodes))
+            busy_s += np.bincount(stop.endpoints.replicas.node, done_s, len(state.nodes))
+            visits += np.bincount(stop.endpoints.replicas.node, sums[VISITS], len(state.nodes))
         for index, node in enumerate(state.nodes):
             cores = state.allocatable[index, CPU] / 1000
             stated = documented.get(node.name)

@@ -139,4 +139,4 @@ def runs_grids(plan: DrainPlan | UpgradePlan) -> list[Grid]:
 
 def other_runs_sentence(plan: DrainPlan | UpgradePlan) -> str:
     """The harm that only other runs have; outages with an end are left out, as the grid of the runs has their seeds."""
-    return only_in_other_runs(plan.ranges, told=(UNAVAILABLE,))
+    return only_in_other_runs(plan.ranges, said=(UNAVAILABLE,))

@@ -1,10 +1,16 @@
 """Sentences on the load that a failure adds: caches that have to fill again, and calls that are sent again."""
 
-from collections.abc import Iterator, Mapping
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import takewhile
+from typing import Any
 
 from gxsim.observe.table import Table
 from gxsim.observe.traffic import ALL
+from gxsim.report.words import latency
 from gxsim.units import human_duration
+
+SLOW = 2.0  # chosen: times the highest p99 before
 
 
 def cold_caches(tables: Mapping[str, Table]) -> Iterator[str]:
@@ -18,17 +24,31 @@ def cold_caches(tables: Mapping[str, Table]) -> Iterator[str]:
                 "until its station states `pages`."
             )
         elif max(own, key=lambda start: start["empty_s"])["warm_s"] is None:
-            yield f"The cache {step} starts empty, and has not got its {own[0]['pages']:,} pages back by the end."
+            pages = f"{own[0]['pages']:,} pages"
+            yield f"The cache {step} starts empty, and lacks some of its {pages} to the end{_meanwhile(tables, own)}."
         else:
             longest_s = max(start["warm_s"] - start["empty_s"] for start in own if start["warm_s"] is not None)
-            yield (
-                f"The cache {step} starts empty and is warm again after {human_duration(longest_s)}; until then the "
-                "steps behind it carry what it misses."
-            )
+            warm = f"is warm again after {human_duration(longest_s)}"
+            yield f"The cache {step} starts empty and {warm}{_meanwhile(tables, own)}."
+
+
+def _meanwhile(tables: Mapping[str, Table], starts: Sequence[Mapping[str, Any]]) -> str:
+    """How slow answers get after the *starts* of a cache, and for how long the backlog keeps them so."""
+    from_s, over_time = starts[0]["empty_s"], list(tables["traffic_over_time"].rows())
+    times = [one for one in over_time if one["p99_s"] is not None and one["population"] == over_time[-1]["population"]]
+    usual_s = max((one["p99_s"] for one in times if one["to_s"] <= from_s), default=math.inf)
+    slow = list(takewhile(lambda one: one["p99_s"] > SLOW * usual_s, (one for one in times if one["to_s"] > from_s)))
+    if not slow:
+        return ""
+    worst_s, to_s = max(one["p99_s"] for one in slow), slow[-1]["to_s"]
+    lasts = "to the end of the run" if to_s == over_time[-1]["to_s"] else f"for {human_duration(to_s - from_s)}"
+    return f"; answers are slow {lasts}, p99 up to {human_duration(worst_s) if worst_s >= 10 else latency(worst_s)}"
 
 
 def multiplied_calls(tables: Mapping[str, Table]) -> Iterator[str]:
     """For each step that is called half as often again as usual per request, the most calls that it gets."""
+    if "stations" not in tables:
+        return
     rates = {one["phase"]: one["rate"] for one in tables["paths"].rows() if one["path"] == ALL}  # all users come last
     phases = [one for one in tables["stations"].rows() if rates.get(one["phase"]) and " > " not in one["step"]]
     usual = {one["step"]: one["visits_per_request"] for one in tables["saturation"].rows()}

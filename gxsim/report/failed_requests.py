@@ -10,8 +10,11 @@ from gxsim.dependencies.graph import PATH
 from gxsim.observe.health import FAILING, HEALTH
 from gxsim.observe.request_failures import Failures
 from gxsim.observe.traffic import FAILURES
+from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
 from gxsim.report.paths_opening import opening_lines
+from gxsim.report.saturation import capacity_sentences, queue_sentences
+from gxsim.report.stopping_pods import caller_sentences
 from gxsim.report.words import percent, time_of_day
 from gxsim.study.paths import PathsAnswer
 from gxsim.traffic.tally import ANSWERED
@@ -50,6 +53,11 @@ def first_lines(answer: PathsAnswer) -> list[str]:
     if not rows:
         lines.append(f"None of {sent:,} requests fails in {human_duration(answer.traffic.horizon_s)}.")
     lines += _changes(answer.tables["remedies"].rows(), sum(row["failed"] for row in rows))
+    lines += [*caller_sentences(answer.tables), *cold_caches(answer.tables), *multiplied_calls(answer.tables)]
+    if not any(stop.station.assumed for stop in answer.traffic.plan.stops):
+        lines += capacity_sentences(answer.tables, only_warnings=True)
+    else:
+        lines += queue_sentences(answer.tables)
     if not answer.case.scenario.faults:
         lines += _without_faults(answer)
     return [*lines, *filter(None, _of_graph(answer, {row["path"] for row in rows}))]
@@ -162,7 +170,7 @@ def _changes(remedies: Iterable[Row], failed: int) -> list[str]:
 def _without_faults(answer: PathsAnswer) -> Iterator[str]:
     """What a run without faults can say of them."""
     stops = (stop for stop in answer.traffic.plan.stops if stop.edge is None and not stop.within)
-    single = [stop.name for stop in stops if np.count_nonzero(stop.endpoints.lanes.begin_s <= 0) == 1]
+    single = [stop.name for stop in stops if np.count_nonzero(stop.endpoints.replicas.begin_s <= 0) == 1]
     weak = f" Requests depend on a single pod at {listed(single, MOST)}." if single else ""
     yield f"No fault is played: add a Scenario with -f for a rollout, a drain or a loss (docs/requests.md).{weak}"
 

@@ -269,7 +269,7 @@ def _sentences(answer: LossAnswer, *, full: bool) -> list[str]:
     """What else the loss does, after the list of Services."""
     sentences = (
         _other_runs(answer, full=full),
-        only_in_other_runs(answer.ranges, told=(NO_ENDPOINT, NO_POD), full=full),
+        only_in_other_runs(answer.ranges, said=(NO_ENDPOINT, NO_POD), full=full),
         _may_fail(answer, full=full),
         _degraded(answer, full=full),
         *(_refused_by(answer, webhook, full=full) for webhook in _lost_webhooks(answer)),

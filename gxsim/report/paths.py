@@ -22,7 +22,7 @@ from gxsim.report.connections import connections_grid
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.outside import requests_outside
 from gxsim.report.ranges import request_range_grids
-from gxsim.report.saturation import queue_sentences, saturation_grid
+from gxsim.report.saturation import saturation_grid
 from gxsim.report.words import listed, percent
 from gxsim.study.paths import PathsAnswer
 from gxsim.study.result import Result
@@ -53,7 +53,7 @@ def path_grids(
     """The grids of one run, from the requests of users to the capacity; *populations* are those that sent them."""
     return [
         *([connections_grid(tables["connections"])] if "connections" in tables else []),
-        _with_rate(_with_queues(_users(tables["paths"]), tables), populations),
+        _with_rate(_users(tables["paths"]), populations),
         _latency(tables["paths"]),
         _paths(tables["paths"]),
         _waterfall(tables["waterfall"], has_network=has_network),
@@ -74,11 +74,6 @@ def _with_rate(grid: Grid, populations: Sequence[Population]) -> Grid:
         return grid
     recorded = " beside the recorded ones" if len(stated) < len(populations) else ""
     return replace(grid, title=f"{grid.title} (assumes {sum(stated):g} requests/s{recorded})")
-
-
-def _with_queues(grid: Grid, tables: Mapping[str, Table]) -> Grid:
-    """*grid* under the sentence on the queue that grows, if one does."""
-    return replace(grid, note=" ".join([*queue_sentences(tables), grid.note]))
 
 
 def _users_section(result: Result) -> Grid:

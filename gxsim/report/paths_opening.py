@@ -9,7 +9,6 @@ from gxsim.model.model import Model
 from gxsim.observe.health import FAILING, chain_of
 from gxsim.observe.table import Table
 from gxsim.report.failing import Row, first_sentences
-from gxsim.report.stopping_pods import caller_sentences
 from gxsim.units import human_duration, listed
 
 NOT_PLAYED = "The figures below leave out what only may fail; needs that the Model states are played."
@@ -20,7 +19,6 @@ def opening_lines(tables: Mapping[str, Table], model: Model, kind: str) -> list[
     uncertain = list(_may_fail(tables["health"], model, kind))
     certain = [{**one, "may_fail_s": 0.0} for one in tables["failing"].rows() if one["state"] == STATES[FAILS]]
     sentences = [*first_sentences(FAILING.table(certain), model), *uncertain, *([NOT_PLAYED] if uncertain else [])]
-    sentences += caller_sentences(tables)
     return [" ".join(sentences), ""] if sentences else []
 
 

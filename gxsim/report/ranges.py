@@ -178,14 +178,14 @@ def _repeats(figure: Row, known: Mapping[Any, Row]) -> bool:
     return figure["measure"] == NO_ENDPOINT and failing is not None and span(failing) == span(figure)
 
 
-def only_in_other_runs(ranges: Table | None, *, told: Collection[str] = (), full: bool = False) -> str:
+def only_in_other_runs(ranges: Table | None, *, said: Collection[str] = (), full: bool = False) -> str:
     """The harm that the first run has not, each with its count and a seed; empty where there is none.
 
-    Every kind of harm is named, with some objects unless *full*; those of the measures in *told* have another sentence.
+    Every kind of harm is named, with some objects unless *full*; those of the measures in *said* have another sentence.
     """
     known, parts = by_figure(ranges), list[str]()
     others = [one for one in known.values() if not one["first"] and one["high"] and one["kind"] != EXPECTATION]
-    for measure in (measure for measure in HARM_WORDS if measure not in told):
+    for measure in (measure for measure in HARM_WORDS if measure not in said):
         texts = []
         figures = [one for one in others if one["measure"] == measure and not _follows(one, known)]
         for one in sorted(figures, key=lambda one: (-one["runs_above_zero"], -one["high"])):

@@ -11,6 +11,7 @@ from gxsim.report.words import counted, duration, latency, percent
 from gxsim.traffic.capacity import CPU, MAX_CONNECTIONS, POOL
 
 Row = Mapping[str, Any]
+BRIEF_S = 10.0  # chosen: a queue that grows for less is in the table only
 
 
 def capacity_sentences(tables: Mapping[str, Table], *, only_warnings: bool = False) -> list[str]:
@@ -24,6 +25,7 @@ def capacity_sentences(tables: Mapping[str, Table], *, only_warnings: bool = Fal
 def queue_sentences(tables: Mapping[str, Table]) -> list[str]:
     """The queue that grows fastest, an endless one before others; nothing where none grows."""
     queues = list(tables["growing_queues"].rows()) if "growing_queues" in tables else []
+    queues = [one for one in queues if one["endless"] or one["to_s"] - one["from_s"] >= BRIEF_S]
     if not queues:
         return []
     end_s = max(tables["traffic_over_time"].columns["to_s"])

@@ -17,6 +17,7 @@ from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
 from gxsim.observe.table import Table
+from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
@@ -71,6 +72,8 @@ def headline(result: Result) -> str:
             *leases_and_voters(result.timeline, start_s),
             *refused_faults(result.state, start_s),
             *_refused_connections(result),
+            *cold_caches(tables),
+            *multiplied_calls(tables),
             *capacity_sentences(tables, only_warnings=True),
             *_stalled_rollouts(result),
             *_bounded_scales(result),

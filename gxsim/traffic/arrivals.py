@@ -102,8 +102,8 @@ class Source:
             self.zones[edge.name] = Zone.empty((int(max(self.answers[1])) + 1) * self.noun.clients)
         limit = RateLimit(rate_milli=max(1, round(1000 * edge.rate_limit)), burst=edge.burst, delay=edge.delay)
         keys = node * self.noun.clients + client
-        told = limit_requests(limit, (reached_s * 1000).astype(np.int64), keys, self.zones[edge.name])
-        return told.accepted, told.delay_ms / 1000
+        limited = limit_requests(limit, (reached_s * 1000).astype(np.int64), keys, self.zones[edge.name])
+        return limited.accepted, limited.delay_ms / 1000
 
     def _block_s(self, block: int) -> float:
         return block * BLOCK / max(self.noun.rate, 1.0)

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from gxsim.traffic.routes import Group
 
-COLUMNS = ("born_s", "left_s", "at_s", "key", "entry", "lane", "ident")
+COLUMNS = ("born_s", "left_s", "at_s", "key", "entry", "replica", "ident")
 UNKNOWN = -1  # cause of a request that has not failed
 
 
@@ -18,7 +18,7 @@ class Batch:
     """Requests of one route that are about to arrive at one of its steps; all arrays are (requests,).
 
     ``born_s`` is when its user first sent each, ``left_s`` when it left the place before, ``at_s`` when it arrives;
-    ``trail[i]`` is the lane it had at step i, and ``lane`` the one at this step. ``entry`` is the node the user's
+    ``trail[i]`` is the replica it had at step i, and ``replica`` the one at this step. ``entry`` is the node the user's
     connection leads to. ``here`` is the step they go on from: the last one, or its caller where that has waited for
     several. ``ident`` is who it is for all its chances, its low bits which attempt. A call made together with others
     has its *join*, and ``row`` is where each request stands there.
@@ -32,7 +32,7 @@ class Batch:
     at_s: NDArray
     key: NDArray
     entry: NDArray
-    lane: NDArray
+    replica: NDArray
     ident: NDArray
     trail: tuple[NDArray, ...]
     join: "Join | None" = None
@@ -41,7 +41,7 @@ class Batch:
     def where(self, which: NDArray) -> "Batch":
         """The requests at *which* (mask or positions)."""
         columns: dict[str, Any] = {name: getattr(self, name)[which] for name in COLUMNS}
-        columns["trail"] = tuple(lane[which] for lane in self.trail)
+        columns["trail"] = tuple(replica[which] for replica in self.trail)
         columns["row"] = None if self.row is None else self.row[which]
         return dataclasses.replace(self, **columns)
 
@@ -49,7 +49,7 @@ class Batch:
 class Join:
     """Requests of *batch*, at the caller of *group*, that wait for ``enough`` answers of its steps.
 
-    An answer that fails never comes (``inf``); what its cause was, and when too few were left, is told then.
+    An answer that fails never comes (``inf``); what its cause was, and when too few were left, is known then.
     """
 
     def __init__(self, batch: Batch, group: Group):
@@ -87,5 +87,5 @@ class Join:
 
     @property
     def done(self) -> bool:
-        """Whether nobody waits and no answer is under way."""
+        """Whether no request waits and no answer is under way."""
         return bool(self.over.all() and not np.isnan(self.back_s).any())

@@ -95,7 +95,9 @@ def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capaci
         return np.array([own[replica] if len(own) else 0.0 for own, replica in zip(values, worst, strict=True)])
 
     without = np.tile(rates, (nodes, 1))
-    for node in np.unique(np.concatenate([stop.endpoints.lanes.node[_listed(stop)] for stop in plan.stops])).tolist():
+    for node in np.unique(
+        np.concatenate([stop.endpoints.replicas.node[_listed(stop)] for stop in plan.stops])
+    ).tolist():
         without[node] = _without(replace(start, lost=node), servers, rates)
     return Capacity(
         rate=float(measured.rates.sum()),
@@ -175,7 +177,7 @@ def _without(situation: _Situation, servers: list[NDArray], whole: NDArray) -> N
     """
     plan = situation.plan
     rates = np.minimum(_saturation_rates(servers, _demand(situation)[1]), whole)
-    gone = np.array([(stop.endpoints.lanes.node[_listed(stop)] == situation.lost).all() for stop in plan.stops])
+    gone = np.array([(stop.endpoints.replicas.node[_listed(stop)] == situation.lost).all() for stop in plan.stops])
     after: dict[int, set[int]] = {}
     for route in plan.routes:
         for step, number in enumerate(route.stops):
@@ -197,7 +199,7 @@ def _is_passed_over(plan: Plan, route: Route, step: int) -> bool:
 def _demand(situation: _Situation) -> tuple[list[NDArray], list[NDArray]]:
     """By stop, (replicas,) visits and seconds for which servers are taken, both per request sent."""
     plan = situation.plan
-    visits = [np.zeros(len(stop.endpoints.lanes.node)) for stop in plan.stops]
+    visits = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
     work_s = [own.copy() for own in visits]
     total = sum(route.path.share for route in plan.routes)
     for number, route in enumerate(plan.routes):
@@ -229,7 +231,7 @@ class _CallTree:
         for step, stop in reversed(list(enumerate(self.stops))):
             hit_ratio = stop.station.hit_ratio if situation.caches and step not in together else 0.0
             hit_ratio *= step + 1 < len(self.stops)
-            misses = np.full(len(stop.endpoints.lanes.node), 1.0 - hit_ratio)
+            misses = np.full(len(stop.endpoints.replicas.node), 1.0 - hit_ratio)
             self.goes_on[step], calling_s = self._call_steps(step, step, misses)
             self.busy_s[step] = stop.station.service_time_s + calling_s
 
@@ -270,13 +272,13 @@ class _CallTree:
 
     def _call(self, caller: int, step: int, asking: NDArray) -> tuple[NDArray, NDArray]:
         """As ``_call_steps``, for one *step*."""
-        stop, nodes = self.stops[step], self.stops[caller].endpoints.lanes.node
+        stop, nodes = self.stops[step], self.stops[caller].endpoints.replicas.node
         answer_s = self.busy_s[step] + self.situation.measured.wait_s.get(self.route.stops[step], 0.0)
         if stop.within and caller == self.route.callers[step]:
             made = np.diag(asking)
         else:
             made = asking[:, None] * self._shares(step, nodes)
-            answer_s = answer_s + 2 * self.plan.node_s[np.ix_(nodes, stop.endpoints.lanes.node)]
+            answer_s = answer_s + 2 * self.plan.node_s[np.ix_(nodes, stop.endpoints.replicas.node)]
         self.calls[step].append((caller, made))
         going_on, spent_s = made @ self.goes_on[step], (made * answer_s).sum(axis=1)
         if _is_passed_over(self.plan, self.route, step):
@@ -288,12 +290,12 @@ class _CallTree:
         """(callers, replicas) which share of its calls a caller on each of *nodes* sends to each replica of *step*."""
         distinct, of_caller = np.unique(nodes, return_inverse=True)
         shares = [self._shares_from(step, node) for node in distinct.tolist()]
-        return np.array(shares).reshape(len(distinct), len(self.stops[step].endpoints.lanes.node))[of_caller]
+        return np.array(shares).reshape(len(distinct), len(self.stops[step].endpoints.replicas.node))[of_caller]
 
     def _shares_from(self, step: int, node: int) -> NDArray:
         """(replicas,) the shares of one node; they add up to less than 1 where endpoints are dead, or there is none."""
         stop = self.stops[step]
-        left = stop.endpoints.lanes.node != self.situation.lost
+        left = stop.endpoints.replicas.node != self.situation.lost
         shares = self._endpoints(step, node)
         if left[shares > 0].all():
             return shares
@@ -314,7 +316,7 @@ class _CallTree:
             targets = endpoints.target[epoch, : endpoints.count[epoch]]
             if stop.edge is not None and stop.column[node] >= 0:
                 targets = endpoints.target[epoch, stop.column[[node]]]
-            answering, weights = targets[targets >= 0], np.zeros(len(stop.endpoints.lanes.node))
+            answering, weights = targets[targets >= 0], np.zeros(len(stop.endpoints.replicas.node))
             weights[answering] = self._weights(step, answering)
             known[key] = weights / weights.sum() * len(answering) / len(targets) if weights.any() else weights
         return known[key]
@@ -325,4 +327,4 @@ class _CallTree:
         if visits is not None and visits[replicas].any():
             return visits[replicas]
         by_node = upstream.weights if upstream is not None else {}
-        return np.array([by_node.get(self.plan.node_names[node], 1) for node in stop.endpoints.lanes.node[replicas]])
+        return np.array([by_node.get(self.plan.node_names[node], 1) for node in stop.endpoints.replicas.node[replicas]])

@@ -10,16 +10,16 @@ from gxsim.model.paths import StationChange
 from gxsim.traffic.routes import Stop
 
 
-def disrupted_pod(stop: Stop, lane: int, rng: np.random.Generator, horizon_s: float) -> Disrupted:
+def disrupted_pod(stop: Stop, replica: int, rng: np.random.Generator, horizon_s: float) -> Disrupted:
     """One life of a pod and what happens to it; a pod that begins later has as many servers as changes gave before.
 
     A change that comes again and again does so at a phase of the pod's own.
     """
-    lanes = stop.endpoints.lanes
-    begin_s, name = float(lanes.begin_s[lane]), lanes.names[int(lanes.owner[lane])]
+    replicas = stop.endpoints.replicas
+    begin_s, name = float(replicas.begin_s[replica]), replicas.names[int(replicas.owner[replica])]
     occurrences: list[tuple[float, StationChange]] = []
     for change in stop.station.changes:
-        phase = rng.random()  # drawn for every pod, so that a narrower pattern shifts nobody
+        phase = rng.random()  # drawn for every pod, so that a narrower pattern shifts no other
         if fnmatchcase(name, change.pods):
             occurrences += [(time_s, change) for time_s in _times_s(change, phase, horizon_s)]
     servers = first = stop.station.servers

@@ -14,8 +14,8 @@ from gxsim.traffic.routes import Plan
 def answers(plan: Plan, population: int) -> tuple[NDArray, NDArray]:
     """(changes,) times and nodes of what the name servers answer this population.
 
-    While its own node is down the answer becomes the nearest edge that is up, and goes back the same way; where nobody
-    looks, it never changes. A population has one answer (geo policy). Behind a load balancer it is the node to
+    While its own node is down the answer becomes the nearest edge that is up, and goes back the same way; without
+    checks, it never changes. A population has one answer (geo policy). Behind a load balancer it is the node to
     which that sends.
     """
     if balancer := load_balancer_of(plan, population):
@@ -52,7 +52,7 @@ def cached_name(plan: Plan, population: int) -> Dns | None:
 
 
 def changes(dns: Dns) -> bool:
-    """Whether anybody changes the answer when a node fails."""
+    """Whether the answer changes when a node fails."""
     return dns.change_s is not None or dns.check_interval_s is not None or dns.operator_s > 0
 
 

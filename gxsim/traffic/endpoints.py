@@ -1,7 +1,7 @@
 """Who answers behind a step, over time: endpoints as callers know them, pods as they truly are.
 
-A lane is one life of a pod (or of an edge's host): from when it begins to answer until it stops. What is in it when it
-ends is lost with it, and the next life begins empty.
+A replica is one life of a pod (or of an edge's host): from when it begins to answer until it stops. What is in it when
+it ends is lost with it, and the next life begins empty.
 """
 
 from dataclasses import dataclass, replace
@@ -20,13 +20,13 @@ from gxsim.timeline import Timeline
 from gxsim.traffic.kube_proxy import ANYWHERE, Slices, alike, policy_of, usable, zones_of
 from gxsim.traffic.partitions import Side, away, cut_off, node_changes_s, sides
 
-# Instead of a lane: the pod is gone from a node that lives; packets go nowhere; there is no endpoint; the pod hangs.
-REFUSED, SILENT, NOBODY, HANGING = -1, -2, -3, -4
+# Instead of a replica: the pod is gone from a node that lives; packets go nowhere; there is no endpoint; the pod hangs.
+REFUSED, SILENT, EMPTY, HANGING = -1, -2, -3, -4
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Lanes:
-    """(lanes,) each life: on which node, of which pod (or node), from when to when (``inf`` where it outlives the run).
+class Replicas:
+    """(replicas,) each life: its node, its pod (or node), and from when to when (``inf`` where it outlives the run).
 
     ``names`` are those of the pods or nodes; ``pod`` is the row of the pod, ``OUTSIDE`` for a node's own process.
     """
@@ -43,18 +43,18 @@ class Lanes:
 class Endpoints:
     """What a caller finds behind a step from each of ``times_s`` on.
 
-    ``count`` (epochs,) endpoints are believed; ``target`` (epochs, most + 1) is the lane each leads to, or ``REFUSED``,
-    ``SILENT`` or ``HANGING``; ``NOBODY`` in the columns after them. ``owner`` (epochs, most) are the pods in the same
-    columns, and ``home`` (epochs, owners) the node of each pod. That is what the control plane's side finds; in a run
-    with partitions, or where the ``policy`` prefers near pods, ``views`` has what callers on each node find.
-    ``outside`` is all that for callers outside the cluster, where it differs.
+    ``count`` (epochs,) endpoints are believed; ``target`` (epochs, most + 1) is the replica each leads to, or
+    ``REFUSED``, ``SILENT`` or ``HANGING``; ``EMPTY`` in the columns after them. ``owner`` (epochs, most) are the pods
+    in the same columns, and ``home`` (epochs, owners) the node of each pod. That is what the control plane's side
+    finds; in a run with partitions, or where the ``policy`` prefers near pods, ``views`` has what callers on each node
+    find. ``outside`` is all that for callers outside the cluster, where it differs.
 
     ``accepts_until_s`` (replicas,) is when each stops to take connections. ``stopping`` (epochs, owners) are pods that
-    have been told to stop while callers still take them for ready, and others are. ``has_ready`` (epochs,) is whether
+    have had SIGTERM while callers still take them for ready, and others are. ``has_ready`` (epochs,) is whether
     callers use ready endpoints; ``dropped`` whether their node drops calls, which shows as one ``SILENT`` endpoint.
     """
 
-    lanes: Lanes
+    replicas: Replicas
     times_s: NDArray
     count: NDArray
     target: NDArray
@@ -88,7 +88,7 @@ def service_endpoints(
     """The endpoints of a Service as callers know them, *delay_s* after the control plane.
 
     On a node that is cut off from the control plane they keep the endpoints that they knew last. A pod refuses
-    connections once it is told to stop, unless it *accepts_while_stopping*. Traffic policies hold for calls that are
+    connections from SIGTERM on, unless it *accepts_while_stopping*. Traffic policies hold for calls that are
     routed *by_kube_proxy*.
     """
     pods, changes_s, published, replicas, behind = _history(timeline, service)
@@ -132,7 +132,7 @@ def service_endpoints(
     return replace(routed(inner), outside=None if outer == inner else routed(outer))
 
 
-def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Slices, Lanes, NDArray]:
+def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Slices, Replicas, NDArray]:
     """The pods of *service*, the times of changes, its EndpointSlices, its replicas, and what is behind each pod."""
     state = timeline.state
     over_time = members_of(state, service)
@@ -158,8 +158,8 @@ def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Sl
     names = tuple(timeline.pod_names[pod] for pod in pods)
     silent = _on(away(timeline, epochs), node) | _severed(timeline, epochs, pods)
     gone = np.select([silent, hanging], [SILENT, HANGING], REFUSED)
-    lanes, behind = _lanes(epochs, serving & ~silent & (node >= 0), node, pods, gone, names)
-    return pods, epochs, Slices(ready=ready, terminating=terminating, node=node), lanes, behind
+    replicas, behind = _replicas(epochs, serving & ~silent & (node >= 0), node, pods, gone, names)
+    return pods, epochs, Slices(ready=ready, terminating=terminating, node=node), replicas, behind
 
 
 def _on(of_nodes: NDArray, node: NDArray) -> NDArray:
@@ -173,7 +173,7 @@ def _last_heard(side: Side) -> NDArray:
 
 
 def _severed(timeline: Timeline, epochs: NDArray, pods: NDArray) -> NDArray[np.bool_]:
-    """(epochs, pods) True where nobody reaches a pod, whether it runs or not."""
+    """(epochs, pods) True where no caller reaches a pod, whether it runs or not."""
     severed = np.zeros((len(epochs), len(pods)), bool)
     for one in timeline.degradations:
         if one.severs and one.far is None:
@@ -189,8 +189,8 @@ def edge_endpoints(timeline: Timeline, edge: Edge) -> Endpoints:
     up = ~away(timeline, epochs)[:, nodes]
     everywhere = np.broadcast_to(nodes, up.shape)
     in_no_pod = np.full(len(nodes), OUTSIDE)
-    lanes, behind = _lanes(epochs, up, everywhere, in_no_pod, np.full(up.shape, SILENT), edge.nodes)
-    return _endpoints(epochs, lanes, np.ones_like(up), behind, everywhere)
+    replicas, behind = _replicas(epochs, up, everywhere, in_no_pod, np.full(up.shape, SILENT), edge.nodes)
+    return _endpoints(epochs, replicas, np.ones_like(up), behind, everywhere)
 
 
 def _epochs(timeline: Timeline, pods: NDArray) -> NDArray:
@@ -202,23 +202,23 @@ def _epochs(timeline: Timeline, pods: NDArray) -> NDArray:
     return np.unique(np.concatenate(times))
 
 
-def _lanes(
+def _replicas(
     epochs: NDArray,
     serving: NDArray,
     node: NDArray,
     pods: NDArray,
     gone: NDArray,
     names: tuple[str, ...],
-) -> tuple[Lanes, NDArray]:
-    """The lanes of *pods* (owners,), and (epochs, owners) the lane of each, or what *gone* says where it has none."""
+) -> tuple[Replicas, NDArray]:
+    """The replicas of *pods* (owners,), and (epochs, owners) the replica of each, or else what *gone* says."""
     ends = np.append(epochs[1:], np.inf)
-    lane = gone.copy()
+    replica = gone.copy()
     lives: list[tuple[int, int, float, float]] = []
     for owner in range(serving.shape[1]):
         for first, past in zip(*runs(serving[:, owner]), strict=True):
-            lane[first:past, owner] = len(lives)
+            replica[first:past, owner] = len(lives)
             lives.append((int(node[first, owner]), owner, float(epochs[first]), float(ends[past - 1])))
-    lanes = Lanes(
+    replicas = Replicas(
         node=np.array([life[0] for life in lives], np.int64),
         pod=pods[np.array([life[1] for life in lives], np.int64)],
         owner=np.array([life[1] for life in lives], np.int64),
@@ -226,25 +226,25 @@ def _lanes(
         end_s=np.array([life[3] for life in lives], float),
         names=names,
     )
-    return lanes, lane
+    return replicas, replica
 
 
-def _endpoints(epochs: NDArray, lanes: Lanes, listed: NDArray, lane: NDArray, node: NDArray) -> Endpoints:
-    """Endpoints from what holds in each epoch; *listed*, *lane* and *node* are (epochs, owners)."""
+def _endpoints(epochs: NDArray, replicas: Replicas, listed: NDArray, replica: NDArray, node: NDArray) -> Endpoints:
+    """Endpoints from what holds in each epoch; *listed*, *replica* and *node* are (epochs, owners)."""
     count = listed.sum(axis=1)
     front = np.argsort(~listed, axis=1, kind="stable")  # listed ones first, in their order
-    target = np.full((len(epochs), listed.shape[1] + 1), NOBODY)
+    target = np.full((len(epochs), listed.shape[1] + 1), EMPTY)
     target[:, :-1] = np.where(
-        np.take_along_axis(listed, front, axis=1), np.take_along_axis(lane, front, axis=1), NOBODY
+        np.take_along_axis(listed, front, axis=1), np.take_along_axis(replica, front, axis=1), EMPTY
     )
     return Endpoints(
-        lanes=lanes,
+        replicas=replicas,
         times_s=epochs,
         count=count,
         target=target,
         owner=front,
         home=node,
-        accepts_until_s=lanes.end_s,
+        accepts_until_s=replicas.end_s,
         stopping=np.zeros_like(listed),
         has_ready=count > 0,
         dropped=np.zeros(len(epochs), bool),

@@ -55,7 +55,7 @@ class Entry:
                 at_s=reached_s[mine] + held_s[mine],
                 key=key[mine],
                 entry=node[mine],
-                lane=node[mine],
+                replica=node[mine],
                 ident=sent.ident[mine],
                 trail=(),
             )

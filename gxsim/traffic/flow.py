@@ -16,7 +16,7 @@ from gxsim.kernels.keyed import salt_of, uniforms
 from gxsim.rng import Streams
 from gxsim.traffic.arrivals import Source
 from gxsim.traffic.batches import Batch, Join
-from gxsim.traffic.endpoints import HANGING, NOBODY, REFUSED, SILENT
+from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT
 from gxsim.traffic.entry import Entry
 from gxsim.traffic.hops import Ends, Hops, outside
 from gxsim.traffic.read_only import refused
@@ -42,7 +42,7 @@ from gxsim.traffic.tally import (
 from gxsim.traffic.visits import serve
 from gxsim.traffic.ways import Ways
 
-OUTCOMES = {REFUSED: DEAD_POD, SILENT: DEAD_NODE, NOBODY: NO_ENDPOINT, HANGING: HANGING_POD}
+OUTCOMES = {REFUSED: DEAD_POD, SILENT: DEAD_NODE, EMPTY: NO_ENDPOINT, HANGING: HANGING_POD}
 
 
 class Flow:
@@ -86,11 +86,11 @@ class Flow:
         """Serve everyone who is still on the way, as if nothing changed any more, and check what must hold."""
         self.advance(np.inf)
         for number, stage in enumerate(self.stages):
-            told_s, present_s = float(self.tally.lanes[number][[WAIT, SERVICE]].sum()), stage.now.present_s
-            if abs(present_s - told_s) > 1e-6 * max(1.0, told_s) + stage.now.rounding_s:
-                raise InvariantError(f"Little's law fails at {stage.stop.name}: {present_s} s are not {told_s} s")
-            for lane, station in enumerate(stage.now.sharing or ()):
-                self.tally.note(number, lane, station.noted_s, station.done_s)
+            counted_s, present_s = float(self.tally.replicas[number][[WAIT, SERVICE]].sum()), stage.now.present_s
+            if abs(present_s - counted_s) > 1e-6 * max(1.0, counted_s) + stage.now.rounding_s:
+                raise InvariantError(f"Little's law fails at {stage.stop.name}: {present_s} s are not {counted_s} s")
+            for replica, station in enumerate(stage.now.sharing or ()):
+                self.tally.note(number, replica, station.noted_s, station.done_s)
         self.tally.check(self.plan)
         return self.tally
 
@@ -99,7 +99,7 @@ class Flow:
     def forward(self, batch: Batch) -> None:
         """Send requests that are at their caller, at ``at_s``, to the next step, or to the next ones together."""
         route, step = self.plan.routes[batch.route], batch.step + 1
-        trail = () if step == 0 else (*batch.trail, batch.lane)
+        trail = () if step == 0 else (*batch.trail, batch.replica)
         group = route.groups.get(step)
         if group is None:
             self._call(replace(batch, step=step, here=step, trail=trail))
@@ -108,7 +108,7 @@ class Flow:
         self.joins.append(join)
         rows = np.arange(len(batch.at_s))
         for member in range(group.first, group.past):
-            siblings = (batch.lane,) * (member - step)  # nobody asks where those are
+            siblings = (batch.replica,) * (member - step)  # their places are not read
             self._call(replace(batch, step=member, here=member, trail=(*trail, *siblings), join=join, row=rows))
 
     def _call(self, batch: Batch) -> None:
@@ -127,25 +127,25 @@ class Flow:
         caller = (batch.entry, outside(batch.entry))
         if step > 0:
             caller = self.ways.ends(route, route.callers[step], batch.trail)
-        lane, at_s = self._connect(stage, route, caller, batch)
-        there = lane >= 0
+        replica, at_s = self._connect(stage, route, caller, batch)
+        there = replica >= 0
         if not there.all():
             for code, cause in OUTCOMES.items():
-                self.fail(batch, cause, lane == code, at_s)
-            batch, caller, lane, at_s = (
+                self.fail(batch, cause, replica == code, at_s)
+            batch, caller, replica, at_s = (
                 batch.where(there),
                 (caller[0][there], caller[1][there]),
-                lane[there],
+                replica[there],
                 at_s[there],
             )
         if stage.stop.edge is None:
-            asked_s, at_s = at_s, self.ways.down(batch, stage, caller, lane, at_s)
+            asked_s, at_s = at_s, self.ways.down(batch, stage, caller, replica, at_s)
             over = at_s - asked_s > route.path.answer_timeout_s
             if over.any():
                 self.fail(batch, DEAD_NODE, over, asked_s + route.path.answer_timeout_s)
-                batch, lane, at_s = batch.where(~over), lane[~over], at_s[~over]
-        if len(lane):
-            stage.now.inbox.append(replace(batch, at_s=at_s, lane=lane))
+                batch, replica, at_s = batch.where(~over), replica[~over], at_s[~over]
+        if len(replica):
+            stage.now.inbox.append(replace(batch, at_s=at_s, replica=replica))
 
     def _unresolved(self, batch: Batch) -> NDArray | None:
         """(requests,) whose caller has to look ``batch.step`` up and cannot; None where that never happens."""
@@ -157,35 +157,35 @@ class Flow:
         return refused(connected, batch.trail[route.callers[step]], batch.at_s) if connected else None
 
     def _connect(self, stage: Stage, route: Route, caller: Ends, batch: Batch) -> tuple[NDArray, NDArray]:
-        """The lane each connection leads to, or why it leads nowhere, and when it stands.
+        """The replica each connection leads to, or why it leads nowhere, and when it stands.
 
-        Whoever finds a dead endpoint waits for its time-out, or is refused at once, and may try again.
+        A caller that finds a dead endpoint waits for its time-out, or is refused at once, and may try again.
         """
         external = is_external(self.plan, route, batch.step)
-        at_s, lane = batch.at_s, self._reached(stage, caller, batch.at_s, batch.ident, 0, external)
+        at_s, replica = batch.at_s, self._reached(stage, caller, batch.at_s, batch.ident, 0, external)
         waits_s = {SILENT: route.path.connect_timeout_s, HANGING: route.path.answer_timeout_s}
         attempts = 0 if stage.stop.edge is not None else route.path.retries
         for number in range(attempts + 1):
-            failed = np.flatnonzero(lane < 0)
+            failed = np.flatnonzero(replica < 0)
             if len(failed) == 0:
                 break
-            self.tally.miss(stage.number, batch.key[failed[lane[failed] != NOBODY]])
+            self.tally.miss(stage.number, batch.key[failed[replica[failed] != EMPTY]])
             at_s = at_s.copy()
             for why, wait_s in waits_s.items():
-                at_s[failed] += np.where(lane[failed] == why, wait_s, 0.0)
+                at_s[failed] += np.where(replica[failed] == why, wait_s, 0.0)
             if number < attempts:
                 ends = (caller[0][failed], caller[1][failed])
-                lane[failed] = self._reached(stage, ends, at_s[failed], batch.ident[failed], number + 1, external)
-        return lane, at_s
+                replica[failed] = self._reached(stage, ends, at_s[failed], batch.ident[failed], number + 1, external)
+        return replica, at_s
 
     def _reached(
         self, stage: Stage, caller: Ends, at_s: NDArray, ident: NDArray, attempt: int, external: bool
     ) -> NDArray:
         """What callers find at *at_s*, and whether the network lets them through to it."""
-        lane = found_by(stage, caller[0], at_s, ident, attempt, external=external)
+        replica = found_by(stage, caller[0], at_s, ident, attempt, external=external)
         if self.ways.hops and stage.stop.edge is None:
-            lane[self.ways.severed(stage, caller, lane, at_s)] = SILENT
-        return lane
+            replica[self.ways.severed(stage, caller, replica, at_s)] = SILENT
+        return replica
 
     def leave(self, batch: Batch, departures: NDArray, gone: dict[int, NDArray]) -> None:
         """Send requests that have been served on to the next step, or back to their users; *gone* are not, by cause."""
@@ -197,7 +197,7 @@ class Flow:
         for cause, windows in errors.items():
             if windows:
                 over = np.logical_or.reduce([*gone.values()])
-                gone = {**gone, cause: refused(windows, batch.lane, departures) & ~over}
+                gone = {**gone, cause: refused(windows, batch.replica, departures) & ~over}
         for cause, which in gone.items():
             if which.any():
                 self.fail(batch, cause, which, self.ways.up(batch, batch.step, departures))
@@ -242,7 +242,7 @@ class Flow:
                 mine = failed[join.cause[failed] == cause]
                 self.fail(asking.where(mine), cause, np.ones(len(mine), bool), join.hopeless_s(mine))
             batch, at_s = join.batch.where(rows[np.isfinite(at_s)]), at_s[np.isfinite(at_s)]
-            siblings = (batch.lane,) * (group.past - group.first)
+            siblings = (batch.replica,) * (group.past - group.first)
             trail = (*batch.trail, *siblings)
             batch = replace(batch, step=group.past - 1, here=route.callers[group.first], trail=trail)
             (self._answer if group.past == len(route.stops) else self.proceed)(batch, at_s)
@@ -292,7 +292,7 @@ class Flow:
     def _back(self, batch: Batch, departures: NDArray, caller: int) -> tuple[NDArray, NDArray]:
         """When answers are back at *caller* (at the first step for the user), and whether all who pass them live."""
         route = self.plan.routes[batch.route]
-        trail = (*batch.trail, batch.lane)
+        trail = (*batch.trail, batch.replica)
         at_s, alive = departures, np.ones(len(departures), bool)
         for step in route.back_to(batch.here, caller):
             to = route.callers[step]
@@ -300,6 +300,8 @@ class Flow:
                 break
             sent_s, at_s = at_s, self.ways.up(batch, step, at_s)
             given_up_s = sent_s + route.path.answer_timeout_s
-            alive &= (at_s <= given_up_s) & (at_s <= self.plan.stops[route.stops[to]].endpoints.lanes.end_s[trail[to]])
+            alive &= (at_s <= given_up_s) & (
+                at_s <= self.plan.stops[route.stops[to]].endpoints.replicas.end_s[trail[to]]
+            )
             at_s = np.minimum(at_s, given_up_s)
         return at_s, alive

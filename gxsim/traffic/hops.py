@@ -9,7 +9,7 @@ from gxsim.kernels.keyed import exponentials, uniforms
 from gxsim.kernels.retransmission import MIN_RTO_S, TRIES, retransmission_s
 from gxsim.state.degradation import BANDWIDTH, DELAY, LINK_ACTIONS, LOSS, OUTSIDE, Degradation
 
-Ends = tuple[NDArray, NDArray]  # (messages,) node and pod of whoever sends, or receives
+Ends = tuple[NDArray, NDArray]  # (messages,) node and pod of the sender, or of the receiver
 
 
 class Hops:

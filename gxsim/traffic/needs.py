@@ -10,12 +10,12 @@ from gxsim.dependencies.health import Health
 from gxsim.dependencies.kept_connections import unconnected
 from gxsim.dependencies.states import FAILS, WORKS, Steps
 from gxsim.kernels.uptime import Windows, both, either, windows_of, within
-from gxsim.traffic.endpoints import Lanes, service_endpoints
+from gxsim.traffic.endpoints import Replicas, service_endpoints
 from gxsim.traffic.needs_across_cuts import NeedsAcrossCuts
 from gxsim.traffic.read_only import changes_s
 
 
-def needs_met_of(health: Health, replicas: Lanes) -> Mapping[int, Windows]:
+def needs_met_of(health: Health, replicas: Replicas) -> Mapping[int, Windows]:
     """When the pod of each replica has what it needs to answer, for those that lack it at some time."""
     pods, of_pods = replicas.pod.tolist(), health.own.pod_workloads
     workloads = dict.fromkeys(of_pods[pod] for pod in pods)
@@ -46,24 +46,26 @@ def lookups_of(health: Health) -> Mapping[int, Windows]:
     return {node: windows for node, windows in by_node.items() if not _always(windows)}
 
 
-def dns_reached_of(health: Health, callers: Iterable[Lanes]) -> Mapping[int, Windows]:
+def dns_reached_of(health: Health, callers: Iterable[Replicas]) -> Mapping[int, Windows]:
     """When no partition keeps a pod of *callers* from DNS, by pod; those that none ever does are left out."""
-    pods = sorted({pod for lanes in callers for pod in lanes.pod.tolist()})
+    pods = sorted({pod for replicas in callers for pod in replicas.pod.tolist()})
     cuts = {pod: cut_from_dns(health.partitions, pod) for pod in pods}
     return {pod: windows_of(cut.times_s, cut.states != FAILS) for pod, cut in cuts.items() if cut.states.any()}
 
 
-def connected_of(health: Health, dns_works: Mapping[int, Windows], lanes: Lanes, step: str) -> Mapping[int, Windows]:
-    """When each of *lanes* has a connection to *step* or can open one, for those that cannot at some time."""
+def connected_of(
+    health: Health, dns_works: Mapping[int, Windows], replicas: Replicas, step: str
+) -> Mapping[int, Windows]:
+    """When each of *replicas* has a connection to *step* or can open one, for those that cannot at some time."""
     found: dict[int, Windows] = {}
-    for lane, (pod, node) in enumerate(zip(lanes.pod.tolist(), lanes.node.tolist(), strict=True)):
+    for replica, (pod, node) in enumerate(zip(replicas.pod.tolist(), replicas.node.tolist(), strict=True)):
         if node not in dns_works:
             continue
         times_s = np.union1d(0.0, changes_s({node: dns_works[node]}))
         dns = Steps.of(times_s, np.where(within(times_s, dns_works[node]), WORKS, FAILS))
         gaps = unconnected(health.own, health.model, pod=pod, step=step, dns=dns)
         if gaps.states.any():
-            found[lane] = windows_of(gaps.times_s, gaps.states != FAILS)
+            found[replica] = windows_of(gaps.times_s, gaps.states != FAILS)
     return found
 
 

@@ -88,9 +88,11 @@ class NeedsAcrossCuts:
         """When *pod* reaches an endpoint that its node knows of, and that has what it needs in turn."""
         view = self.endpoints[dependency.target].seen_from(int(self.own.state.pod_node[pod]))
         targets = view.target[np.searchsorted(view.times_s, self.times_s, side="right") - 1]
-        named = [other for other in view.lanes.pod.tolist() if self.own.state.pod_names[other] in dependency.pods]
+        named = [other for other in view.replicas.pod.tolist() if self.own.state.pod_names[other] in dependency.pods]
         has = np.zeros(len(self.times_s), bool)
-        for replica, (other, node) in enumerate(zip(view.lanes.pod.tolist(), view.lanes.node.tolist(), strict=True)):
+        for replica, (other, node) in enumerate(
+            zip(view.replicas.pod.tolist(), view.replicas.node.tolist(), strict=True)
+        ):
             if other in named or not named:
                 has |= (targets == replica).any(axis=1) & self._reaches(pod, node, other) & self.met[other]
         return has

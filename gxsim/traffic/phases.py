@@ -1,6 +1,6 @@
 """Before, during and after: stretches of a run that differ for requests, cut into slots for statistics."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
@@ -11,7 +11,7 @@ from gxsim.kernels.intervals import at
 from gxsim.kernels.uptime import within
 from gxsim.state.degradation import change_times
 from gxsim.traffic.dns import answers
-from gxsim.traffic.endpoints import NOBODY, Endpoints
+from gxsim.traffic.endpoints import EMPTY, Endpoints
 from gxsim.traffic.kube_proxy import ANYWHERE
 from gxsim.traffic.read_only import changes_s, refused
 from gxsim.traffic.routes import Plan, is_external
@@ -67,7 +67,7 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
         times_s = stop.endpoints.times_s
         listed, answering = _counts(stop.endpoints)
         missing |= at(times_s, answering < answering[0], grid).astype(bool)
-        refusing = [refused(stop.room, np.full(len(grid), lane), grid) for lane in stop.room]
+        refusing = [refused(stop.room, np.full(len(grid), replica), grid) for replica in stop.room]
         refusing += [_since_start(~within(grid, windows)) for windows in stop.needs_met.values()]
         for refuses in refusing:
             missing |= refuses
@@ -98,6 +98,20 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
         np.diff(np.vstack([phase, *(trouble & stopper for stopper in stoppers)]), prepend=-1).any(axis=0)
     )
     return _cut(np.append(grid[changes], horizon_s), phase[changes])
+
+
+def with_cold_caches(cut: Slots, plan: Plan, warm_s: Sequence[NDArray]) -> Slots:
+    """*cut* in which the time ``after`` a failure is ``degraded`` while a cache fills, until its *warm_s* (by stop)."""
+    begins_s, cold = cut.edges_s[:-1], np.zeros(len(cut.phase), bool)
+    for stop, own_s in zip(plan.stops, warm_s, strict=True):
+        replicas = stop.endpoints.replicas
+        for replica in np.flatnonzero(stop.starts_empty):
+            cold |= (cut.edges_s[1:] > replicas.begin_s[replica]) & (
+                begins_s < min(own_s[replica], replicas.end_s[replica])
+            )
+    phase = np.where(cold & (cut.phase == AFTER), DEGRADED, cut.phase)
+    begins = (np.diff(cut.stretch, prepend=0) != 0) | (np.diff(phase, prepend=phase[0]) != 0)
+    return Slots(edges_s=cut.edges_s, phase=phase, stretch=np.cumsum(begins))
 
 
 def with_stops(cut: Slots, *, sent: NDArray, answered: NDArray) -> NDArray:
@@ -134,14 +148,14 @@ def _views_by_policy(plan: Plan) -> Iterator[Endpoints]:
             external = is_external(plan, route, step)
             endpoints = plan.stops[number].endpoints.for_callers(external=external)
             if endpoints.policy != ANYWHERE and not plan.stops[number].within:
-                nodes = entries if external else plan.stops[route.stops[route.callers[step]]].endpoints.lanes.node
+                nodes = entries if external else plan.stops[route.stops[route.callers[step]]].endpoints.replicas.node
                 yield from (view for side, view in endpoints.views if np.isin(nodes, side.nodes).any())
 
 
 def _counts(endpoints: Endpoints) -> tuple[NDArray, NDArray]:
     """(epochs,) endpoints that are listed, and those of them that answer."""
     target = endpoints.target
-    return (target != NOBODY).sum(axis=1), (target >= 0).sum(axis=1)
+    return (target != EMPTY).sum(axis=1), (target >= 0).sum(axis=1)
 
 
 def _cut(edges_s: NDArray, phase: NDArray) -> Slots:

@@ -12,7 +12,7 @@ from gxsim.nodes.connections import Accepted, accepted_connections
 from gxsim.state import ClusterState
 from gxsim.state.selection import members_of
 from gxsim.timeline import Timeline
-from gxsim.traffic.endpoints import Lanes, edge_endpoints, service_endpoints
+from gxsim.traffic.endpoints import Replicas, edge_endpoints, service_endpoints
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,18 +83,18 @@ def _in_turn(wanted: NDArray, free: int) -> NDArray:
     return taken
 
 
-def _alive(replicas: Lanes, times_s: NDArray) -> NDArray[np.bool_]:
+def _alive(replicas: Replicas, times_s: NDArray) -> NDArray[np.bool_]:
     """(times, replicas) whether each answers, listed as an endpoint or not."""
     return (replicas.begin_s <= times_s[:, None]) & (times_s[:, None] < replicas.end_s)
 
 
-def _replicas(model: Model, timeline: Timeline, step: str) -> Lanes | None:
+def _replicas(model: Model, timeline: Timeline, step: str) -> Replicas | None:
     for edge in model.edges:
         if edge.name == step:
-            return edge_endpoints(timeline, edge).lanes
+            return edge_endpoints(timeline, edge).replicas
     for service in timeline.state.cluster.services:
         if f"{service.namespace}/{service.name}" == step:
-            return service_endpoints(timeline, service).lanes
+            return service_endpoints(timeline, service).replicas
     return None
 
 

@@ -11,7 +11,7 @@ from gxsim.state import CPU, ClusterState
 from gxsim.state.degradation import CPU_STRESS, change_times
 from gxsim.state.usage import host_usage, pod_usage
 from gxsim.timeline import Timeline
-from gxsim.traffic.endpoints import Lanes
+from gxsim.traffic.endpoints import Replicas
 
 Cores = list[tuple[float, float]]  # times in order, and the cores from then on; the first holds from the beginning
 LEAST_WEIGHT = 2.0  # of a pod without a request: 2 of 1024 CPU shares, as millicores
@@ -29,8 +29,8 @@ class Contenders:
     capacity: NDArray
 
 
-def lane_cores(model: Model, timeline: Timeline, station: Station, lanes: Lanes) -> tuple[Cores, ...]:
-    """(lanes,) the cores that the visits of each share, over time.
+def replica_cores(model: Model, timeline: Timeline, station: Station, replicas: Replicas) -> tuple[Cores, ...]:
+    """(replicas,) the cores that the visits of each share, over time.
 
     A pod that computes takes what it can get: up to its limit, and its fair share, by requests, of a node whose other
     pods and host use what the model says. A stress in a pod competes inside it, by threads; one of a node is a process
@@ -41,7 +41,7 @@ def lane_cores(model: Model, timeline: Timeline, station: Station, lanes: Lanes)
     stressed_s = change_times([d for d in timeline.degradations if d.action == CPU_STRESS])
     moved_s = timeline.times_s(("pod_running", "pod_node"))
     found = []
-    for node, pod, begin_s, end_s in zip(lanes.node, lanes.pod, lanes.begin_s, lanes.end_s, strict=True):
+    for node, pod, begin_s, end_s in zip(replicas.node, replicas.pod, replicas.begin_s, replicas.end_s, strict=True):
         times_s = np.unique(np.concatenate([[begin_s], stressed_s, moved_s]))
         times_s = times_s[(times_s >= begin_s) & (times_s < end_s)]
         cores = [_cores(contenders, timeline, station, int(node), int(pod), float(time_s)) for time_s in times_s]

@@ -10,30 +10,30 @@ from gxsim.nodes.datastores import software_of
 from gxsim.nodes.writable import writable
 from gxsim.state.degradation import OUTSIDE
 from gxsim.timeline import Timeline
-from gxsim.traffic.endpoints import Lanes
+from gxsim.traffic.endpoints import Replicas
 
 
-def room_of(timeline: Timeline, lanes: Lanes) -> Mapping[int, Windows]:
-    """When each lane took writes, for those of stores that refuse them at some time; every other lane always does.
+def room_of(timeline: Timeline, replicas: Replicas) -> Mapping[int, Windows]:
+    """When each replica took writes, for those of stores that refuse them at some time; all others always do.
 
-    A store that ends at its first failed write has no lane then (``nodes.full_disk``).
+    A store that ends at its first failed write has no replica then (``nodes.full_disk``).
     """
     state = timeline.state
     found: dict[int, Windows] = {}
-    for lane, (pod, node) in enumerate(zip(lanes.pod.tolist(), lanes.node.tolist(), strict=True)):
+    for replica, (pod, node) in enumerate(zip(replicas.pod.tolist(), replicas.node.tolist(), strict=True)):
         if pod == OUTSIDE or software_of(state.templates[state.pod_template[pod]]).at_full != "refuses":
             continue
         windows = writable(timeline, timeline.node_names[node])
         if not bool(np.isinf(windows).all()):
-            found[lane] = windows
+            found[replica] = windows
     return found
 
 
-def refused(room: Mapping[int, Windows], lane: NDArray, at_s: NDArray) -> NDArray[np.bool_]:
-    """(visits,) True for those that come to their lane outside its windows in *room*; other lanes refuse none."""
-    found = np.zeros(len(lane), bool)
+def refused(room: Mapping[int, Windows], replica: NDArray, at_s: NDArray) -> NDArray[np.bool_]:
+    """(visits,) True for those that come to their replica outside its windows in *room*; other replicas refuse none."""
+    found = np.zeros(len(replica), bool)
     for one, windows in room.items():
-        mine = np.flatnonzero(lane == one)
+        mine = np.flatnonzero(replica == one)
         place = np.searchsorted(windows[:, 0], at_s[mine], side="right") - 1
         found[mine] = (place < 0) | (at_s[mine] >= np.append(windows[:, 1], -np.inf)[place])
     return found

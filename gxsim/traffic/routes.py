@@ -1,4 +1,4 @@
-"""Request paths made ready to run: stations in the order requests reach them, and who calls whom."""
+"""Request paths made ready to run: stations in the order requests reach them, and the caller of each."""
 
 import dataclasses
 from collections.abc import Mapping, Sequence
@@ -27,7 +27,7 @@ from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints
 from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of
 from gxsim.traffic.partitions import away, node_changes_s
 from gxsim.traffic.pool_sizes import PoolSizes, pool_sizes
-from gxsim.traffic.processors import Cores, lane_cores
+from gxsim.traffic.processors import Cores, replica_cores
 from gxsim.traffic.read_only import room_of
 
 NOWHERE = -1  # column of a node that does not host the edge
@@ -40,12 +40,12 @@ class Stop:
     """A step of some paths with what a visit costs there and who answers.
 
     *edge* is set for a proxy on nodes; ``column`` (nodes,) is then where each node stands among its hosts. ``cores``
-    (lanes,) is the CPU that all visits of a pod share, from when on, at a station that computes; None where its servers
-    serve in turn. ``within`` is set for connections that a pod of the step before keeps: visits stay in that pod.
-    ``room`` is when lanes took writes, of those that refuse them at some time; none where no path writes.
-    ``needs_met`` is when lanes had what they need to answer, of those that lack it at some time.
-    ``pool_sizes`` is set for a pool whose database accepts too few connections at some time.
-    Callers know of changes to the endpoints of its ``service`` after ``delay_s``.
+    (replicas,) is the CPU that all visits of a pod share, from when on, at a station that computes; None where its
+    servers serve in turn. ``within`` is set for connections that a pod of the step before keeps: visits stay in that
+    pod. ``room`` is when replicas took writes, of those that refuse them at some time; none where no path writes.
+    ``needs_met`` is when replicas had what they need to answer, of those that lack it at some time. ``pool_sizes`` is
+    set for a pool whose database accepts too few connections at some time. Callers know of changes to the endpoints of
+    its ``service`` after ``delay_s``.
     """
 
     name: str
@@ -63,26 +63,26 @@ class Stop:
 
     def name_of(self, replica: int) -> str:
         """``namespace/pod`` of a *replica*, or the name of the host of an edge."""
-        replicas = self.endpoints.lanes
+        replicas = self.endpoints.replicas
         name = replicas.names[replicas.owner[replica]]
         return name if self.edge is not None else f"{self.name.partition('/')[0]}/{name}"
 
     @property
     def starts_empty(self) -> NDArray[np.bool_]:
-        """(lanes,) those of a cache with stated pages that begin in the run."""
-        return (self.endpoints.lanes.begin_s > 0) & (self.station.pages > 0)
+        """(replicas,) those of a cache with stated pages that begin in the run."""
+        return (self.endpoints.replicas.begin_s > 0) & (self.station.pages > 0)
 
     @property
     def capacities(self) -> NDArray:
-        """(lanes,) seconds of service that each can do in a second as it begins."""
+        """(replicas,) seconds of service that each can do in a second as it begins."""
         if self.cores is None:
-            return np.full(len(self.endpoints.lanes.node), float(self.station.servers))
+            return np.full(len(self.endpoints.replicas.node), float(self.station.servers))
         return np.array([own[0][1] for own in self.cores], float)
 
     @property
     def over_time(self) -> Sequence[Cores] | None:
-        """(lanes,) the cores of each, or the connections that its pool gets, from when on; None where they stay."""
-        sizes, replicas = self.pool_sizes, self.endpoints.lanes
+        """(replicas,) the cores of each, or the connections that its pool gets, from when on; None where they stay."""
+        sizes, replicas = self.pool_sizes, self.endpoints.replicas
         if sizes is None or not sizes.accepted.stated:
             return self.cores
         lives = (
@@ -95,22 +95,22 @@ class Stop:
         ]
 
     def could_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
-        """(lanes,) seconds of service that each could do within the stretches of time from *begin_s* to *end_s*."""
-        lanes = self.endpoints.lanes
-        fixed = [[(begin, servers)] for begin, servers in zip(lanes.begin_s, self.capacities, strict=True)]
+        """(replicas,) seconds of service that each could do within the stretches of time from *begin_s* to *end_s*."""
+        replicas = self.endpoints.replicas
+        fixed = [[(begin, servers)] for begin, servers in zip(replicas.begin_s, self.capacities, strict=True)]
         steps = self.over_time or fixed
-        found = np.zeros(len(lanes.node))
-        for lane, own in enumerate(steps):
+        found = np.zeros(len(replicas.node))
+        for replica, own in enumerate(steps):
             times_s = [time_s for time_s, _ in own[1:]]
             for from_s, to_s, (_, cores) in zip(
-                [lanes.begin_s[lane], *times_s], [*times_s, lanes.end_s[lane]], own, strict=True
+                [replicas.begin_s[replica], *times_s], [*times_s, replicas.end_s[replica]], own, strict=True
             ):
-                found[lane] += cores * (np.minimum(to_s, end_s) - np.maximum(from_s, begin_s)).clip(min=0.0).sum()
+                found[replica] += cores * (np.minimum(to_s, end_s) - np.maximum(from_s, begin_s)).clip(min=0.0).sum()
         return found
 
     @property
     def most(self) -> NDArray:
-        """(lanes,) seconds of service that each can do in a second at its best."""
+        """(replicas,) seconds of service that each can do in a second at its best."""
         if self.cores is None:
             return self.capacities
         return np.array([max(cores for _, cores in own) for own in self.cores], float)
@@ -172,7 +172,7 @@ class Plan:
     degradations: tuple[Degradation, ...]  # what slows links, processors and disks down
     dns_works: Mapping[int, Windows]  # when pods can look names up, by node; on other nodes they always can
     dns_reached: Mapping[int, Windows]  # when no partition keeps them from it, by pod
-    # By route and step with kept connections, then by lane of the caller: when it has one or can open one.
+    # By route and step with kept connections, then by replica of the caller: when it has one or can open one.
     connected: Mapping[tuple[int, int], Mapping[int, Windows]]
 
     @property
@@ -220,12 +220,12 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
     routes = tuple(_route(health, path, way, index) for path, way in zip(paths, ways, strict=True))
     down_s = node_changes_s(timeline)
     kept = {
-        (number, step): (stops[route.stops[route.callers[step]]].endpoints.lanes, name)
+        (number, step): (stops[route.stops[route.callers[step]]].endpoints.replicas, name)
         for number, route in enumerate(routes)
         for step, name in enumerate(route.steps)
         if name in route.path.steps and keeps_connections(model, route.path, name)
     }
-    looks = [stops[route.stops[route.callers[step]]].endpoints.lanes for route in routes for step in route.lookups]
+    looks = [stops[route.stops[route.callers[step]]].endpoints.replicas for route in routes for step in route.lookups]
     dns_works = lookups_of(health) if looks or kept else {}
     return Plan(
         model=model,
@@ -271,8 +271,8 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
     )
     if service.session_affinity == "ClientIP" and station.upstream is None:
         station = dataclasses.replace(station, connections=1)  # all that comes from one address goes to one pod
-    room = room_of(timeline, endpoints.lanes) if written else {}
-    cores = lane_cores(model, timeline, station, endpoints.lanes) if station.cpu_bound else None
+    room = room_of(timeline, endpoints.replicas) if written else {}
+    cores = replica_cores(model, timeline, station, endpoints.replicas) if station.cpu_bound else None
     return Stop(
         name=name,
         station=station,
@@ -281,7 +281,7 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         column=column,
         cores=cores,
         room=room,
-        needs_met=needs_met_of(health, endpoints.lanes),
+        needs_met=needs_met_of(health, endpoints.replicas),
         service=service,
         delay_s=delay_s,
     )
@@ -358,7 +358,7 @@ def _sees_clients(health: Health, call: Call) -> bool:
     station, service = health.model.station_of(call.step), health.own.services.get(call.step)
     if station is None or station.rate_limit is None:
         return False
-    is_kept = call.caller == USER and (service is None or getattr(service, "external_traffic_policy", "") == "Local")
+    is_kept = call.caller == USER and (service is None or service.external_traffic_policy == "Local")
     return is_kept if station.rate_limit.client_address is None else station.rate_limit.client_address
 
 

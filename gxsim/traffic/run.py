@@ -15,7 +15,7 @@ from gxsim.timeline import Timeline
 from gxsim.traffic.arrivals import Source
 from gxsim.traffic.flow import Flow
 from gxsim.traffic.loop.run import Loop
-from gxsim.traffic.phases import Slots, slots
+from gxsim.traffic.phases import Slots, slots, with_cold_caches
 from gxsim.traffic.routes import Plan, plan_traffic
 from gxsim.traffic.tally import Tally
 
@@ -92,7 +92,7 @@ def run_traffic(
     run, where it is worked out already.
     """
     if not model.populations or not any(path.share > 0 for path in model.paths):
-        raise ScenarioError("model", "nobody sends a request; list populations, and paths with a share")
+        raise ScenarioError("model", "no request is sent; list populations, and paths with a share")
     end_s = timeline.horizon_s if until_s is None else until_s
     plan = plan_traffic(model, timeline, health)
     cut = slots(plan, end_s)
@@ -113,5 +113,6 @@ def run_traffic(
             if progress is not None:
                 progress(piece_end_s)
         tally = moving.finish()
+    cut = with_cold_caches(cut, plan, tally.warm_s)
     writes_s = {name: np.sort(np.concatenate(times)) for name, times in (moving.written_s or {}).items()}
     return Traffic(plan=plan, slots=cut, tally=tally, horizon_s=end_s, writes_s=writes_s)

@@ -30,7 +30,7 @@ class Salts:
 
 @dataclass(slots=True)
 class Queues:
-    """What the pods of a stop are doing at one moment, by lane; one of these methods serves them.
+    """What the pods of a stop are doing at one moment, by replica; one of these methods serves them.
 
     ``free`` are times at which servers get free (with bounded places their latest departures); ``sharing`` and
     ``disrupted`` are other kinds of station. ``turns`` (nodes,) connections made by
@@ -91,16 +91,16 @@ def stage_of(plan: Plan, number: int, streams: Streams, slot_edges_s: NDArray) -
     pinned = pinned_at(stop, nodes, streams)
     names = ("service", "picks", "keptopen", "hits")
     salts = Salts(*(salt_of(streams.take(f"traffic/{name}/{stop.name}")) for name in names))
-    lanes = len(endpoints.lanes.node)
-    now = Queues(free=[idle_servers(station.places or station.servers) for _ in range(lanes)])
+    replicas = len(endpoints.replicas.node)
+    now = Queues(free=[idle_servers(station.places or station.servers) for _ in range(replicas)])
     if stop.cores is not None:
         now.sharing = [
             Sharing(steps[0][1], list(steps[1:]), marks=np.minimum(slot_edges_s, end_s).tolist())
-            for steps, end_s in zip(stop.cores, endpoints.lanes.end_s, strict=True)
+            for steps, end_s in zip(stop.cores, endpoints.replicas.end_s, strict=True)
         ]
     if station.changes:
         rng = streams.take(f"traffic/changes/{stop.name}")
-        now.disrupted = [disrupted_pod(stop, lane, rng, float(slot_edges_s[-1])) for lane in range(lanes)]
+        now.disrupted = [disrupted_pod(stop, replica, rng, float(slot_edges_s[-1])) for replica in range(replicas)]
     if station.balancing == "roundRobin":
         now.turns = np.zeros(nodes, np.int64)
     return Stage(number=number, stop=stop, salts=salts, pinned=pinned, now=now)
@@ -112,7 +112,7 @@ def stage_of(plan: Plan, number: int, streams: Streams, slot_edges_s: NDArray) -
 def found_by(
     stage: Stage, node: NDArray, at_s: NDArray, ident: NDArray, attempt: int = 0, *, external: bool = False
 ) -> NDArray:
-    """(connections,) what the callers on *node* find at *at_s*: a lane, or why there is none.
+    """(connections,) what the callers on *node* find at *at_s*: a replica, or why there is none.
 
     Callers that take turns do so in order of time among the connections of one call, which are of one path.
     """
@@ -134,7 +134,7 @@ def found_by(
         pick = turn_pick(at_s, node, count, stage.now.turns)
     else:
         pick = chain_pick(uniforms(stage.salts.pick, ident, attempt), count)
-    picked = endpoints.target[epoch, pick]  # a pick of -1 is the last column: nobody
+    picked = endpoints.target[epoch, pick]  # a pick of -1 is the last column: no endpoint
     for callers, view in views:
         picked[callers] = view.target[epoch[callers], pick[callers]]
     if not stage.pinned:
@@ -153,9 +153,9 @@ def served(stage: Stage, batches: list[Batch], until_s: float) -> Served:
         return _shared(stage, batches, until_s)
     if stage.now.disrupted is not None:
         return _through_changes(stage, batches, until_s)
-    at_s, lane, ident = (joined(batches, name) for name in ("at_s", "lane", "ident"))
+    at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
     services = stage.services(ident)
-    starts, departures = _queued(stage.stop.station, at_s, services, lane, stage.now.free)
+    starts, departures = _queued(stage.stop.station, at_s, services, replica, stage.now.free)
     return Served(
         batches=batches, services=services, starts=starts, departures=departures, lost=np.zeros(len(at_s), bool)
     )
@@ -169,14 +169,14 @@ def joined(batches: list[Batch], name: str) -> NDArray:
 def _shared(stage: Stage, batches: list[Batch], until_s: float) -> Served:
     """Visits that leave a shared stop before *until_s*; what sharing costs counts as waiting.
 
-    Whoever is still there then may yet be slowed by those who come later, and stays under way.
+    A visit that is still there then may yet be slowed by those who come later, and stays under way.
     """
     assert stage.now.sharing is not None
-    at_s, lane, ident = (joined(batches, name) for name in ("at_s", "lane", "ident"))
+    at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
     services = stage.services(ident)
     who, when = [np.empty(0, np.int64)], [np.empty(0)]
     for number, sharing in enumerate(stage.now.sharing):
-        mine = np.flatnonzero(lane == number)
+        mine = np.flatnonzero(replica == number)
         mine = mine[np.argsort(at_s[mine], kind="stable")]
         last_s = _last_s(stage, number, until_s)
         left = sharing.advance(at_s[mine], services[mine], ident[mine], last_s)
@@ -198,11 +198,11 @@ def _shared(stage: Stage, batches: list[Batch], until_s: float) -> Served:
 def _through_changes(stage: Stage, batches: list[Batch], until_s: float) -> Served:
     """Visits that leave a stop whose servers pause, crash or change in number, before *until_s*."""
     assert stage.now.disrupted is not None
-    at_s, lane, ident = (joined(batches, name) for name in ("at_s", "lane", "ident"))
+    at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
     services = stage.services(ident)
     left = []
     for number, disrupted in enumerate(stage.now.disrupted):
-        mine = np.flatnonzero(lane == number)
+        mine = np.flatnonzero(replica == number)
         mine = mine[np.lexsort((ident[mine], at_s[mine]))]
         arriving = customers(ident[mine], at_s[mine], services[mine])
         left.append(disrupted.advance(arriving, _last_s(stage, number, until_s)))
@@ -221,9 +221,9 @@ def _through_changes(stage: Stage, batches: list[Batch], until_s: float) -> Serv
     )
 
 
-def _last_s(stage: Stage, lane: int, until_s: float) -> float:
-    """Up to when a lane is looked at: to its end where it dies before *until_s*, as nobody else can come then."""
-    return np.inf if stage.stop.endpoints.lanes.end_s[lane] <= until_s else until_s
+def _last_s(stage: Stage, replica: int, until_s: float) -> float:
+    """Up to when a replica is looked at: to its end where it dies before *until_s*, as no other visit can come then."""
+    return np.inf if stage.stop.endpoints.replicas.end_s[replica] <= until_s else until_s
 
 
 def leaving(stage: Stage, who: NDArray) -> tuple[list[Batch], NDArray]:
@@ -244,15 +244,15 @@ def leaving(stage: Stage, who: NDArray) -> tuple[list[Batch], NDArray]:
 
 
 def _queued(
-    station: Station, at_s: NDArray, services: NDArray, lane: NDArray, free: list[NDArray]
+    station: Station, at_s: NDArray, services: NDArray, replica: NDArray, free: list[NDArray]
 ) -> tuple[NDArray, NDArray]:
-    """Starts and departures of visits at the lanes of a station; NaN for those that find all places taken."""
+    """Starts and departures of visits at the replicas of a station; NaN for those that find all places taken."""
     if station.places is None:
-        starts = fifo_lanes(at_s, services, lane, free)
+        starts = fifo_lanes(at_s, services, replica, free)
         return starts, starts + services
     starts, departures = np.empty(len(at_s)), np.empty(len(at_s))
-    for number in np.unique(lane).tolist():
-        mine = np.flatnonzero(lane == number)
+    for number in np.unique(replica).tolist():
+        mine = np.flatnonzero(replica == number)
         starts[mine], departures[mine], free[number] = bounded_any_order(
             at_s[mine], services[mine], free[number], station.servers
         )

@@ -36,13 +36,13 @@ def serve(stage: Stage, until_s: float, tally: Tally) -> list[Departures]:
     return _departures(stage, served(stage, due, until_s), tally) if due or stage.now.under_way else []
 
 
-def _departures(stage: Stage, told: Served, tally: Tally) -> list[Departures]:
+def _departures(stage: Stage, ended: Served, tally: Tally) -> list[Departures]:
     """Count visits that are over, those cut short by the end of their pod too."""
-    if not told.batches:
+    if not ended.batches:
         return []
-    at_s, lane = joined(told.batches, "at_s"), joined(told.batches, "lane")
-    starts, departures, services = told.starts, told.departures, told.services
-    ends = stage.stop.endpoints.lanes.end_s[lane]
+    at_s, replica = joined(ended.batches, "at_s"), joined(ended.batches, "replica")
+    starts, departures, services = ended.starts, ended.departures, ended.services
+    ends = stage.stop.endpoints.replicas.end_s[replica]
     refused = np.isnan(starts)
     cut = (departures > ends) & ~refused
     if refused.any():
@@ -52,15 +52,15 @@ def _departures(stage: Stage, told: Served, tally: Tally) -> list[Departures]:
         departures = np.maximum(at_s, np.minimum(departures, ends))
         starts = np.minimum(starts, departures)
         services = departures - starts
-    lost = cut | told.lost
+    lost = cut | ended.lost
     _present(stage, at_s, departures)
-    tally.work(stage.number, lane, services, departures)
+    tally.work(stage.number, replica, services, departures)
     past, over = 0, []
-    for batch in told.batches:
+    for batch in ended.batches:
         part = slice(past, past + len(batch.at_s))
         past = part.stop
         sums = (batch.at_s - batch.left_s, starts[part] - batch.at_s, services[part])
-        cell = batch.lane * tally.keys + batch.key
+        cell = batch.replica * tally.keys + batch.key
         tally.visit(batch.route, batch.step, stage.number, cell, sums)
         if stage.now.sharing is None:
             tally.move(stage.number, cell, starts[part], departures[part], services[part])

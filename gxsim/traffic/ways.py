@@ -32,7 +32,7 @@ class Ways:
     def home(self, batch: Batch, at_s: NDArray) -> NDArray:
         """When users have answers that leave the first step at *at_s*."""
         route = self.plan.routes[batch.route]
-        first, trail = self.plan.stops[route.stops[0]], (*batch.trail, batch.lane)
+        first, trail = self.plan.stops[route.stops[0]], (*batch.trail, batch.replica)
         base_s = self.plan.user_s[batch.key // self.slots, batch.entry]
         abroad, size_bytes = outside(batch.entry), first.station.answer_bytes
         if first.edge is None:
@@ -48,14 +48,14 @@ class Ways:
         to, stop = route.callers[step], self.plan.stops[route.stops[step]]
         if to == USER:
             return at_s
-        trail = (*batch.trail, batch.lane)
+        trail = (*batch.trail, batch.replica)
         sender, receiver = self.ends(route, step, trail), self.ends(route, to, trail)
         return self.hop(at_s, sender, receiver, stop.station.answer_bytes, (batch.ident, 2 * step + 3))
 
-    def down(self, batch: Batch, stage: Stage, caller: Ends, lane: NDArray, at_s: NDArray) -> NDArray:
+    def down(self, batch: Batch, stage: Stage, caller: Ends, replica: NDArray, at_s: NDArray) -> NDArray:
         """When requests that leave their caller at *at_s* reach the pods of ``batch.step``."""
-        lanes = stage.stop.endpoints.lanes
-        receiver = (lanes.node[lane], lanes.pod[lane])
+        replicas = stage.stop.endpoints.replicas
+        receiver = (replicas.node[replica], replicas.pod[replica])
         return self.hop(at_s, caller, receiver, stage.stop.station.request_bytes, (batch.ident, 2 * batch.step + 2))
 
     def hop(self, at_s: NDArray, sender: Ends, receiver: Ends, size_bytes: int, chance: tuple[NDArray, int]) -> NDArray:
@@ -65,14 +65,14 @@ class Ways:
             return at_s + base_s
         return self.hops.arrive(at_s, base_s, sender, receiver, np.full(len(at_s), size_bytes), chance)
 
-    def severed(self, stage: Stage, caller: Ends, lane: NDArray, at_s: NDArray) -> NDArray:
+    def severed(self, stage: Stage, caller: Ends, replica: NDArray, at_s: NDArray) -> NDArray:
         """Positions of connections that find a pod but cannot stand."""
-        there = np.flatnonzero(lane >= 0)
-        lanes = stage.stop.endpoints.lanes
-        ends = (lanes.node[lane[there]], lanes.pod[lane[there]])
+        there = np.flatnonzero(replica >= 0)
+        replicas = stage.stop.endpoints.replicas
+        ends = (replicas.node[replica[there]], replicas.pod[replica[there]])
         return there[self.hops.severed(at_s[there], (caller[0][there], caller[1][there]), ends)]
 
     def ends(self, route: Route, step: int, trail: Sequence[NDArray]) -> Ends:
         """(requests,) node and pod in which each was at *step*."""
-        lanes = self.plan.stops[route.stops[step]].endpoints.lanes
-        return lanes.node[trail[step]], lanes.pod[trail[step]]
+        replicas = self.plan.stops[route.stops[step]].endpoints.replicas
+        return replicas.node[trail[step]], replicas.pod[trail[step]]

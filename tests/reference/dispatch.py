@@ -47,7 +47,7 @@ class Visit(NamedTuple):
     """A request in a pod, of which every arrival is one; *outcome* SERVED goes on, others are only work done."""
 
     ident: int
-    lane: int
+    replica: int
     at_s: float
     start_s: float
     left_s: float
@@ -66,13 +66,13 @@ class World(Protocol):
     """What there is to find: peers a caller believes in with their weights, what is behind each, and how far it is."""
 
     def peers(self, at_s: float, caller: int) -> tuple[Sequence[Hashable], Sequence[int], Sequence[int]]:
-        """Names, weights, and what is behind each: a lane, or minus ``REFUSED``, ``SILENT`` or ``HANGING``."""
+        """Names, weights, and what is behind each: a replica, or minus ``REFUSED``, ``SILENT`` or ``HANGING``."""
 
-    def delay_s(self, caller: int, lane: int) -> float:
+    def delay_s(self, caller: int, replica: int) -> float:
         """One way."""
 
-    def end_s(self, lane: int) -> float:
-        """When a lane dies with all that is in it."""
+    def end_s(self, replica: int) -> float:
+        """When a replica dies with all that is in it."""
 
     def draw(self, ident: int, attempt: int) -> Callable[[int], float]:
         """Uniform numbers of one choice."""
@@ -101,8 +101,8 @@ class Dispatch:
     rules: Rules
     new_balancer: Callable[[], Balancer]
     balancers: dict[tuple[int, int], Balancer] = field(default_factory=dict)  # by caller and worker
-    free: dict[int, list[float]] = field(default_factory=dict)  # by lane, sorted
-    inside: dict[int, list[float]] = field(default_factory=dict)  # by lane: departures of those inside, sorted
+    free: dict[int, list[float]] = field(default_factory=dict)  # by replica, sorted
+    inside: dict[int, list[float]] = field(default_factory=dict)  # by replica: departures of those inside, sorted
     open: dict[int, _Request] = field(default_factory=dict)
     events: list[tuple[float, int, str, int, int, Hashable]] = field(default_factory=list)
     made: int = 0
@@ -115,22 +115,22 @@ class Dispatch:
             self.open[call.ident] = _Request(call)
             self._later(call.at_s, "dispatch", call.ident)
         while self.events and self.events[0][0] < until_s:
-            now_s, _, kind, ident, lane, peer = heapq.heappop(self.events)
+            now_s, _, kind, ident, replica, peer = heapq.heappop(self.events)
             if kind == "dispatch":
                 self._dispatch(world, now_s, ident, failures)
             elif kind == "arrive":
-                self._arrive(world, now_s, ident, lane, peer, visits)
+                self._arrive(world, now_s, ident, replica, peer, visits)
             elif kind == "served":
-                self._served(world, now_s, ident, lane, peer, visits)
+                self._served(world, now_s, ident, replica, peer, visits)
             elif kind == "free":
                 self._balancer(self.open.pop(ident).call).done(peer, now_s, failed=False)
             else:
                 self._failed(now_s, ident, int(kind), peer, failures)
         return visits, failures
 
-    def _later(self, at_s: float, kind: str, ident: int, lane: int = 0, peer: Hashable = None) -> None:
+    def _later(self, at_s: float, kind: str, ident: int, replica: int = 0, peer: Hashable = None) -> None:
         self.made += 1
-        heapq.heappush(self.events, (at_s, self.made, kind, ident, lane, peer))
+        heapq.heappush(self.events, (at_s, self.made, kind, ident, replica, peer))
 
     def _balancer(self, call: Call) -> Balancer:
         if (call.caller, call.worker) not in self.balancers:
@@ -152,47 +152,51 @@ class Dispatch:
             return
         request.tried.append(peer)
         request.sent_s = now_s
-        lane = behind[balancer.place[peer]]
-        if lane == -REFUSED:
+        replica = behind[balancer.place[peer]]
+        if replica == -REFUSED:
             self._later(now_s, str(REFUSED), ident, 0, peer)
-        elif lane == -SILENT:
+        elif replica == -SILENT:
             self._later(now_s + request.call.connect_timeout_s, str(SILENT), ident, 0, peer)
-        elif lane == -HANGING:
+        elif replica == -HANGING:
             self._later(now_s + self.rules.read_timeout_s, str(HANGING), ident, 0, peer)
         else:
-            self._later(now_s + world.delay_s(caller, lane), "arrive", ident, lane, peer)
+            self._later(now_s + world.delay_s(caller, replica), "arrive", ident, replica, peer)
 
-    def _arrive(self, world: World, now_s: float, ident: int, lane: int, peer: Hashable, visits: list[Visit]) -> None:
+    def _arrive(
+        self, world: World, now_s: float, ident: int, replica: int, peer: Hashable, visits: list[Visit]
+    ) -> None:
         request = self.open[ident]
-        back_s, dies_s = world.delay_s(request.call.caller, lane), world.end_s(lane)
-        inside = self.inside.setdefault(lane, [])
+        back_s, dies_s = world.delay_s(request.call.caller, replica), world.end_s(replica)
+        inside = self.inside.setdefault(replica, [])
         while inside and inside[0] <= now_s:
             inside.pop(0)
         if self.places and len(inside) >= self.places:
-            visits.append(Visit(ident, lane, now_s, now_s, now_s, FULL))
-            self._later(now_s + back_s, str(FULL), ident, lane, peer)
+            visits.append(Visit(ident, replica, now_s, now_s, now_s, FULL))
+            self._later(now_s + back_s, str(FULL), ident, replica, peer)
             return
-        free = self.free.setdefault(lane, [IDLE] * self.servers)
+        free = self.free.setdefault(replica, [IDLE] * self.servers)
         start_s = max(now_s, free.pop(0))
         left_s = start_s + request.call.service_s
         insert(free, left_s)
         insert(inside, left_s)
         gives_up_s = request.sent_s + self.rules.read_timeout_s
         if left_s + back_s > gives_up_s and min(left_s, dies_s) + back_s > gives_up_s:
-            visits.append(_cut(ident, lane, now_s, start_s, left_s, dies_s, TIMED_OUT))
-            self._later(max(gives_up_s, now_s), str(TIMED_OUT), ident, lane, peer)
+            visits.append(_cut(ident, replica, now_s, start_s, left_s, dies_s, TIMED_OUT))
+            self._later(max(gives_up_s, now_s), str(TIMED_OUT), ident, replica, peer)
         elif left_s > dies_s:
-            visits.append(_cut(ident, lane, now_s, start_s, left_s, dies_s, LOST))
-            self._later(max(now_s, dies_s) + back_s, str(LOST), ident, lane, peer)
+            visits.append(_cut(ident, replica, now_s, start_s, left_s, dies_s, LOST))
+            self._later(max(now_s, dies_s) + back_s, str(LOST), ident, replica, peer)
         else:
-            request.visit = Visit(ident, lane, now_s, start_s, left_s, SERVED)
-            self._later(left_s, "served", ident, lane, peer)
+            request.visit = Visit(ident, replica, now_s, start_s, left_s, SERVED)
+            self._later(left_s, "served", ident, replica, peer)
 
-    def _served(self, world: World, now_s: float, ident: int, lane: int, peer: Hashable, visits: list[Visit]) -> None:
+    def _served(
+        self, world: World, now_s: float, ident: int, replica: int, peer: Hashable, visits: list[Visit]
+    ) -> None:
         request = self.open[ident]
         assert request.visit is not None
         visits.append(request.visit)
-        self._later(now_s + world.delay_s(request.call.caller, lane), "free", ident, lane, peer)
+        self._later(now_s + world.delay_s(request.call.caller, replica), "free", ident, replica, peer)
 
     def _failed(self, now_s: float, ident: int, cause: int, peer: Hashable, failures: list[Failure]) -> None:
         request, rules = self.open[ident], self.rules
@@ -210,7 +214,7 @@ class Dispatch:
         del self.open[ident]
 
 
-def _cut(ident: int, lane: int, at_s: float, start_s: float, left_s: float, dies_s: float, outcome: int) -> Visit:
+def _cut(ident: int, replica: int, at_s: float, start_s: float, left_s: float, dies_s: float, outcome: int) -> Visit:
     """A visit whose caller is gone before its end; what it does ends with the pod at the latest."""
     left_s = max(at_s, min(left_s, dies_s))
-    return Visit(ident, lane, at_s, min(start_s, left_s), left_s, outcome)
+    return Visit(ident, replica, at_s, min(start_s, left_s), left_s, outcome)

@@ -74,7 +74,7 @@ def world_of(plan: Plan, sources: Sequence[Source], streams: Streams, tally: Tal
     stages = [stage_of(plan, number, streams, tally.edges_s) for number in range(len(plan.stops))]
     addresses = np.cumsum([len(plan.node_names), *(source.noun.clients for source in sources)]).tolist()
     stops = [_stop(plan, stage, tally, addresses[-1]) for stage in stages]
-    pods = 1 + max(int(stop.endpoints.lanes.pod.max(initial=0)) for stop in plan.stops)
+    pods = 1 + max(int(stop.endpoints.replicas.pod.max(initial=0)) for stop in plan.stops)
     nowhere = replace(blank(Replica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf)
     return World(
         agenda=Agenda(),
@@ -133,7 +133,7 @@ def _limit(rate: float, *, burst: int, delay: int, shape: tuple[int, int]) -> Li
 
 def _stop(plan: Plan, stage: Stage, tally: Tally, addresses: int) -> Stop:
     stop, station, number = stage.stop, stage.stop.station, stage.number
-    replicas, limit = len(stop.endpoints.lanes.node), station.rate_limit
+    replicas, limit = len(stop.endpoints.replicas.node), station.rate_limit
     weights = np.arange(1.0, station.pages + 1) ** -station.page_skew
     made = Stop(
         replicas=[],
@@ -161,7 +161,7 @@ def _stop(plan: Plan, stage: Stage, tally: Tally, addresses: int) -> Stop:
         hit_salt=stage.salts.hit,
         page_shares=np.cumsum(weights / weights.sum()) if station.pages else NO_FLOATS,
         warm_s=tally.warm_s[number],
-        sums=tally.lanes[number],
+        sums=tally.replicas[number],
         held_s=tally.held_s[tally.held[number]] if station.holds else np.empty((0, 0)),
         busy_s=tally.busy_s[number],
         last_s=tally.last_s[number],
@@ -217,13 +217,13 @@ def _tries(station: Station) -> Tries | None:
 
 
 def _replica(stage: Stage, stop: Stop, number: int, over_time: Cores | None) -> Replica:
-    lanes, station = stage.stop.endpoints.lanes, stage.stop.station
+    replicas, station = stage.stop.endpoints.replicas, stage.stop.station
     servers, changes = _servers(stage, number, over_time)
     replica = Replica(
         number=number,
-        node=int(lanes.node[number]),
-        pod=int(lanes.pod[number]),
-        end_s=float(lanes.end_s[number]),
+        node=int(replicas.node[number]),
+        pod=int(replicas.pod[number]),
+        end_s=float(replicas.end_s[number]),
         stop=stop,
         room=_spans(stage.stop.room.get(number)),
         needs_met=_spans(stage.stop.needs_met.get(number)),
@@ -268,7 +268,7 @@ def _servers(stage: Stage, replica: int, over_time: Cores | None) -> tuple[float
 
 def _add_balancers(plan: Plan, stage: Stage, stop: Stop) -> None:
     """One for each process of each node that calls *stop*."""
-    upstream, pods = stage.stop.station.upstream, len(stage.stop.endpoints.lanes.names)
+    upstream, pods = stage.stop.station.upstream, len(stage.stop.endpoints.replicas.names)
     assert upstream is not None
     calls = [(route, step) for route in plan.routes for step, one in enumerate(route.stops) if one == stage.number]
     nodes = {node for route, step in calls for node in _calling_nodes(plan, route, step)}
@@ -287,7 +287,7 @@ def _add_balancers(plan: Plan, stage: Stage, stop: Stop) -> None:
 def _calling_nodes(plan: Plan, route: planned.Route, step: int) -> Sequence[int]:
     if route.callers[step] == USER:
         return range(len(plan.node_names))
-    return plan.stops[route.stops[route.callers[step]]].endpoints.lanes.node.tolist()
+    return plan.stops[route.stops[route.callers[step]]].endpoints.replicas.node.tolist()
 
 
 def _workers(plan: Plan, route: planned.Route, step: int) -> int:
@@ -385,7 +385,7 @@ def _resolves(plan: Plan, number: int, step: int) -> list[Spans]:
     route = plan.routes[number]
     if route.callers[step] == USER:
         return []
-    callers = plan.stops[route.stops[route.callers[step]]].endpoints.lanes
+    callers = plan.stops[route.stops[route.callers[step]]].endpoints.replicas
     if step not in route.lookups or not (plan.dns_works or plan.dns_reached):
         connected = plan.connected.get((number, step))
         return [_spans(connected.get(replica)) for replica in range(len(callers.node))] if connected else []

@@ -7,7 +7,7 @@ import math
 
 from gxsim.kernels.keyed import uniform
 from gxsim.kernels.upstream import NO_PEER, done
-from gxsim.traffic.endpoints import HANGING, NOBODY, REFUSED, SILENT
+from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT
 from gxsim.traffic.loop.agenda import add, move, remove
 from gxsim.traffic.loop.caches import fill, is_hit
 from gxsim.traffic.loop.choice import found_by, holds_at
@@ -64,12 +64,12 @@ def send(world: World, call: Call, now_s: float) -> Call:
     is_upstream = len(stop.balancers) > 0
     if tries is not None and not is_upstream and tries.timeout_s < math.inf:
         move(world.agenda, call.timer, now_s + tries.timeout_s)
-    found = NOBODY
+    found = EMPTY
     for attempt in range(1 if stop.is_edge or is_upstream else route.retries + 1):
         found = found_by(world, call, now_s, attempt)
         if found >= 0:
             break
-        stop.unserved[call.key] += found != NOBODY
+        stop.unserved[call.key] += found != EMPTY
         if found == SILENT:
             now_s += route.connect_timeout_s
         elif found == HANGING:
@@ -89,7 +89,7 @@ def send(world: World, call: Call, now_s: float) -> Call:
 
 def _cause_of(call: Call, found: int) -> int:
     """Why *call* fails that has *found* no replica; where an upstream has none left to try, why the last one did."""
-    if found == NOBODY:
+    if found == EMPTY:
         return NO_ENDPOINT if call.tried is None else call.tried.cause
     return DEAD_POD if found == REFUSED else DEAD_NODE if found == SILENT else HANGING_POD
 
@@ -167,7 +167,7 @@ def answer(world: World, call: Call, now_s: float) -> Call:
 
 
 def time_out(world: World, call: Call, now_s: float) -> Call:
-    """The caller of *call* waits no longer. Whoever works on that goes on, and another call takes its place."""
+    """The caller of *call* waits no longer. The work on that goes on, and another call takes its place."""
     if call.step.number != USER and call.step.stop.is_pool:
         stop_waiting(call)
         return then(call, SERVED, now_s)

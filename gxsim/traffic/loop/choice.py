@@ -3,7 +3,7 @@
 from gxsim.kernels.arrays import count_up_to
 from gxsim.kernels.keyed import uniform
 from gxsim.kernels.upstream import NO_PEER, Peers, choose, meet
-from gxsim.traffic.endpoints import NOBODY, SILENT
+from gxsim.traffic.endpoints import EMPTY, SILENT
 from gxsim.traffic.loop.draws import chance_of
 from gxsim.traffic.loop.links import is_severed
 from gxsim.traffic.loop.structs import Call, Spans, View, World
@@ -50,7 +50,7 @@ def _chosen(call: Call, view: View, epoch: int, at_s: float) -> int:
     _mark_tried(call, True)
     call.peer = choose(balancer, at_s, call.client, stop.pick_salt, chance_of(call))
     _mark_tried(call, False)
-    return NOBODY if call.peer == NO_PEER else view.target[epoch, _place_of(peers, call.peer)]
+    return EMPTY if call.peer == NO_PEER else view.target[epoch, _place_of(peers, call.peer)]
 
 
 def _mark_tried(call: Call, is_tried: bool) -> None:

@@ -74,7 +74,7 @@ class Loop:
         self.advance(math.inf)
         tally, slots = self.tally, len(self.tally.edges_s) - 1
         for number, moved_s in enumerate(tally.moved_s):  # the loop has counted all work there, by when it was done
-            by_request_s = tally.held_s[tally.held[number]] if number in tally.held else tally.lanes[number][SERVICE]
+            by_request_s = tally.held_s[tally.held[number]] if number in tally.held else tally.replicas[number][SERVICE]
             moved_s[:, :slots] -= by_request_s.reshape(len(moved_s), len(self.sources), slots).sum(axis=1)
         tally.check(self.plan)
         return tally
@@ -88,7 +88,7 @@ class Loop:
         world.counts[WRITTEN] = 0
 
     def _overflow(self) -> str:
-        waits_s = [sums[WAIT].sum() / max(sums[VISITS].sum(), 1) for sums in self.tally.lanes]
+        waits_s = [sums[WAIT].sum() / max(sums[VISITS].sum(), 1) for sums in self.tally.replicas]
         return (
             f"the queue at {self.plan.stops[int(np.argmax(waits_s))].name} grows for ever, and more than "
             f"{self.world.most_calls:,} calls are under way; bound it with places or poolTimeout, or shorten the "

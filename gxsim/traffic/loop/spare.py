@@ -13,7 +13,7 @@ from gxsim.traffic.loop.structs import (
 
 
 def take(world: World) -> Call:
-    """A call that nobody has tried yet."""
+    """A call that has not been tried yet."""
     call = world.spare
     if call is None:
         call = new_call()
