@@ -58,11 +58,15 @@ def nodes_of_voters(
         nodes, stopped = member_nodes(state, group), state.records.take(Processes).stopped
         up = [node for node in nodes if state.node_down[node] == 0 and node not in stopped]
         return [*up, *[PENDING] * group.outside], len(nodes) + group.outside
-    is_member, lost_s = member_pods(state, group), voter_logs(state, group).lost_s
-    is_up = is_member & state.pod_serving
+    nodes = [int(state.pod_node[pod]) for pod in pods_of_voters(state, group, without)]
+    return nodes, len(voter_names(state, group, np.flatnonzero(member_pods(state, group))))
+
+
+def pods_of_voters(state: ClusterState, group: ConsensusGroup, without: NDArray[np.bool_] | None = None) -> list[int]:
+    """The pod of each member of a *group* of pods that is up in *state*, and not in the mask *without*."""
+    is_up, lost_s = member_pods(state, group) & state.pod_serving, voter_logs(state, group).lost_s
     serving = np.flatnonzero(is_up if without is None else is_up & ~without).tolist()
-    voters = {voter_of(state, pod): int(state.pod_node[pod]) for pod in serving if pod not in lost_s}
-    return list(voters.values()), len(voter_names(state, group, np.flatnonzero(is_member)))
+    return list({voter_of(state, pod): pod for pod in serving if pod not in lost_s}.values())
 
 
 def member_pods(state: ClusterState, group: ConsensusGroup) -> NDArray[np.bool_]:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.consensus.conditions import FELT
 from gxsim.consensus.lost_voters import VOTER_LOST
 from gxsim.dependencies.build import zone_of
 from gxsim.dependencies.graph import (
@@ -22,19 +23,23 @@ from gxsim.dependencies.graph import (
     LINK,
     NODE,
     SERVICE,
+    SLOW_DISK,
     VOLUME,
     ZONE,
     Dependency,
     Vertex,
 )
 from gxsim.dependencies.health import Health
+from gxsim.dependencies.own_states import vertex_of_fault
 from gxsim.dependencies.states import DEGRADED, FAILS, MAY_FAIL, is_selector
 from gxsim.kernels.intervals import at
 from gxsim.model.fault import Effect
 from gxsim.model.needs import ALIVE, READY
 from gxsim.nodes.replication_slots import Slots
 from gxsim.state import PENDING, Event
+from gxsim.state.degradation import DISK_SLOW, Degradation
 from gxsim.timeline import FaultEvent
+from gxsim.units import human_duration
 
 OF_EVENTS = {  # what an Event of a pod says of why it stops, by its reason
     "OOMKilling": "is killed for want of memory",
@@ -44,6 +49,7 @@ OF_EVENTS = {  # what an Event of a pod says of why it stops, by its reason
 }
 PROBE_KILLS = "probe, will be restarted"  # ends the message of the kubelet's Event
 ONE_SIDE = "; users on the side of the cut where that runs are answered"
+NO_LEADER = "it keeps no leader"
 RECENT_S = 3600.0  # within which an Event leads to the end of a pod: longer than any usual grace period
 
 
@@ -152,6 +158,11 @@ class FirstCauses:
     def _of_itself(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
         if vertex.kind == NODE:
             return self._of_node(vertex, since_s)
+        if vertex.kind == GROUP and fails and self.own.without_leader(vertex).at(since_s):
+            return self._of_elections(vertex, since_s)
+        if vertex.kind == SLOW_DISK:
+            slow = next(one for one in self.timeline.degradations if one.fault == vertex.name)
+            return _Next(f"each write takes {human_duration(slow.amount)} longer")
         if vertex.kind in (ZONE, DOMAIN, VOLUME) or (vertex.kind == GROUP and not self.own.pods(vertex)):
             return self._of_nodes(vertex, since_s, fails=fails)
         if vertex.kind == DISK:
@@ -164,6 +175,25 @@ class FirstCauses:
                 return _Next(f"its controllers ran on {node.name}", node, since_s)
             return _Next(f"API server, controllers or scheduler do not work{_named(fault)}")
         return self._of_pods(vertex, since_s, fails=fails)
+
+    def _of_elections(self, group: Vertex, since_s: float) -> _Next:
+        """Of a group whose majority keeps no leader: of the faults that its members feel, the one that began last."""
+        members = self.own.members(group)
+        change = np.searchsorted(members.times_s, since_s, side="right") - 1
+        node, pod = members.node[change], members.pod[change]
+
+        def is_felt(fault: Degradation) -> bool:
+            if fault.action == DISK_SLOW:
+                return bool(fault.near.has(node, pod).any())
+            return bool(fault.meets(node[:, None], pod[:, None], node, pod).any())
+
+        begun = [one for one in self.timeline.degradations if one.action in FELT and one.begin_s <= since_s]
+        felt = [one for one in begun if since_s < one.end_s and is_felt(one)]
+        if not felt:
+            return _Next(f"{NO_LEADER}: its members do not hear each other within the election timeout")
+        links = "are cut" if felt[-1].severs else "are slow, or lose packets"
+        why = "the disks of its members are slow" if felt[-1].action == DISK_SLOW else f"links of its members {links}"
+        return _Next(f"{NO_LEADER}: {why}", vertex_of_fault(felt[-1]), since_s)
 
     def _of_space(self, vertex: Vertex, since_s: float, what: str) -> _Next:
         """Of a disk or a network volume without room: the standby that is away, if the WAL kept for it fills that."""

@@ -13,6 +13,7 @@ SERVICE, VOLUME, NODE, DISK, ZONE, LINK = "Service", "Volume", "Node", "Disk", "
 GROUP, CHANNEL, ORGANISATION, PATH, PROXY = "ConsensusGroup", "Channel", "Organisation", "Path", "Proxy"
 EXTERNAL, WEBHOOK, DOMAIN = "External", "Webhook", "FailureDomain"
 UNRESOLVED = "Unresolved"  # a host name of the cluster that no Service of the input has
+SLOW_DISK = "SlowDisk"  # the disks that one fault slows down, by its name, as a Link is named by its fault
 HOSTS = (EXTERNAL, UNRESOLVED)
 
 ENDED = "DependencyLost"  # reason of the Event of a pod that ends without what it needs; gxsim's own

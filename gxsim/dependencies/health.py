@@ -9,14 +9,13 @@ import numpy as np
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.cuts import Partition, Severed, caps_of_paths, severed_dependencies
 from gxsim.dependencies.endpoints import ServiceSeries, service_series
-from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, LINK, Dependency, Vertex
+from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, Dependency, Vertex
 from gxsim.dependencies.kept_connections import with_kept_connections
-from gxsim.dependencies.own_states import OwnStates
+from gxsim.dependencies.own_states import OwnStates, vertex_of_fault
 from gxsim.dependencies.states import FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
 from gxsim.kernels.intervals import durations
 from gxsim.kernels.uptime import Windows, windows_of
 from gxsim.model.model import Model
-from gxsim.state.degradation import LINK_ACTIONS
 from gxsim.timeline import Timeline
 
 
@@ -44,9 +43,8 @@ class Health:
 
     @property
     def vertices(self) -> list[Vertex]:
-        """Those of the graph, and the links that faults of the run have cut or slowed down."""
-        faults = (degradation.fault for degradation in self.timeline.degradations if degradation.action in LINK_ACTIONS)
-        return [*self.graph.vertices, *(Vertex(LINK, "", name) for name in dict.fromkeys(faults))]
+        """Those of the graph, and the links and disks that faults of the run have cut or slowed down."""
+        return [*self.graph.vertices, *dict.fromkeys(filter(None, map(vertex_of_fault, self.timeline.degradations)))]
 
     def works(self, vertex: Vertex) -> Windows:
         """When *vertex* does not fail for certain; always for what the input does not have."""

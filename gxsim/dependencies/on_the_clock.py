@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.consensus.members import member_pods, members_up, nodes_of_voters
+from gxsim.consensus.slow_disks import is_too_slow
 from gxsim.controllers.informer import TOLERANCE_S
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import (
@@ -123,7 +124,7 @@ class NeedsOfPods:
         if self._pod_count != len(state.pod_names):
             self._find_pods(state)
         serving = state.pod_serving
-        failing = {vertex for vertex in self._watched if self._fails(state, vertex, serving)}
+        failing = {vertex for vertex in self._watched if self._fails(state, vertex, serving, now)}
         has_cut = self._names_pods or any(cut.is_partial for cut in state.degradations.open)
         if not (
             failing
@@ -189,7 +190,7 @@ class NeedsOfPods:
             else:
                 self._pods[vertex] = np.array(of_workloads.get(vertex, ()), np.intp)
 
-    def _fails(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_]) -> bool:
+    def _fails(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_], now: float) -> bool:
         """Whether *vertex* fails by itself now, by the rules that ``OwnStates`` has for a whole run."""
         pods = self._pods[vertex]
         if vertex.kind == SERVICE:
@@ -202,8 +203,10 @@ class NeedsOfPods:
         if vertex.kind == NODE:
             return bool(vertex.name in state.node_index and state.node_down[state.node_index[vertex.name]])
         if vertex in self._groups:
-            up, voters = members_up(state, self._groups[vertex])
-            return bool(voters > 0 and up < majority(voters))
+            group = self._groups[vertex]
+            up, voters = members_up(state, group)
+            has_timers = group in self.model.consensus_groups
+            return bool(voters > 0 and up < majority(voters)) or (has_timers and is_too_slow(state, group, now))
         if vertex in self._stores:  # members that wait for their majority are not Ready, and vote
             return bool(serving[pods].sum() < majority(member_count(state, self._stores[vertex])))
         if vertex in self.graph.workloads and vertex.kind not in TO_AN_END:

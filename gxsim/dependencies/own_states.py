@@ -8,6 +8,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.consensus.leaderless import LEADERLESS
 from gxsim.consensus.members import Members, member_nodes, member_pods, members
 from gxsim.dependencies.build import zone_of
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series
@@ -19,6 +20,7 @@ from gxsim.dependencies.graph import (
     LINK,
     NODE,
     SERVICE,
+    SLOW_DISK,
     VOLUME,
     ZONE,
     Graph,
@@ -33,6 +35,7 @@ from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
 from gxsim.nodes.datastores import software_of
 from gxsim.state import PENDING, roots
+from gxsim.state.degradation import DISK_SLOW, LINK_ACTIONS, Degradation
 from gxsim.state.selection import members_of
 from gxsim.state.volume_nodes import disk_nodes, volume_nodes
 from gxsim.timeline import Timeline
@@ -177,7 +180,12 @@ class OwnStates:
         if group not in self.groups and group not in self.stores:
             return WORKING
         votes = self.votes(group)
-        return _by_count(votes.times_s, votes.up, votes.needed)
+        return worst(_by_count(votes.times_s, votes.up, votes.needed), self.without_leader(group))
+
+    def without_leader(self, group: Vertex) -> Steps:
+        """It fails while a consensus group has its majority and keeps no leader (``consensus.leaderless``)."""
+        times_s, is_so = self.timeline.levels(LEADERLESS, group.key)
+        return Steps.of(times_s, np.where(is_so > 0, FAILS, WORKS)) if len(times_s) else WORKING
 
     def _of_control_plane(self, _: Vertex) -> Steps:
         times_s, works = self.timeline.levels("control_plane")
@@ -275,9 +283,16 @@ OF_KIND = {
     ZONE: OwnStates._of_zone,
     DOMAIN: OwnStates._of_zone,
     LINK: OwnStates._of_link,
+    SLOW_DISK: OwnStates._of_link,
     DISK: OwnStates._of_disk,
     VOLUME: OwnStates._of_volume,
 }
+
+
+def vertex_of_fault(degradation: Degradation) -> Vertex | None:
+    """The links or disks that *degradation* acts on; None where it acts on something else."""
+    kind = LINK if degradation.action in LINK_ACTIONS else SLOW_DISK if degradation.action == DISK_SLOW else ""
+    return Vertex(kind, "", degradation.fault) if kind else None
 
 
 def during(begin_s: float, end_s: float, state: int) -> Steps:

@@ -8,6 +8,7 @@ from typing import Protocol
 import numpy as np
 
 from gxsim.consensus.lost_voters import LostVoters
+from gxsim.consensus.slow_disks import has_slow_disks, slow_commit_s
 from gxsim.controllers.admission import Admission
 from gxsim.controllers.attach_detach import AttachDetach, AttachedVolumes
 from gxsim.controllers.autoscaler_load import StatedLoad
@@ -39,7 +40,6 @@ from gxsim.engine.node_storage import NodeStorage
 from gxsim.engine.outage import exited_s, leads_s, reconnected_s, through_s
 from gxsim.engine.partition import sides
 from gxsim.engine.setup import Setup
-from gxsim.engine.slow_etcd import has_slow_disks, slow_commit_s
 from gxsim.errors import InvariantError
 from gxsim.nodes.applications import Applications
 from gxsim.nodes.durations import Timings

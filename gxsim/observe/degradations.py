@@ -1,11 +1,14 @@
 """Faults that slow things down: what each affected, and what a run plays of it and what it leaves out."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import numpy as np
 
+from gxsim.consensus.conditions import FELT
+from gxsim.consensus.leaderless import LASTING_TIMEOUTS, LEADERLESS
 from gxsim.consensus.lost_voters import VOTER_LOST
 from gxsim.consensus.profiles import assumed_timeout
+from gxsim.dependencies.stores import store_names
 from gxsim.kernels.intervals import at
 from gxsim.model.fault import Effect
 from gxsim.model.model import Model
@@ -89,7 +92,8 @@ def caveats(timeline: Timeline, model: Model, data_plane: Sequence[str]) -> tupl
     caveats = [tell(met[action], model, "traffic" in data_plane) for action, tell in CAVEATS.items() if met[action]]
     actions = {event.action for event in timeline.fault_events if event.effect is Effect.STOPS_ETCD}
     caveats += [OF_QUOTA if action == OVER_QUOTA else OF_QUORUM_LOSS for action in sorted(actions)]
-    caveats += [_of_slow_etcd(timeline, model), _of_lost_voters(timeline)]
+    caveats += [_of_slow_etcd(timeline, model), _of_lost_voters(timeline), *_of_elections(timeline, model)]
+    caveats += [empty_disks(timeline, model)]
     caveats += [assumed_timeout(group) for group in model.consensus_groups]
     return tuple(filter(None, caveats))
 
@@ -133,6 +137,29 @@ def _of_slow_etcd(timeline: Timeline, model: Model) -> str:
         "counts as not made. Below that a new pod is bound two writes later (creation, binding) and Ready after a "
         "third (status); other writes, as of deletions, ReplicaSets and EndpointSlices, add no time."
     )
+
+
+def _of_elections(timeline: Timeline, model: Model) -> Iterator[str]:
+    """What the graph and the clock do not take from the elections."""
+    if any(key[0] == LEADERLESS for key in timeline.level_keys):
+        yield (
+            f"A group fails, and so does what needs it, in write gaps of {LASTING_TIMEOUTS} election timeouts or more. "
+            "Probes, starts and the control plane notice that where disks are the cause or a majority is out of reach, "
+            "not where links are slow or lose packets."
+        )
+    unplayed = store_names(timeline.state, model) if any(d.action in FELT for d in timeline.degradations) else []
+    if unplayed:
+        yield (
+            f"The elections of {listed(unplayed)} are not played: slow disks and slow or lossy links do not take the "
+            "leader, as they may. State the group under consensusGroups."
+        )
+
+
+def empty_disks(timeline: Timeline, model: Model) -> str:
+    """That the disks of the run are taken to be empty; nothing where none matters, or *model* says what is on them."""
+    if model.growth or model.host_growth or not any(key[0] == "disk_used" for key in timeline.level_keys):
+        return ""
+    return "What is on the disks is unknown: they are taken to be empty but for what faults write (see hostGrowth)."
 
 
 def _of_lost_voters(timeline: Timeline) -> str:

@@ -15,7 +15,7 @@ DISKS = TableSchema(
     (
         Column("node", str, "Name of the node", "Disk of"),
         Column("size_bytes", int, "Size of its disk", "Size"),
-        Column("used_start_bytes", float, "Used at the start"),
+        Column("used_start_bytes", float, "Used at the start; without growth in the Model a disk is taken to be empty"),
         Column("used_most_bytes", float, "Used at most"),
         Column("used_end_bytes", float, "Used at the end"),
         Column("alert_s", float, "When 85 % were used for the first time; empty: never", "85 % at"),
@@ -43,7 +43,7 @@ def disk_table(timeline: Timeline) -> Table:
             {
                 "node": name,
                 "size_bytes": size,
-                "used_start_bytes": float(levels.used_bytes[0]),
+                "used_start_bytes": float(levels.used_bytes[0]) if levels.times_s[0] == 0 else 0.0,  # watched later
                 "used_most_bytes": levels.most_bytes,
                 "used_end_bytes": float(levels.used_bytes[-1]),
                 "alert_s": alert_s if np.isfinite(alert_s) else None,

@@ -1,6 +1,7 @@
 """The tables of the dependency graph in a run: when each object did not work, and which Services and paths failed."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.dependencies.first_causes import FirstCauses, why
@@ -8,6 +9,7 @@ from gxsim.dependencies.graph import CHANNEL, DNS, PATH, SERVICE, Vertex
 from gxsim.dependencies.health import Health, Interval
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES, is_selector
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.units import human_duration, listed
 
 LEADS_TO = " > "
 CAUSE = (
@@ -42,6 +44,7 @@ FAILING = TableSchema(
         Column("by_itself", bool, "Whether it has no ready endpoint or pod when that begins; else it lacks a need"),
         Column("needs", str, "The object that it lacks then: Kind/name, after its namespace; empty: none"),
         *CAUSE,
+        Column("other_causes", str, "How much of that time has other first causes, and which; empty: none"),
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim paths", "gxsim ledger"),
 )
@@ -91,6 +94,7 @@ def failing_table(health: Health, from_s: float) -> Table:
                 "by_itself": bool(health.own(vertex).at(intervals[0].from_s) == FAILS),
                 "needs": needs,
                 **cause,
+                "other_causes": _other_causes(causes, vertex, intervals, cause),
             }
         )
     return FAILING.table(sorted(rows, key=_order))
@@ -129,6 +133,18 @@ def _main_cause(causes: FirstCauses, path: Vertex, interval: Interval) -> tuple[
     need = causes.chain(path, interval.from_s)[0].dependency
     lasts = need is None or causes.states.of_target(need).at(middle_s) >= interval.state
     return _cause(causes, path, interval.from_s if lasts else middle_s)
+
+
+def _other_causes(causes: FirstCauses, vertex: Vertex, intervals: Sequence[Interval], told: Mapping[str, Any]) -> str:
+    """``10m by Link/loss-1, 25m by Disk/w1 (it needs …)``: the *intervals* whose first cause is not the one *told*."""
+    lasts_s, whys = defaultdict[str, float](float), dict[str, str]()
+    for interval in intervals if len(intervals) > 1 else ():
+        cause = _cause(causes, vertex, interval.from_s)[1]
+        lasts_s[cause["first_cause"]] += interval.to_s - interval.from_s
+        whys.setdefault(cause["first_cause"], "" if cause["why"] == told["why"] else f" ({cause['why']})")
+    lasts_s.pop(told["first_cause"], None)
+    others = [f"{human_duration(time_s)} by {name}{whys[name]}" for name, time_s in lasts_s.items()]
+    return listed(others, 3) if others else ""
 
 
 def _total_s(intervals: Iterable[Interval]) -> float:

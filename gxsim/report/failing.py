@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.dependencies.first_causes import ONE_SIDE
-from gxsim.dependencies.graph import CHANNEL, DNS, GROUP, LINK, PATH, SERVICE
+from gxsim.dependencies.graph import CHANNEL, DNS, GROUP, LINK, PATH, SERVICE, SLOW_DISK
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.model.model import Model
 from gxsim.observe.health import FAILING, chain_of
@@ -62,6 +62,9 @@ def _lacking(rows: Sequence[Row]) -> str:
     names = []
     for failing in rows:
         chain = chain_of(failing)
+        if chain[-1].startswith(f"{SLOW_DISK}/") and len(chain) > 1:
+            names.append(f"a leader of {chain[-2].partition('/')[2]}, whose disks are too slow")
+            continue
         if chain[-1].startswith(f"{LINK}/") and len(chain) == 2 and failing["needs"]:
             names.append(f"{_plain(failing['needs'])} behind {_plain(chain[-1])}")
             continue
@@ -109,7 +112,8 @@ def dependents_grid(failing: Table, *, lasting: str = "") -> Grid:
     alike: dict[tuple[str, ...], list[str]] = {}
     for one in (one for one in failing.rows() if one["needs"]):
         lasts = _lasts(one, lasting)
-        alike.setdefault((one["kind"], one["state"], lasts, one["why"], one["first_cause"]), []).append(one["object"])
+        why = f"{one['why']}; of that time {one['other_causes']}" if one["other_causes"] else one["why"]
+        alike.setdefault((one["kind"], one["state"], lasts, why, one["first_cause"]), []).append(one["object"])
     rows = tuple(
         row(_names(kind, names), Cell(state, "bad" if state == STATES[FAILS] else "warn"), *others)
         for (kind, state, *others), names in alike.items()

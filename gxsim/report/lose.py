@@ -577,6 +577,9 @@ def _data(answer: LossAnswer) -> str:
         noted = answer.state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume")  # with what brings them
         unknown = f"the input lacks {claims}{'' if noted else ' (kubectl get pvc,pv -A -o json brings them)'}"
         return f"Whether data on volumes is lost is unknown: {unknown}{f'; {emptied}' if emptied else ''}."
+    logs = len(answer.lost_voters)
+    if logs:
+        emptied = "; ".join(filter(None, (emptied, f"the Raft log of {counted(logs, 'member')} is lost")))
     is_known = not (emptied or len(answer.empty_dirs) or pods_on_unknown_nodes(answer.state).any())
     what = "No data is lost" if is_known else "No data on volumes is lost"
     return f"{what}{_condition(answer)}{f'; {emptied}' if emptied else ''}."

@@ -276,7 +276,7 @@ def _not_always(uptime: Table) -> list[Row]:
 
 
 def _name(one: Row) -> str:
-    kind = "Quorum of" if one["kind"] == GROUP else one["kind"]
+    kind = "Consensus group" if one["kind"] == GROUP else one["kind"]
     return "The control plane" if kind == CONTROL_PLANE.kind else f"{kind} {one['object']}"
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from gxsim.observe.degradations import empty_disks
 from gxsim.observe.disks import DISKS
 from gxsim.observe.full_disks import FULL_DISKS
 from gxsim.report.grid import Cell, Grid, Heading, heading, row
@@ -46,6 +47,7 @@ def disks(result: Result) -> Grid:
         "Used: at the start, at most, at the end. DiskPressure as the control plane knew it. Evicting frees what a pod "
         "wrote outside volumes: the data of local volumes stays."
     )
+    note = f"{note} {empty_disks(result.timeline, result.case.model)}".strip()
     return Grid(name="disks", title="Disks", note=note, columns=columns, rows=tuple(rows))
 
 

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import partial
 
+from gxsim.consensus.leaderless import LEADERLESS
 from gxsim.controllers.horizontal_autoscaler import RESCALED
 from gxsim.dependencies.endpoints import ServiceSeries
 from gxsim.dependencies.graph import SERVICE
@@ -69,6 +70,8 @@ def headline(result: Result) -> str:
             *job_ranges(tables.get("ranges")),
             *([f"The first run (seed {result.seed}):"] if result.runs > 1 else []),
             *_refused_writes(result),
+            *_slow_etcd(result),
+            *_without_leader(result),
             *leases_and_voters(result.timeline, start_s),
             *refused_faults(result.state, start_s),
             *_refused_connections(result),
@@ -145,6 +148,28 @@ def _refused_writes(result: Result) -> Iterator[str]:
         if event.action == OVER_QUOTA and event.begins:
             from_s = time_of_day(event.time_s, start_s)
             yield f"The API server takes no write from {from_s} on: etcd's database has reached its quota."
+
+
+def _slow_etcd(result: Result) -> Iterator[str]:
+    """For how long slow disks delay the API and leases."""
+    times_s, commits_s = result.timeline.levels("etcd_commit_s")
+    if commits_s.any():
+        slow_s = float(durations(times_s, result.timeline.horizon_s)[commits_s > 0].sum())
+        worst = duration(float(commits_s.max()))
+        stops = result.timeline.levels("etcd_too_slow")[1].any()
+        yield (
+            f"For {duration(slow_s)} a write to the control plane's etcd takes up to {worst}: "
+            f"{'too long for' if stops else 'that delays'} the API's writes and the renewal of leases."
+        )
+
+
+def _without_leader(result: Result) -> Iterator[str]:
+    """Which consensus groups have their majority and commit nothing."""
+    for group in result.case.model.consensus_groups:
+        times_s, is_so = result.timeline.levels(LEADERLESS, group.name)
+        if is_so.any():
+            lasts_s = float(durations(times_s, result.timeline.horizon_s)[is_so > 0].sum())
+            yield f"Consensus group {group.name} keeps no leader for {duration(lasts_s)}, though a majority is up."
 
 
 def _refused_connections(result: Result) -> Iterator[str]:

@@ -26,6 +26,7 @@ from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import ClusterState
 from gxsim.storage.recovery import played_recoveries_s
+from gxsim.study.leaderless import record_leaderless
 from gxsim.study.start import started, tie_breaker
 from gxsim.study.tables import RunTables
 from gxsim.timeline import Timeline
@@ -149,6 +150,7 @@ def play(
         state, streams = start.state.copy(), Streams(start.seed)
         run = simulation(start, state, streams, (*changes, *loss.faults, *_etcd_alarm(start, loss.horizon_s)))
         timeline = run.run(loss.horizon_s, progress)
+        record_leaderless(timeline, start.case.model, start.seed)
         tables = RunTables(start.case, timeline)
         yield Future(
             loss=loss,
