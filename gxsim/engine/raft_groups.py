@@ -72,7 +72,9 @@ class RaftGroup:
             self._led_s = group.now_s
         vain = group.profile.pre_vote and group.now_s - self._led_s > QUIET_TIMEOUTS * timeout_s
         restless = group.lossy or group.stalling
-        return vain or (group.now_s - self._acted_s >= timeout_s and group.steady() and not restless)
+        trip_s = 2 * (max(map(max, group.delays_s)) + max(map(max, group.jitter_s)))
+        settles_s = timeout_s if trip_s < timeout_s / 2 else 2 * timeout_s + trip_s  # late answers miss a quorum check
+        return vain or (group.now_s - self._acted_s >= settles_s and group.steady() and not restless)
 
     def _catch_up(self) -> None:
         """Leap over the sleep in whole election timeouts, the period of a leader's checks, and see to the rest."""

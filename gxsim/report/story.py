@@ -151,15 +151,14 @@ def _refused_writes(result: Result) -> Iterator[str]:
 
 
 def _slow_etcd(result: Result) -> Iterator[str]:
-    """For how long slow disks delay the API and leases."""
+    """For how long slow disks delay the API and leases; ``leases_and_voters`` tells of those that stop them."""
     times_s, commits_s = result.timeline.levels("etcd_commit_s")
-    if commits_s.any():
+    if commits_s.any() and not result.timeline.levels("etcd_too_slow")[1].any():
         slow_s = float(durations(times_s, result.timeline.horizon_s)[commits_s > 0].sum())
         worst = duration(float(commits_s.max()))
-        stops = result.timeline.levels("etcd_too_slow")[1].any()
         yield (
             f"For {duration(slow_s)} a write to the control plane's etcd takes up to {worst}: "
-            f"{'too long for' if stops else 'that delays'} the API's writes and the renewal of leases."
+            "that delays the API's writes and the renewal of leases."
         )
 
 

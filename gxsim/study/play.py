@@ -19,17 +19,19 @@ from gxsim.loader.costs import warn_of_crash_loops, warn_of_run
 from gxsim.loader.fields import unknown_name
 from gxsim.model.control_plane import ControlPlane
 from gxsim.model.fault import Fault, FaultSelector
-from gxsim.model.model import ConsensusGroup
+from gxsim.model.model import ConsensusGroup, Model
 from gxsim.nodes.durations import START_SPREAD_S
 from gxsim.observe.table import Table
 from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import ClusterState
 from gxsim.storage.recovery import played_recoveries_s
-from gxsim.study.leaderless import record_leaderless
 from gxsim.study.start import started, tie_breaker
 from gxsim.study.tables import RunTables
 from gxsim.timeline import Timeline
+
+FAR = 0.25  # of an election timeout, one way: on shorter links a vote and its answer take less than half of one
+HALF_EQUATOR_KM = 20_038  # WGS 84: no two regions are farther apart
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -150,7 +152,7 @@ def play(
         state, streams = start.state.copy(), Streams(start.seed)
         run = simulation(start, state, streams, (*changes, *loss.faults, *_etcd_alarm(start, loss.horizon_s)))
         timeline = run.run(loss.horizon_s, progress)
-        record_leaderless(timeline, start.case.model, start.seed)
+        _play_elections(start, timeline)
         tables = RunTables(start.case, timeline)
         yield Future(
             loss=loss,
@@ -159,6 +161,25 @@ def play(
             tables={name: tables[name] for name in table_names},
             streams=streams,
         )
+
+
+def _play_elections(start: Start, timeline: Timeline) -> None:
+    """Add to *timeline* when consensus groups keep no leader, where links or disks can be a cause of that."""
+    model = start.case.model
+    if model.consensus_groups and (timeline.degradations or _has_far_links(model)):
+        from gxsim.study.leaderless import record_leaderless  # most answers start sooner without the voters
+
+        record_leaderless(timeline, model, start.seed)
+
+
+def _has_far_links(model: Model) -> bool:
+    """Whether the network of *model* may be too slow for the elections of one of its groups."""
+    network = model.network
+    if network is None:
+        return False
+    by_distance_s = HALF_EQUATOR_KM * network.route_factor / network.fibre_speed_km_per_s
+    longest_s = max(by_distance_s, network.same_region_delay_s, *(link.delay_s for link in network.links))
+    return any(longest_s > FAR * profile_of(group).election_timeout_s for group in model.consensus_groups)
 
 
 def _etcd_alarm(start: Start, horizon_s: float) -> tuple[Fault, ...]:
