@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.errors import ScenarioError
 from gxsim.report.story import headline
 
 GI = 2**30
@@ -99,3 +100,10 @@ def test_a_disk_of_unknown_usage_starts_empty_by_a_named_assumption(tmp_path):
     disk = next(result.tables["disks"].rows())
     assert (disk["used_start_bytes"], disk["used_most_bytes"]) == (0, 60 * GI)
     assert any("taken to be empty" in assumption for assumption in result.assumptions)
+
+
+def test_a_node_without_a_region_label_is_said_to_have_none(tmp_path):
+    network = {"regions": [{"name": "east", "latitude": 0, "longitude": 0, "source": "chosen"}], "source": "chosen"}
+    network |= {"sameNodeDelay": "0s", "sameRegionDelay": "1ms"}
+    with pytest.raises(ScenarioError, match=r"node w0 has no label topology\.kubernetes\.io/region; give it one"):
+        run(tmp_path, network=network)

@@ -62,4 +62,6 @@ def _region_of(network: Network, node: Node) -> tuple[int, Region]:
         if region.name == name:
             return index, region
     problem = f"node {node.name} has the label {network.region_label}={name}; list that region here"
+    if not name:
+        problem = f"node {node.name} has no label {network.region_label}; give it one, or name another in regionLabel"
     raise ScenarioError("network.regions", problem)
