@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.errors import ScenarioError
 from gxsim.report.lose import paragraphs
 from gxsim.report.story import headline
 from tests.test_dependencies import PROBE, application, intervals, need, node, own, scenario, shop, stop
@@ -75,3 +76,11 @@ def test_pods_notice_a_service_that_fails_through_a_cut(tmp_path: Path, kind: st
     files = shop(tmp_path, need("web", "api", kind), need("api", "db"), readinessProbe=PROBE, livenessProbe=PROBE)
     kill = {"kind": "PodChaos", "action": "pod-kill", "selector": {"workloads": ["web"]}, "at": "11m"}
     assert gxsim.run(scenario(files, cut("a", "b"), kill, expect=["no_endpoint(shop/web) > 5m"])).passed
+
+
+def test_a_fault_whose_target_is_what_it_selects_is_among_those(tmp_path: Path) -> None:
+    members = {"workloads": ["sts/zk"]}
+    apart = cut("a", "b") | {"selector": members, "target": members}
+    assert gxsim.run(scenario(ensemble(tmp_path, ON_GROUP), apart, expect=["unavailable(shop/web) > 9m"])).passed
+    with pytest.raises(ScenarioError, match="needs two sides"):
+        gxsim.run(scenario(ensemble(tmp_path), cut("abc", "abc")))

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 
 from gxsim.engine.fault_kind import FaultContext, FaultKind
 from gxsim.engine.fault_targets import nodes_of, pods_of, selects_pods
+from gxsim.errors import ScenarioError
 from gxsim.model.fault import Effect, Fault, FaultSelector
 from gxsim.model.fields import spec
 from gxsim.state.degradation import (
@@ -106,17 +107,17 @@ def degrade(context: FaultContext, rows: Sequence[int]) -> None:
     """Begin the fault at *rows* together; one that lets nothing pass between nodes is a partition."""
     fault, (amount, spread) = context.fault, context.parameters.amounts()
     near = _near(fault, rows)
-    far = None if fault.target is None else _far(context, fault.target, near)
     degradation = Degradation(
         fault=fault.name,
         action=fault.action,
         amount=amount,
         spread=spread,
         near=near,
-        far=far,
         direction=fault.direction,
         begin_s=context.now,
     )
+    far = None if fault.target is None else _far(context, fault.target, near, severs=degradation.severs)
+    degradation = replace(degradation, far=far)
     context.state.degrade(degradation)
     if degradation.severs and near.nodes and (far is None or far.nodes):
         context.components.cut(_cut(context, degradation))
@@ -133,10 +134,17 @@ def _near(fault: Fault, rows: Sequence[int]) -> Ends:
     return Ends(pods=tuple(rows)) if selects_pods(fault.selector) else Ends(nodes=tuple(rows))
 
 
-def _far(context: FaultContext, target: FaultSelector, near: Ends) -> Ends:
+def _far(context: FaultContext, target: FaultSelector, near: Ends, *, severs: bool) -> Ends:
+    """The other side of a fault at *near*; where *target* has no others, the fault is among those of *near*."""
     if selects_pods(target):
-        return Ends(pods=tuple(pod for pod in pods_of(context.state, target) if pod not in near.pods))
-    return Ends(nodes=tuple(node for node in nodes_of(context.state, target) if node not in near.nodes))
+        pods = tuple(pods_of(context.state, target))
+        return Ends(pods=tuple(pod for pod in pods if pod not in near.pods) or pods)
+    nodes = tuple(nodes_of(context.state, target))
+    others = tuple(node for node in nodes if node not in near.nodes)
+    if len(nodes) > 1 and not others and severs:
+        problem = "a partition of nodes needs two sides; let `target` name nodes that `selector` does not"
+        raise ScenarioError(f"fault {context.fault.name}", problem)
+    return Ends(nodes=others if others or severs else nodes)
 
 
 def _cut(context: FaultContext, severed: Degradation) -> tuple[frozenset[int], frozenset[int]]:

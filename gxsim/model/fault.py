@@ -69,7 +69,9 @@ class Fault:
     value: str | int | float = spec("", doc="The number or percentage that the mode needs")
     selector: FaultSelector = spec(doc="Targets", factory=FaultSelector)
     target: FaultSelector | None = spec(
-        None, doc="The other side of a network fault; absent: everything that is not selected, users included"
+        None,
+        doc="The other side of a network fault; absent: everything that is not selected, users included. Where it "
+        "has only what is selected, the fault is among those",
     )
     direction: str = spec(
         "both",
