@@ -370,3 +370,8 @@ def test_callers_of_a_store_that_only_reads_without_its_majority_may_fail(tmp_pa
     disks = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "x"}, **made}
     files = shop(tmp_path, need("web", "mongo"), more=[members, service, disks])
     assert states(gxsim.lose(files, ["pod/mongo-1", "pod/mongo-2"], duration_s="10m"))["shop/web"] == "may fail"
+
+
+def test_a_host_outside_alone_leaves_the_needs_unknown(tmp_path: Path) -> None:
+    files = shop(tmp_path, env=[{"name": "DOCS_URL", "value": "https://example.com/docs"}])
+    assert "Needs unknown: 4 of 4 workloads" in " ".join(paragraphs(gxsim.lose(files, "b")))

@@ -13,6 +13,7 @@ from gxsim.dependencies.graph import (
     DISK,
     DNS,
     DOMAIN,
+    EXTERNAL,
     FROM_MODEL,
     HOSTS,
     INFERRED,
@@ -198,15 +199,19 @@ def _pair(dependency: Dependency) -> tuple[Vertex, Vertex]:
 
 
 def _known(workloads: Workloads, named: Sequence[Dependency], stated: Stated) -> dict[Vertex, str]:
-    """What is known of the needs of each workload; not enough where it needs a name that the input lacks."""
+    """What is known of the needs of each workload; not enough where it needs a name that the input lacks.
+
+    A host outside may be a mere link, and a Job with the image of a database is its client.
+    """
     origins: dict[Vertex, str] = {}
     for dependency in named:
-        if dependency.kind != TELEMETRY:
+        if dependency.kind != TELEMETRY and (dependency.origin, dependency.target.kind) != (INFERRED, EXTERNAL):
             origins.setdefault(dependency.source, INFERRED if dependency.origin == INFERRED else FROM_MODEL)
     origins |= dict.fromkeys(stated.complete, ALL_STATED)
     origins |= {d.source: UNKNOWN for d in named if d.target.kind == UNRESOLVED and d.kind != TELEMETRY}
     return {
-        workload: origins.get(workload) or (NONE_FOUND if is_self_contained(templates[0]) else UNKNOWN)
+        workload: origins.get(workload)
+        or (NONE_FOUND if workload.kind not in TO_AN_END and is_self_contained(templates[0]) else UNKNOWN)
         for workload, templates in workloads.templates.items()
     }
 
