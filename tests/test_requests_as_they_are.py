@@ -9,6 +9,7 @@ import pytest
 from gxsim.errors import ScenarioError
 from gxsim.kernels.waiting import mean_wait
 from gxsim.report.extra_load import cold_caches, multiplied_calls
+from gxsim.report.saturation import capacity_sentences
 from gxsim.study.case import load
 from gxsim.study.paths import paths
 from gxsim.traffic.call_order import names_asked
@@ -16,8 +17,10 @@ from gxsim.traffic.loop import build
 from tests.small_world import EAST, path, small_world
 from tests.test_dependencies import application, node
 from tests.test_horizontal_autoscalers import saved
+from tests.test_traffic_failures import scale
 
 FRONT, BACK = "default/front", "default/back"
+SCALED = "default/Deployment/front"
 ON_BACK = {"kind": "PodChaos", "selector": {"namespaces": ["default"], "labelSelectors": {"app": "back"}}, "at": "100s"}
 
 
@@ -206,3 +209,29 @@ def test_a_pod_that_gets_no_connection_fails_its_calls(tmp_path: Path) -> None:
     )
     found = list(played(tmp_path, [FRONT, BACK], bounded, populations=users(rate=50), faults=faults)["paths"].rows())
     assert sum(one["full"] for one in found) / sum(one["sent"] for one in found) == pytest.approx(1 / 3, abs=0.02)
+
+
+def test_failures_of_a_pod_without_connections_begin_with_that_pod(tmp_path: Path) -> None:
+    bounded = station(BACK, "1ms", pool=2, maxConnections=4)
+    tables = played(tmp_path, [FRONT, BACK], bounded, populations=users(rate=50), faults=[scale(SCALED, 3, "200s")])
+    (failures,) = tables["request_failures"].rows()
+    assert (failures["from_start"], failures["from_s"]) == (False, pytest.approx(200, abs=5))
+    assert row(tables, "paths", phase="before")["answered_percent"] == 100
+
+
+# ---- pods that come and go -------------------------------------------------------------------------------------------
+
+
+def test_requests_lost_in_a_rollout_without_a_missing_endpoint_do_not_fail_from_the_start(tmp_path: Path) -> None:
+    restart = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": [SCALED]}, "at": "60s"}
+    slow = station(FRONT, "10s", acceptsWhileStopping=True, endpointDelay="0s")
+    (failures,) = played(tmp_path, [FRONT], slow, populations=users(rate=20), faults=[restart])[
+        "request_failures"
+    ].rows()
+    assert (failures["cause"], failures["from_start"], 60 < failures["from_s"] < 70) == ("lost", False, True)
+
+
+def test_capacity_says_what_the_pods_carry_that_come_later(tmp_path: Path) -> None:
+    more = [scale(SCALED, 4, "20s")]
+    tables = played(tmp_path, [FRONT], station(FRONT, "40ms", 4), populations=users(rate=250), faults=more)
+    assert capacity_sentences(tables)[-2].endswith("is scaled up: the 4 pods that it has later carry 400.")

@@ -58,9 +58,9 @@ class Failures:
         self.counts = dict[tuple[int, int, int], NDArray]()
         for route, cause in np.argwhere(outcomes.any(axis=2)).tolist():
             if cause != tally.ANSWERED:
-                self.counts |= {
-                    (route, step, cause): n for step, n in self._by_step(route, cause, outcomes[route, cause])
-                }
+                counts = outcomes[route, cause]
+                counts = self._when_lost(traffic.plan.routes[route], counts) if cause == tally.LOST else counts
+                self.counts |= {(route, step, cause): n for step, n in self._by_step(route, cause, counts)}
 
     def table(self) -> Table:
         """The table ``request_failures``."""
@@ -106,6 +106,22 @@ class Failures:
             "from_s": from_s,
             "to_s": to_s,
         }
+
+    def _when_lost(self, route: Route, counts: NDArray) -> NDArray:
+        """*counts* (slots,) of lost requests; those sent in a calm stretch count in the next, whose pods took them."""
+        stops, stretch, counts = (
+            [self.traffic.plan.stops[one] for one in route.stops],
+            self.slots.stretch,
+            counts.copy(),
+        )
+        if any(stop.station.changes for stop in stops):
+            return counts
+        ends = np.histogram(np.concatenate([stop.endpoints.replicas.end_s for stop in stops]), self.slots.edges_s)[0]
+        for first in np.flatnonzero(np.diff(stretch)) + 1:
+            before = stretch == stretch[first - 1]
+            if self.slots.phase[first - 1] in (BEFORE, AFTER) and not ends[before].any():
+                counts[first], counts[before] = counts[first] + counts[before].sum(), 0
+        return counts
 
     def _by_step(self, number: int, cause: int, counts: NDArray) -> Iterator[tuple[int, NDArray]]:
         """The steps at which the *counts* (slots,) of a route and *cause* arise, each with its part of them."""

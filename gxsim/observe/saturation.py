@@ -43,6 +43,8 @@ SATURATION = TableSchema(
         Column("short_connections", int, "Connections that it gets then"),
         Column("short_rate", float, "Requests of all users per second at which those are always in use"),
         Column("short_by_default", bool, "Whether that limit is the database's default, which bounds no other column"),
+        Column("later_pods", int, "The most pods that the step keeps later, where it is scaled up in the run"),
+        Column("later_rate", float, "The rate with those; all other columns are of the pods at the start"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
@@ -61,6 +63,7 @@ def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
     replicas, replica = stop.endpoints.replicas, int(capacities.replica[number])
     rate, worst = float(capacities.saturation_rate[number]), int(np.argmin(capacities.without[:, number]))
     without_cache, shortage = float(capacities.without_caches[number]), capacities.shortages.get(number)
+    later_pods, later_rate = capacities.scaled_up.get(number, (None, None))
     return {
         "step": stop.name,
         "visits_per_request": float(capacities.visits[number]),
@@ -77,6 +80,8 @@ def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
         "pod_servers": float(capacities.replica_servers[number]),
         "taken_s": float(capacities.taken_s[number]),
         "rate_without_cache": without_cache if without_cache < rate * (1 - 1e-9) else None,
+        "later_pods": later_pods,
+        "later_rate": later_rate,
         "short_pod": shortage and stop.name_of(shortage.replica),
         "short_from_s": shortage and shortage.time_s,
         "short_connections": shortage and shortage.connections,

@@ -23,7 +23,7 @@ def connections_grid(table: Table) -> Grid:
     if any(table.columns["refused_for_s"]):
         note += (
             " A database without a free one refuses every client. Where its limit is stated, calls wait for the "
-            "connections that their pod got. Errors of refused connections are not played."
+            "connections that their pod got, and fail where it got none."
         )
     columns = headings(CONNECTIONS, "step", "callers", "at_start", "most", "accepted", "refused_from_s")
     return Grid(name="connections", title="Connections to databases", note=note, columns=columns, rows=rows)

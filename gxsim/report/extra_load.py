@@ -10,7 +10,7 @@ from gxsim.observe.traffic import ALL
 from gxsim.report.words import latency
 from gxsim.units import human_duration
 
-SLOW = 2.0  # chosen: times the highest p99 before
+SLOW = 2.0  # chosen: times the highest before
 
 
 def cold_caches(tables: Mapping[str, Table]) -> Iterator[str]:
@@ -35,14 +35,18 @@ def cold_caches(tables: Mapping[str, Table]) -> Iterator[str]:
 def _meanwhile(tables: Mapping[str, Table], starts: Sequence[Mapping[str, Any]]) -> str:
     """How slow answers get after the *starts* of a cache, and for how long the backlog keeps them so."""
     from_s, over_time = starts[0]["empty_s"], list(tables["traffic_over_time"].rows())
-    times = [one for one in over_time if one["p99_s"] is not None and one["population"] == over_time[-1]["population"]]
-    usual_s = max((one["p99_s"] for one in times if one["to_s"] <= from_s), default=math.inf)
-    slow = list(takewhile(lambda one: one["p99_s"] > SLOW * usual_s, (one for one in times if one["to_s"] > from_s)))
+    everyone = [one for one in over_time if one["population"] == over_time[-1]["population"]]
+    for name in ("p99", "p90", "p50"):  # the highest that there are enough requests for
+        times = [(one["to_s"], one[f"{name}_s"]) for one in everyone if one[f"{name}_s"] is not None]
+        if before_s := [latency_s for to_s, latency_s in times if to_s <= from_s]:
+            break
+    later = (time for time in times if time[0] > from_s)
+    slow = list(takewhile(lambda time: time[1] > SLOW * max(before_s, default=math.inf), later))
     if not slow:
         return ""
-    worst_s, to_s = max(one["p99_s"] for one in slow), slow[-1]["to_s"]
+    worst_s, to_s = max(latency_s for _, latency_s in slow), slow[-1][0]
     lasts = "to the end of the run" if to_s == over_time[-1]["to_s"] else f"for {human_duration(to_s - from_s)}"
-    return f"; answers are slow {lasts}, p99 up to {human_duration(worst_s) if worst_s >= 10 else latency(worst_s)}"
+    return f"; answers are slow {lasts}, {name} up to {human_duration(worst_s) if worst_s >= 10 else latency(worst_s)}"
 
 
 def multiplied_calls(tables: Mapping[str, Table]) -> Iterator[str]:
@@ -53,10 +57,12 @@ def multiplied_calls(tables: Mapping[str, Table]) -> Iterator[str]:
     phases = [one for one in tables["stations"].rows() if rates.get(one["phase"]) and " > " not in one["step"]]
     usual = {one["step"]: one["visits_per_request"] for one in tables["saturation"].rows()}
     for step in dict.fromkeys(one["step"] for one in phases):
-        unserved = (one for one in phases if one["step"] == step and one["unserved_per_second"])
+        own = [one for one in phases if one["step"] == step]
+        at_first = (own[0]["visits_per_second"] + own[0]["unserved_per_second"]) / rates[own[0]["phase"]]
+        unserved = (one for one in own if one["unserved_per_second"])
         worst = max(unserved, key=lambda one: one["visits_per_second"] + one["unserved_per_second"], default=None)
         if worst is None:
             continue
         calls = worst["visits_per_second"] + worst["unserved_per_second"]
-        if (each := calls / rates[worst["phase"]]) >= 1.5 * usual.get(step, 1.0):
+        if (each := calls / rates[worst["phase"]]) >= 1.5 * max(at_first, usual.get(step, 0.0)):
             yield f"Retries multiply: while it fails, {step} is called at {calls:,.0f}/s, {each:.1f} times per request."

@@ -14,6 +14,7 @@ from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
 from gxsim.report.paths_opening import opening_lines
 from gxsim.report.saturation import capacity_sentences, queue_sentences
+from gxsim.report.scalings import scaling_sentences
 from gxsim.report.stopping_pods import caller_sentences
 from gxsim.report.words import percent, time_of_day
 from gxsim.study.paths import PathsAnswer
@@ -22,6 +23,8 @@ from gxsim.units import counted, human_duration, listed
 
 MOST = 3  # of paths, causes or remedies in the first lines; the tables have all
 LEAST_SHARE = 0.02  # of the failures, for a cause or a remedy to be named there
+MANY_LOST = 0.2  # of the failures
+GRACEFUL = ("node-drain", "pod-kill")
 AT_STEP = {
     "no_endpoint": "no ready endpoint at {}",
     "refused": "pods of {} refuse connections",
@@ -53,6 +56,9 @@ def first_lines(answer: PathsAnswer) -> list[str]:
     if not rows:
         lines.append(f"None of {sent:,} requests fails in {human_duration(answer.traffic.horizon_s)}.")
     lines += _changes(answer.tables["remedies"].rows(), sum(row["failed"] for row in rows))
+    lines += _assumed_stop(answer, rows)
+    clock_s = answer.case.scenario.clock_s
+    lines += scaling_sentences(answer.tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, clock_s)}")
     lines += [*caller_sentences(answer.tables), *cold_caches(answer.tables), *multiplied_calls(answer.tables)]
     if not any(stop.station.assumed for stop in answer.traffic.plan.stops):
         lines += capacity_sentences(answer.tables, only_warnings=True)
@@ -165,6 +171,18 @@ def _changes(remedies: Iterable[Row], failed: int) -> list[str]:
         f"Change: {listed(steps, MOST)} {'have' if steps[1:] else 'has'} {finding}: {remedy}."
         for (finding, remedy), steps in list(alike.items())[:MOST]
     ]
+
+
+def _assumed_stop(answer: PathsAnswer, rows: Sequence[Row]) -> Iterator[str]:
+    """That the time which pods take to stop decides how many requests they lose, where the Model states none."""
+    lost, model = sum(row["failed"] for row in rows if row["cause"] == "lost"), answer.case.model
+    is_graceful = any(fault.kind == "Operation" or fault.action in GRACEFUL for fault in answer.case.scenario.faults)
+    is_stated = any(timing.stop_s is not None for timing in model.pod_timings)
+    if is_graceful and not is_stated and lost >= max(1.0, MANY_LOST * sum(row["failed"] for row in rows)):
+        yield (
+            f"Assumed: pods end {human_duration(model.kubelet.stop_s)} after SIGTERM, with the requests in them; if "
+            "they finish those first, state `stop` in `podTimings`."
+        )
 
 
 def _without_faults(answer: PathsAnswer) -> Iterator[str]:

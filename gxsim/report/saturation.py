@@ -70,14 +70,18 @@ def _bottleneck(step: Row) -> Iterator[tuple[float, str]]:
         text = f"The CPU of {pod} is saturated {load}. It has {servers:.3g} CPU, and a visit computes for {taken}."
     else:
         text = f"The servers of {pod} are all busy {load}. It has {servers:g}, and a visit takes one for {taken}."
-    yield rate, f"{text} {_change(step)}" if rate <= step["offered_rate"] else text
+    if step["later_rate"] is not None:
+        later = f"{counted(step['later_pods'], 'pod')} that it has later carry {_number(step['later_rate'])}"
+        text += f" That is before {step['step'].partition(' > ')[0]} is scaled up: the {later}."
+    is_short = max(rate, step["later_rate"] or 0.0) <= step["offered_rate"]
+    yield rate, f"{text} {_change(step)}" if is_short else text
 
 
 def _change(step: Row) -> str:
     """What the busiest pod of *step* needs for the offered rate."""
     if step["limit"] == MAX_CONNECTIONS:
         return _more_connections(step)
-    needed = step["pod_servers"] * step["now_percent"] / 100
+    needed = step["pod_servers"] * step["offered_rate"] / (step["later_rate"] or step["saturation_rate"] or 1.0)
     if step["limit"] == CPU:
         return f"Give it more than {needed:.3g} CPU, or add replicas."
     field = "the pool" if step["limit"] == POOL else "its servers"
@@ -169,7 +173,7 @@ def saturation_grid(table: Table) -> Grid:
         *([heading(SATURATION["rate_without_cache"])] if has_cache else []),
         Heading("Worst node lost"),
     )
-    legend = "Rates are requests of all paths together at which the busiest pod of a step is always busy."
+    legend = "Rates are requests of all paths together at which the busiest pod of the start is always busy."
     note = " ".join(limit_sentences(table))
     return Grid(name="saturation", title="Capacity", note=note, legend=legend, columns=columns, rows=rows)
 

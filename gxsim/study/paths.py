@@ -113,7 +113,7 @@ def _run(
             )
     traffic = runs[names[0]]
     tables = tables_of(traffic, result.state)
-    tables += [result.tables["connections"]] if "connections" in result.tables else []
+    tables += [result.tables[name] for name in ("connections", "scalings") if len(result.tables.get(name, ()))]
     tables += [result.tables["failing"], result.tables["health"]]
     failures = Failures(traffic)
     failed = failures.table()

@@ -1,5 +1,6 @@
 """A Model with all that requests need: what it lacks comes from the dependency graph, or is assumed by name."""
 
+import fnmatch
 import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -14,7 +15,7 @@ from gxsim.loader.fields import unknown_name
 from gxsim.loader.ingresses import backends_of
 from gxsim.loader.node_shape import EXAMPLE
 from gxsim.model.model import Model
-from gxsim.model.notes import ABOUT_PATHS, ASSUMED, UNKNOWN, Note
+from gxsim.model.notes import ABOUT_PATHS, ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.paths import Path, Station, Upstream
 from gxsim.model.users import HealthCheck, Population
 from gxsim.study.request_rates import RATE, Rate, Rates, path_rates, rates_of, scaled
@@ -43,7 +44,10 @@ def with_requests(case: Case, rate: Rate = None) -> Case:
     is_complete = case.model is stated and stated.populations and all(users.edge for users in stated.populations)
     if case.document is None and not is_complete:
         case = replace(case, scenario=replace(case.scenario, horizon_s=CALM_HORIZON_S))
-    return _with_stations(_with_rates(case, rates, named, is_derived=not stated.paths), entries)
+    case = _with_stations(_with_rates(case, rates, named, is_derived=not stated.paths), entries)
+    steps = {step for path in case.model.paths for step in path.steps}
+    used = {f"stations[{n}].step" for n, one in enumerate(stated.stations) if fnmatch.filter(steps, one.step)}
+    return replace(case, notes=tuple(n for n in case.notes if n.category != NO_EFFECT or n.subject not in used))
 
 
 # ---- paths -----------------------------------------------------------------------------------------------------------

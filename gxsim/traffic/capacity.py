@@ -3,7 +3,7 @@
 This is the bottleneck law of operational analysis (Denning and Buzen, 1978), with each pod as a device of its own.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
 
@@ -15,6 +15,7 @@ from gxsim.traffic.endpoints import Endpoints
 from gxsim.traffic.routes import USER, Plan, Route, Stop, found_from
 
 NO_NODE = -1
+KEPT_S = 60.0  # chosen: more pods for less time are the surge of a rollout
 SERVERS, CPU, POOL, MAX_CONNECTIONS = LIMITS = ("servers", "CPU", "pool", "max connections")
 
 
@@ -51,6 +52,7 @@ class Capacity:
     cores), and a visit takes one for ``taken_s``. ``without`` (nodes, stops) are the saturation rates when a node is
     lost and nothing moves: 0 where no pod is left. ``without_caches`` are those when no cache has a hit.
     ``shortages`` are, by pool, the worst of the whole run that a database's limit causes, be it only its default.
+    ``scaled_up`` are the pods and the saturation rate of the stops that keep more pods later, when they have most.
     """
 
     rate: float
@@ -63,6 +65,7 @@ class Capacity:
     without: NDArray
     without_caches: NDArray
     shortages: Mapping[int, Shortage]
+    scaled_up: Mapping[int, tuple[int, float]]
 
     @property
     def bottleneck(self) -> int:
@@ -110,7 +113,18 @@ def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capaci
         without=without,
         without_caches=_saturation_rates(servers, _demand(replace(start, caches=False))[1]),
         shortages=_shortages(start),
+        scaled_up=dict(_scaled_up(start, servers)),
     )
+
+
+def _scaled_up(start: _Situation, servers: list[NDArray]) -> Iterator[tuple[int, tuple[int, float]]]:
+    for number, stop in enumerate(start.plan.stops):
+        endpoints = stop.endpoints
+        pods = (endpoints.target >= 0).sum(axis=1)
+        kept = np.where(np.diff(endpoints.times_s, append=np.inf) >= KEPT_S, pods, 0)
+        if kept.max() > pods[0] and stop.pool_sizes is None:
+            later = replace(start, time_s=float(endpoints.times_s[np.argmax(kept)]), endpoints={})
+            yield number, (int(kept.max()), float(_rates(servers[number], _demand(later)[1][number]).min()))
 
 
 def _servers_at_start(stop: Stop) -> NDArray:

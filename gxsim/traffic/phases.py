@@ -14,7 +14,7 @@ from gxsim.traffic.dns import answers
 from gxsim.traffic.endpoints import EMPTY, Endpoints
 from gxsim.traffic.kube_proxy import ANYWHERE
 from gxsim.traffic.read_only import changes_s, refused
-from gxsim.traffic.routes import Plan, is_external
+from gxsim.traffic.routes import Plan, Stop, is_external
 from gxsim.traffic.spread import spreads_of
 
 PHASES = ("before", "degraded", "undetected", "outage", "after")
@@ -24,6 +24,8 @@ IN_ORDER = (BEFORE, DEGRADED, UNDETECTED, STOPPED, OUTAGE, AFTER)
 # Chosen: a stop answers less than this share, if only of requests at its ends; so few requests cannot tell one.
 STOP_SHARE, FEWEST_SENT = 0.05, 10
 SLOTS = 24  # of a stretch: enough for eight batches of three, and for a curve over time
+# Chosen: pods that begin or end so soon after each other are of one stretch; with more such stretches all are one.
+TURNOVER_S, MOST_TURNOVERS = 60.0, 8
 MOST_SLOTS = 480  # of a run with many faults
 
 
@@ -31,7 +33,8 @@ MOST_SLOTS = 480  # of a run with many faults
 class Slots:
     """``edges_s`` (slots + 1,) where slots begin and end; ``phase`` (slots,) as an index of ``PHASES``.
 
-    ``stretch`` (slots,) numbers the stretches of time within which neither the phase changes nor what can stop a path.
+    ``stretch`` (slots,) numbers the stretches of time within which neither the phase changes, nor what can stop a path,
+    nor whether pods come and go.
     """
 
     edges_s: NDArray
@@ -57,9 +60,9 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     lookups = [plan.dns_works, plan.dns_reached, *plan.connected.values()]
     spreads = () if all(population.edge for population in plan.model.populations) else set(spreads_of(plan))
     checks_s = (spread.times_s for spread in spreads)
-    grid = np.unique(
-        np.concatenate([[0.0], *checks_s, plan.down_s, slow_s, *map(changes_s, lookups), *answers_s, *errors_s])
-    )
+    turnover = _turnover(plan)
+    others_s = (*checks_s, *map(changes_s, lookups), *answers_s, *errors_s)
+    grid = np.unique(np.concatenate([[0.0], plan.down_s, slow_s, turnover.ravel(), *others_s]))
     grid = grid[(grid >= 0) & (grid < horizon_s)]
     undetected, missing = np.zeros(len(grid), bool), np.zeros(len(grid), bool)
     stoppers = [degradation.lasts(grid) for degradation in plan.degradations if degradation.severs]
@@ -69,6 +72,7 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
         missing |= at(times_s, answering < answering[0], grid).astype(bool)
         refusing = [refused(stop.room, np.full(len(grid), replica), grid) for replica in stop.room]
         refusing += [_since_start(~within(grid, windows)) for windows in stop.needs_met.values()]
+        refusing += _short_of_connections(stop, grid)
         for refuses in refusing:
             missing |= refuses
         stoppers += [at(times_s, answering == 0, grid).astype(bool), *refusing]
@@ -94,10 +98,31 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     trouble = undetected | missing | slow
     phase = np.select([undetected, missing, slow], [UNDETECTED, OUTAGE, DEGRADED], BEFORE)
     phase[~trouble & (np.cumsum(trouble) > 0)] = AFTER
-    changes = np.flatnonzero(
-        np.diff(np.vstack([phase, *(trouble & stopper for stopper in stoppers)]), prepend=-1).any(axis=0)
-    )
+    calm_turnover = within(grid, turnover) & ~trouble
+    rows = np.vstack([phase, calm_turnover, *(trouble & stopper for stopper in stoppers)])
+    changes = np.flatnonzero(np.diff(rows, prepend=-1).any(axis=0))
     return _cut(np.append(grid[changes], horizon_s), phase[changes])
+
+
+def _turnover(plan: Plan) -> NDArray:
+    """(windows, 2) in which pods begin and end one after the other, as in a rollout that leaves no endpoint missing."""
+    lives = [stop.endpoints.replicas for stop in plan.stops]
+    times_s = np.unique(np.concatenate([ends_s for one in lives for ends_s in (one.begin_s, one.end_s)]))
+    times_s = times_s[(times_s > 0) & np.isfinite(times_s)]
+    bursts = np.split(times_s, np.flatnonzero(np.diff(times_s) > TURNOVER_S) + 1)
+    windows = np.array([(one[0], one[-1]) for one in bursts if len(one)]).reshape(-1, 2)
+    if len(windows) > MOST_TURNOVERS:
+        windows = np.array([(times_s[0], times_s[-1])])
+    return np.where(windows[:, 1:] > windows[:, :1], windows, windows + np.array([0.0, 1.0]))
+
+
+def _short_of_connections(stop: Stop, grid: NDArray) -> list[NDArray]:
+    """(times,) when a pod with the pool *stop* gets no connection, though all had some before; none for others."""
+    sizes, replicas = stop.pool_sizes, stop.endpoints.replicas
+    if sizes is None or not sizes.accepted.stated:
+        return []
+    lives = (replicas.begin_s <= sizes.times_s[:, None]) & (sizes.times_s[:, None] < replicas.end_s)
+    return [_since_start(at(sizes.times_s, (lives & (sizes.connections == 0)).any(axis=1), grid).astype(bool))]
 
 
 def with_cold_caches(cut: Slots, plan: Plan, warm_s: Sequence[NDArray]) -> Slots:
