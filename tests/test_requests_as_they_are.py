@@ -176,7 +176,7 @@ def test_a_cache_fills_no_faster_than_its_database_answers(tmp_path: Path) -> No
     tables = cached(tmp_path, 200, station("proxy", "100ms", 4), hitRatio=0.94, pages=10_000)
     start = row(tables, "caches")
     assert start["warm_s"] - start["empty_s"] > 10_000 / 40
-    assert "answers are slow to the end of the run" in next(cold_caches(tables))
+    assert "; answers are slow for " in next(cold_caches(tables))
     assert row(tables, "stations", step="proxy", phase="degraded")["busiest_percent"] == pytest.approx(100)
 
 
