@@ -48,6 +48,8 @@ RESOURCES = [
         endpointslices            -       discovery.k8s.io/v1           true   EndpointSlice
         nodes                     -       metrics.k8s.io/v1beta1        false  NodeMetrics
         pods                      -       metrics.k8s.io/v1beta1        true   PodMetrics
+        ingressclasses            -       networking.k8s.io/v1          false  IngressClass
+        ingresses                 ing     networking.k8s.io/v1          true   Ingress
         networkpolicies           netpol  networking.k8s.io/v1          true   NetworkPolicy
         mutatingwebhookconfigurations   - admissionregistration.k8s.io/v1 false MutatingWebhookConfiguration
         validatingwebhookconfigurations - admissionregistration.k8s.io/v1 false ValidatingWebhookConfiguration

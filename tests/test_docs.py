@@ -19,6 +19,8 @@ READ_BESIDE = {  # where a kind is read that is none of READERS
     "EndpointSlice": "endpoints",
     "Event": "objects.cluster",
     "HorizontalPodAutoscaler": "horizontal_autoscalers",
+    "Ingress": "ingresses",
+    "IngressClass": "ingresses",
     "Lease": "objects.newest_unix_s",
     "RuntimeClass": "pod_fields",
     "MutatingWebhookConfiguration": "webhooks",

@@ -437,3 +437,14 @@ def test_of_config_maps_only_the_services_that_they_name_are_kept(serve: Serve, 
     assert "hunter2" not in text
     assert ("its DB_URL is db" in text) == may_list
     assert any("ConfigMaps" in line for line in lines) != may_list
+
+
+def test_ingresses_are_saved_where_their_classes_are_refused(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
+    kinds = [kind for kind in EXPORTED_KINDS if kind.name in (*FEW, "Ingress", "IngressClass")]
+    monkeypatch.setattr(running_cluster, "EXPORTED_KINDS", kinds)
+    metadata = {"name": "web", "namespace": "fabric", "annotations": {"acme.example/token": "secret"}}
+    ingress = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": {}}
+    serve([*OBJECTS, ingress], refused=refused("ingressclasses"))
+    objects, origin = listed()
+    assert [obj["metadata"]["annotations"] for obj in objects if obj["kind"] == "Ingress"] == [{}]
+    assert origin.not_listed == {"IngressClass": FORBIDDEN}

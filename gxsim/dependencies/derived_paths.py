@@ -10,8 +10,6 @@ from gxsim.dependencies.graph import SERVICE, grouped
 from gxsim.model.needs import ANSWER
 from gxsim.model.paths import Path
 
-NGINX_CONNECT_TIMEOUT_S = 5.0  # ProxyConnectTimeout in ingress-nginx internal/ingress/controller/config/config.go
-
 
 class Calls:
     """Which Service calls which, from *entries* on, in one order that the *stated* paths of a Model keep, too.
@@ -49,7 +47,6 @@ class Calls:
             if caller != waiting[-1]:
                 callers[step] = caller
             waiting = [*waiting[: waiting.index(caller) + 1], step]
-        timeouts = {"connect_timeout_s": NGINX_CONNECT_TIMEOUT_S} if entry.product == "nginx" else {}
         return Path(
             name=entry.service,
             steps=(*filter(None, [entry.proxy]), entry.service, *below),
@@ -57,7 +54,6 @@ class Calls:
             inferred=tuple(step for step in below if step not in certain),
             share=0.0,
             source=f"the dependency graph ({entry.why})",
-            **timeouts,  # type: ignore[arg-type]
         )
 
     def _called_by(self, service: str) -> dict[str, bool]:

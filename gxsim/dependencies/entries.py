@@ -22,6 +22,7 @@ CONTROLLERS = {
 }
 # Labels of the pods of a Gateway: of the Gateway API (GEP-1762), and of Envoy Gateway.
 GATEWAY_LABELS = ("gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name")
+CLASS_FLAG = "--ingress-class="
 EXPOSED = ("LoadBalancer", "NodePort")
 WEB_PORTS = (80, 443)
 NOT_FOR_USERS = ("metrics", "webhook")  # in names of ports
@@ -29,12 +30,16 @@ UNCALLED = "not called by anything in the input"
 
 
 class Entry(NamedTuple):
-    """Users call *service*, through the Service of a *proxy* of the kind *product* where there is one; and *why*."""
+    """Users call *service*, through the Service of a *proxy* of the kind *product* where there is one; and *why*.
+
+    *route* is the Ingress or HTTPRoute by which they come.
+    """
 
     service: str
     why: str
     proxy: str = ""
     product: str = ""
+    route: Backend | None = None
 
 
 class Entries:
@@ -91,7 +96,7 @@ class Entries:
     def _routed(self, backend: Backend) -> Entry:
         proxy = next(self._proxies(backend), "")
         proxy = "" if proxy == backend.service else proxy
-        return Entry(backend.service, f"{backend.kind} {backend.name}", proxy, self.products.get(proxy, ""))
+        return Entry(backend.service, f"{backend.kind} {backend.name}", proxy, self.products.get(proxy, ""), backend)
 
     def _proxies(self, backend: Backend) -> Iterator[str]:
         """The Services of the pods that route to *backend*, the likeliest first."""
@@ -99,18 +104,22 @@ class Entries:
             for key in self.services:
                 if any(t.labels.get(name) == backend.parent for t in self._templates(key) for name in GATEWAY_LABELS):
                     yield key
-        flag = f"--ingress-class={backend.parent}"
+        flag = f"{CLASS_FLAG}{backend.parent}"
         yield from (key for key in self.products if any(flag in _arguments(t) for t in self._templates(key)))
         named = f"{backend.parent} {backend.controller}".strip()
         yield from (key for key, product in self.products.items() if product in named or not named)
 
     def _product(self, service: str) -> str:
         images = [container.image for template in self._templates(service) for container in template.containers]
-        matches = (name for name, own in CONTROLLERS.items() for p in own if any(fnmatchcase(i, p) for i in images))
-        return next(matches, "")
+        return min(filter(None, map(product_of, images)), key=list(CONTROLLERS).index, default="")
 
     def _templates(self, service: str) -> list[PodTemplate]:
         return [self.templates[workload] for workload in self.workloads(service)]
+
+
+def product_of(image: str) -> str:
+    """The ingress controller of which *image* is one; empty for other software."""
+    return next((name for name, own in CONTROLLERS.items() if any(fnmatchcase(image, one) for one in own)), "")
 
 
 def _rank(service: Service) -> tuple[bool, bool, bool, str]:

@@ -8,6 +8,7 @@ from gxsim.errors import ScenarioError
 from gxsim.export.anonymise import is_read
 from gxsim.export.saved_needs import with_saved_needs
 from gxsim.loader.clusters import files_of_one_cluster
+from gxsim.loader.ingress_annotations import with_read_annotations
 from gxsim.loader.inputs import Inputs
 from gxsim.model.cluster import CONFIGURING_KINDS
 from gxsim.model.origin import Origin
@@ -41,6 +42,6 @@ def exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[di
 def _without_contents(obj: dict[str, Any]) -> dict[str, Any]:
     """*obj* as it is, or of a kind that gxsim does not read its name, labels and owners."""
     if is_read(obj):
-        return obj
+        return with_read_annotations(obj)
     metadata = {name: value for name, value in obj["metadata"].items() if name not in ("annotations", "managedFields")}
     return {"apiVersion": obj.get("apiVersion", ""), "kind": obj["kind"], "metadata": metadata}

@@ -147,6 +147,18 @@ EndpointAddress: ip:address targetRef:Reference
 EndpointSlice: metadata:ObjectMeta endpoints:[Endpoint]
 Endpoint: addresses:[address] conditions:Ready targetRef:Reference
 Ready: ready
+Ingress: metadata:IngressMeta spec:IngressSpec
+IngressMeta: name:name namespace:name uid:uid creationTimestamp annotations:ingress_annotations
+IngressSpec: ingressClassName:ingress_class defaultBackend:IngressBackend backend:IngressBackend rules:[IngressRule]
+IngressRule: http:IngressPaths
+IngressPaths: paths:[IngressPath]
+IngressPath: path:root pathType backend:IngressBackend
+IngressBackend: service:BackendService resource:Reference serviceName:name servicePort:name
+BackendService: name:name port:BackendPort
+BackendPort: name:name number
+IngressClass: metadata:IngressClassMeta spec:IngressClassSpec
+IngressClassMeta: name:ingress_class uid:uid creationTimestamp annotations:annotations
+IngressClassSpec: controller:ingress_class
 PodDisruptionBudget: metadata:ObjectMeta spec:BudgetSpec status:BudgetStatus
 BudgetSpec: selector:LabelSelector minAvailable maxUnavailable unhealthyPodEvictionPolicy
 BudgetStatus: disruptionsAllowed
@@ -207,7 +219,7 @@ KINDS = frozenset(  # of the API that gxsim reads; other structs may have the na
     Pod Node Deployment ReplicaSet ReplicationController StatefulSet DaemonSet Job CronJob PersistentVolumeClaim
     PersistentVolume StorageClass CSINode CSIDriver CSIStorageCapacity Service Endpoints EndpointSlice
     PodDisruptionBudget NetworkPolicy PriorityClass RuntimeClass ResourceQuota LimitRange HorizontalPodAutoscaler
-    MutatingWebhookConfiguration ValidatingWebhookConfiguration
+    MutatingWebhookConfiguration ValidatingWebhookConfiguration Ingress IngressClass
     Namespace Lease Event ConfigMap NodeMetrics PodMetrics
     """.split()
 )

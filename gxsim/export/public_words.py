@@ -14,6 +14,7 @@ from gxsim.loader.autoscalers import AUTOPILOT_NODE, CLUSTER_AUTOSCALER, FARGATE
 from gxsim.loader.autoscalers import LABELS as AUTOSCALER_LABELS
 from gxsim.loader.endpoints import LEADER, MANAGED_BY, MIRRORING, SERVICE_NAME, SKIP_MIRROR
 from gxsim.loader.flags import PROCESSES
+from gxsim.loader.ingresses import DEFAULT_CLASS
 from gxsim.loader.not_modelled import ENFORCE, ENFORCED_LEVELS, TOPOLOGY_MODES
 from gxsim.loader.objects import NAMED_ONLY, READERS
 from gxsim.loader.servers import API_SERVER, CONTROLLERS, ETCD_PROGRAMS, ROLES
@@ -111,6 +112,12 @@ IMAGES = sorted(  # shell patterns; the longest first, as that tells most
     key=len,
     reverse=True,
 )
+CONTROLLER_IMAGES = {  # an end of an image's name by which each ingress controller is known
+    "nginx": "ingress-nginx/controller",
+    "traefik": "traefik",
+    "haproxy": "haproxy-ingress",
+    "kong": "kong",
+}
 ROLE_VARIABLES = dict(quorum.role for quorum in _QUORUMS if quorum.role[0])  # and the role of members that vote
 
 # Distributions whose kubelets add their name to the version.
@@ -122,6 +129,7 @@ ANNOTATIONS = (  # whose values are constants or numbers
     *(DELETION_COST, SKIP_MIRROR, *TOPOLOGY_MODES, "pv.kubernetes.io/bind-completed"),
     *(SAFE, SCALE_DOWN_DISABLED, DO_NOT_DISRUPT, COMPLETION_INDEX, INDEX_FAILURES),
     *("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"),
+    DEFAULT_CLASS,
 )
 BARE_ANNOTATIONS = (LEADER, VPA_UPDATES)  # of which only the presence counts
 COUNTED = frozenset(kind.qualified_plural for kind in KINDS.values())  # after count/ in quotas

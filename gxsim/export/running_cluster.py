@@ -15,6 +15,7 @@ from gxsim.api.syntax import dns_label
 from gxsim.errors import Argument, ScenarioError
 from gxsim.export.kubectl import Kubectl, KubectlError
 from gxsim.export.saved_needs import with_saved_needs
+from gxsim.loader.ingress_annotations import with_read_annotations
 from gxsim.loader.objects import WORKLOADS
 from gxsim.loader.outdated import is_active
 from gxsim.model.export_command import EVERY, EXPORTED_KINDS, ExportedKind
@@ -225,7 +226,7 @@ def listed_objects(
     )
     objects = [obj for kind in EXPORTED_KINDS for obj in sorted(listings[kind].objects, key=_place)]
     objects = with_saved_needs([*objects, *config_maps], complete=False)[: len(objects)]
-    return [*objects, *sorted(metrics, key=_place)], origin
+    return [*map(with_read_annotations, objects), *sorted(metrics, key=_place)], origin
 
 
 def _uses_config_maps(listings: Mapping[ExportedKind, _Listing]) -> bool:

@@ -12,10 +12,13 @@ from urllib.parse import urlsplit
 
 from msgspec.json import decode, encode
 
+from gxsim.dependencies.entries import CLASS_FLAG, CONTROLLERS, product_of
 from gxsim.dependencies.references import ANSWER, START, TELEMETRY, Reference, Saved, guess_why
 from gxsim.export import public_words as public
 from gxsim.export.replacement import Names, mark_address, mark_word
 from gxsim.loader.flags import FIELDS, K3S_ARGUMENTS, K3S_FLAG, NOT_READY, NUMBER, UNREACHABLE
+from gxsim.loader.ingress_annotations import CLASS_ANNOTATION, CONDITIONS, WITH_VALUE, read_annotations
+from gxsim.loader.ingresses import F5_CONTROLLER
 from gxsim.loader.objects import REVISION
 from gxsim.loader.pod_fields import SAFE_SYSCTLS
 from gxsim.loader.pods import MIRROR, SLEEP
@@ -144,7 +147,10 @@ def image(value: Any, context: Context) -> Any:
     folder, slash, last = path.rpartition("/")
     program, colon, tag = last.partition(":")
     end = f"{colon}{tag if tag in ('', 'latest') else mark_word(tag)}{at}{mark_word(digest)}"
-    return f"{name(folder, context)}{slash}{_program(program, context)}{end}"
+    kept = f"{name(folder, context)}{slash}{_program(program, context)}"
+    if (product := product_of(value)) and not kept.endswith(public.CONTROLLER_IMAGES[product]):
+        kept += f"/{public.CONTROLLER_IMAGES[product]}"
+    return f"{kept}{end}"
 
 
 def _program(program: str, context: Context) -> str:
@@ -171,6 +177,18 @@ def driver(value: Any, context: Context) -> Any:
 
 def storage_class(value: Any, context: Context) -> Any:
     return value if value in CLASSES else name(value, context)
+
+
+def ingress_class(value: Any, context: Context) -> Any:
+    """The name of an IngressClass or of its controller, with the known software that it names."""
+    if value == F5_CONTROLLER:
+        return value
+    return "-".join([name(value, context), *(product for product in CONTROLLERS if product in value)])
+
+
+def root(value: Any, context: Context) -> Any:
+    """The path of a URL: nothing of it."""
+    return "/"
 
 
 def parameters(value: Any, context: Context) -> Any:
@@ -257,6 +275,20 @@ def annotations(value: Any, context: Context) -> Any:
     return {label: ANNOTATIONS[label](own, context) for label, own in value.items() if label in ANNOTATIONS} or None
 
 
+def ingress_annotations(value: Any, context: Context) -> Any:
+    """Of an Ingress: its class, the numbers and constants that paths follow, and that there are others."""
+    kept = {}
+    for label, own in read_annotations(value).items():
+        if label == CLASS_ANNOTATION:
+            kept[label] = ingress_class(own, context)
+        elif label in WITH_VALUE:
+            kept[label] = own if CONDITIONS.issuperset(own.split()) else setting(own, context)
+        else:
+            domain, _, rest = label.partition("/")
+            kept[f"{domain}/{name(rest, context)}"] = ""
+    return kept or None
+
+
 def amounts(value: Any, context: Context) -> Any:
     """Amounts by resource: names of extended resources have a domain, those of quotas may have a StorageClass."""
     return {_resource(resource, context): amount for resource, amount in value.items()}
@@ -324,6 +356,8 @@ def arguments(value: Any, context: Context) -> Any:
     for urls in ETCD_SERVERS.findall(line):
         servers = [urlsplit(url).hostname or "" for url in urls.split(",")]
         kept.append("--etcd-servers=" + ",".join(f"https://{_in_url(server, context)}" for server in servers))
+    classes = (str(part).removeprefix(CLASS_FLAG) for part in value if str(part).startswith(CLASS_FLAG))
+    kept += [f"{CLASS_FLAG}{ingress_class(own, context)}" for own in classes]
     if NO_SAVE.search(line):
         kept += ["--save", '""']
     return [*kept, *(host for part in value for host in hosts(str(part), context))] or None
@@ -381,5 +415,6 @@ ACTIONS: Mapping[str, Action] = {
         *(address, cluster_ip, network, constant, kind, container, image),
         *(path, driver, storage_class, parameters, key, labels, requirement, selector, annotations, amounts),
         *(variables, arguments, pool, pause, texts, refusal, rule_word, sysctl, active),
+        *(ingress_class, ingress_annotations, root),
     )
 }

@@ -7,9 +7,10 @@ from gxsim.api.context import name_of, namespace_of
 from gxsim.api.versions import in_current_version
 from gxsim.loader.case import identity_of
 from gxsim.loader.documents import Document
+from gxsim.loader.ingress_annotations import CLASS_ANNOTATION, deciding
 
 INGRESS, HTTP_ROUTE = "Ingress", "HTTPRoute"
-CLASS_ANNOTATION = "kubernetes.io/ingress.class"
+F5_CONTROLLER = "nginx.org/ingress-controller"  # of NGINX Ingress Controller, which is not ingress-nginx
 DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
 Object = Mapping[str, Any]
 
@@ -18,7 +19,7 @@ class Backend(NamedTuple):
     """A *service* to which the object of *kind* and *name* routes; both are written ``namespace/name``.
 
     *parent* is the class of an Ingress or the Gateway of an HTTPRoute, *controller* that of the IngressClass; each is
-    empty where the input does not say.
+    empty where the input does not say. *annotations* are those that can change which requests fail.
     """
 
     service: str
@@ -26,6 +27,7 @@ class Backend(NamedTuple):
     name: str
     parent: str
     controller: str = ""
+    annotations: tuple[tuple[str, str], ...] = ()
 
 
 def backends_of(documents: Iterable[Document]) -> list[Backend]:
@@ -49,8 +51,12 @@ def _of_ingress(ingress: Object, classes: Mapping[str, Object]) -> Iterator[Back
     parent = str(next(iter([*stated, *defaults]), ""))
     controller = str(next(_at(classes.get(parent), "spec", "controller"), ""))
     names = [*_at(ingress, "spec", "rules", "http", "paths", "backend", "service", "name")]
+    given = next(_at(ingress, "metadata", "annotations"), None)
+    annotations = tuple(deciding(given).items()) if isinstance(given, dict) else ()
     for name in names or _at(ingress, "spec", "defaultBackend", "service", "name"):
-        yield Backend(f"{namespace}/{name}", INGRESS, f"{namespace}/{name_of(ingress)}", parent, controller)
+        yield Backend(
+            f"{namespace}/{name}", INGRESS, f"{namespace}/{name_of(ingress)}", parent, controller, annotations
+        )
 
 
 def _of_route(route: Object) -> Iterator[Backend]:

@@ -51,6 +51,7 @@ from gxsim.model.cluster import (
 )
 from gxsim.model.denial import Denial
 from gxsim.model.node import Image, Node, Taint
+from gxsim.model.notes import ABOUT_PATHS
 from gxsim.model.pod import SAVED_NEEDS
 from gxsim.model.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.model.webhook import NAMESPACE_LABEL
@@ -481,7 +482,8 @@ def cluster(
                 if kind in READERS:  # of another group, as Service.serving.knative.dev
                     kind = f"{kind}.{str(obj.get('apiVersion')).rpartition('/')[0]}"
                 reason = PARTLY_MODELLED.get(kind, KIND_NOT_MODELLED)
-                fields["unmodelled"].append(Unmodelled(kind=kind, name=name, source=source, reason=reason))
+                about = ABOUT_PATHS if kind == "Ingress" and metadata.get("uid") else ""  # any snapshot has some
+                fields["unmodelled"].append(Unmodelled(kind=kind, name=name, source=source, reason=reason, about=about))
         except READ_ERRORS as error:
             if unreadable is None:
                 raise

@@ -65,6 +65,14 @@ EXPORTED_KINDS = (
         "the pods of a Service without a selector are unknown, as of a database whose operator names the primary",
     ),
     ExportedKind(
+        "Ingress",
+        "ing",
+        "`paths` takes users to call the Services that nothing else calls, past the ingress controller",
+    ),
+    ExportedKind(
+        "IngressClass", "ingressclasses", "`paths` finds the controller of an Ingress by the name of its class"
+    ),
+    ExportedKind(
         "NetworkPolicy",
         "netpol",
         "*Not modelled* does not say which policies may refuse connections",
@@ -121,7 +129,7 @@ EXPORTED_KINDS = (
 )
 _WITHOUT_NAMESPACE = frozenset(
     {"Node", "Namespace", "PersistentVolume", "StorageClass", "CSINode", "CSIDriver", "PriorityClass", "RuntimeClass"}
-).union(WEBHOOK_KINDS)
+).union(WEBHOOK_KINDS, ["IngressClass"])
 # Those whose objects are in the namespaces of the pods that they concern.
 BESIDE_PODS = frozenset(one.name for one in EXPORTED_KINDS if not one.namespace and one.name not in _WITHOUT_NAMESPACE)
 # What an answer needs next once it has the objects of a kind, so that one command brings it, too.

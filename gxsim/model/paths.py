@@ -46,6 +46,23 @@ class Call(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class PodRateLimit:
+    """nginx's limit_req in each pod of a step, such as an ingress controller: each pod counts for itself."""
+
+    rate: float = spec(doc="Requests per second and address", gt=0, le=1e9)
+    burst: int = spec(0, doc="Requests above the rate that may wait", ge=0, le=1_000_000_000)
+    delay: int = spec(0, doc="Requests of the burst that pass at once; all of them: nodelay", ge=0, le=1_000_000_000)
+    client_address: bool | None = spec(
+        None,
+        doc="Whether pods know the user's own address, as by X-Forwarded-For or the PROXY protocol; absent: only "
+        "where users call them, and their Service has externalTrafficPolicy Local. Else all users who come by one "
+        "node share its address",
+    )
+    zone: str = spec("", doc="Equal limits with this name count together on all paths of a step; absent: each alone")
+    source: str = spec(doc="Where the values come from")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Path:
     """A request path: steps in order; a step is ``namespace/service`` or an edge such as ``nginx``."""
 
@@ -69,6 +86,9 @@ class Path:
     connect_timeout_s: float = spec(60.0, doc="How long a caller waits for a dead endpoint; nginx's default", gt=0)
     answer_timeout_s: float = spec(60.0, doc="How long a caller waits for an answer of a pod that hangs", gt=0)
     retries: int = spec(0, doc="Further endpoints a caller tries, each picked anew; up to 10,000", ge=0)
+    rate_limits: tuple[PodRateLimit, ...] = spec(
+        (), doc="What each pod of the first step lets pass on this path, as for one Ingress; a request must pass all"
+    )
     patience_s: float | None = spec(None, doc="A later answer is a failure to the user; absent: any will do", gt=0)
     share: float = spec(
         doc="Share of all requests that take this path; what all paths lack up to 1 is not played", ge=0, le=1
@@ -183,22 +203,6 @@ class CallRetries:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PodRateLimit:
-    """nginx's limit_req in each pod of a step, such as an ingress controller: each pod counts for itself."""
-
-    rate: float = spec(doc="Requests per second and address", gt=0, le=1e9)
-    burst: int = spec(0, doc="Requests above the rate that may wait", ge=0, le=1_000_000_000)
-    delay: int = spec(0, doc="Requests of the burst that pass at once; all of them: nodelay", ge=0, le=1_000_000_000)
-    client_address: bool | None = spec(
-        None,
-        doc="Whether pods know the user's own address, as by X-Forwarded-For or the PROXY protocol; absent: only "
-        "where users call them, and their Service has externalTrafficPolicy Local. Else all users who come by one "
-        "node share its address",
-    )
-    source: str = spec(doc="Where the values come from")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Station:
     """What one visit costs at the pods behind a step of a path."""
 
@@ -307,7 +311,7 @@ class Callers:
 
     endpoint_delay_s: float = spec(1.0, doc="For kube-proxy and ingress controllers", ge=0, le=DAY_S)
     headless_delay_s: float = spec(5.0, doc="For callers of a headless Service: the TTL of its name", ge=0, le=DAY_S)
-    source: str = spec("", doc="Where the values come from")
+    source: str = spec("chosen after kube-proxy, ingress-nginx and CoreDNS", doc="Where the values come from")
 
     def delay_s(self, station: Station, *, headless: bool) -> float:
         """The delay of the callers of a Service with *station*."""

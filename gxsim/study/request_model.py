@@ -8,16 +8,18 @@ from dataclasses import replace
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.derived_paths import Calls
-from gxsim.dependencies.entries import UNCALLED, Entries, Entry
+from gxsim.dependencies.entries import EXPOSED, UNCALLED, Entries, Entry
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.ingresses import backends_of
 from gxsim.loader.node_shape import EXAMPLE
+from gxsim.model.cluster import Service
 from gxsim.model.model import Model
 from gxsim.model.notes import ABOUT_PATHS, ASSUMED, NO_EFFECT, UNKNOWN, Note
-from gxsim.model.paths import Path, Station, Upstream
+from gxsim.model.paths import Path, Station
 from gxsim.model.users import HealthCheck, Population
+from gxsim.study.ingress_nginx import Proxy
 from gxsim.study.request_rates import RATE, Rate, Rates, path_rates, rates_of, scaled
 from gxsim.study.start import started
 from gxsim.units import counted, human_duration, listed
@@ -26,7 +28,8 @@ from gxsim.units import counted, human_duration, listed
 ASSUMED_RATE, MOST_REQUESTS, CLIENTS = 100.0, 500_000, 1_000
 SERVICE_TIME_S, LEAST_SERVERS, BUSY = 0.01, 16, 0.25
 CALM_HORIZON_S = 300.0  # of a run without a Scenario, in which nothing fails
-NGINX_TRIES = 3  # ProxyNextUpstreamTries in ingress-nginx internal/ingress/controller/config/config.go
+# Keys of the ConfigMap of ingress-nginx with which it learns the addresses of users (configmap.md there).
+REAL_ADDRESS = ("use-proxy-protocol", "use-forwarded-headers", "enable-real-ip")
 
 
 def with_requests(case: Case, rate: Rate = None) -> Case:
@@ -44,7 +47,8 @@ def with_requests(case: Case, rate: Rate = None) -> Case:
     is_complete = case.model is stated and stated.populations and all(users.edge for users in stated.populations)
     if case.document is None and not is_complete:
         case = replace(case, scenario=replace(case.scenario, horizon_s=CALM_HORIZON_S))
-    case = _with_stations(_with_rates(case, rates, named, is_derived=not stated.paths), entries)
+    case = _with_rates(case, rates, named, is_derived=not stated.paths)
+    case = _with_proxies(_with_stations(case), entries, stated)
     steps = {step for path in case.model.paths for step in path.steps}
     used = {f"stations[{n}].step" for n, one in enumerate(stated.stations) if fnmatch.filter(steps, one.step)}
     return replace(case, notes=tuple(n for n in case.notes if n.category != NO_EFFECT or n.subject not in used))
@@ -110,6 +114,11 @@ def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequenc
         yield _assumed(f"users call {listed(names, 3)}", why, first=why == UNCALLED)
     if idle:
         yield _assumed(f"no user calls {listed(idle, 3)}", "a --rate in all gives them the rest", first=True)
+    for entry in entries:
+        others = (one for one in services.backends if one.service == entry.service)
+        if unlike := [one.name for one in others if entry.route and one.annotations != entry.route.annotations]:
+            reason = f"other annotations hold for those by {listed(unlike, 3)}"
+            yield _assumed(f"all requests to {entry.service} come by {entry.why}", reason, first=True)
     routed = {backend.service for backend in services.backends}
     if direct := [entry.service for entry in entries if entry.service in routed and not entry.proxy]:
         yield _assumed(
@@ -118,7 +127,7 @@ def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequenc
     if absent := sorted(routed - services.services.keys()):
         yield _assumed(f"routes to {listed(absent, 3)} get no requests", "the input has no pods of such a Service")
     if services.products and not services.backends:
-        remedy = "the input has no Ingress: kubectl get ingress -A -o json > ingress.json, then -f ingress.json"
+        remedy = "the input has no Ingress; gxsim snapshot saves them, or add kubectl get ingress -A -o json with -f"
         subject = f"where {next(iter(services.products))} sends requests"
         yield Note(category=UNKNOWN, subject=subject, reason=remedy, about=ABOUT_PATHS, first=True)
 
@@ -190,41 +199,71 @@ def _notes_on_users(populations: Sequence[Population], *, has_network: bool) -> 
 # ---- stations --------------------------------------------------------------------------------------------------------
 
 
-def _with_stations(case: Case, entries: Sequence[Entry]) -> Case:
+def _with_stations(case: Case) -> Case:
     """*case* with a station for each step that has none, with so many servers that no request waits for one."""
     model, total = case.model, sum(users.rate for users in case.model.populations)
     paths = [path for path in model.paths if path.share > 0]
     steps = [step for step in dict.fromkeys(s for path in paths for s in path.steps) if not model.station_of(step)]
     waiting = sum(users.users for users in model.populations)
     servers = max(LEAST_SERVERS, waiting + math.ceil(total * SERVICE_TIME_S / BUSY))
-    proxied = {entry.service: _upstream(entry, paths) for entry in entries if entry.proxy}
     stations = [
-        Station(
-            step=step,
-            service_time_s=SERVICE_TIME_S,
-            servers=servers,
-            assumed=True,
-            upstream=proxied.get(step),
-            source=ASSUMED,
-        )
+        Station(step=step, service_time_s=SERVICE_TIME_S, servers=servers, assumed=True, source=ASSUMED)
         for step in steps
     ]
-    notes = [
-        _assumed(f"a proxy tries {NGINX_TRIES} pods of {station.step}", "the default of ingress-nginx")
-        for station in stations
-        if station.upstream and station.upstream.tries > 1
-    ]
+    notes = []
     if steps:
         subject = f"{human_duration(SERVICE_TIME_S)} for a visit and {servers} servers in a pod"
         notes.append(_assumed(subject, f"no station is stated for {listed(steps, 3)}"))
     return _noted(case, replace(model, stations=(*model.stations, *stations)), notes) if steps else case
 
 
-def _upstream(entry: Entry, paths: Sequence[Path]) -> Upstream:
-    """A controller takes turns among the addresses of pods; a station has one way for all its callers."""
-    has_other_callers = any(entry.service in path.steps and path.name != entry.service for path in paths)
-    tries = NGINX_TRIES if entry.product == "nginx" and not has_other_callers else 1
-    return Upstream(max_fails=0, tries=tries, source=f"{entry.proxy} calls its pods")
+# ---- proxies ---------------------------------------------------------------------------------------------------------
+
+
+def _with_proxies(case: Case, entries: Sequence[Entry], stated: Model) -> Case:
+    """*case* in which the proxies of *entries* limit and forward requests; stations of the *stated* Model stay."""
+    if not entries:
+        return case
+    model, notes = case.model, list[Note]()
+    paths, stations = list(model.paths), list(model.stations)
+    numbers = {path.name: number for number, path in enumerate(paths)}
+    added = {stations[number].step: number for number in range(len(stated.stations), len(stations))}
+    for entry in entries:
+        number = numbers[entry.service]
+        callers = (path for path in model.paths if path.share > 0 and entry.service in path.steps)
+        proxy = Proxy(entry, is_shared=any(path.name != entry.service for path in callers))
+        if entry.proxy and entry.service in added:
+            stations[added[entry.service]] = proxy.applied_to_station(stations[added[entry.service]])
+        if entry.proxy:
+            client_address = _is_told_addresses(case, entry.proxy) or None
+            paths[number] = proxy.applied_to_path(paths[number], client_address=client_address)
+        if paths[number].share > 0:
+            notes += proxy.notes(has_station=entry.service not in added)
+            notes += [_note_on_addresses(case, paths[number])] if paths[number].rate_limits else []
+    model = replace(model, paths=tuple(paths), stations=tuple(stations))
+    return _noted(case, model, list(dict.fromkeys(notes)))
+
+
+def _is_told_addresses(case: Case, proxy: str) -> bool:
+    """Whether users reach the pods of *proxy* at ports of their hosts, or a ConfigMap beside it has REAL_ADDRESS."""
+    beside = ("ConfigMap", proxy.partition("/")[0])
+    data = (obj.get("data") for key, obj in case.cluster.configurations.items() if key[:2] == beside)
+    is_configured = any(isinstance(own, dict) and own.get(key) == "true" for own in data for key in REAL_ADDRESS)
+    return is_configured or _service(case, proxy).type not in EXPOSED
+
+
+def _note_on_addresses(case: Case, path: Path) -> Note:
+    proxy = path.steps[0]
+    if path.rate_limits[0].client_address or _service(case, proxy).external_traffic_policy == "Local":
+        clients = sum(users.clients for users in case.model.populations)
+        subject = f"users have {clients:,} address{'' if clients == 1 else 'es'}"
+        return _assumed(subject, f"each pod of {proxy} limits the rate of each; clients in a Model", first=True)
+    reason = "externalTrafficPolicy is Cluster; with the PROXY protocol or X-Forwarded-For add its ConfigMap with -f"
+    return _assumed(f"rate limits at {proxy} see one address for each node, not those of users", reason, first=True)
+
+
+def _service(case: Case, key: str) -> Service:
+    return next(service for service in case.cluster.services if service.key == key)
 
 
 def _assumed(subject: str, reason: str, *, first: bool = False) -> Note:

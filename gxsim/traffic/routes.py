@@ -180,6 +180,7 @@ class Plan:
         """Whether what happens at a step, or to a user, changes what happened before it on the way."""
         stations = (stop.station for stop in self.stops)
         at_stops = any(one.holds or one.upstream or one.retries or one.rate_limit for one in stations)
+        at_stops = at_stops or any(route.path.rate_limits for route in self.routes)
         at_users = any(population.retries or population.users for population in self.model.populations)
         return self.order is None or at_stops or at_users or any(stop.starts_empty.any() for stop in self.stops)
 
@@ -346,20 +347,19 @@ def _route(health: Health, path: Path, way: Sequence[Call], index: Mapping[str, 
         lookups=frozenset(
             number for number, step in enumerate(steps) if step in path.steps and looks_up(model, path, step)
         ),
-        seeing_clients=frozenset(number for number, call in enumerate(way) if _sees_clients(health, call)),
+        seeing_clients=frozenset(number for number, call in enumerate(way) if _sees_clients(health, path, call)),
     )
 
 
-def _sees_clients(health: Health, call: Call) -> bool:
+def _sees_clients(health: Health, path: Path, call: Call) -> bool:
     """Whether the rate limit of a step knows the addresses of users.
 
     kube-proxy gives what comes from outside the address of the node, unless the policy is Local ("Using Source IP").
     """
     station, service = health.model.station_of(call.step), health.own.services.get(call.step)
-    if station is None or station.rate_limit is None:
-        return False
+    limits = [*(path.rate_limits if call.caller == USER else ()), station.rate_limit if station else None]
     is_kept = call.caller == USER and (service is None or service.external_traffic_policy == "Local")
-    return is_kept if station.rate_limit.client_address is None else station.rate_limit.client_address
+    return any(is_kept if limit.client_address is None else limit.client_address for limit in limits if limit)
 
 
 def _order(routes: Sequence[Route], stops: int) -> tuple[int, ...] | None:

@@ -73,12 +73,14 @@ def world_of(plan: Plan, sources: Sequence[Source], streams: Streams, tally: Tal
     """The world before the first request; every chance has the salt that ``Flow`` gives it."""
     stages = [stage_of(plan, number, streams, tally.edges_s) for number in range(len(plan.stops))]
     addresses = np.cumsum([len(plan.node_names), *(source.noun.clients for source in sources)]).tolist()
-    stops = [_stop(plan, stage, tally, addresses[-1]) for stage in stages]
+    stops = [_stop(plan, stage, tally) for stage in stages]
     pods = 1 + max(int(stop.endpoints.replicas.pod.max(initial=0)) for stop in plan.stops)
     nowhere = replace(blank(Replica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf)
+    routes = [_route(plan, number, stages, stops, tally) for number in range(len(plan.routes))]
+    _add_limits(plan, routes, addresses[-1])
     return World(
         agenda=Agenda(),
-        routes=[_route(plan, number, stages, stops, tally) for number in range(len(plan.routes))],
+        routes=routes,
         route_shares=np.cumsum([route.path.share for route in plan.routes], dtype=float),
         stops=stops,
         populations=[_population(plan, source, first) for source, first in zip(sources, addresses, strict=False)],
@@ -131,9 +133,9 @@ def _limit(rate: float, *, burst: int, delay: int, shape: tuple[int, int]) -> Li
 # ---- stops and their replicas ----------------------------------------------------------------------------------------
 
 
-def _stop(plan: Plan, stage: Stage, tally: Tally, addresses: int) -> Stop:
+def _stop(plan: Plan, stage: Stage, tally: Tally) -> Stop:
     stop, station, number = stage.stop, stage.stop.station, stage.number
-    replicas, limit = len(stop.endpoints.replicas.node), station.rate_limit
+    replicas = len(stop.endpoints.replicas.node)
     weights = np.arange(1.0, station.pages + 1) ** -station.page_skew
     made = Stop(
         replicas=[],
@@ -148,7 +150,6 @@ def _stop(plan: Plan, stage: Stage, tally: Tally, addresses: int) -> Stop:
         wait_timeout_s=(station.pool_timeout_s if stop.within else None) or math.inf,
         request_bytes=station.request_bytes,
         answer_bytes=station.answer_bytes,
-        limit=_limit(limit.rate, burst=limit.burst, delay=limit.delay, shape=(replicas, addresses)) if limit else None,
         times_s=_floats(stop.endpoints.times_s),
         column=_ints(stop.column),
         turns=NO_INTS if stage.now.turns is None else stage.now.turns,
@@ -331,6 +332,7 @@ def _route(plan: Plan, number: int, stages: Sequence[Stage], stops: Sequence[Sto
                 past=group.past if group else step + 1,
                 enough=group.enough if group else 1,
                 workers=_workers(plan, route, step),
+                limits=[],
                 sees_client=step in route.seeing_clients,
                 views=_views(plan, route, step, stages[route.stops[step]]),
                 resolves=_resolves(plan, number, step),
@@ -339,6 +341,25 @@ def _route(plan: Plan, number: int, stages: Sequence[Stage], stops: Sequence[Sto
             )
         )
     return made
+
+
+def _add_limits(plan: Plan, routes: Sequence[Route], addresses: int) -> None:
+    """Give each step the rate limit of its station, and a first step those of its path; a zone is made once."""
+    zones = dict[tuple[int, object], Limit]()
+    for route, made in zip(plan.routes, routes, strict=True):
+        for stop, step in zip(route.stops, made.steps, strict=True):
+            own = enumerate(route.path.rate_limits if step.caller == USER else ())
+            limits = {
+                (limit.zone or (made.number, place), limit.rate, limit.burst, limit.delay) for place, limit in own
+            }
+            if limit := plan.stops[stop].station.rate_limit:
+                limits.add((limit.zone, limit.rate, limit.burst, limit.delay))
+            for zone in limits:
+                if (stop, zone) not in zones:
+                    _, rate, burst, delay = zone
+                    shape = (len(step.stop.replicas), addresses)
+                    zones[stop, zone] = _limit(rate, burst=burst, delay=delay, shape=shape)
+                step.limits.append(zones[stop, zone])
 
 
 def _bits(*kinds: int) -> int:
@@ -415,6 +436,7 @@ def _population(plan: Plan, source: Source, first_address: int) -> Population:
         repeats_writes=True,
     )
     has_zones = any(stop.station.rate_limit or stop.station.upstream for stop in plan.stops)
+    has_zones = has_zones or any(route.path.rate_limits for route in plan.routes)
     return Population(
         number=source.number,
         delay_s=_floats(plan.user_s[source.number]),

@@ -13,7 +13,7 @@ from gxsim.traffic.loop.caches import fill, is_hit
 from gxsim.traffic.loop.choice import found_by, holds_at
 from gxsim.traffic.loop.counts import count_write
 from gxsim.traffic.loop.draws import chance_of, ident_of_next_try, service_time_s
-from gxsim.traffic.loop.limits import held_back_s
+from gxsim.traffic.loop.limits import held_back_by_all_s
 from gxsim.traffic.loop.links import back_s, there_s
 from gxsim.traffic.loop.queues import enter, leave, release, stop_waiting
 from gxsim.traffic.loop.spare import give_back, take, take_like
@@ -97,9 +97,9 @@ def _cause_of(call: Call, found: int) -> int:
 def arrive(world: World, call: Call, now_s: float) -> Call | None:
     """*call* is at its pod: before the rate limit of that, or behind it."""
     stop = call.step.stop
-    if stop.limit is not None and call.event.kind == ARRIVE:
+    if len(call.step.limits) and call.event.kind == ARRIVE:
         address = call.population.first_address + call.client if call.step.sees_client else call.origin.node
-        held_s = held_back_s(stop.limit, call.replica.number, address, now_s)
+        held_s = held_back_by_all_s(call.step, call.replica.number, address, now_s)
         if held_s == math.inf:
             call.cause = RATE_LIMITED
             return then(call, DONE, now_s)

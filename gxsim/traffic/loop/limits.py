@@ -2,16 +2,33 @@
 
 import math
 
-from gxsim.traffic.loop.structs import Limit
+from gxsim.traffic.loop.structs import Limit, Step
 
 
 def held_back_s(limit: Limit, zone: int, address: int, now_s: float) -> float:
     """For how long a request from *address* is held back; inf where it is refused."""
-    now_ms, stored = int(now_s * 1000), limit.excess[zone, address]  # one more than the excess: 0 is no entry
-    passed_ms = max(now_ms - limit.last_ms[zone, address], 0)
-    excess = max(stored - 1 - limit.rate_milli * passed_ms // 1000 + 1000, 0) if stored else 0
+    now_ms = int(now_s * 1000)
+    excess = _excess(limit, zone, address, now_ms)
     if excess > limit.burst * 1000:
         return math.inf
     limit.excess[zone, address] = excess + 1
-    limit.last_ms[zone, address] += passed_ms
+    limit.last_ms[zone, address] = max(limit.last_ms[zone, address], now_ms)
     return (max(excess - limit.delay * 1000, 0) * 1000 // limit.rate_milli) / 1000
+
+
+def held_back_by_all_s(step: Step, zone: int, address: int, now_s: float) -> float:
+    """The same for the limits of *step*; none counts a request that one refuses (ngx_http_limit_req_handler)."""
+    for number in range(len(step.limits)):
+        if _excess(step.limits[number], zone, address, int(now_s * 1000)) > step.limits[number].burst * 1000:
+            return math.inf
+    held_s = 0.0
+    for number in range(len(step.limits)):
+        held_s = max(held_s, held_back_s(step.limits[number], zone, address, now_s))
+    return held_s
+
+
+def _excess(limit: Limit, zone: int, address: int, now_ms: int) -> int:
+    """Thousandths of requests above the rate, with one more at *now_ms*."""
+    stored = limit.excess[zone, address]  # one more than the excess: 0 is no entry
+    passed_ms = max(now_ms - limit.last_ms[zone, address], 0)
+    return max(stored - 1 - limit.rate_milli * passed_ms // 1000 + 1000, 0) if stored else 0

@@ -191,7 +191,6 @@ class Stop:
     wait_timeout_s: float
     request_bytes: int
     answer_bytes: int
-    limit: Limit | None
     # Who answers.
     times_s: Floats
     column: Ints
@@ -238,7 +237,8 @@ class Step:
     past: int
     enough: int
     workers: int  # processes of a node that call it, each with a balancer
-    sees_client: bool  # its rate limit knows the user's own address
+    limits: list[Limit]  # of its stop and of its path
+    sees_client: bool  # these know the user's own address
     views: list[View]  # by the caller's node
     resolves: list[Spans]  # by the caller's replica: when it can look the name up; none: always
     in_order: int  # a bit for each kind of event that has to wait for its time, as it meets other calls

@@ -1,0 +1,56 @@
+"""The annotations of Ingresses that can change which requests fail."""
+
+from collections.abc import Mapping
+from fnmatch import fnmatchcase
+from typing import Any
+
+CLASS_ANNOTATION = "kubernetes.io/ingress.class"
+NGINX = "nginx.ingress.kubernetes.io"
+# The prefixes of ingress-nginx, F5 NGINX, Traefik, both HAProxy controllers, Kong, Contour, Cilium, AWS and Azure.
+DOMAINS = frozenset(
+    f"""{NGINX} ingress.kubernetes.io nginx.org nginx.com traefik.ingress.kubernetes.io haproxy.org haproxy.com
+    haproxy-ingress.github.io konghq.com projectcontour.io ingress.cilium.io alb.ingress.kubernetes.io
+    appgw.ingress.kubernetes.io""".split()
+)
+# Those of ingress-nginx that paths follow (docs/user-guide/nginx-configuration/annotations.md there).
+RPS, RPM, BURST_MULTIPLIER = "limit-rps", "limit-rpm", "limit-burst-multiplier"
+NEXT_UPSTREAM, TRIES, TRY_FOR = "proxy-next-upstream", "proxy-next-upstream-tries", "proxy-next-upstream-timeout"
+READ_TIMEOUT, CONNECT_TIMEOUT, SERVICE_UPSTREAM = "proxy-read-timeout", "proxy-connect-timeout", "service-upstream"
+CANARY = "canary"
+NAMES = (RPS, RPM, BURST_MULTIPLIER, NEXT_UPSTREAM, TRIES, TRY_FOR, READ_TIMEOUT, CONNECT_TIMEOUT, SERVICE_UPSTREAM)
+WITH_VALUE = frozenset(f"{NGINX}/{name}" for name in (*NAMES, CANARY))
+# The arguments of proxy_next_upstream (ngx_http_proxy_module).
+CONDITIONS = frozenset(
+    "error timeout invalid_header non_idempotent off".split()
+    + [f"http_{status}" for status in (403, 404, 429, 500, 502, 503, 504)]
+)
+# Chosen: names that concern the contents of a request, TLS, logs, or what a controller reports. Any other one counts.
+_HARMLESS = """*cors* *rewrite* use-regex app-root strip-path preserve-* *ssl-redirect ssl-ciphers ssl-p[or]*
+    from-to-www-redirect redirect-to-https https-redirect-* hsts* *body-size *buffer* proxy-cookie-* proxy-redirect-*
+    x-forwarded-prefix upstream-vhost server-alias *-log enable-open* auth-type auth-realm auth-secret* auth-tls-*
+    session-cookie-* router.entrypoints router.tls* certificate-arn ssl-cert listen-ports scheme tags group.* protocols
+    load-balancer-name backends forwarding-rule https-* target-proxy url-map static-ip proxy-ssl-*""".split()
+
+
+def deciding(annotations: Mapping[str, Any]) -> dict[str, str]:
+    """Those of *annotations* that an ingress controller reads and that can change which requests fail."""
+    return {key: str(value) for key, value in annotations.items() if _decides(str(key)) and value != "false"}
+
+
+def _decides(key: str) -> bool:
+    domain, _, name = key.partition("/")
+    return domain in DOMAINS and not any(fnmatchcase(name, pattern) for pattern in _HARMLESS)
+
+
+def with_read_annotations(obj: dict[str, Any]) -> dict[str, Any]:
+    """*obj* as a snapshot has it: an Ingress without other annotations, as snippets and headers may hold passwords."""
+    annotations = obj["metadata"].get("annotations")
+    if obj["kind"] != "Ingress" or not isinstance(annotations, dict):
+        return obj
+    return {**obj, "metadata": {**obj["metadata"], "annotations": read_annotations(annotations)}}
+
+
+def read_annotations(annotations: Mapping[str, Any]) -> dict[str, str]:
+    """What gxsim reads of the *annotations* of an Ingress: of those that it does not follow, only the name."""
+    kept = {key: value if key in WITH_VALUE else "" for key, value in deciding(annotations).items()}
+    return kept | {key: value for key, value in annotations.items() if key == CLASS_ANNOTATION}
