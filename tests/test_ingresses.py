@@ -5,7 +5,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from test_request_model import NGINX, STOP, Object, ingress, own, service, written
 
 import gxsim
 from gxsim.export.anonymise import anonymised
@@ -13,6 +12,7 @@ from gxsim.export.exported_files import exported_objects
 from gxsim.export.snapshot_file import write_file
 from gxsim.loader.case import Case
 from gxsim.study.request_model import with_requests
+from tests.test_request_model import NGINX, STOP, Object, ingress, own, service, written
 
 PREFIX = "nginx.ingress.kubernetes.io/"
 HORIZON_S = 100
@@ -36,7 +36,9 @@ def derived(folder: Path, *parts: list[Object]) -> Case:
 
 def failed(folder: Path, *parts: list[Object], faults: tuple[Object, ...] = ()) -> tuple[int, int]:
     """How many requests fail, and how many are answered."""
-    answer = gxsim.paths(written(folder, own("Scenario", horizon=HORIZON_S, faults=list(faults)), *parts), rate=100)
+    answer = gxsim.paths(
+        written(folder, own("Scenario", horizon=f"{HORIZON_S}s", faults=list(faults)), *parts), rate=100
+    )
     count = sum(row["failed"] for row in answer.tables["request_failures"].rows())
     return count, int(answer.traffic.tally.sent.sum()) - count
 
@@ -164,3 +166,10 @@ def test_an_anonymised_snapshot_has_the_same_paths_and_no_host(tmp_path: Path, i
 
     assert shape(with_requests(gxsim.load(file))) == shape(derived(tmp_path, *parts))
     assert shape(derived(tmp_path, *parts))[0] == 2
+
+
+def test_the_ingresses_of_a_snapshot_concern_paths_only(tmp_path: Path) -> None:
+    (route,) = annotated("web")
+    route["metadata"]["uid"] = "0a1b"
+    notes = gxsim.load(written(tmp_path, service("web"), [route])).notes
+    assert [note.about for note in notes if note.subject == "Ingress web"] == ["paths"]

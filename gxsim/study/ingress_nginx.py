@@ -112,6 +112,10 @@ class Proxy:
         if self.tries != 1 and not has_station:
             stated = f"as Ingress {self.ingress} says" if names.TRIES in self.values else "the default of ingress-nginx"
             yield _note(ASSUMED, f"a proxy tries {self.tries or 'all'} pods of {service}", stated)
+        elif self.is_nginx and self.is_shared and not has_station:
+            yield _note(
+                ASSUMED, f"a proxy tries one pod of {service}", "other Services call it, too, and are played alike"
+            )
         for name, value in self.values.items():
             if name in DEFAULTS and not WHOLE_NUMBER.fullmatch(value):
                 reason = "ingress-nginx takes a whole number without a unit, else its default"
