@@ -1,6 +1,7 @@
 """Saturation by the busiest pod, growing queues and a database's limit of connections, against closed forms."""
 
 import dataclasses
+import json
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,8 @@ from gxsim.traffic.capacity import capacity
 from gxsim.traffic.pool_sizes import granted_connections
 from gxsim.traffic.routes import plan_traffic
 from tests.small_world import EAST, WEST, network, path, small_world
+from tests.test_dependencies import application, node, own
+from tests.test_horizontal_autoscalers import saved
 
 POOL = "default/front > default/back"
 
@@ -165,3 +168,19 @@ def test_a_further_pod_gets_the_connections_that_idle_pools_leave(tmp_path: Path
     assert pool["short_from_s"] >= 20
     assert pool["short_rate"] == pytest.approx(3 / 0.005)
     assert "gets only 1 connection" in " ".join(capacity_sentences(answer.tables))
+
+
+def test_users_behind_a_load_balancer_load_each_node_with_a_pod_alike(tmp_path: Path) -> None:
+    web, service = application("web", "a")
+    pods = [web | {"metadata": {"name": f"web-{n}", "namespace": "shop"}} for n in "abc"]
+    pods = [
+        json.loads(json.dumps(one).replace('hostname": "a"', f'hostname": "{n}"'))
+        for one, n in zip(pods, "abc", strict=True)
+    ]
+    service["spec"] |= {"type": "LoadBalancer", "externalTrafficPolicy": "Local"}
+    cluster = saved(tmp_path, "cluster.json", *map(node, "abcd"), *pods, service)
+    model = own(
+        tmp_path, "Model", "model.json", stations=[{"step": "shop/web", "serviceTime": "10ms", "source": "chosen"}]
+    )
+    step = steps(paths([cluster, model], rate=150))["shop/web"]
+    assert (step["saturation_rate"], step["rate_without_it"]) == pytest.approx((300, 200))

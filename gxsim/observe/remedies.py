@@ -75,6 +75,11 @@ def _findings(health: Health, service: Vertex, endpoints: Endpoints, causes: set
             "dead endpoints until the node is marked NotReady",
             "let callers try another after a short connect timeout",
         )
+    elif "no_connection" in causes and health.own.services[service.key].external_traffic_policy == "Local":
+        yield (
+            "externalTrafficPolicy Local, so that a node without a pod gets requests until its health checks fail",
+            "let pods sleep for longer than that in preStop, with a grace period and minReadySeconds to match",
+        )
     if is_empty.any() and len(nodes) > 1 and Effect.DRAINS_NODES in effects and not _has_budget(health, workloads):
         yield "no PodDisruptionBudget", "add one with maxUnavailable: 1, so that a drain waits for the new pod"
     if not any(container.readiness_probe for one in workloads for container in one.template.containers):

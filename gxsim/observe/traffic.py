@@ -35,7 +35,7 @@ FAILURES = {  # causes, by the columns that count them
     "edge_down": "the users' node is out of reach",
     "rate_limited": "over the rate limit",
     "no_endpoint": "no endpoint",
-    "refused": "refused by a dead pod's node",
+    "refused": "refused by a pod that has stopped",
     "no_connection": "endpoint out of reach",
     "no_answer": "endpoint that hangs",
     "full": "refused by a full pod",

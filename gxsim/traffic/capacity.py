@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gxsim.traffic.dns import first_entries
 from gxsim.traffic.endpoints import Endpoints
 from gxsim.traffic.routes import USER, Plan, Route, Stop, found_from
+from gxsim.traffic.spread import Spread, spreads_of
 
 NO_NODE = -1
 KEPT_S = 60.0  # chosen: more pods for less time are the surge of a rollout
@@ -79,6 +80,7 @@ class _Situation:
 
     plan: Plan
     measured: Measured
+    spreads: tuple[Spread, ...]  # by route, where some users have no edge
     time_s: float = 0.0
     lost: int = NO_NODE
     caches: bool = True
@@ -88,7 +90,8 @@ class _Situation:
 def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capacity:
     """What the plan's stops can carry at the start of the run; without *measured*, by the model alone."""
     measured = measured or Measured(rates=np.array([population.rate for population in plan.model.populations]))
-    start = _Situation(plan=plan, measured=measured)
+    spreads = () if all(users.edge for users in plan.model.populations) else spreads_of(plan)
+    start = _Situation(plan=plan, measured=measured, spreads=spreads)
     servers = [_servers_at_start(stop) for stop in plan.stops]
     visits, work_s = _demand(start)
     rates = _saturation_rates(servers, work_s)
@@ -253,10 +256,24 @@ class _CallTree:
         """By step, (replicas,) visits per request sent, of which *share* take this route."""
         rates = self.situation.measured.rates
         senders = rates / rates.sum() if rates.any() else np.full(len(rates), 1 / len(rates))
-        visits = [share * senders @ self._shares(0, self._entries())]
+        by_node = senders @ self._arrivals()
+        nodes = np.flatnonzero(by_node)
+        visits = [share * by_node[nodes] @ self._shares(0, nodes)]
         for stop, calls in zip(self.stops[1:], self.calls[1:], strict=True):
             visits.append(sum((visits[caller] @ made for caller, made in calls), np.zeros(len(stop.capacities))))
         return visits
+
+    def _arrivals(self) -> NDArray:
+        """(populations, nodes) which share of its requests each sends to each node; without an edge, evenly."""
+        plan, situation = self.plan, self.situation
+        shares = (self._entries()[:, None] == np.arange(len(plan.node_names))).astype(float)
+        if is_spread := [number for number, users in enumerate(plan.model.populations) if not users.edge]:
+            spread = situation.spreads[self.number]
+            epoch = max(0, int(np.searchsorted(spread.times_s, situation.time_s, side="right")) - 1)
+            nodes = spread.nodes[epoch, : spread.count[epoch]]
+            nodes = nodes[nodes != situation.lost] if len(nodes) > 1 else nodes
+            shares[is_spread] = np.bincount(nodes, minlength=len(plan.node_names)) / len(nodes)
+        return shares
 
     def _entries(self) -> NDArray:
         """(populations,) the node that each sends to: in place of a lost one the nearest that takes requests."""
