@@ -10,6 +10,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kernels.waiting import mean_wait
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.saturation import capacity_sentences
+from gxsim.report.stopping_pods import caller_sentences
 from gxsim.study.case import load
 from gxsim.study.paths import paths
 from gxsim.traffic.call_order import names_asked
@@ -235,3 +236,19 @@ def test_capacity_says_what_the_pods_carry_that_come_later(tmp_path: Path) -> No
     more = [scale(SCALED, 4, "20s")]
     tables = played(tmp_path, [FRONT], station(FRONT, "40ms", 4), populations=users(rate=250), faults=more)
     assert capacity_sentences(tables)[-2].endswith("is scaled up: the 4 pods that it has later carry 400.")
+
+
+# ---- connections -----------------------------------------------------------------------------------------------------
+
+
+def test_the_connections_of_a_pool_leave_later_pods_idle(tmp_path: Path) -> None:
+    pooled, more = station(FRONT, "1ms", pool=8), [scale(SCALED, 4, "20s")]
+    tables = played(tmp_path, ["proxy", FRONT], pooled, populations=users(rate=50), faults=more)
+    assert "2 new pods of default/front stay idle" in caller_sentences(tables)[0]
+
+
+def test_calls_beyond_the_connections_of_a_database_are_refused_as_erlang_says(tmp_path: Path) -> None:
+    tables = played(tmp_path, [FRONT, BACK], station(BACK, "100ms", maxConnections=20), populations=users(rate=300))
+    terms = [30**busy / math.factorial(busy) for busy in range(21)]
+    assert row(tables, "paths")["answered_percent"] == pytest.approx(100 * (1 - terms[-1] / sum(terms)), abs=0.5)
+    assert "are all in use at 200 requests a second" in capacity_sentences(tables)[0]

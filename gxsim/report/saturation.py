@@ -66,6 +66,8 @@ def _bottleneck(step: Row) -> Iterator[tuple[float, str]]:
         text = f"The pool of {pod} is full {load}. It has {counted(round(servers), 'connection')} to {_called(step)}"
         text += ", which accepts no more" if step["limit"] == MAX_CONNECTIONS else ""
         text += f", and a call holds one for {taken}."
+    elif step["limit"] == MAX_CONNECTIONS:
+        text = f"The connections of {pod} are all in use {load}. It accepts {servers:g}, each for {taken} a visit."
     elif step["limit"] == CPU:
         text = f"The CPU of {pod} is saturated {load}. It has {servers:.3g} CPU, and a visit computes for {taken}."
     else:
@@ -82,10 +84,12 @@ def _change(step: Row) -> str:
     if step["limit"] == MAX_CONNECTIONS:
         return _more_connections(step)
     needed = step["pod_servers"] * step["offered_rate"] / (step["later_rate"] or step["saturation_rate"] or 1.0)
+    are_idle = step["later_rate"] is not None and step["later_rate"] <= step["saturation_rate"] * 1.01
+    other = "" if are_idle else ", or add replicas"
     if step["limit"] == CPU:
-        return f"Give it more than {needed:.3g} CPU, or add replicas."
+        return f"Give it more than {needed:.3g} CPU{other}."
     field = "the pool" if step["limit"] == POOL else "its servers"
-    return f"Raise {field} to more than {math.floor(needed + 1e-9)}, or add replicas."
+    return f"Raise {field} to more than {math.floor(needed + 1e-9)}{other}."
 
 
 def _lowest(steps: Sequence[Row], column: str) -> Row | None:
@@ -117,7 +121,8 @@ def _shortage(steps: Sequence[Row]) -> Iterator[tuple[float, str]]:
 
 
 def _more_connections(step: Row) -> str:
-    return f"Raise max_connections of {_called(step)}, or shrink the pools that hold idle connections."
+    other = "shrink the pools that hold idle connections" if _is_pool(step) else "let callers wait in pools"
+    return f"Raise max_connections of {_called(step)}, or {other}."
 
 
 def _without_node(steps: Sequence[Row]) -> Iterator[str]:
@@ -129,7 +134,7 @@ def _without_node(steps: Sequence[Row]) -> Iterator[str]:
 
 
 def _is_pool(step: Row) -> bool:
-    return step["limit"] in (POOL, MAX_CONNECTIONS)
+    return " > " in step["step"]
 
 
 def _called(step: Row) -> str:

@@ -161,7 +161,8 @@ def _shortages(start: _Situation) -> dict[int, Shortage]:
 def limit_of(stop: Stop, replica: int, time_s: float = 0.0) -> str:
     """Which of ``LIMITS`` bounds a *replica* of *stop* at *time_s*."""
     if not stop.within:
-        return SERVERS if stop.cores is None else CPU
+        is_bounded = not stop.station.pool and stop.station.servers == stop.station.max_connections
+        return CPU if stop.cores is not None else MAX_CONNECTIONS if is_bounded else SERVERS
     sizes = stop.pool_sizes
     if sizes is None or not sizes.accepted.stated:
         return POOL

@@ -30,6 +30,7 @@ from gxsim.traffic.pool_sizes import PoolSizes, pool_sizes
 from gxsim.traffic.processors import Cores, replica_cores
 from gxsim.traffic.read_only import room_of
 
+MOST_PINNED = 256  # chosen: connections of a node whose pods are kept track of; more would spread a little more evenly
 NOWHERE = -1  # column of a node that does not host the edge
 # LabelNodeExcludeBalancers in k8s.io/api core/v1; kubeadm puts it on the nodes of the control plane.
 NOT_BALANCED = "node.kubernetes.io/exclude-from-external-load-balancers"
@@ -272,6 +273,7 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
     )
     if service.session_affinity == "ClientIP" and station.upstream is None:
         station = dataclasses.replace(station, connections=1)  # all that comes from one address goes to one pod
+    station = _with_connections(station, endpoints)
     room = room_of(timeline, endpoints.replicas) if written else {}
     cores = replica_cores(model, timeline, station, endpoints.replicas) if station.cpu_bound else None
     return Stop(
@@ -286,6 +288,23 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         service=service,
         delay_s=delay_s,
     )
+
+
+def _with_connections(station: Station, endpoints: Endpoints) -> Station:
+    """*station* with what follows from its ``pool``, or without one from its ``max_connections``.
+
+    The connections of a pool stay with their pods. Without a pool each call has a connection, which a full pod refuses;
+    where connections are kept open, calls wait for one.
+    """
+    most = station.max_connections
+    if station.pool:
+        is_pinned = not station.connections and station.upstream is None and endpoints.count.max() > 1
+        return dataclasses.replace(station, connections=min(station.pool, MOST_PINNED)) if is_pinned else station
+    if most is None:
+        return station
+    waits = station.connections or station.holds or station.changes or station.cpu_bound
+    places = station.places if waits else min(station.places or most, most)
+    return dataclasses.replace(station, servers=min(station.servers, most), places=places)
 
 
 def _with_pools(path: Path, calls: Sequence[Call], known: dict[str, Stop]) -> list[Call]:

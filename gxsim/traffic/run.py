@@ -27,12 +27,12 @@ ASSUMPTIONS = (
     "A request is served at each step before it calls the next one; a thread that waits for the answer is held where "
     "the model says so.",
     "A visit costs one way there and one way back, as on an open connection; each picks its endpoint anew "
-    "unless the model says how many connections callers keep.",
+    "unless the model says how many connections callers keep, or their `pool`.",
     "nginx keeps connections to an upstream open by default since 1.29.7, and behind a NodePort each stays with its "
     "pod (keepalive in ngx_http_upstream_module): state `connections` at the step behind such an edge.",
     "The servers of an edge are nginx worker processes, over which requests are spread evenly. Each learns by itself "
     "that a pod of an `upstream` fails, unless that has `zone: true`.",
-    "Connections are held against what a database accepts only where its station has a `pool`; PostgreSQL accepts 97 "
+    "Without a `pool`, each call takes one of the stated `maxConnections` or is refused. PostgreSQL accepts 97 "
     "by default (max_connections less superuser_reserved_connections). Only a stated limit makes pools smaller: a pod "
     "keeps its connections, idle or not, later pods get what is free, and calls wait for those of their pod.",
     "The public name leads to a node's own address, which clients keep for `dns.ttl`. Behind Cloudflare's proxy no "
