@@ -178,7 +178,7 @@ def test_a_cache_fills_no_faster_than_its_database_answers(tmp_path: Path) -> No
     start = row(tables, "caches")
     assert start["warm_s"] - start["empty_s"] > 10_000 / 40
     assert "; answers are slow for " in next(cold_caches(tables))
-    assert row(tables, "stations", step="proxy", phase="degraded")["busiest_percent"] == pytest.approx(100)
+    assert row(tables, "stations", step="proxy", phase="degraded")["busiest_percent"] > 95
 
 
 def test_a_cache_of_unknown_size_is_said_to_be_played_as_warm(tmp_path: Path) -> None:

@@ -135,14 +135,14 @@ def _main_cause(causes: FirstCauses, path: Vertex, interval: Interval) -> tuple[
     return _cause(causes, path, interval.from_s if lasts else middle_s)
 
 
-def _other_causes(causes: FirstCauses, vertex: Vertex, intervals: Sequence[Interval], told: Mapping[str, Any]) -> str:
-    """``10m by Link/loss-1, 25m by Disk/w1 (it needs …)``: the *intervals* whose first cause is not the one *told*."""
+def _other_causes(causes: FirstCauses, vertex: Vertex, intervals: Sequence[Interval], named: Mapping[str, Any]) -> str:
+    """``10m by Link/loss-1, 25m by Disk/w1 (it needs …)``: the *intervals* whose first cause is not the one *named*."""
     lasts_s, whys = defaultdict[str, float](float), dict[str, str]()
     for interval in intervals if len(intervals) > 1 else ():
         cause = _cause(causes, vertex, interval.from_s)[1]
         lasts_s[cause["first_cause"]] += interval.to_s - interval.from_s
-        whys.setdefault(cause["first_cause"], "" if cause["why"] == told["why"] else f" ({cause['why']})")
-    lasts_s.pop(told["first_cause"], None)
+        whys.setdefault(cause["first_cause"], "" if cause["why"] == named["why"] else f" ({cause['why']})")
+    lasts_s.pop(named["first_cause"], None)
     others = [f"{human_duration(time_s)} by {name}{whys[name]}" for name, time_s in lasts_s.items()]
     return listed(others, 3) if others else ""
 

@@ -235,7 +235,7 @@ def _with_proxies(case: Case, entries: Sequence[Entry], stated: Model) -> Case:
         if entry.proxy and entry.service in added:
             stations[added[entry.service]] = proxy.applied_to_station(stations[added[entry.service]])
         if entry.proxy:
-            client_address = _is_told_addresses(case, entry.proxy) or None
+            client_address = _gets_addresses(case, entry.proxy) or None
             paths[number] = proxy.applied_to_path(paths[number], client_address=client_address)
         if paths[number].share > 0:
             notes += proxy.notes(has_station=entry.service not in added)
@@ -244,7 +244,7 @@ def _with_proxies(case: Case, entries: Sequence[Entry], stated: Model) -> Case:
     return _noted(case, model, list(dict.fromkeys(notes)))
 
 
-def _is_told_addresses(case: Case, proxy: str) -> bool:
+def _gets_addresses(case: Case, proxy: str) -> bool:
     """Whether users reach the pods of *proxy* at ports of their hosts, or a ConfigMap beside it has REAL_ADDRESS."""
     beside = ("ConfigMap", proxy.partition("/")[0])
     data = (obj.get("data") for key, obj in case.cluster.configurations.items() if key[:2] == beside)
