@@ -313,3 +313,13 @@ def test_the_event_loop_finds_what_the_flow_finds(tmp_path: Path, station: Field
     flow, loop = (paths(world(tmp_path, faults=[DRAIN], rate=20, service=LOCAL, station=one)) for one in cases)
     for cause in ("refused", "no_connection"):
         assert failed(loop, cause) == failed(flow, cause) > 0
+
+
+@pytest.mark.parametrize(("sleeping", "refused"), [("sidecar", 500), ("server", 0)])
+def test_only_the_sleep_of_the_container_with_the_port_counts(tmp_path: Path, sleeping: str, refused: int) -> None:
+    probe = {"readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}}
+    containers = {"sidecar": {}, "server": {"ports": [{"containerPort": 80}], **probe}}
+    containers[sleeping] |= {"lifecycle": {"preStop": {"exec": {"command": ["sleep", "10"]}}}}
+    pod = {"containers": [{"name": name, "image": "any", **fields} for name, fields in containers.items()]}
+    case = world(tmp_path, deployment={"template": {"metadata": {"labels": {"app": "web"}}, "spec": pod}})
+    assert failed(paths(case), "refused") == pytest.approx(refused, rel=0.35)

@@ -1,6 +1,6 @@
 """Everything manifests say: the desired state, and what a snapshot already binds."""
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -11,7 +11,7 @@ from gxsim.model.job import COUNT, JobProgress, JobRules
 from gxsim.model.measured import Measured
 from gxsim.model.node import Node, Taint
 from gxsim.model.notes import NOT_MODELLED, Note
-from gxsim.model.pod import ClaimTemplate, OwnerReference, Pod, PodTemplate
+from gxsim.model.pod import ClaimTemplate, Container, OwnerReference, Pod, PodTemplate
 from gxsim.model.selectors import LabelSelector, NodeSelector
 from gxsim.model.webhook import Webhook
 
@@ -254,6 +254,15 @@ class Service:
     def _targets(self) -> set[tuple[Any, str]]:
         return {(port.target_port, port.protocol) for port in self.ports}
 
+    def container_in(self, template: PodTemplate) -> Container:
+        """The container of *template* that declares the first port of this Service; else the first container."""
+        wanted = self.ports[0].target_port if self.ports else None
+        declared = (template.manifest.get("spec") or {}).get("containers") or ()
+        for container, fields in zip(template.containers, declared, strict=False):
+            if any(wanted in (port.get("containerPort"), port.get("name", "")) for port in fields.get("ports") or ()):
+                return container
+        return next(iter(template.containers), Container(name=""))
+
     def selects(self, template: PodTemplate) -> bool:
         """Whether the selector matches pods of *template*."""
         return (
@@ -461,7 +470,7 @@ class Cluster:
             new_taints={name: new for name, new in taints.items() if new},
         )
 
-    def webhooks_of(self, services: Container[str]) -> list[Webhook]:
+    def webhooks_of(self, services: Collection[str]) -> list[Webhook]:
         """The webhooks that call one of *services*, which are written ``namespace/name``."""
         return [webhook for webhook in self.webhooks if webhook.service in services]
 

@@ -153,6 +153,7 @@ def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, where: 
     names = plan.node_names if cause in (NO_POD_AT_ENTRY, NO_POD_AT_CALLER) else replicas.names
     pods = (replicas.pod[np.isin(replicas.owner, where)] if cause == STOPPING else replicas.pod).tolist()
     templates = [state.templates[state.pod_template[pod]] for pod in pods]
+    serving = map(stop.service.container_in, templates) if stop.service is not None else ()
     return {
         "step": stop.name,
         "cause": cause,
@@ -160,7 +161,7 @@ def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, where: 
         "requests_percent": 100 * requests / int(traffic.tally.sent.sum()),
         "where": " ".join(dict.fromkeys(names[place] for place in where)),
         "delay_s": _delay_s(plan, key),
-        "pre_stop_s": min((max(c.pre_stop_s for c in template.containers) for template in templates), default=None),
+        "pre_stop_s": min((one.pre_stop_s for one in serving), default=None),
         "grace_s": min((template.termination_grace_period_s for template in templates), default=None),
     }
 

@@ -74,7 +74,8 @@ def _bottleneck(step: Row) -> Iterator[tuple[float, str]]:
         text = f"The servers of {pod} are all busy {load}. It has {servers:g}, and a visit takes one for {taken}."
     if step["later_rate"] is not None:
         later = f"{counted(step['later_pods'], 'pod')} that it has later carry {_number(step['later_rate'])}"
-        text += f" That is before {step['step'].partition(' > ')[0]} is scaled up: the {later}."
+        scaled = f" That is before {step['step'].partition(' > ')[0]} is scaled up: the {later}."
+        text += " The pods that come later add nothing to that." if _are_idle(step) else scaled
     is_short = max(rate, step["later_rate"] or 0.0) <= step["offered_rate"]
     yield rate, f"{text} {_change(step)}" if is_short else text
 
@@ -84,12 +85,16 @@ def _change(step: Row) -> str:
     if step["limit"] == MAX_CONNECTIONS:
         return _more_connections(step)
     needed = step["pod_servers"] * step["offered_rate"] / (step["later_rate"] or step["saturation_rate"] or 1.0)
-    are_idle = step["later_rate"] is not None and step["later_rate"] <= step["saturation_rate"] * 1.01
-    other = "" if are_idle else ", or add replicas"
+    other = "" if _are_idle(step) else ", or add replicas"
     if step["limit"] == CPU:
         return f"Give it more than {needed:.3g} CPU{other}."
     field = "the pool" if step["limit"] == POOL else "its servers"
     return f"Raise {field} to more than {math.floor(needed + 1e-9)}{other}."
+
+
+def _are_idle(step: Row) -> bool:
+    """Whether *step* is scaled up, and carries no more for it."""
+    return step["later_rate"] is not None and step["later_rate"] <= step["saturation_rate"] * 1.01
 
 
 def _lowest(steps: Sequence[Row], column: str) -> Row | None:

@@ -125,7 +125,9 @@ def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequenc
             f"the proxy before {listed(direct, 3)} never fails", "the input has no Service of its controller"
         )
     if absent := sorted(routed - services.services.keys()):
-        yield _assumed(f"routes to {listed(absent, 3)} get no requests", "the input has no pods of such a Service")
+        yield _assumed(
+            f"routes to {listed(absent, 3)} get no requests", "the input has no pods of such a Service", first=True
+        )
     if services.products and not services.backends:
         remedy = "the input has no Ingress; gxsim snapshot saves them, or add kubectl get ingress -A -o json with -f"
         subject = f"where {next(iter(services.products))} sends requests"

@@ -13,7 +13,7 @@ from gxsim.kernels.intervals import runs
 from gxsim.model.cluster import Service
 from gxsim.model.users import Edge
 from gxsim.nodes.durations import StopSignals
-from gxsim.state import ENDPOINT_READY, ENDPOINT_SERVING, NO_ENDPOINT
+from gxsim.state import ENDPOINT_READY, ENDPOINT_SERVING, NO_ENDPOINT, ClusterState
 from gxsim.state.degradation import OUTSIDE
 from gxsim.state.selection import members_of
 from gxsim.timeline import Timeline
@@ -92,8 +92,7 @@ def service_endpoints(
     routed *by_kube_proxy*.
     """
     pods, changes_s, published, replicas, behind = _history(timeline, service)
-    signals_s = timeline.state.records.take(StopSignals).signal_s
-    signal_s = np.array([signals_s.get(pod, np.inf) for pod in pods.tolist()])
+    signal_s = np.array([_signal_s(timeline.state, service, pod) for pod in pods.tolist()])
     closes_s = np.full(len(pods), np.inf) if accepts_while_stopping else signal_s
     listing = np.hstack([published.ready, published.terminating])
     news = np.flatnonzero(np.append(True, (listing[1:] != listing[:-1]).any(axis=1)))
@@ -160,6 +159,21 @@ def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Sl
     gone = np.select([silent, hanging], [SILENT, HANGING], REFUSED)
     replicas, behind = _replicas(epochs, serving & ~silent & (node >= 0), node, pods, gone, names)
     return pods, epochs, Slices(ready=ready, terminating=terminating, node=node), replicas, behind
+
+
+def _signal_s(state: ClusterState, service: Service, pod: int) -> float:
+    """When the container of *pod* that serves *service* gets SIGTERM; the record has the last container's time.
+
+    Each container is stopped by itself, after its own hook (killContainersWithSyncResult in
+    pkg/kubelet/kuberuntime/kuberuntime_container.go).
+    """
+    last_s = state.records.take(StopSignals).signal_s.get(pod, np.inf)
+    if last_s == np.inf:
+        return last_s
+    template, grace_s = state.templates[state.pod_template[pod]], float(state.pod_grace_s[pod])
+    own_s = service.container_in(template).pre_stop_s
+    longest_s = max((container.pre_stop_s for container in template.containers), default=0.0)
+    return last_s - (min(longest_s, grace_s) - min(own_s, grace_s))
 
 
 def _on(of_nodes: NDArray, node: NDArray) -> NDArray:
