@@ -375,3 +375,8 @@ def test_callers_of_a_store_that_only_reads_without_its_majority_may_fail(tmp_pa
 def test_a_host_outside_alone_leaves_the_needs_unknown(tmp_path: Path) -> None:
     files = shop(tmp_path, env=[{"name": "DOCS_URL", "value": "https://example.com/docs"}])
     assert "Needs unknown: 4 of 4 workloads" in " ".join(paragraphs(gxsim.lose(files, "b")))
+
+
+def test_a_peer_answers_without_its_gossip_bootstrap(tmp_path: Path) -> None:
+    files = shop(tmp_path, env=[{"name": "CORE_PEER_GOSSIP_BOOTSTRAP", "value": "db:80"}])
+    assert states(gxsim.lose(files, "b")) == {"shop/db": "fails"}

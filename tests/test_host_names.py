@@ -31,7 +31,6 @@ from gxsim.dependencies.host_names import host_names
         ("", "redis-server --replicaof cache 6379", ["cache"]),
         ("DB_URL", "jdbc:oracle:thin:shop/word@//db:1521/shop", ["db"]),
         ("X", "Server=tcp:db,1433;Database=shop", ["db"]),
-        ("CORE_PEER_GOSSIP_BOOTSTRAP", "peer1:7051", []),
         ("PUBLIC_URL", "https://shop.example.com", []),
         ("DATABASE_NAME", "wordpress", []),
         ("DATABASE_PASSWORD", "db:5432", []),

@@ -63,7 +63,6 @@ _SECRET = re.compile(r"(?:PASSWORD|PASSWD|PASS|PWD|TOKEN|SECRET|KEY|USER|USERNAM
 _NOT_CALLED = re.compile(
     r"NO_?PROXY|ALLOWED|WHITELIST|CORS|ORIGINS|ADVERTISE|LISTEN|(?:^|_)BIND|REDIRECT|VIRTUAL_HOST"
     r"|(?:^|_)(?:PUBLIC|SITE|CANONICAL)_(?:BASE_)?UR[LI]$"
-    r"|GOSSIP_BOOTSTRAP"  # a Fabric peer asks it for other peers, and serves without it (core.yaml, peer.gossip)
 )
 _WITHOUT_HOST = frozenset("file unix sqlite sqlite3 s3 s3a gs classpath docker oci secret vault env k8s spiffe".split())
 _RESOLVERS = ("dns", "xds", "kubernetes")  # dns:///name:port, grpc/doc/naming.md

@@ -13,7 +13,7 @@ from gxsim.dependencies.settings import Settings, SettingsReader, objects_in, wi
 from gxsim.model.cluster import Configurations, Service
 from gxsim.model.pod import SAVED_NEEDS, PodTemplate
 
-ANSWER, START, TELEMETRY, WRONG = "answer", "start", "telemetry", "none"
+ANSWER, START, DEGRADES, TELEMETRY, WRONG = "answer", "start", "degrades", "telemetry", "none"
 COMMAND = "command"
 
 # OTLP (opentelemetry.io/docs/specs/otlp), Zipkin, and Jaeger's agent and collector (jaegertracing.io/docs, "APIs"),
@@ -22,6 +22,7 @@ TELEMETRY_PORTS = frozenset({4317, 4318, 9411, 6831, 6832, 14250, 14268, 8125, 8
 _OF_TELEMETRY = re.compile(
     r"(?:^|_)(?:OTEL|OTLP|OPENTELEMETRY|ZIPKIN|JAEGER|TRACING|TRACES?|(?:DOG)?STATSD|SENTRY|APM|PUSHGATEWAY|DD_AGENT)_"
 )
+GOSSIP_SEED = "GOSSIP_BOOTSTRAP_"  # a Fabric peer asks it for other peers, and serves without it (core.yaml)
 SCRAPERS = ("prometheus", "vmagent")  # images of programs that go on when a target is down
 _API = ("default", "kubernetes")
 
@@ -192,7 +193,7 @@ class References:
             return
         ports = {host.port} if host.port or service is None else {port.port for port in service.ports}
         is_telemetry = not TELEMETRY_PORTS.isdisjoint(ports) or _OF_TELEMETRY.search(self._words_of(host.setting))
-        kind = TELEMETRY if is_telemetry else ANSWER
+        kind = TELEMETRY if is_telemetry else DEGRADES if GOSSIP_SEED in self._words_of(host.setting) else ANSWER
         if service is None:
             if host.name != "kubernetes" and not host.name.startswith("kubernetes.default"):
                 yield Reference("", host.name, kind, why, setting)
@@ -297,7 +298,7 @@ def _each_once(references: Sequence[Reference]) -> list[Reference]:
             continue  # the wait itself
         if key in first and first[key].name_only != own.name_only:
             first[key] = first[key] if own.name_only else own
-        elif key not in first or (first[key].kind == TELEMETRY and own.kind == ANSWER and not own.guess):
+        elif key not in first or (first[key].kind in (TELEMETRY, DEGRADES) and own.kind == ANSWER and not own.guess):
             first[key] = own
         elif first[key].pods and not own.guess and own.kind != TELEMETRY:
             first[key] = replace(first[key], pods=tuple(dict.fromkeys(first[key].pods + own.pods)) if own.pods else ())
@@ -313,7 +314,9 @@ def _saved(template: PodTemplate) -> Saved:
         saved = msgspec.json.decode(text, type=Saved) if text else Saved()
     except msgspec.DecodeError:
         return Saved()  # not written by gxsim: the settings themselves tell what they can
-    return saved if all(own.kind in (ANSWER, START, TELEMETRY, WRONG) for own in saved.references) else Saved()
+    return (
+        saved if all(own.kind in (ANSWER, START, DEGRADES, TELEMETRY, WRONG) for own in saved.references) else Saved()
+    )
 
 
 def _with_saved(found: Sequence[Reference], saved: Sequence[Reference]) -> list[Reference]:
