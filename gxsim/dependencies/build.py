@@ -100,7 +100,7 @@ def _build(
 ) -> Graph:
     groups, of_groups = _groups(state, model, workloads)
     every_group = [*groups, *(group_vertex(group.name) for group in model.consensus_groups)]
-    stated = stated_needs(model.needs, workloads, every_group, list(_applied_later(state.cluster)))
+    stated = stated_needs(model.needs, workloads, every_group, list(_applied_later(state.cluster)), found=found)
     dns = [vertex for vertex in map(service_vertex, DNS_SERVICES) if workloads.backends.get(vertex)][:1]
     channels = [d for ledger in model.ledgers for d in channel_dependencies(ledger, workloads, groups)]
     played = [*path_dependencies(model, workloads.backends, dns), *channels]

@@ -30,14 +30,19 @@ class Stated:
 
 
 def stated_needs(
-    needs: Sequence[Need], workloads: Workloads, groups: Collection[Vertex], later: Collection[Vertex] = ()
+    needs: Sequence[Need],
+    workloads: Workloads,
+    groups: Collection[Vertex],
+    later: Collection[Vertex] = (),
+    *,
+    found: Collection[Dependency] = (),
 ) -> Stated:
     """What *needs* say of *workloads*, their Services and the consensus *groups*.
 
     Entries about the objects that a run applies *later* wait for them. Raises ScenarioError for a name that nothing
-    has, or that several objects have.
+    has, or that several objects have. An entry that repeats an edge *found* in the manifests is no correction.
     """
-    stated = Stated()
+    stated, hints = Stated(), {(d.source, d.target, d.kind) for d in found}
     sources = _by_name([*workloads.owners, *(vertex for vertex in later if vertex.kind != SERVICE)])
     targets = _by_name([*workloads.backends, *groups, *(vertex for vertex in later if vertex.kind == SERVICE)])
     places: dict[Dependency, str] = {}
@@ -58,12 +63,15 @@ def stated_needs(
         if need.kind == NO_NEED:
             stated.wrong.add((source, target))
         elif source in workloads.owners:
+            is_inferred |= need.label == kinds.INFERRED and (source, target, need.kind) in hints
             dependency = _dependency(need, source, target, INFERRED if is_inferred else FROM_MODEL)
             places[dependency] = place
             if probe := _lacking_probe(dependency, workloads):
                 stated.notes.append(_without_effect(place, f"{source.title} has no {probe.replace('_', ' ')}"))
     corrected = {(d.source, d.target, d.kind) for d in places if d.origin == FROM_MODEL}
-    corrected |= {(source, target, kind) for source, target in stated.wrong for kind in INFERRED_KINDS}
+    corrected |= {
+        (source, target, kind) for source, target in stated.wrong for kind in (*INFERRED_KINDS, kinds.DEGRADES)
+    }
     kept = [d for d in places if d.origin == FROM_MODEL or (d.source, d.target, d.kind) not in corrected]
     stated.dependencies = list(_with_effect(kept, workloads))
     _check_groups(places)

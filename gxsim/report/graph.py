@@ -74,7 +74,8 @@ def model_lines(answer: GraphAnswer) -> Iterator[str]:
         return workload.written if several else with_kind(workload)
 
     inferred = [_need(edge, written(edge.source)) for edge in answer.edges if edge.origin == INFERRED]
-    entries = list(dict.fromkeys(map(_entry, (*stated, *inferred))))
+    hints = dict.fromkeys(map(_entry, inferred))
+    entries = [*dict.fromkeys(entry for entry in map(_entry, stated) if entry not in hints), *hints]
     yield from HOW_TO_CORRECT.splitlines()
     yield from (f"apiVersion: {API_VERSION}", "kind: Model", "metadata: {name: needs}", "spec:")
     yield "  needs:" if entries else "  needs: []  # remove the brackets before you add an entry"
