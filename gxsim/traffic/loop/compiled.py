@@ -27,9 +27,9 @@ from numba.core.typing.templates import AttributeTemplate
 from numba.extending import infer_getattr, intrinsic, models, overload, register_jitable, register_model
 from numpy.typing import NDArray
 
-from gxsim.kernels import keyed
+from gxsim.kernels import keyed, upstream
 from gxsim.kernels.arrays import Floats, Ints
-from gxsim.traffic.loop import events, structs
+from gxsim.traffic.loop import agenda, calls, events, links, queues, structs
 
 # Nothing here owns an array, so that no reference is counted; a division by zero is not looked for.
 OPTIONS = {"_nrt": False, "error_model": "numpy"}
@@ -242,6 +242,13 @@ REPLACED: dict[Callable, Callable] = {
 
 # ---- compiling -------------------------------------------------------------------------------------------------------
 
+# The loop is one function in the end, which saves a third of its time. These are large, and rare or called from many
+# places: copies of them would only take longer to compile.
+NOT_INLINED = (
+    *(agenda.move, agenda.remove, links.is_severed, upstream.choose, upstream.meet, upstream.done),
+    *(calls.time_out, queues.change, queues.wake, queues.lose, events.run),
+)
+
 
 def _functions_of(first: Callable) -> list[Callable]:
     """*first* and all functions of gxsim that it calls, itself or through others."""
@@ -268,7 +275,7 @@ class _Notice(event.Listener):
 
     def on_start(self, _: object) -> None:
         if not self.is_said:
-            logging.getLogger("gxsim").warning("compiling the event loop of requests takes some 20 s, this one time")
+            logging.getLogger("gxsim").warning("compiling the event loop of requests takes some 30 s, this one time")
         self.is_said = True
 
     def on_end(self, _: object) -> None:
@@ -283,7 +290,7 @@ def entry() -> Any:
         if function in REPLACED:
             overload(function, jit_options=OPTIONS)(REPLACED[function])
         else:
-            register_jitable(**OPTIONS)(function)
+            register_jitable(**OPTIONS, forceinline=function not in NOT_INLINED)(function)
     digest = hashlib.sha256(b"".join(_sources(functions))).hexdigest()
 
     def run_at(address: int, job: int, times_s: NDArray, idents: NDArray, until_s: float) -> int:
