@@ -6,6 +6,7 @@ from typing import Any
 
 import numpy as np
 import pytest
+import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -140,10 +141,31 @@ def test_a_pod_without_a_limit_has_what_its_node_has(tmp_path: Path) -> None:
 def test_a_pod_without_a_limit_on_a_node_of_unknown_size_has_a_core_per_visit(tmp_path: Path) -> None:
     case = small_world(tmp_path, stations=[{"step": "*", "serviceTime": "1ms", "servers": 3, "source": "chosen"}])
     result = simulate(case)
-    (station,) = (dataclasses.replace(one, cpu_bound=True) for one in case.model.stations)
     result.state.nodes[:] = [dataclasses.replace(n, capacity={}, allocatable={}) for n in result.state.nodes]
-    replicas = plan_traffic(case.model, result.timeline).stops[1].endpoints.replicas
-    assert replica_cores(case.model, result.timeline, station, replicas) == ([(0.0, 3.0)], [(0.0, 3.0)])
+    stop = plan_traffic(case.model, result.timeline).stops[1]
+    cores = replica_cores(case.model, result.timeline, stop.service, replicas=stop.endpoints.replicas, threads=3)
+    assert cores == ([(0.0, 3.0)], [(0.0, 3.0)])
+
+
+@pytest.mark.parametrize(
+    ("app", "sidecar", "pod", "cores"),
+    [("500m", "500m", None, 0.5), (None, "100m", None, 8.0), (None, "100m", "2", 2.0), ("1", None, "2", 1.0)],
+)
+def test_the_limit_is_that_of_the_container_which_serves(tmp_path: Path, app, sidecar, pod, cores: float) -> None:
+    def resources(limit: str | None) -> dict:
+        return {"resources": {"requests": {"cpu": "200m" if limit == "2" else "50m"}, "limits": {"cpu": limit}}}
+
+    small_world(tmp_path, stations=[{"step": "*", "serviceTime": "1ms", "cpuBound": True, "source": "chosen"}])
+    documents = list(yaml.safe_load_all((tmp_path / "cluster.yaml").read_text()))
+    for document in documents:
+        if document["kind"] == "Deployment":
+            spec = document["spec"]["template"]["spec"]
+            spec["containers"][0] |= resources(app) if app else {}
+            spec["containers"].append({"name": "log", "image": "log:1", **(resources(sidecar) if sidecar else {})})
+            spec |= resources(pod) if pod else {}
+    (tmp_path / "cluster.yaml").write_text(yaml.safe_dump_all(documents))
+    result = simulate(tmp_path / "scenario.yaml")
+    assert plan_traffic(result.case.model, result.timeline).stops[1].cores == ([(0.0, cores)], [(0.0, cores)])
 
 
 def test_a_stress_inside_a_pod_competes_by_threads(tmp_path: Path) -> None:

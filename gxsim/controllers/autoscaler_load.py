@@ -204,5 +204,7 @@ def cpu_request_milli(template: PodTemplate, container: str) -> int:
 
 
 def cpu_limit_milli(template: PodTemplate, container: str) -> float:
-    """What a pod, or its *container*, may use at most; inf where a container lacks a limit."""
-    return sum(one.limits.get("cpu") or math.inf for one in _lasting_containers(template, container))
+    """What a pod, or its *container*, may use at most; inf where neither a container nor the pod has a limit."""
+    of_containers = sum(one.limits.get("cpu") or math.inf for one in _lasting_containers(template, container))
+    has_own = "cpu" in ((template.manifest.get("spec", {}).get("resources") or {}).get("limits") or {})
+    return min(of_containers or math.inf, (template.limits["cpu"] or math.inf) if has_own else math.inf)

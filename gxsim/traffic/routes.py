@@ -275,7 +275,9 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         station = dataclasses.replace(station, connections=1)  # all that comes from one address goes to one pod
     station = _with_connections(station, endpoints)
     room = room_of(timeline, endpoints.replicas) if written else {}
-    cores = replica_cores(model, timeline, station, endpoints.replicas) if station.cpu_bound else None
+    cores = None
+    if station.cpu_bound:
+        cores = replica_cores(model, timeline, service, replicas=endpoints.replicas, threads=station.servers)
     return Stop(
         name=name,
         station=station,

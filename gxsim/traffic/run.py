@@ -53,8 +53,9 @@ ASSUMPTIONS = (
     "neither. A load balancer sends all users of a node that fails its checks to the nearest one that passes.",
     "A dead pod on a node that lives refuses connections at once; on a node out of reach they time out, and a pod that "
     "hangs takes them without ever answering.",
-    "Pods whose work is computing have their CPU limit, or their fair share by requests where the node is short of CPU "
-    "and others on it use what the model says; service times of other pods do not grow with the load of the node.",
+    "Pods whose work is computing have the CPU limit of the container that serves, or their fair share by requests "
+    "where the node is short of CPU and others on it use what the model says; service times of other pods do "
+    "not grow with the load of the node.",
 )
 
 
