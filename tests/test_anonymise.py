@@ -137,7 +137,7 @@ def test_amounts_and_known_software_stay(kept):
     container = kept["Pod"]["spec"]["containers"][0]
     assert re.fullmatch(r"[\w.:]+/\w+/redis:\w+@\w+", container["image"])
     assert container["resources"]["requests"]["cpu"] == "1"
-    assert container["lifecycle"]["preStop"]["exec"]["command"] == ["sleep", "5"]
+    assert container["lifecycle"]["preStop"]["exec"]["command"] == ["sh", "-c", "command; sleep 5"]
     assert kept["ResourceQuota"]["spec"]["hard"]["count/deployments.apps"] == "5"
     assert kept["StorageClass"]["parameters"] == {"repl": "2"}
     assert kept["Node"]["status"]["nodeInfo"] == {"kubeletVersion": "v1.33.1"}

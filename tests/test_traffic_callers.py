@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.loader.case import Case
-from gxsim.loader.pods import SLEEP
+from gxsim.loader.pre_stop import SLEEP
 from gxsim.model.users import HealthCheck
 from gxsim.report.stopping_pods import caller_sentences
 from gxsim.report.story import headline

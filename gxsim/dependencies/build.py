@@ -142,7 +142,7 @@ def _applied_later(cluster: Cluster) -> Iterator[Vertex]:
 
 def _as_listed(dependency: Dependency) -> Dependency:
     """*dependency* without its reason, and without what an entry of ``needs`` cannot say."""
-    return replace(dependency, why="", pods=(), name_only=False)
+    return replace(dependency, why="", pods=(), name_only=False, port=0)
 
 
 def _following_manifests(
@@ -170,15 +170,17 @@ def _by_precedence(stated: Stated, played: Sequence[Dependency], inferred: Itera
 
 
 def _as_in_manifests(named: Iterable[Dependency], inferred: Sequence[Dependency]) -> Iterator[Dependency]:
-    """*named* with what a Model cannot say: which pods the manifests name, and whether they wait for a name only."""
+    """*named* with what a Model cannot say: the pods and port that manifests name, and waits for a name only."""
     calls = {_pair(d): d for d in inferred if d.kind == ANSWER}
     waits = {_pair(d): d for d in inferred if d.kind == START}
     for dependency in named:
         call, wait = calls.get(_pair(dependency)), waits.get(_pair(dependency))
         if wait and dependency.kind == START:
             yield replace(dependency, pods=wait.pods, name_only=wait.name_only and dependency.origin == INFERRED)
+        elif call and (call.pods or call.port):
+            yield replace(dependency, pods=dependency.pods or call.pods, port=dependency.port or call.port)
         else:
-            yield replace(dependency, pods=call.pods) if call and call.pods and not dependency.pods else dependency
+            yield dependency
 
 
 def _notes_on_names(dependencies: Iterable[Dependency]) -> Iterator[Note]:

@@ -70,7 +70,7 @@ class Calls:
                     replicas = self.services.replicas(target.key)
                     if not set(workloads).isdisjoint(self.services.workloads(target.key)):
                         continue
-                    if not replicas:
+                    if not self.services.workloads(target.key):
                         self._leave_out(service, target.key, "the input has no pods of it")
                     elif len(group) > need.enough or (pods and replicas > 1):
                         self._leave_out(service, target.key, "one of several is enough, or certain pods are meant")

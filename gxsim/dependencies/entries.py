@@ -9,7 +9,7 @@ from gxsim.dependencies.graph import SERVICE, Graph, Vertex, service_vertex
 from gxsim.dependencies.inferred import is_self_contained
 from gxsim.dependencies.workloads import TO_AN_END, workloads_of
 from gxsim.loader.ingresses import HTTP_ROUTE, Backend
-from gxsim.model.cluster import Service
+from gxsim.model.cluster import WEB_PORTS, Service
 from gxsim.model.pod import PodTemplate
 from gxsim.state import ClusterState
 
@@ -24,8 +24,6 @@ CONTROLLERS = {
 GATEWAY_LABELS = ("gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name")
 CLASS_FLAG = "--ingress-class="
 EXPOSED = ("LoadBalancer", "NodePort")
-WEB_PORTS = (80, 443)
-NOT_FOR_USERS = ("metrics", "webhook")  # in names of ports
 UNCALLED = "not called by anything in the input"
 
 
@@ -130,7 +128,7 @@ def _rank(service: Service) -> tuple[bool, bool, bool, str]:
 
 def _is_for_users(service: Service) -> bool:
     """Whether *service* has a port whose name does not say that Prometheus or the API server calls it."""
-    return not service.ports or any(not any(word in port.name for word in NOT_FOR_USERS) for port in service.ports)
+    return not service.ports or any(port.is_for_users for port in service.ports)
 
 
 def _arguments(template: PodTemplate) -> list[str]:

@@ -72,6 +72,7 @@ class Dependency:
     inferred does. Its containers end *ends_after_s* after the target has failed; None: they run on.
     It calls only these *pods* of a Service, of which one is enough; none: any.
     A wait for the *name_only* ends without an endpoint, as the name of a Service with a cluster IP always resolves.
+    *port* is the port of a Service that its settings name; 0: none.
     """
 
     source: Vertex
@@ -86,6 +87,7 @@ class Dependency:
     ends_after_s: float | None = None
     pods: tuple[str, ...] = ()
     name_only: bool = False
+    port: int = 0
 
     @property
     def is_certain(self) -> bool:

@@ -43,6 +43,7 @@ def inferred_dependencies(cluster: Cluster, workloads: Workloads) -> Iterator[De
                     group=reference.group,
                     pods=reference.pods,
                     name_only=reference.name_only,
+                    port=reference.port,
                 )
 
 

@@ -49,7 +49,8 @@ class Reference:
 
     *setting* is the variable or file that names it. *guess* says that nothing names it: the names are alike.
     Those of one *group* stand in for each other. *pods* are the only ones of a Service that it names.
-    *name_only* says that it waits for a name which resolves without an endpoint, too.
+    *name_only* says that it waits for a name which resolves without an endpoint, too. *port* is the port of the
+    Service that it names, 0 where it names none.
     """
 
     namespace: str
@@ -61,6 +62,7 @@ class Reference:
     group: str = ""
     pods: tuple[str, ...] = ()
     name_only: bool = False
+    port: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,7 +200,12 @@ class References:
             if host.name != "kubernetes" and not host.name.startswith("kubernetes.default"):
                 yield Reference("", host.name, kind, why, setting)
         elif not service.selects(template) and (service.namespace, service.name) != _API:
-            yield Reference(service.namespace, service.name, kind, why, setting, pods=_pods(host, service))
+            # Without a cluster IP a caller names the port of the pods.
+            is_routed = _has_cluster_ip(host, service)
+            port = next(
+                (own.port for own in service.ports if host.port == (own.port if is_routed else own.target_port)), 0
+            )
+            yield Reference(service.namespace, service.name, kind, why, setting, pods=_pods(host, service), port=port)
 
     def _service_of(self, host: Host, namespace: str) -> Service | None:
         """The Service that *host* resolves to in pods of *namespace*: ``db``, ``db.shop.svc``, ``db-0.db.shop``.

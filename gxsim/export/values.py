@@ -21,7 +21,8 @@ from gxsim.loader.ingress_annotations import CLASS_ANNOTATION, CONDITIONS, WITH_
 from gxsim.loader.ingresses import F5_CONTROLLER
 from gxsim.loader.objects import REVISION
 from gxsim.loader.pod_fields import SAFE_SYSCTLS
-from gxsim.loader.pods import MIRROR, SLEEP
+from gxsim.loader.pods import MIRROR
+from gxsim.loader.pre_stop import pre_stop_of
 from gxsim.loader.servers import ETCD_SERVERS
 from gxsim.loader.storage_classes import PROVISIONER
 from gxsim.loader.webhooks import RULE_WORDS
@@ -254,7 +255,7 @@ def _saved_needs(value: Any, context: Context) -> Any:
             namespace, group = name(own.namespace, context), name(own.group, context)
             pods = tuple(name(pod, context) for pod in own.pods)
             more: dict[str, Any] = {"guess": own.guess, "group": group, "pods": pods, "name_only": own.name_only}
-            references.append(Reference(namespace, service, own.kind, why, **more))
+            references.append(Reference(namespace, service, own.kind, why, port=own.port, **more))
     return encode(Saved(tuple(references), complete=True)).decode()
 
 
@@ -369,9 +370,12 @@ def _in_url(host: str, context: Context) -> str:
 
 
 def pause(value: Any, context: Context) -> Any:
-    """The command of a preStop hook: how long it sleeps."""
-    slept = SLEEP.search(" ".join(map(str, value)))
-    return ["sleep", slept[1]] if slept else ["true"]
+    """The command of a preStop hook: how long it sleeps, and whether it stops the server or does more before."""
+    hook = pre_stop_of(value)
+    sleep = ["sleep", f"{hook.sleep_s:f}".rstrip("0").removesuffix(".")]
+    if hook.stops_first or hook.unknown_first:
+        return ["sh", "-c", " ".join(["kill 1;" if hook.stops_first else "command;", *sleep])]
+    return sleep if hook.sleep_s else ["true"]
 
 
 def texts(value: Any, context: Context) -> Any:

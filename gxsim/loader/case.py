@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.api.context import name_of, namespace_of
-from gxsim.api.versions import in_current_version
 from gxsim.errors import ScenarioError
 from gxsim.loader.additions import notes_on_additions
 from gxsim.loader.applied import new_in_default, with_shown_workloads
@@ -28,6 +27,7 @@ from gxsim.loader.fractional_bytes import notes_on_fractional_bytes
 from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.loader.horizontal_autoscalers import with_autoscaled_replicas
+from gxsim.loader.ingresses import with_routed_ports
 from gxsim.loader.inputs import SCHEDULER, Input, Inputs, items_of
 from gxsim.loader.manifests import cluster_of
 from gxsim.loader.missing_claims import with_missing_storage
@@ -38,7 +38,7 @@ from gxsim.loader.outdated import without_outdated
 from gxsim.loader.own_kinds import located, named_in, read_kind
 from gxsim.loader.path_shares import notes_on_waiting_users, without_other_requests
 from gxsim.loader.pod_fields import unmodelled_disk_limits
-from gxsim.loader.precedence import Identity, as_manifest, identity, is_live, manifests_last
+from gxsim.loader.precedence import as_manifest, identity_of, is_live, manifests_last
 from gxsim.loader.priorities import notes_on_priorities
 from gxsim.loader.references import (
     names_in,
@@ -206,7 +206,7 @@ def _case(
     description = _chosen(inputs, "Model", document, scenario.model)
     question = Question(cluster=cluster, documents=documents, scenario=scenario if document else None)
     model, assumed = _model(inputs, description, question)
-    cluster = without_gated_fields(cluster, model, documents)
+    cluster = with_routed_ports(without_gated_fields(cluster, model, documents), documents)
     limits = unmodelled_disk_limits(cluster, model, scenario.faults)
     cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *limits))
     places = _chosen(inputs, "Placement", document, scenario.placement)
@@ -318,14 +318,6 @@ def _manifests(documents: Iterable[Document]) -> list[Document]:
             document = document.with_value(obj)
         manifests.append(document)
     return manifests
-
-
-def identity_of(document: Document) -> Identity | None:
-    """What tells the object of *document* from all others; None where it is none."""
-    value = document.value
-    if not isinstance(value, dict) or not all(isinstance(value.get(name), str) for name in ("apiVersion", "kind")):
-        return None
-    return identity(in_current_version(value))
 
 
 def _namespace(name: str) -> Document:

@@ -1,13 +1,16 @@
 """The Services to which Ingresses and HTTPRoutes send requests."""
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from gxsim.api.context import name_of, namespace_of
 from gxsim.api.versions import in_current_version
-from gxsim.loader.case import identity_of
 from gxsim.loader.documents import Document
 from gxsim.loader.ingress_annotations import CLASS_ANNOTATION, deciding
+from gxsim.loader.precedence import identity_of
+from gxsim.model.cluster import Cluster
 
 INGRESS, HTTP_ROUTE = "Ingress", "HTTPRoute"
 F5_CONTROLLER = "nginx.org/ingress-controller"  # of NGINX Ingress Controller, which is not ingress-nginx
@@ -19,7 +22,8 @@ class Backend(NamedTuple):
     """A *service* to which the object of *kind* and *name* routes; both are written ``namespace/name``.
 
     *parent* is the class of an Ingress or the Gateway of an HTTPRoute, *controller* that of the IngressClass; each is
-    empty where the input does not say. *annotations* are those that can change which requests fail.
+    empty where the input does not say. *annotations* are those that can change which requests fail. *port* is the
+    number or name of the port of the Service, 0 where none is given.
     """
 
     service: str
@@ -28,6 +32,7 @@ class Backend(NamedTuple):
     parent: str
     controller: str = ""
     annotations: tuple[tuple[str, str], ...] = ()
+    port: int | str = 0
 
 
 def backends_of(documents: Iterable[Document]) -> list[Backend]:
@@ -44,19 +49,32 @@ def backends_of(documents: Iterable[Document]) -> list[Backend]:
     return list(dict.fromkeys(backends))
 
 
+def with_routed_ports(cluster: Cluster, documents: Iterable[Document]) -> Cluster:
+    """*cluster* whose Services with several ports know those that the routes among *documents* call."""
+    several = {service.key for service in cluster.services if len(service.ports) > 1}
+    ports = defaultdict[str, tuple[int | str, ...]](tuple)
+    for backend in backends_of(documents) if several else ():
+        if backend.port and backend.service in several:
+            ports[backend.service] += (backend.port,)
+    if not ports:
+        return cluster
+    services = (replace(one, called_ports=ports[one.key]) if one.key in ports else one for one in cluster.services)
+    return replace(cluster, services=tuple(services))
+
+
 def _of_ingress(ingress: Object, classes: Mapping[str, Object]) -> Iterator[Backend]:
     namespace = namespace_of(ingress)
     defaults = [name for name, obj in classes.items() if "true" in _at(obj, "metadata", "annotations", DEFAULT_CLASS)]
     stated = [*_at(ingress, "spec", "ingressClassName"), *_at(ingress, "metadata", "annotations", CLASS_ANNOTATION)]
     parent = str(next(iter([*stated, *defaults]), ""))
     controller = str(next(_at(classes.get(parent), "spec", "controller"), ""))
-    names = [*_at(ingress, "spec", "rules", "http", "paths", "backend", "service", "name")]
+    services = [one for one in _at(ingress, "spec", "rules", "http", "paths", "backend", "service") if _is_named(one)]
     given = next(_at(ingress, "metadata", "annotations"), None)
     annotations = tuple(deciding(given).items()) if isinstance(given, dict) else ()
-    for name in names or _at(ingress, "spec", "defaultBackend", "service", "name"):
-        yield Backend(
-            f"{namespace}/{name}", INGRESS, f"{namespace}/{name_of(ingress)}", parent, controller, annotations
-        )
+    for service in services or filter(_is_named, _at(ingress, "spec", "defaultBackend", "service")):
+        port = _port([*_at(service, "port", "number"), *_at(service, "port", "name")])
+        key, name = f"{namespace}/{service['name']}", f"{namespace}/{name_of(ingress)}"
+        yield Backend(key, INGRESS, name, parent, controller, annotations, port)
 
 
 def _of_route(route: Object) -> Iterator[Backend]:
@@ -66,7 +84,16 @@ def _of_route(route: Object) -> Iterator[Backend]:
     for ref in _at(route, "spec", "rules", "backendRefs") if gateways else ():
         if _is_of_kind(ref, "Service") and ref.get("weight") != 0:
             service = f"{ref.get('namespace') or namespace}/{ref['name']}"
-            yield Backend(service, HTTP_ROUTE, f"{namespace}/{name_of(route)}", str(gateways[0]["name"]))
+            name, gateway = f"{namespace}/{name_of(route)}", str(gateways[0]["name"])
+            yield Backend(service, HTTP_ROUTE, name, gateway, port=_port(_at(ref, "port")))
+
+
+def _port(values: Iterable[Any]) -> int | str:
+    return next((value for value in values if value and isinstance(value, int | str)), 0)
+
+
+def _is_named(reference: Any) -> bool:
+    return isinstance(reference, dict) and reference.get("name") is not None
 
 
 def _is_of_kind(reference: Any, default: str) -> bool:

@@ -12,11 +12,11 @@ from gxsim.api.defaulting import default_fields
 from gxsim.api.kinds import KINDS, kind_of
 from gxsim.api.versions import in_current_version
 from gxsim.errors import ScenarioError
-from gxsim.loader.case import Case, identity_of
+from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.loader.objects import NAMED_ONLY, POLICIES, READ_ERRORS, WORKLOADS
-from gxsim.loader.precedence import as_manifest, is_live
+from gxsim.loader.precedence import as_manifest, identity_of, is_live
 from gxsim.model.cluster import CONFIGURING_KINDS, Cluster, Service
 from gxsim.model.notes import NOT_MODELLED, Note
 from gxsim.model.pod import UNCONFIGURED, PodTemplate

@@ -5,11 +5,12 @@ from dataclasses import replace
 from operator import attrgetter
 from pathlib import Path
 
-from gxsim.loader.case import Case, admitted_objects, identity_of
+from gxsim.loader.case import Case, admitted_objects
 from gxsim.loader.documents import Document, read
 from gxsim.loader.flaws import refuse_left_out
 from gxsim.loader.later_changes import check_changes
 from gxsim.loader.own_kinds import named_in
+from gxsim.loader.precedence import identity_of
 from gxsim.loader.updates import refused_updates
 from gxsim.model.cluster import Cluster
 from gxsim.model.fault import Fault

@@ -1,6 +1,5 @@
 """Pods and pod templates of the API's own shape into nouns."""
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -20,6 +19,7 @@ from gxsim.api.requests import (
 )
 from gxsim.loader import kubernetes
 from gxsim.loader.kubernetes import ObjectMeta, fields_of
+from gxsim.loader.pre_stop import pre_stop_of
 from gxsim.loader.selectors import label_selector, node_selector, node_selector_term
 from gxsim.model.pod import (
     STARTING,
@@ -32,6 +32,7 @@ from gxsim.model.pod import (
     PodAffinityTerm,
     PodTemplate,
     PreferredNodeTerm,
+    PreStop,
     Probe,
     Toleration,
     TopologySpreadConstraint,
@@ -41,7 +42,6 @@ from gxsim.model.selectors import LabelSelector, Requirement
 Object = Mapping[str, Any]
 MIRROR = "kubernetes.io/config.mirror"  # annotation of a static pod's mirror (pkg/kubelet/types/pod_update.go)
 WRITTEN = "written"  # beside the spec of a pod or template that the loader has admitted: that spec before
-SLEEP = re.compile(r"(?<!\bdo )\bsleep\s+(\d+(?:\.\d+)?)s?\s*(?:$|&&|;(?!\s*done\b))")  # not in a loop
 
 
 def pod(obj: Object, source: str = "") -> Pod:
@@ -328,7 +328,7 @@ def _container(container: kubernetes.Container) -> Container:
         requests=amounts(resources.requests),
         limits=amounts(resources.limits),
         image_pull_policy=container.image_pull_policy or image_pull_policy(container.image or ""),
-        pre_stop_s=_pre_stop_s(container.lifecycle.pre_stop) if container.lifecycle else 0.0,
+        pre_stop=_pre_stop(container.lifecycle.pre_stop if container.lifecycle else None),
         startup_probe=_probe(container.startup_probe),
         readiness_probe=_probe(container.readiness_probe),
         liveness_probe=_probe(container.liveness_probe),
@@ -348,14 +348,10 @@ def _probe(probe: kubernetes.Probe | None) -> Probe | None:
     )
 
 
-def _pre_stop_s(hook: kubernetes.Hook | None) -> float:
-    """What a preStop hook takes: a sleep, by itself or among commands; anything else is over at once."""
-    if hook is None:
-        return 0.0
-    if hook.sleep:
-        return hook.sleep.seconds
-    slept = SLEEP.search(" ".join(str(word) for word in (hook.exec.command or () if hook.exec else ())))
-    return float(slept[1]) if slept else 0.0
+def _pre_stop(hook: kubernetes.Hook | None) -> PreStop:
+    if hook and hook.sleep:
+        return PreStop(hook.sleep.seconds)
+    return pre_stop_of(hook.exec.command or ()) if hook and hook.exec else PreStop()
 
 
 def _toleration(toleration: kubernetes.Toleration) -> Toleration:

@@ -30,6 +30,14 @@ def identity(obj: Mapping[str, Any]) -> Identity:
     return obj["apiVersion"].rpartition("/")[0], obj["kind"], namespace, str(metadata.get("name") or "")
 
 
+def identity_of(document: Document) -> Identity | None:
+    """What tells the object of *document* from all others; None where it is none."""
+    value = document.value
+    if not isinstance(value, dict) or not all(isinstance(value.get(name), str) for name in ("apiVersion", "kind")):
+        return None
+    return identity(in_current_version(value))
+
+
 def is_returned(obj: Mapping[str, Any]) -> bool:
     """Whether an API server returned *obj*: only a server gives an object its uid and its version."""
     metadata = obj.get("metadata") or {}

@@ -199,12 +199,21 @@ class Workload:
         return (self.owner.kind, self.namespace, self.owner.name) if self.owner else None
 
 
+WEB_PORTS = (80, 443)
+NOT_FOR_USERS = ("metrics", "webhook")  # in names of ports
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServicePort:
     name: str
     port: int
     target_port: int | str
     protocol: str = "TCP"
+
+    @property
+    def is_for_users(self) -> bool:
+        """Whether its name does not say that Prometheus or the API server calls it."""
+        return not any(word in self.name for word in NOT_FOR_USERS)
 
     def is_port_of(self, template: PodTemplate) -> bool:
         """Whether pods of *template* have this port: a number always, a name if a container gives it to a port.
@@ -220,7 +229,8 @@ class Service:
 
     ``endpoints`` are then those pods as ``namespace/name``, None where the input does not say, and
     ``outside_endpoints`` are addresses of no pod, such as a database outside the cluster. ``live`` is the Service as
-    the snapshot has it, where a manifest beside the snapshot changes its selector or its ports.
+    the snapshot has it, where a manifest beside the snapshot changes its selector or its ports. ``called_ports`` are
+    the numbers or names of those ports that routes or the settings of callers name.
     """
 
     namespace: str
@@ -231,6 +241,7 @@ class Service:
     endpoints: tuple[str, ...] | None = None
     outside_endpoints: tuple[str, ...] = ()
     ports: tuple[ServicePort, ...] = ()
+    called_ports: tuple[int | str, ...] = field(default=(), compare=False)
     publish_not_ready_addresses: bool = False
     session_affinity: str = "None"
     external_traffic_policy: str = "Cluster"
@@ -255,13 +266,20 @@ class Service:
         return {(port.target_port, port.protocol) for port in self.ports}
 
     def container_in(self, template: PodTemplate) -> Container:
-        """The container of *template* that declares the first port of this Service; else the first container."""
-        wanted = self.ports[0].target_port if self.ports else None
-        declared = (template.manifest.get("spec") or {}).get("containers") or ()
-        for container, fields in zip(template.containers, declared, strict=False):
-            if any(wanted in (port.get("containerPort"), port.get("name", "")) for port in fields.get("ports") or ()):
-                return container
-        return next(iter(template.containers), Container(name=""))
+        """The container of *template* that serves the requests to this Service: the likeliest of those that may."""
+        return self.containers_in(template)[0]
+
+    def containers_in(self, template: PodTemplate) -> list[Container]:
+        """The containers of *template* that may serve, the likeliest first; more than one where that is a guess.
+
+        They are those with the ports that are called, or with any port of the Service where the input names none.
+        """
+        called = [port for port in self.ports if port.port in self.called_ports or port.name in self.called_ports]
+        ports = sorted(called or self.ports, key=lambda port: (not port.is_for_users, port.port not in WEB_PORTS))
+        owners = [template.container_with(port.target_port) for port in ports] or [None]
+        any_one = sorted(template.containers, key=lambda container: container.is_observer)
+        by_name = {one.name: one for owner in owners for one in ([owner] if owner else any_one)}
+        return list(by_name.values()) or [Container(name="")]
 
     def selects(self, template: PodTemplate) -> bool:
         """Whether the selector matches pods of *template*."""

@@ -91,16 +91,31 @@ class Probe:
     termination_grace_period_s: float | None = None  # None: the pod's
 
 
+@dataclass(frozen=True, slots=True)
+class PreStop:
+    """A preStop hook; before its sleep it ``stops_first`` the server, or runs the program ``unknown_first``."""
+
+    sleep_s: float = 0.0
+    stops_first: bool = False
+    unknown_first: str = ""
+
+
+# Chosen: words in the names or images of containers that watch an application, which answers without them.
+OBSERVERS = frozenset(
+    ("exporter", "metrics", "log", "logs", "logger", "fluent", "fluentd", "promtail", "filebeat", "reloader")
+)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Container:
-    """Requests and limits: cpu in milli, everything else in bytes or counts. ``pre_stop_s`` is what preStop takes."""
+    """Requests and limits: cpu in milli, everything else in bytes or counts."""
 
     name: str
     image: str = ""
     requests: Mapping[str, int] = field(default_factory=dict)
     limits: Mapping[str, int] = field(default_factory=dict)
     image_pull_policy: str = "IfNotPresent"
-    pre_stop_s: float = 0.0
+    pre_stop: PreStop = PreStop()
     startup_probe: Probe | None = None
     readiness_probe: Probe | None = None
     liveness_probe: Probe | None = None
@@ -109,6 +124,21 @@ class Container:
     def image_name(self) -> str:
         """The last path component of the image, without tag and digest."""
         return self.image.rsplit("/", 1)[-1].split("@")[0].split(":")[0]
+
+    @property
+    def pre_stop_s(self) -> float:
+        """What its preStop hook takes."""
+        return self.pre_stop.sleep_s
+
+    @property
+    def listens_for_s(self) -> float:
+        """For how long it takes new connections once its pod is deleted, if the grace period allows."""
+        return 0.0 if self.pre_stop.stops_first else self.pre_stop.sleep_s
+
+    @property
+    def is_observer(self) -> bool:
+        """Whether its name or image says that it exports metrics, ships logs or reloads settings."""
+        return not OBSERVERS.isdisjoint(f"{self.name}-{self.image_name}".replace("_", "-").split("-"))
 
     def is_in(self, other: "Container") -> bool:
         """Whether *other* has this image and all requests and limits that are given here."""
@@ -211,6 +241,14 @@ class PodTemplate:
         own = tuple(f"{name}-{volume.name}" for volume in self.ephemeral_volumes)
         claims = (*self.lasting_claims, *own)
         return self if claims == self.claims else replace(self, claims=claims, ephemeral_claims=own)
+
+    def container_with(self, port: int | str) -> Container | None:
+        """The container that declares the *port* with this number or name; None where none does."""
+        declared = (self.manifest.get("spec") or {}).get("containers") or ()
+        for container, fields in zip(self.containers, declared, strict=False):
+            if any(port in (own.get("containerPort"), own.get("name")) for own in fields.get("ports") or ()):
+                return container
+        return None
 
     @property
     def lasting_claims(self) -> tuple[str, ...]:

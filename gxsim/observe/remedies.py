@@ -2,6 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from operator import itemgetter
 
 import numpy as np
 
@@ -9,9 +10,12 @@ from gxsim.dependencies.graph import DNS, Vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.model.cluster import Workload
 from gxsim.model.fault import Effect
+from gxsim.nodes.durations import StopSignals
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.timeline import Timeline
 from gxsim.traffic.endpoints import REFUSED, Endpoints, service_endpoints
 from gxsim.traffic.routes import Plan
+from gxsim.units import human_duration
 
 REMEDIES = TableSchema(
     "remedies",
@@ -26,6 +30,7 @@ REMEDIES = TableSchema(
 )
 OF_ENDPOINTS = {"no_endpoint", "refused", "no_connection", "no_answer", "timed_out", "no_lookup"}
 ONE_REPLICA = "one replica"
+NO_REPLICAS = "been scaled to 0", "keep a replica for as long as it is called"
 
 
 def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
@@ -33,20 +38,45 @@ def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
     endpoints = {stop.name: stop.endpoints for stop in plan.stops if stop.edge is None and not stop.within}
     dns = next((need.target.key for need in health.graph.needs(DNS)), "")
     failed, causes = Counter[str](), defaultdict[str, set[str]](set)
+    lost = Counter[str]()
     for row in failures.rows():
         step = dns if row["cause"] == "no_lookup" else row["step"]
         if row["cause"] in OF_ENDPOINTS and step:
             failed[step] += row["failed"]
             causes[step].add(row["cause"])
+        elif row["cause"] == "lost":
+            lost[step] += row["failed"]
     for service in health.timeline.state.cluster.services:
         if service.key in failed and service.key not in endpoints:
             endpoints[service.key] = service_endpoints(health.timeline, service)
-    return REMEDIES.table(
+    rows = [
         {"step": step, "finding": finding, "remedy": remedy, "failed": count}
         for step, count in failed.most_common()
         if step in endpoints
         for finding, remedy in _findings(health, service_vertex(step), endpoints[step], causes[step])
-    )
+    ]
+    rows += [
+        {"step": step, "finding": finding, "remedy": remedy, "failed": count + failed[step]}
+        for step, count in lost.items()
+        if step in endpoints
+        for finding, remedy in _short_grace(health, endpoints[step])
+    ]
+    return REMEDIES.table(sorted(rows, key=itemgetter("failed"), reverse=True))
+
+
+def _short_grace(health: Health, endpoints: Endpoints) -> Iterator[tuple[str, str]]:
+    """That pods are killed when their grace period is over, and do not end by themselves."""
+    state, replicas = health.timeline.state, endpoints.replicas
+    signals_s = state.records.take(StopSignals).signal_s
+    for pod, end_s in zip(replicas.pod.tolist(), replicas.end_s.tolist(), strict=True):
+        grace_s = float(state.pod_grace_s[pod])
+        template = state.templates[state.pod_template[pod]]
+        sleep_s = min(max((one.pre_stop_s for one in template.containers), default=0.0), grace_s)
+        if pod in signals_s and grace_s - sleep_s - 1e-6 <= end_s - signals_s[pod] < np.inf:
+            finding = f"a grace period of {human_duration(grace_s)}, after which pods are killed with requests in them"
+            sleep = f"the preStop sleep of {human_duration(sleep_s)} plus " if sleep_s else ""
+            yield finding, f"raise terminationGracePeriodSeconds above {sleep}the longest request"
+            return
 
 
 def _findings(health: Health, service: Vertex, endpoints: Endpoints, causes: set[str]) -> Iterator[tuple[str, str]]:
@@ -54,13 +84,19 @@ def _findings(health: Health, service: Vertex, endpoints: Endpoints, causes: set
     rows = (row for workload in graph.backends[service] for row in graph.workloads[workload])
     workloads = [state.owners[row].workload for row in rows]
     nodes = replicas.node[replicas.begin_s <= 0]
+    if not len(nodes) and workloads and not any(one.replicas or one.kind == "DaemonSet" for one in workloads):
+        yield NO_REPLICAS
+        return
     if not len(nodes):
         yield "no ready pod at the start", "see why with gxsim place"
         return
     effects = {event.effect for event in health.timeline.fault_events}
-    is_empty = (endpoints.target >= 0).sum(axis=1) == 0
+    # Where callers only have yet to learn of a ready pod, more replicas do not help: the table callers has that.
+    is_empty = ((endpoints.target >= 0).sum(axis=1) == 0) & ~endpoints.stopping.any(axis=1)
     is_lost = [health.timeline.at("node_down", time_s)[nodes] > 0 for time_s in endpoints.times_s[is_empty].tolist()]
-    if _is_recreated(health, workloads) and is_empty.any() and Effect.CHANGES_OBJECTS in effects:
+    if _is_scaled_to_zero(health.timeline, workloads, endpoints):
+        yield NO_REPLICAS
+    elif _is_recreated(health, workloads) and is_empty.any() and Effect.CHANGES_OBJECTS in effects:
         yield "the strategy Recreate", "use RollingUpdate, which keeps pods running"
     elif is_empty.any() and len(nodes) == 1:
         has_data = any(one.claim_templates or one.template.lasting_claims for one in workloads)
@@ -87,6 +123,18 @@ def _findings(health: Health, service: Vertex, endpoints: Endpoints, causes: set
             yield "no readiness probe", "add one, so that a new pod gets requests only once it answers"
         elif "no_answer" in causes:
             yield "no readiness probe", "add one, so that a pod that hangs gets no requests"
+
+
+def _is_scaled_to_zero(timeline: Timeline, workloads: list[Workload], endpoints: Endpoints) -> bool:
+    """Whether an operator scales one of *workloads*, and all pods of *endpoints* are deleted within a second."""
+
+    def has_pods(time_s: float) -> bool:
+        stay = timeline.at("pod_exists", time_s) & ~timeline.at("pod_terminating", time_s)
+        return bool(stay[endpoints.replicas.pod].any())
+
+    keys = {one.key for one in workloads}
+    scales = (one for one in timeline.fault_events if one.action == "scale" and not keys.isdisjoint(one.targets))
+    return any(has_pods(one.time_s - 1e-6) and not has_pods(one.time_s + 1.0) for one in scales)
 
 
 def _is_recreated(health: Health, workloads: list[Workload]) -> bool:

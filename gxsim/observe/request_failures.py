@@ -137,7 +137,8 @@ class Failures:
         """(steps, slots) the share of requests that is to be expected to fail at each step for *cause*."""
         plan, weights, reaching = self.traffic.plan, [], np.ones(self.times_s.shape)
         for step, stop in enumerate(plan.stops[number] for number in route.stops):
-            shares = self._shares(stop, external=is_external(plan, route, step))
+            callers = None if is_external(plan, route, step) else plan.stops[route.stops[route.callers[step]]]
+            shares = self._shares(stop, callers)
             weights.append((reaching * shares.get(cause, 0.0)).mean(axis=1))
             if cause == tally.LOST and not stop.within:
                 weights[-1] = np.histogram(stop.endpoints.replicas.end_s - 1e-6, self.slots.edges_s)[0].astype(float)
@@ -145,14 +146,16 @@ class Failures:
             reaching = reaching * np.clip(1 - failing, 1e-6, 1)
         return np.array(weights)
 
-    def _shares(self, stop: Stop, *, external: bool) -> dict[int, NDArray]:
-        """(slots, samples) the share of the calls of *stop* that fails, by cause."""
+    def _shares(self, stop: Stop, callers: Stop | None) -> dict[int, NDArray]:
+        """(slots, samples) the share of the calls of *stop* that fails, by cause; *callers* None are outside."""
         shares = defaultdict[int, NDArray](lambda: np.zeros(self.times_s.shape))
         if stop.within or stop.edge is not None:
             return shares
-        endpoints = stop.endpoints.for_callers(external=external)
+        endpoints = stop.endpoints.for_callers(external=callers is None)
         epoch = np.searchsorted(endpoints.times_s, self.times_s, side="right") - 1
-        views = [view for _, view in endpoints.views if not view.dropped.all()] or [endpoints]
+        nodes = np.empty(0) if callers is None else callers.endpoints.replicas.node
+        views = [view for side, view in endpoints.views if not view.dropped.all() or np.isin(side.nodes, nodes).any()]
+        views = views or [endpoints]
         for view in views:
             shares[tally.NO_ENDPOINT] += (view.count == 0)[epoch] / len(views)
             for cause, codes in TARGETS.items():

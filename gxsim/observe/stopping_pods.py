@@ -22,22 +22,26 @@ if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
 
 STOPPING, NO_POD_AT_ENTRY, NO_POD_AT_CALLER = "stopping pods", "externalTrafficPolicy", "internalTrafficPolicy"
-KEPT, AFFINITY = "kept connections", "sessionAffinity"
+KEPT, AFFINITY, NOT_READY = "kept connections", "sessionAffinity", "publishNotReadyAddresses"
 ON_THE_WAY_S = 1.0  # chosen: requests are counted by when they were sent, and reach a step up to so much later
 IDLE_SHARE, FEWEST_VISITS = 0.05, 20  # chosen: a pod is idle below this share of the mean, if that is so many visits
 CALLERS = TableSchema(
     "callers",
-    "Requests that fail because callers know late of a pod's end or may use local pods only, and pods that kept "
-    "connections leave idle; absent where there are none. Failures of one kind at one time are shared among causes",
+    "Requests that fail because callers know late of a pod's end, use pods that are not ready or may use local pods "
+    "only, and pods that kept connections leave idle; absent where there are none. Failures of one kind at one time "
+    "are shared among causes",
     (
         Column("step", str, "The Service that is called", "Step"),
-        Column("cause", str, ", ".join([STOPPING, NO_POD_AT_ENTRY, NO_POD_AT_CALLER, KEPT, AFFINITY]), "Cause"),
+        Column(
+            "cause", str, ", ".join([STOPPING, NOT_READY, NO_POD_AT_ENTRY, NO_POD_AT_CALLER, KEPT, AFFINITY]), "Cause"
+        ),
         Column("requests", int, "Requests of users that fail for it", "Requests"),
         Column("requests_percent", float, "Their share of all requests"),
         Column("where", str, "The pods that refuse or are idle, or the nodes that drop requests; with spaces between"),
         Column("delay_s", float, "Until callers know of a pod's end, health checks included; empty: never"),
         Column("pre_stop_s", float, "The shortest preStop sleep of the pods that stop, else of all"),
         Column("grace_s", float, "The shortest grace period of those"),
+        Column("container", str, "The container whose sleep that is, where its pod has several"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
@@ -88,11 +92,13 @@ def _exposures(
         calls = _calls_by_node(len(plan.node_names), grid, entry, callers)
         views = [(side.nodes, view) for side, view in endpoints.views] or [(np.arange(calls.shape[1]), endpoints)]
         cause = STOPPING if code == REFUSED else NO_POD_AT_ENTRY if external else NO_POD_AT_CALLER
+        if code == REFUSED and stop.service is not None and stop.service.publish_not_ready_addresses:
+            cause = NOT_READY
         for nodes, view in views:
             each = calls[:, nodes].sum(axis=1, keepdims=True) / np.maximum(view.count[epoch, None], 1)
             shares, owner = each * (view.target[epoch, :-1] == code), view.owner[epoch]
             if code == REFUSED:
-                is_meant = np.take_along_axis(view.stopping[epoch], owner, axis=1)
+                is_meant = np.take_along_axis(view.stopping[epoch], owner, axis=1) | (cause == NOT_READY)
                 where = owner[is_meant & (shares > 0)]
             else:
                 is_meant = view.dropped[epoch, None]
@@ -151,9 +157,10 @@ def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, where: 
     stop = plan.stops[number]
     replicas = stop.endpoints.replicas
     names = plan.node_names if cause in (NO_POD_AT_ENTRY, NO_POD_AT_CALLER) else replicas.names
-    pods = (replicas.pod[np.isin(replicas.owner, where)] if cause == STOPPING else replicas.pod).tolist()
+    pods = (replicas.pod[np.isin(replicas.owner, where)] if cause in (STOPPING, NOT_READY) else replicas.pod).tolist()
     templates = [state.templates[state.pod_template[pod]] for pod in pods]
-    serving = map(stop.service.container_in, templates) if stop.service is not None else ()
+    serving = [(stop.service.container_in(one), one) for one in templates] if stop.service is not None else []
+    first, its_template = min(serving, key=lambda pair: pair[0].listens_for_s, default=(None, None))
     return {
         "step": stop.name,
         "cause": cause,
@@ -161,8 +168,9 @@ def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, where: 
         "requests_percent": 100 * requests / int(traffic.tally.sent.sum()),
         "where": " ".join(dict.fromkeys(names[place] for place in where)),
         "delay_s": _delay_s(plan, key),
-        "pre_stop_s": min((one.pre_stop_s for one in serving), default=None),
+        "pre_stop_s": first.listens_for_s if first else None,
         "grace_s": min((template.termination_grace_period_s for template in templates), default=None),
+        "container": first.name if first and its_template and len(its_template.containers) > 1 else "",
     }
 
 

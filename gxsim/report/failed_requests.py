@@ -9,12 +9,14 @@ from numpy.typing import NDArray
 from gxsim.dependencies.graph import PATH
 from gxsim.observe.health import FAILING, HEALTH
 from gxsim.observe.request_failures import Failures
+from gxsim.observe.stopping_pods import NO_POD_AT_CALLER
 from gxsim.observe.traffic import FAILURES
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
 from gxsim.report.paths_opening import opening_lines
 from gxsim.report.saturation import capacity_sentences, queue_sentences
 from gxsim.report.scalings import scaling_sentences
+from gxsim.report.serving_containers import serving_sentences
 from gxsim.report.stopping_pods import caller_sentences
 from gxsim.report.words import percent, time_of_day
 from gxsim.study.paths import PathsAnswer
@@ -25,7 +27,9 @@ MOST = 3  # of paths, causes or remedies in the first lines; the tables have all
 LEAST_SHARE = 0.02  # of the failures, for a cause or a remedy to be named there
 MANY_LOST = 0.2  # of the failures
 GRACEFUL = ("node-drain", "pod-kill")
+DROPPED = "dropped"
 AT_STEP = {
+    DROPPED: "nodes of callers have no pod of {}",
     "no_endpoint": "no ready endpoint at {}",
     "refused": "pods of {} refuse connections",
     "no_connection": "pods of {} are out of reach and still endpoints",
@@ -46,7 +50,7 @@ ANYWHERE = {
 
 def first_lines(answer: PathsAnswer) -> list[str]:
     """What stands before the tables of *answer*."""
-    rows = list(answer.tables["request_failures"].rows())
+    rows = _failure_rows(answer)
     later, always = ([row for row in rows if row["from_start"] == is_so] for is_so in (False, True))
     sent = int(answer.traffic.tally.sent.sum())
     lines = [*_of_changes(answer, later, sent)] if later else []
@@ -60,6 +64,7 @@ def first_lines(answer: PathsAnswer) -> list[str]:
     clock_s = answer.case.scenario.clock_s
     lines += scaling_sentences(answer.tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, clock_s)}")
     lines += [*caller_sentences(answer.tables), *cold_caches(answer.tables), *multiplied_calls(answer.tables)]
+    lines += serving_sentences(answer.traffic.plan)
     if not any(stop.station.assumed for stop in answer.traffic.plan.stops):
         lines += capacity_sentences(answer.tables, only_warnings=True)
     else:
@@ -67,6 +72,19 @@ def first_lines(answer: PathsAnswer) -> list[str]:
     if not answer.case.scenario.faults:
         lines += _without_faults(answer)
     return [*lines, *filter(None, _of_graph(answer, {row["path"] for row in rows}))]
+
+
+def _failure_rows(answer: PathsAnswer) -> list[Row]:
+    """The rows of ``request_failures``, with the cause DROPPED where internalTrafficPolicy explains most of them."""
+    rows, callers = list(answer.tables["request_failures"].rows()), answer.tables.get("callers")
+    silent = [row for row in rows if row["cause"] == "no_connection"]
+    dropping = {
+        one["step"]
+        for one in (callers.rows() if callers else ())
+        if one["cause"] == NO_POD_AT_CALLER
+        and 2 * one["requests"] > sum(row["failed"] for row in silent if row["step"] == one["step"])
+    }
+    return [{**row, "cause": DROPPED} if row["step"] in dropping and row in silent else row for row in rows]
 
 
 def _of_changes(answer: PathsAnswer, rows: Sequence[Row], sent: int) -> Iterator[str]:
@@ -155,9 +173,8 @@ def _why(rows: Sequence[Row]) -> str:
 
 def _cause(cause: str, by_step: Counter[str], *, is_certain: bool) -> str:
     names = [name for name, _ in by_step.most_common() if name]
-    text = ANYWHERE.get(cause) or FAILURES[cause]
-    if names and cause in AT_STEP:
-        text = AT_STEP[cause].format(listed(names, 2))
+    is_at_step = names and cause in AT_STEP
+    text = AT_STEP[cause].format(listed(names, 2)) if is_at_step else ANYWHERE.get(cause) or FAILURES[cause]
     doubt = ", if each call looks a name up" if cause == "no_lookup" else ", by inferred calls"
     return f"{text} ({by_step.total():,}{'' if is_certain else doubt})"
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.observe.stopping_pods import AFFINITY, KEPT, NO_POD_AT_CALLER, STOPPING
+from gxsim.observe.stopping_pods import AFFINITY, KEPT, NO_POD_AT_CALLER, NOT_READY, STOPPING
 from gxsim.observe.table import Table
 from gxsim.report.words import counted, duration, listed
 
@@ -26,7 +26,12 @@ def _sentence(row: Row) -> str:
     requests = f"{row['requests']:,} request{'s' if row['requests'] > 1 else ''} ({_percent(row['requests_percent'])})"
     if row["cause"] == STOPPING:
         late = f"pods stop before proxies know, which takes {duration(row['delay_s'])}"
-        return f"{row['step']} refuses {requests}: {late}. {_longer_sleep(row)}"
+        return f"{row['step']} refuses {requests}: {late}. {_longer_sleep(row)}".rstrip()
+    if row["cause"] == NOT_READY:
+        return (
+            f"{row['step']} refuses {requests}: with {NOT_READY} pods are called while they start and until they have "
+            "ended. Remove it; pods that look for each other can have a headless Service of their own with it."
+        )
     nodes = row["where"].split()
     dropped = (
         f"{listed(nodes)} drop{'' if len(nodes) > 1 else 's'} {requests} to {row['step']}: with {row['cause']} Local "
@@ -51,7 +56,8 @@ def _longer_sleep(row: Row) -> str:
     is_long = row["pre_stop_s"] > row["delay_s"]
     grace = f"`terminationGracePeriodSeconds: {int(row['pre_stop_s'] if is_long else sleep_s) + SLEEP_STEP_S}`"
     if not is_long:
-        return f"`preStop: sleep {sleep_s}`{f' with {grace}' if row['grace_s'] <= sleep_s else ''} avoids it."
+        where = f" in container {row['container']}" if row["container"] else ""
+        return f"`preStop: sleep {sleep_s}`{where}{f' with {grace}' if row['grace_s'] <= sleep_s else ''} avoids it."
     if row["grace_s"] > row["delay_s"]:
         return ""
     return f"The grace period of {duration(row['grace_s'])} cuts the preStop sleep short; {grace} avoids it."

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from gxsim.kernels.intervals import runs
 from gxsim.model.cluster import Service
+from gxsim.model.pod import PodTemplate
 from gxsim.model.users import Edge
 from gxsim.nodes.durations import StopSignals
 from gxsim.state import ENDPOINT_READY, ENDPOINT_SERVING, NO_ENDPOINT, ClusterState
@@ -131,6 +132,13 @@ def service_endpoints(
     return replace(routed(inner), outside=None if outer == inner else routed(outer))
 
 
+def stopped_templates(state: ClusterState, replicas: Replicas) -> tuple[PodTemplate, ...]:
+    """The templates of those *replicas* that get SIGTERM in the run."""
+    signals_s = state.records.take(StopSignals).signal_s
+    pods = (pod for pod in replicas.pod.tolist() if pod in signals_s)
+    return tuple(dict.fromkeys(state.templates[state.pod_template[pod]] for pod in pods))
+
+
 def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Slices, Replicas, NDArray]:
     """The pods of *service*, the times of changes, its EndpointSlices, its replicas, and what is behind each pod."""
     state = timeline.state
@@ -162,7 +170,7 @@ def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Sl
 
 
 def _signal_s(state: ClusterState, service: Service, pod: int) -> float:
-    """When the container of *pod* that serves *service* gets SIGTERM; the record has the last container's time.
+    """When the container of *pod* that serves *service* stops to listen; the record has the last SIGTERM.
 
     Each container is stopped by itself, after its own hook (killContainersWithSyncResult in
     pkg/kubelet/kuberuntime/kuberuntime_container.go).
@@ -171,7 +179,7 @@ def _signal_s(state: ClusterState, service: Service, pod: int) -> float:
     if last_s == np.inf:
         return last_s
     template, grace_s = state.templates[state.pod_template[pod]], float(state.pod_grace_s[pod])
-    own_s = service.container_in(template).pre_stop_s
+    own_s = service.container_in(template).listens_for_s
     longest_s = max((container.pre_stop_s for container in template.containers), default=0.0)
     return last_s - (min(longest_s, grace_s) - min(own_s, grace_s))
 

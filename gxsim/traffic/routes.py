@@ -9,6 +9,7 @@ import networkx as nx
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.dependencies.graph import Graph, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.kept_connections import keeps_connections
 from gxsim.dependencies.paths import looks_up
@@ -16,14 +17,16 @@ from gxsim.errors import ScenarioError
 from gxsim.kernels.uptime import Windows
 from gxsim.model.cluster import Service
 from gxsim.model.model import Model
+from gxsim.model.needs import TELEMETRY
 from gxsim.model.node import Node
 from gxsim.model.paths import USER, Call, Path, Station
+from gxsim.model.pod import PodTemplate
 from gxsim.model.users import Edge
 from gxsim.state.degradation import Degradation
 from gxsim.timeline import Timeline
 from gxsim.traffic.call_order import calls_of
 from gxsim.traffic.delays import node_delays, user_delays
-from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints
+from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints, stopped_templates
 from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of
 from gxsim.traffic.partitions import away, node_changes_s
 from gxsim.traffic.pool_sizes import PoolSizes, pool_sizes
@@ -46,7 +49,7 @@ class Stop:
     pod. ``room`` is when replicas took writes, of those that refuse them at some time; none where no path writes.
     ``needs_met`` is when replicas had what they need to answer, of those that lack it at some time. ``pool_sizes`` is
     set for a pool whose database accepts too few connections at some time. Callers know of changes to the endpoints of
-    its ``service`` after ``delay_s``.
+    its ``service`` after ``delay_s``; ``stopped`` are the templates of its pods that get SIGTERM.
     """
 
     name: str
@@ -60,6 +63,7 @@ class Stop:
     within: bool = False
     service: Service | None = None
     delay_s: float = 0.0
+    stopped: tuple[PodTemplate, ...] = ()
     pool_sizes: PoolSizes | None = None
 
     def name_of(self, replica: int) -> str:
@@ -263,6 +267,7 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         endpoints = edge_endpoints(timeline, edge)
         return Stop(name=name, station=station, endpoints=endpoints, edge=edge, column=column, cores=None, room={})
     service = next(service for service in state.cluster.services if f"{service.namespace}/{service.name}" == name)
+    service = _with_called_ports(service, health.graph)
     delay_s = model.callers.delay_s(station, headless=service.headless)
     endpoints = service_endpoints(
         timeline,
@@ -289,7 +294,16 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         needs_met=needs_met_of(health, endpoints.replicas),
         service=service,
         delay_s=delay_s,
+        stopped=stopped_templates(state, endpoints.replicas),
     )
+
+
+def _with_called_ports(service: Service, graph: Graph) -> Service:
+    """*service* with the ports that its callers name in their settings, beside those of its routes."""
+    vertex = service_vertex(service.key)
+    needs = (need for caller in graph.needed_by(vertex) for need in graph.needs(caller) if need.target == vertex)
+    ports = [need.port for need in needs if need.port and need.kind != TELEMETRY]
+    return dataclasses.replace(service, called_ports=(*service.called_ports, *ports)) if ports else service
 
 
 def _with_connections(station: Station, endpoints: Endpoints) -> Station:

@@ -48,7 +48,7 @@ ASSUMPTIONS = (
     "Work that a pod had when it stopped is lost, and so is what others had asked of it meanwhile.",
     "Callers know of an endpoint's start and end 1 s after the control plane, those of a headless Service 5 s, unless "
     "the model states `callers` or a station's `endpointDelay`. A pod refuses new connections from SIGTERM on, after "
-    "the preStop sleep of the container with the Service's first port, unless its station has `acceptsWhileStopping`.",
+    "the preStop sleep of the container with the port that is called, unless its station has `acceptsWhileStopping`.",
     "Calls of users and edges follow externalTrafficPolicy, those of pods internalTrafficPolicy; an `upstream` follows "
     "neither. A load balancer sends all users of a node that fails its checks to the nearest one that passes.",
     "A dead pod on a node that lives refuses connections at once; on a node out of reach they time out, and a pod that "
