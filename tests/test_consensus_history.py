@@ -16,7 +16,7 @@ from gxsim.consensus.subsets import member_subsets, node_subsets
 from gxsim.consensus.voter import Role
 from gxsim.engine.raft_groups import RaftGroup, leader_history
 from gxsim.errors import InvariantError, ScenarioError
-from gxsim.fabric.leader_terms import reigns_of
+from gxsim.fabric.leader_terms import leader_terms_of
 from gxsim.model.model import ConsensusGroup
 from gxsim.observe.consensus import leader_table, write_gaps
 from gxsim.rng import Streams
@@ -111,8 +111,8 @@ def test_a_group_that_starts_without_a_majority_has_no_leader() -> None:
     history = played([(0.0, "10100")])
     assert not history.writable.any()
     assert (history.leader == -1).all()
-    reigns = reigns_of(history)
-    assert (reigns.from_s == np.inf).all()
+    leader_terms = leader_terms_of(history)
+    assert (leader_terms.from_s == np.inf).all()
 
 
 def test_solo_ordering_is_lost_with_its_node() -> None:
@@ -120,17 +120,17 @@ def test_solo_ordering_is_lost_with_its_node() -> None:
     (gap,) = write_gaps([solo], DAY_S).rows()
     assert (gap["from_s"], gap["to_s"]) == (100.0, 200.0)
     assert solo.commit_s[0] == pytest.approx(0.002)
-    reigns = reigns_of(solo)
-    assert reigns.to_s.tolist() == [100.0, np.inf]
+    leader_terms = leader_terms_of(solo)
+    assert leader_terms.to_s.tolist() == [100.0, np.inf]
 
 
-def test_reigns_are_noticed_after_they_end() -> None:
+def test_terms_are_noticed_after_they_end() -> None:
     leader = int(played([(0.0, "11111")]).leader[0])
     without = "".join("0" if i == leader else "1" for i in range(5))
-    reigns = reigns_of(played([(0.0, "11111"), (3600.0, without)]))
-    assert reigns.from_s[0] == -np.inf
-    assert reigns.to_s[0] == 3600.0
-    assert 3600.5 < reigns.noticed_s[0] < reigns.from_s[1] < 3602.5
+    leader_terms = leader_terms_of(played([(0.0, "11111"), (3600.0, without)]))
+    assert leader_terms.from_s[0] == -np.inf
+    assert leader_terms.to_s[0] == 3600.0
+    assert 3600.5 < leader_terms.noticed_s[0] < leader_terms.from_s[1] < 3602.5
 
 
 def test_a_leap_is_what_the_heartbeats_would_have_done() -> None:

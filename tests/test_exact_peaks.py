@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from gxsim.fabric.backlog import IDLE, STALLED
 from gxsim.fabric.channel import Channel, poisson
-from gxsim.fabric.leader_terms import Reigns
+from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.pipeline import passages
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.tables import client_table, ledger_history, pause_table
@@ -99,7 +99,7 @@ def test_the_lag_of_a_projector_that_stays_away_is_its_age_at_the_horizon() -> N
 
 
 TROUBLE = {
-    "reigns": Reigns.of([(-np.inf, 200.0, 205.0), (212.0, np.inf, np.inf)], 0.004),
+    "leader_terms": LeaderTerms.of([(-np.inf, 200.0, 205.0), (212.0, np.inf, np.inf)], 0.004),
     "peers": {"far": away(250, 470), "near": away(610, 650)},
     "projector": away(20, 45),
 }

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gxsim.fabric.channel import Channel, Passage, poisson
-from gxsim.fabric.leader_terms import Reigns
+from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peers import Peers
 from gxsim.fabric.pipeline import passages
 from gxsim.fabric.saturation import saturation_point, saturation_sweep
@@ -28,7 +28,7 @@ LEDGER = Ledger(
     source="test",
 )
 LOST_S, NOTICED_S, BACK_S = 300.85, 305.6, 306.1
-ELECTION = Reigns.of([(-np.inf, LOST_S, NOTICED_S), (BACK_S, np.inf, np.inf)], 0.004)
+ELECTION = LeaderTerms.of([(-np.inf, LOST_S, NOTICED_S), (BACK_S, np.inf, np.inf)], 0.004)
 
 
 def run(channel: Channel, rate: float, horizon_s: float, chunk: int = 500_000) -> Passage:
@@ -67,7 +67,7 @@ def test_a_transaction_waits_for_the_poll_and_for_its_block() -> None:
 def test_chunks_do_not_show() -> None:
     """The batch timeout is no multiple of the poll: else arrivals meet the timer's instant, and rounding decides."""
     ledger = replace(LEDGER, batch_timeout_s=0.983)
-    channel = Channel(ledger=ledger, reigns=ELECTION, projector=np.array([[-np.inf, 100.0], [200.0, np.inf]]))
+    channel = Channel(ledger=ledger, leader_terms=ELECTION, projector=np.array([[-np.inf, 100.0], [200.0, np.inf]]))
     whole, pieces = run(channel, 40, 700), run(channel, 40, 700, chunk=997)
     np.testing.assert_allclose(whole.block_s, pieces.block_s)
     np.testing.assert_array_equal(whole.block_transactions, pieces.block_transactions)
@@ -79,7 +79,7 @@ def test_chunks_do_not_show() -> None:
 
 def test_acknowledged_but_not_ordered_is_lost_and_submitted_again() -> None:
     """What stood in the dead leader's batch comes back after the commit time-out, nothing else does."""
-    passed = run(Channel(ledger=LEDGER, reigns=ELECTION), 40, 700)
+    passed = run(Channel(ledger=LEDGER, leader_terms=ELECTION), 40, 700)
     again = passed.attempts > 1
     assert 1 <= again.sum() <= 45
     assert (passed.created_s[again] < LOST_S).all()
@@ -90,7 +90,7 @@ def test_acknowledged_but_not_ordered_is_lost_and_submitted_again() -> None:
 
 def test_a_submission_in_the_hole_waits_for_the_forwarding_timeout() -> None:
     """Sent while the followers still believe: 7 s; sent when they know better: tried until there is a leader."""
-    passed = run(Channel(ledger=LEDGER, reigns=ELECTION), 40, 700)
+    passed = run(Channel(ledger=LEDGER, leader_terms=ELECTION), 40, 700)
     hole = (passed.created_s > LOST_S) & (passed.created_s < NOTICED_S - 0.2)
     assert (passed.acknowledged_s[hole] - passed.created_s[hole]).min() > 7.0
     after = (passed.created_s > NOTICED_S) & (passed.created_s < BACK_S)
@@ -101,9 +101,11 @@ def test_a_submission_in_the_hole_waits_for_the_forwarding_timeout() -> None:
 
 def test_lost_quorum_fills_the_outbox_and_its_return_empties_it() -> None:
     """Peers ask for blocks again within seconds here, so that only the outbox is told of."""
-    reigns = Reigns.of([(-np.inf, 600.0, 602.0), (1800.0, np.inf, np.inf)], 0.004)
+    leader_terms = LeaderTerms.of([(-np.inf, 600.0, 602.0), (1800.0, np.inf, np.inf)], 0.004)
     ledger = replace(LEDGER, patience=LedgerPatience(reconnect_cap_s=5.0))
-    series = ledger_series(Channel(ledger=ledger, reigns=reigns), poisson(40, 3600, np.random.default_rng(1)), 3600)
+    series = ledger_series(
+        Channel(ledger=ledger, leader_terms=leader_terms), poisson(40, 3600, np.random.default_rng(1)), 3600
+    )
     minute = {int(t): i for i, t in enumerate(series.time_s)}
     assert series.outbox[minute[600]] < 100
     assert series.outbox[minute[1800]] == pytest.approx(40 * 1200, rel=0.03)
@@ -117,8 +119,8 @@ def test_lost_quorum_fills_the_outbox_and_its_return_empties_it() -> None:
 def test_a_peer_that_was_refused_for_long_asks_again_late() -> None:
     """100 ms, then a fifth more each time, at most an hour: refused for six hours, it comes up to an hour too late."""
     lost_s, back_s = 600.0, 600.0 + 6 * 3600
-    reigns = Reigns.of([(-np.inf, lost_s, lost_s), (back_s, np.inf, np.inf)], 0.004)
-    channel = Channel(ledger=LEDGER, reigns=reigns)
+    leader_terms = LeaderTerms.of([(-np.inf, lost_s, lost_s), (back_s, np.inf, np.inf)], 0.004)
+    channel = Channel(ledger=LEDGER, leader_terms=leader_terms)
     pauses = np.minimum(0.1 * 1.2 ** np.arange(100), 3600.0)
     tries_s = lost_s + np.cumsum(pauses)
     again_s = tries_s[tries_s >= back_s][0]
@@ -209,7 +211,7 @@ def test_blocks_that_take_long_to_agree_on_saturate_consensus() -> None:
 def test_a_group_that_commits_slowly_saturates_with_its_blocks_in_flight() -> None:
     """Five blocks of 20 in half a second."""
     ledger = replace(LEDGER, max_message_count=20)
-    channel = Channel(ledger=ledger, reigns=Reigns.unbroken(0.5))
+    channel = Channel(ledger=ledger, leader_terms=LeaderTerms.unbroken(0.5))
     point = saturation_point(saturation_sweep(channel), "mainnet")
     assert point is not None
     assert point[1] == pytest.approx(20 * ledger.max_inflight_blocks / 0.5, rel=0.04)

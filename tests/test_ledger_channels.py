@@ -49,7 +49,7 @@ def test_legs_are_the_delays_between_the_nodes_of_their_ends(lost: Result) -> No
     projectors = np.flatnonzero(np.array(names) & np.array(space) & serving)
     expected_s = delays_s[node[peer], node[projectors]].mean()
     hop_s = found.ledger.costs.hop_s
-    assert found.leg_s("event", np.array([10.0]))[0] == pytest.approx(expected_s + hop_s)
+    assert found.delay_s("event", np.array([10.0]))[0] == pytest.approx(expected_s + hop_s)
 
 
 def test_orderers_that_vanish_with_their_node_do_not_close_their_streams(lost: Result) -> None:
@@ -105,8 +105,8 @@ def test_a_leader_that_is_cut_off_still_takes_what_clients_beside_it_send() -> N
     fault = replace(fault, selector=replace(fault.selector, nodes=("srv1089624",)), target=None)
     scenario = replace(case.scenario, faults=(fault,), horizon_s=600.0, expect=(), data_plane=())
     found = channel(simulate(replace(case, scenario=scenario)))
-    times_s, share = found.stray
+    times_s, share = found.sent_to_old_leader
     taken = np.flatnonzero(share)
     assert set(share[taken]) == {0.5}
-    assert times_s[taken[0]] == found.reigns.to_s[0] == 300.0
+    assert times_s[taken[0]] == found.leader_terms.to_s[0] == 300.0
     assert 301.0 <= times_s[taken[-1] + 1] <= 302.0, "one to two election timeouts of 1 s"

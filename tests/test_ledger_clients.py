@@ -12,7 +12,7 @@ import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.fabric.broadcast import PersistentStreams
 from gxsim.fabric.channel import Channel, Passage, poisson
-from gxsim.fabric.leader_terms import Reigns
+from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.pipeline import passages
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.tables import client_table, ledger_table
@@ -24,7 +24,7 @@ from tests.reference import ledger as reference
 
 ROOT = Path(__file__).parent.parent
 LOST_S, NOTICED_S, BACK_S = 300.85, 305.6, 306.1
-ELECTION = Reigns.of([(-np.inf, LOST_S, NOTICED_S), (BACK_S, np.inf, np.inf)], 0.004)
+ELECTION = LeaderTerms.of([(-np.inf, LOST_S, NOTICED_S), (BACK_S, np.inf, np.inf)], 0.004)
 LEDGER = Ledger(
     name="mainnet",
     endorsers={"org1": ("peer",), "org2": ("other",)},
@@ -61,11 +61,11 @@ def test_a_persistent_stream_is_served_as_a_loop_would(
     gap_s: list, lost_s: float, hidden_s: float, more_s: float
 ) -> None:
     sent_s, noticed_s = np.cumsum(gap_s), lost_s + hidden_s
-    reigns = Reigns.of([(-np.inf, lost_s, noticed_s), (noticed_s + more_s, np.inf, np.inf)], 0.0)
-    whole = PersistentStreams(1, reigns, LedgerPatience())
+    leader_terms = LeaderTerms.of([(-np.inf, lost_s, noticed_s), (noticed_s + more_s, np.inf, np.inf)], 0.0)
+    whole = PersistentStreams(1, leader_terms, LedgerPatience())
     expected = reference.persistent(sent_s.tolist(), lost_s, noticed_s, noticed_s + more_s)
     np.testing.assert_allclose(whole.taken_s(sent_s), expected)
-    pieces = PersistentStreams(1, reigns, LedgerPatience())
+    pieces = PersistentStreams(1, leader_terms, LedgerPatience())
     split = [pieces.taken_s(part) for part in np.array_split(sent_s, 3)]
     np.testing.assert_allclose(np.concatenate(split), expected)
 
@@ -74,7 +74,7 @@ def test_a_persistent_stream_is_held_up_although_somebody_leads() -> None:
     """Seven seconds from the first transaction that met the lost leader; a fresh stream gets through before that."""
     first_s = {}
     for broadcast in ("gateway", "persistent"):
-        parts = passed(Channel(ledger=replace(LEDGER, broadcast=broadcast), reigns=ELECTION), 40, 600)
+        parts = passed(Channel(ledger=replace(LEDGER, broadcast=broadcast), leader_terms=ELECTION), 40, 600)
         block_s = column(parts, "block_s")
         first_s[broadcast] = block_s[block_s > BACK_S].min()
     assert BACK_S < first_s["gateway"] - 0.983 < BACK_S + 0.2
@@ -83,7 +83,7 @@ def test_a_persistent_stream_is_held_up_although_somebody_leads() -> None:
 
 @pytest.mark.parametrize("broadcast", ["gateway", "persistent"])
 def test_nothing_is_lost_for_good_at_a_leader_change(broadcast: str) -> None:
-    parts = passed(Channel(ledger=replace(LEDGER, broadcast=broadcast), reigns=ELECTION), 40, 700)
+    parts = passed(Channel(ledger=replace(LEDGER, broadcast=broadcast), leader_terms=ELECTION), 40, 700)
     created_s = np.concatenate(list(poisson(40, 700, np.random.default_rng(7))))
     through_s = column(parts, "created_s")
     assert len(np.unique(through_s)) == len(through_s)
@@ -94,8 +94,8 @@ def test_nothing_is_lost_for_good_at_a_leader_change(broadcast: str) -> None:
 
 def test_what_a_leader_without_a_majority_acknowledges_is_lost_and_sent_again() -> None:
     """Two of five orderers follow it for ten seconds: two in five of 400 submissions, each sent again later."""
-    stray = (np.array([0.0, 100.0, 110.0]), np.array([0.0, 0.4, 0.0]))
-    parts = passed(Channel(ledger=LEDGER, stray=stray), 40, 300)
+    sent_to_old_leader = (np.array([0.0, 100.0, 110.0]), np.array([0.0, 0.4, 0.0]))
+    parts = passed(Channel(ledger=LEDGER, sent_to_old_leader=sent_to_old_leader), 40, 300)
     again = column(parts, "attempts") > 1
     assert sum(part.lost for part in parts) == again.sum() == pytest.approx(160, abs=40)
     assert len(np.unique(column(parts, "created_s"))) == len(column(parts, "created_s"))
@@ -126,7 +126,7 @@ def test_a_command_endorsed_anew_may_happen_twice() -> None:
 
 
 def test_chunks_do_not_show_where_clients_are_impatient() -> None:
-    channel = Channel(ledger=replace(LEDGER, resubmission="anew"), reigns=ELECTION, open=CUT)
+    channel = Channel(ledger=replace(LEDGER, resubmission="anew"), leader_terms=ELECTION, open=CUT)
     whole, pieces = passed(channel, 40, 800), passed(channel, 40, 800, chunk=499)
     for name in ("created_s", "committed_s", "attempts", "again"):
         np.testing.assert_allclose(np.sort(column(whole, name)), np.sort(column(pieces, name)))

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from gxsim.fabric.channel import Channel, poisson
 from gxsim.fabric.delivery import Orderer, elected, fetched, passed_on, pulling, streams
-from gxsim.fabric.leader_terms import Reigns
+from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peers import Peers
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.tables import peer_history, peer_table
@@ -167,11 +167,13 @@ def test_a_majority_of_three_does_without_one() -> None:
     assert series.committed[61:90].min() > 0
 
 
-def test_commits_follow_delays_that_change_within_a_reign() -> None:
+def test_commits_follow_delays_that_change_within_a_term() -> None:
     """One leader throughout; from 600 to 900 s its followers are 200 ms further away."""
     steps = {"commit_from_s": np.array([-np.inf, 600.0, 900.0]), "commit_s": np.array([0.004, 0.204, 0.004])}
-    reigns = replace(Reigns.unbroken(0.004), **steps)
-    points = watched(Channel(ledger=LEDGER, reigns=reigns), rate=200.0).curves["submitted_to_committed", 0.5]
+    leader_terms = replace(LeaderTerms.unbroken(0.004), **steps)
+    points = watched(Channel(ledger=LEDGER, leader_terms=leader_terms), rate=200.0).curves[
+        "submitted_to_committed", 0.5
+    ]
     near, far = np.median(points[20:58]), np.median(points[62:88])
     assert far - near == pytest.approx(0.2, abs=0.02)
     assert np.median(points[95:]) == pytest.approx(near, abs=0.02)
@@ -181,7 +183,7 @@ def test_legs_of_the_network_add_up() -> None:
     """Endorsement there and back, to an orderer, to the leader, to the peer, to the projector: 50 ms each."""
     legs = {f"endorse/{org}": (np.zeros(1), np.array([0.05])) for org in PEERS}
     legs |= {name: (np.zeros(1), np.array([0.05])) for name in ("submit", "forward", "deliver/peer0-org1", "event")}
-    near, far = watched(Channel(ledger=LEDGER)), watched(Channel(ledger=LEDGER, legs=legs))
+    near, far = watched(Channel(ledger=LEDGER)), watched(Channel(ledger=LEDGER, delays=legs))
     waits = [one.curves["committed_to_projected", 0.5] for one in (near, far)]
     assert np.nanmedian(waits[1]) - np.nanmedian(waits[0]) == pytest.approx(0.05, abs=0.002)
     waits = [one.curves["submitted_to_committed", 0.5] for one in (near, far)]

@@ -17,8 +17,6 @@ READ = (
 )
 # What still has them, by the beginning of the path; each change of such a part takes it off this list.
 STILL = (
-    "gxsim/fabric/",
-    "gxsim/recordings/fabric_kills.py",  # uses a class of fabric/
     "gxsim/observe/incident",
     "docs/tables.md",  # the declarations of observe/incident
 )

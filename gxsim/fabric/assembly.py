@@ -9,8 +9,8 @@ from gxsim.dependencies.health import Health
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.commands import writing_paths
 from gxsim.fabric.delivery import Orderer
-from gxsim.fabric.leader_terms import reigns_of
-from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, distances, strays
+from gxsim.fabric.leader_terms import leader_terms_of
+from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays, sent_to_old_leader
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either, windows_of
 from gxsim.model.ledger import Ledger
 from gxsim.timeline import Timeline
@@ -26,10 +26,10 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
     pods[SUBMITTER] = _pods(health.graph.workloads_named(ledger.submitter), health)
     pods[PROJECTOR] = _pods(health.graph.workloads_named(ledger.projector), health)
     inside = {party: mask for party, mask in pods.items() if mask.any()}
-    found = distances(ledger, history, inside, timeline, delays_s)
+    found = network_delays(ledger, history, inside, timeline, delays_s)
     return Channel(
         ledger=ledger,
-        reigns=reigns_of(history),
+        leader_terms=leader_terms_of(history),
         orderers=orderers_of(history, timeline),
         outbox=_takes_writes(ledger.outbox, health),
         submitter=_workload_works(ledger.submitter, health),
@@ -40,9 +40,9 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
         },
         vanished_s={peer: _vanished_s(pods[peer], timeline) for peer in ledger.peers},
         projector=_workload_works(ledger.projector, health),
-        legs=found.legs,
+        delays=found.delays,
         open=found.open,
-        stray=strays(history, pods[SUBMITTER], timeline),
+        sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
     )
 
 

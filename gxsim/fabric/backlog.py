@@ -1,6 +1,6 @@
 """What waits in a channel, followed command by command and block by block: its peaks, its pauses and its recovery.
 
-The pipeline tells times span by span, some far ahead. Each class here holds them until all earlier ones are known, and
+The pipeline yields times span by span, some far ahead. Each class here holds them until all earlier ones are known, and
 then keeps its result only, so that memory follows the backlog and not the length of the run.
 """
 
@@ -29,7 +29,7 @@ def usual_wait_s(channel: Channel) -> float:
 
 
 class Upcoming:
-    """Times before *horizon_s* that are told in any order and taken in order."""
+    """Times before *horizon_s* that are added in any order and taken in order."""
 
     def __init__(self, horizon_s: float):
         self.horizon_s, self.times_s = horizon_s, np.empty(0)

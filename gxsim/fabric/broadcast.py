@@ -3,28 +3,30 @@
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.leader_terms import Reigns
+from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.kernels.uptime import within
 from gxsim.model.ledger import LedgerPatience
 
-TAKEN, FORWARDED, REFUSED = range(3)  # by a leader; to a lost one, for as long as nobody notices; for want of one
+TAKEN, FORWARDED, REFUSED = range(3)  # by a leader; to a lost one, until its loss is noticed; for want of one
 
 
-def answers(sent_s: NDArray, reigns: Reigns) -> NDArray:
+def answers(sent_s: NDArray, leader_terms: LeaderTerms) -> NDArray:
     """(transactions,) TAKEN, FORWARDED or REFUSED, by when each is sent."""
-    return np.where(reigns.reached(sent_s), TAKEN, np.where(within(sent_s, reigns.orphaned), FORWARDED, REFUSED))
+    return np.where(
+        leader_terms.reached(sent_s), TAKEN, np.where(within(sent_s, leader_terms.orphaned), FORWARDED, REFUSED)
+    )
 
 
-def taken_s(sent_s: NDArray, reigns: Reigns, patience: LedgerPatience) -> NDArray:
+def taken_s(sent_s: NDArray, leader_terms: LeaderTerms, patience: LedgerPatience) -> NDArray:
     """(transactions,) when a leader takes what is sent on a stream of its own; inf when there is none any more.
 
     A follower that still believes in a lost leader forwards to it and answers after its time-out; one that knows better
-    refuses at once, and the client tries again until somebody leads.
+    refuses at once, and the client tries again until there is a leader.
     """
-    answer = answers(sent_s, reigns)
+    answer = answers(sent_s, leader_terms)
     if (answer == TAKEN).all():
         return sent_s
-    following = reigns.following(sent_s)
+    following = leader_terms.following(sent_s)
     again_s = sent_s + np.where(answer == FORWARDED, patience.forward_timeout_s, 0.0)
     with np.errstate(invalid="ignore"):
         tries = np.maximum(np.ceil((following - again_s) / patience.retry_s), 0)
@@ -38,8 +40,8 @@ class PersistentStreams:
     ``held_s`` (streams,) is until when each waits for the answer to a message that was forwarded to a lost leader.
     """
 
-    def __init__(self, streams: int, reigns: Reigns, patience: LedgerPatience):
-        self.reigns, self.patience = reigns, patience
+    def __init__(self, streams: int, leader_terms: LeaderTerms, patience: LedgerPatience):
+        self.leader_terms, self.patience = leader_terms, patience
         self.held_s = np.full(streams, -np.inf)
         self.sent = 0  # messages so far; streams take turns
 
@@ -52,12 +54,12 @@ class PersistentStreams:
         stream = self.turns(len(sent_s))
         self.sent += len(sent_s)
         waiting_s = np.maximum(sent_s, self.held_s[stream])
-        for orphaned in self.reigns.orphaned:
+        for orphaned in self.leader_terms.orphaned:
             if len(sent_s) and sent_s.min() < orphaned[1] and waiting_s.max() >= orphaned[0]:
                 for one in range(len(self.held_s)):
                     mine = np.flatnonzero(stream == one)
                     waiting_s[mine] = self._held(one, waiting_s[mine], orphaned)
-        return taken_s(waiting_s, self.reigns, self.patience)
+        return taken_s(waiting_s, self.leader_terms, self.patience)
 
     def _held(self, stream: int, waiting_s: NDArray, orphaned: NDArray) -> NDArray:
         """When each message of *stream* is sent, or sent again: one that is forwarded in vain holds up all after it."""

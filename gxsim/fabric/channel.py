@@ -7,14 +7,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.delivery import Orderer
-from gxsim.fabric.leader_terms import Reigns
+from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.kernels.batching import Cutting
 from gxsim.kernels.intervals import at
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either
 from gxsim.model.ledger import Ledger
 
 COMMIT_S = {"goleveldb": 1 / 372, "CouchDB": 1 / 194}  # Caliper on Fabric 1.4.0, 100-byte assets
-Leg = tuple[NDArray, NDArray]  # (changes,) times, and one-way delays from each on
+Steps = tuple[NDArray, NDArray]  # (changes,) times, and one-way delays from each on
 # The stages of a transaction: each ends at one of its times, and begins at the one before.
 STAGES = {
     "outbox": "taken_s",
@@ -35,15 +35,15 @@ class Channel:
 
     ``outbox`` is when the database of the commands can be read and written. ``peers`` says by Service when a peer
     answers and can write; one that is not listed always does. ``vanished_s`` says by Service when one went away with
-    its node, so that no connection was closed. ``legs`` has
+    its node, so that no connection was closed. ``delays`` has
     one-way delays of the network by name (``endorse/ORGANISATION``, ``submit``, ``forward``, ``deliver/PEER``,
-    ``event``) and ``open`` when a message gets through; a leg that is not listed has no delay and is always open.
-    ``stray`` (changes,) are times, and which share of submissions from each on is acknowledged by a leader that is cut
-    off from the majority, so that nobody ever orders them.
+    ``event``) and ``open`` when a message gets through; a way that is not listed has no delay and is always open.
+    ``sent_to_old_leader`` (changes,) are times, and which share of submissions from each on is acknowledged by a leader
+    that is cut off from the majority, so that they are never ordered.
     """
 
     ledger: Ledger
-    reigns: Reigns = field(default_factory=lambda: Reigns.unbroken(0.004))
+    leader_terms: LeaderTerms = field(default_factory=lambda: LeaderTerms.unbroken(0.004))
     orderers: tuple[Orderer, ...] = field(default_factory=lambda: (Orderer.always(),))
     outbox: Windows = field(default_factory=lambda: ALWAYS)
     submitter: Windows = field(default_factory=lambda: ALWAYS)
@@ -51,17 +51,17 @@ class Channel:
     peers: Mapping[str, Windows] = field(default_factory=dict)
     vanished_s: Mapping[str, NDArray] = field(default_factory=dict)
     projector: Windows = field(default_factory=lambda: ALWAYS)
-    legs: Mapping[str, Leg] = field(default_factory=dict)
+    delays: Mapping[str, Steps] = field(default_factory=dict)
     open: Mapping[str, Windows] = field(default_factory=dict)
-    stray: Leg = field(default_factory=lambda: (np.zeros(1), np.zeros(1)))
+    sent_to_old_leader: Steps = field(default_factory=lambda: (np.zeros(1), np.zeros(1)))
 
-    def leg_s(self, name: str, at_s: NDArray) -> NDArray:
-        """One way of a message that leaves at *at_s*, by the leg: what every hop costs, and the network's delay."""
+    def delay_s(self, name: str, at_s: NDArray) -> NDArray:
+        """One way of a message that leaves at *at_s*, by its way: what every hop costs, and the network's delay."""
         hop_s = np.full(len(at_s), self.ledger.costs.hop_s)
-        return hop_s + at(*self.legs[name], at_s) if name in self.legs else hop_s
+        return hop_s + at(*self.delays[name], at_s) if name in self.delays else hop_s
 
     def reach(self, name: str) -> Windows:
-        """When messages get through on a leg."""
+        """When messages get through on a way."""
         return self.open.get(name, ALWAYS)
 
     @property
@@ -105,8 +105,8 @@ class Channel:
             max_inflight_blocks=ledger.max_inflight_blocks,
             write_s=ledger.costs.write_s,
             write_s_per_byte=1 / ledger.costs.write_rate_bytes,
-            commit_s=tuple(self.reigns.commit_s.tolist()),
-            commit_from_s=tuple(self.reigns.commit_from_s.tolist()),
+            commit_s=tuple(self.leader_terms.commit_s.tolist()),
+            commit_from_s=tuple(self.leader_terms.commit_from_s.tolist()),
         )
 
 

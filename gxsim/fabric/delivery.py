@@ -41,18 +41,18 @@ def elected(peers: Sequence[str], up: Mapping[str, Windows], patience: LedgerPat
     """By peer of one organisation: when it leads. A dead leader is missed first, then the next one up takes over."""
     takes_s = patience.leader_alive_s + patience.leader_election_s
     edges = sorted({float(start) for peer in peers for start in up[peer][:, 0]})
-    reigns: dict[str, list[tuple[float, float]]] = {peer: [] for peer in peers}
+    leader_terms: dict[str, list[tuple[float, float]]] = {peer: [] for peer in peers}
     now_s = edges[0] if edges else np.inf
     while now_s < np.inf:
         leader = next((peer for peer in peers if within(np.array([now_s]), up[peer])[0]), None)
-        if leader is None:  # nobody is there; the next to come back waits as long before it leads
+        if leader is None:  # no peer is up; the next to come back waits as long before it leads
             later = [start for start in edges if start > now_s]
             now_s = later[0] + takes_s if later else np.inf
             continue
         end_s = _end(up[leader], now_s)
-        reigns[leader].append((now_s, end_s))
+        leader_terms[leader].append((now_s, end_s))
         now_s = end_s + takes_s
-    return {peer: np.array(rows, float).reshape(-1, 2) for peer, rows in reigns.items()}
+    return {peer: np.array(rows, float).reshape(-1, 2) for peer, rows in leader_terms.items()}
 
 
 def streams(
@@ -104,7 +104,7 @@ def _end(windows: Windows, time_s: float) -> float:
 
 
 def passed_on(received_s: Sequence[NDArray], up: Sequence[Windows], to: Windows, delay_s: float) -> NDArray:
-    """(blocks,) when the first of several peers that were up hands each block on to one that is up; inf if nobody."""
+    """(blocks,) when the first of several peers that were up hands each block on to one that is up; inf if none."""
     best_s = np.full(len(received_s[0]), np.inf)
     for times_s, windows in zip(received_s, up, strict=True):
         there_s = times_s + delay_s

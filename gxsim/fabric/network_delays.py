@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.consensus.history import LeaderHistory
-from gxsim.fabric.channel import Leg
+from gxsim.fabric.channel import Steps
 from gxsim.kernels.intervals import at
 from gxsim.kernels.uptime import Windows, windows_of
 from gxsim.model.ledger import Ledger
@@ -19,20 +19,20 @@ ORDERERS, LEADER, SUBMITTER, PROJECTOR = "orderers", "leader", "submitter", "pro
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Distances:
-    """Legs by name, and when a message gets through on each; what is not there is outside the cluster, and near."""
+class NetworkDelays:
+    """Delays by name, and when a message gets through on each; what is not there is outside the cluster, and near."""
 
-    legs: Mapping[str, Leg]
+    delays: Mapping[str, Steps]
     open: Mapping[str, Windows]
 
 
-def distances(
+def network_delays(
     ledger: Ledger,
     history: LeaderHistory,
     pods: Mapping[str, NDArray],  # masks (pods,) of the submitter, the projector and each peer
     timeline: Timeline,
     delays_s: NDArray,  # (nodes, nodes), one way
-) -> Distances:
+) -> NetworkDelays:
     """The mean one-way delays between parties of a channel that are there, whenever one moves or a link changes."""
     ways = {f"endorse/{org}": (SUBMITTER, *peers) for org, peers in ledger.endorsers.items()}
     ways |= {"submit": (SUBMITTER, ORDERERS), "forward": (ORDERERS, LEADER), "event": (ledger.event_peer, PROJECTOR)}
@@ -54,8 +54,8 @@ def distances(
                 found[way, number] = _between(last[one], far, time_s, timeline, delays_s)
             elif one not in pods or not any(party in pods for party in others):
                 found[way, number] = 0.0
-    return Distances(
-        legs={name: (times_s, np.where(np.isfinite(row), row, 0.0)) for name, row in zip(ways, found, strict=True)},
+    return NetworkDelays(
+        delays={name: (times_s, np.where(np.isfinite(row), row, 0.0)) for name, row in zip(ways, found, strict=True)},
         open={name: windows_of(times_s, np.isfinite(row)) for name, row in zip(ways, found, strict=True)},
     )
 
@@ -85,7 +85,7 @@ def _between(
     return float(delay_s[passes].mean()) if passes.any() else np.inf
 
 
-def strays(history: LeaderHistory, submitter: NDArray, timeline: Timeline) -> Leg:
+def sent_to_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Timeline) -> Steps:
     """(changes,) times, and which share of submissions meets a leader without a majority.
 
     That is one which was cut off and has not noticed: it acknowledges what it will never order. Each *submitter* (mask
@@ -95,10 +95,12 @@ def strays(history: LeaderHistory, submitter: NDArray, timeline: Timeline) -> Le
     times_s = np.unique(np.concatenate([[0.0], history.times_s, change_times(timeline.degradations)]))
     if not any(one.severs for one in timeline.degradations):
         return times_s[:1], np.zeros(1)
-    return times_s, np.array([_stray(history, submitter, timeline, time_s) for time_s in times_s.tolist()])
+    return times_s, np.array(
+        [_share_of_old_leader(history, submitter, timeline, time_s) for time_s in times_s.tolist()]
+    )
 
 
-def _stray(history: LeaderHistory, submitter: NDArray, timeline: Timeline, time_s: float) -> float:
+def _share_of_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Timeline, time_s: float) -> float:
     members = history.members
     change = max(int(np.searchsorted(members.times_s, time_s, side="right")) - 1, 0)
     up = np.flatnonzero(members.running[change] & (members.node[change] >= 0))
@@ -114,7 +116,7 @@ def _stray(history: LeaderHistory, submitter: NDArray, timeline: Timeline, time_
     passes = links_at(timeline.degradations, time_s, ends, pods).passes
     both = passes & passes.T
     follow = both[: len(up), int(np.flatnonzero(up == leader)[0])]
-    if 2 * int(follow.sum()) > len(members.names):  # nobody is cut off: its first commit is still under way
+    if 2 * int(follow.sum()) > len(members.names):  # it is not cut off: its first commit is still under way
         return 0.0
     reach = both[len(up) :, : len(up)] if submitter.any() else np.ones((1, len(up)), bool)
     asked = reach.sum(axis=1)

@@ -21,7 +21,7 @@ class Peers:
         self.gossip_s = channel.ledger.patience.gossip_s + channel.ledger.costs.hop_s
         leading = pulling(channel.ledger, self.up).items()
         pulls = {peer: both(windows, channel.reach(f"deliver/{peer}")) for peer, windows in leading}
-        patience, accepting = channel.ledger.patience, channel.reigns.accepting
+        patience, accepting = channel.ledger.patience, channel.leader_terms.accepting
         self.streams = {peer: streams(pulls[peer], channel.orderers, accepting, patience, rng) for peer in self.up}
         self.stations = {peer: Servers(windows) for peer, windows in self.up.items()}
         self.latest_s = dict.fromkeys(self.up, -np.inf)  # arrival of each peer's last block
@@ -31,13 +31,13 @@ class Peers:
 
     def commit(self, sent_s: NDArray, sizes: NDArray) -> tuple[NDArray, NDArray]:
         """(peers, blocks) when each peer gets and has committed blocks that orderers can send from *sent_s* on."""
-        leg_s = {peer: self.channel.leg_s(f"deliver/{peer}", sent_s) for peer in self.up}
-        arrival_s = {peer: next_up(sent_s, windows) + leg_s[peer] for peer, windows in self.streams.items()}
+        delay_s = {peer: self.channel.delay_s(f"deliver/{peer}", sent_s) for peer in self.up}
+        arrival_s = {peer: next_up(sent_s, windows) + delay_s[peer] for peer, windows in self.streams.items()}
         service_s = self.ledger.costs.block_s + self.commit_s * sizes
         if self.ledger.gossip and len(sent_s):
             arrival_s = self._gossiped(arrival_s)
         if self.ledger.state_transfer and len(sent_s):
-            prompt_s = sent_s + np.max(list(leg_s.values()), axis=0)
+            prompt_s = sent_s + np.max(list(delay_s.values()), axis=0)
             arrival_s = self._transferred(arrival_s, prompt_s, service_s)
         delivered_s = np.array([self._in_order(peer, times_s) for peer, times_s in arrival_s.items()])
         for peer, times_s in zip(self.up, delivered_s, strict=True):

@@ -92,7 +92,7 @@ class Stages:
         self.submit = Servers(channel.submitting, costs.submitters)
         endorsing = zip(ledger.endorsers, channel.endorsing, strict=True)
         self.endorse = {organisation: Servers(windows, costs.endorse_servers) for organisation, windows in endorsing}
-        streams = PersistentStreams(costs.submitters, channel.reigns, ledger.patience)
+        streams = PersistentStreams(costs.submitters, channel.leader_terms, ledger.patience)
         self.streams = streams if ledger.broadcast == PERSISTENT else None
         timeout_s, up = ledger.patience.call_timeout_s, channel.up
         self.endorsers = [
@@ -106,7 +106,7 @@ class Stages:
         self.orderer = Servers(ALWAYS)
         self.waiting = Waiting.fresh(np.empty(0))  # at a leader, in no block
         self.rules = channel.cutting
-        self.reign, self.cutter = 0, Cutter()
+        self.term, self.cutter = 0, Cutter()
         self.lost = 0  # acknowledged, and gone with a leader, in this span
         self.left_outbox_s = np.empty(0)  # first acknowledgements of what was submitted in this span
         self.written_s = np.zeros(ledger.keys)  # when each key was last written
@@ -114,7 +114,7 @@ class Stages:
 
     @property
     def calm(self) -> bool:
-        """Whether nobody is about to submit a command again."""
+        """Whether no command is about to be submitted again."""
         return len(self.again) == 0 and not (self.queued.attempts > 0).any()
 
     def advance(self, created_s: NDArray, until_s: float) -> Passage:
@@ -139,19 +139,19 @@ class Stages:
         upto = int(np.floor(until_s / ledger.poll_s))
         looks_s = np.arange(self.polls + 1, upto + 1) * ledger.poll_s
         self.polls = max(upto, self.polls)
-        windows = (self.submit.windows, self.channel.reigns.accepting, self.channel.reach("submit"))
+        windows = (self.submit.windows, self.channel.leader_terms.accepting, self.channel.reach("submit"))
         there = np.all([within(looks_s, one) for one in windows], axis=0)
         rows = joined([self.queued, self._polled(looks_s, np.where(there, costs.outbox_batch, 0))])
         begun = int(np.searchsorted(copy.deepcopy(self.submit).pass_through(rows.taken_s, costs.submit_s), until_s))
         rows, self.queued = rows.pick(slice(0, begun)), rows.pick(slice(begun, None))
         proposed_s = self.submit.pass_through(rows.taken_s, costs.submit_s)
-        unknown = rows.original_s > proposed_s  # whoever submits looks first whether it is there by now
+        unknown = rows.original_s > proposed_s  # a client looks first whether it is there by now
         rows, proposed_s = (rows, proposed_s) if unknown.all() else (rows.pick(unknown), proposed_s[unknown])
         endorsed_s, read_s = self._endorsed(rows, proposed_s)
-        legs_s = self.channel.leg_s("submit", endorsed_s) + self.channel.leg_s("forward", endorsed_s)
-        sent_s = np.maximum.accumulate(endorsed_s + legs_s)
+        delays_s = self.channel.delay_s("submit", endorsed_s) + self.channel.delay_s("forward", endorsed_s)
+        sent_s = np.maximum.accumulate(endorsed_s + delays_s)
         rows = replace(rows, proposed_s=proposed_s, endorsed_s=endorsed_s, read_s=read_s)
-        rows, sent_s = self._without_strays(rows, sent_s)
+        rows, sent_s = self._past_old_leader(rows, sent_s)
         arrival_s = self._taken(sent_s)
         return replace(
             rows,
@@ -183,8 +183,8 @@ class Stages:
         service_s, answers_s = self.channel.ledger.costs.endorse_s, []
         sent_s = self._past_vanished_peers(proposed_s[anew])
         for organisation, station in self.endorse.items():
-            leg_s = self.channel.leg_s(f"endorse/{organisation}", sent_s)
-            answers_s.append(station.pass_through(np.maximum.accumulate(sent_s + leg_s), service_s) + leg_s)
+            delay_s = self.channel.delay_s(f"endorse/{organisation}", sent_s)
+            answers_s.append(station.pass_through(np.maximum.accumulate(sent_s + delay_s), service_s) + delay_s)
         endorsed_s, read_s = proposed_s.copy(), rows.read_s.copy()
         endorsed_s[anew] = read_s[anew] = np.sort(answers_s, axis=0)[self.channel.endorsements - 1]
         return np.maximum.accumulate(endorsed_s), read_s
@@ -197,18 +197,18 @@ class Stages:
                 sent_s = np.maximum(sent_s, peers.passed_s(proposed_s, self.rng.random(len(proposed_s)) / asked))
         return sent_s
 
-    def _without_strays(self, rows: Waiting, sent_s: NDArray) -> tuple[Waiting, NDArray]:
+    def _past_old_leader(self, rows: Waiting, sent_s: NDArray) -> tuple[Waiting, NDArray]:
         """All but those that a leader without a majority acknowledges; they are lost, and submitted again."""
-        share = at(*self.channel.stray, sent_s)
+        share = at(*self.channel.sent_to_old_leader, sent_s)
         if not share.any():
             return rows, sent_s
-        strays = self.rng.random(len(sent_s)) < share
-        lost, lost_s = rows.pick(strays), sent_s[strays]
+        is_lost = self.rng.random(len(sent_s)) < share
+        lost, lost_s = rows.pick(is_lost), sent_s[is_lost]
         acknowledged_s = self._acknowledge(lost, lost_s)
         tries = replace(lost, acknowledged_s=acknowledged_s, answered_s=lost_s, attempts=lost.attempts + 1)
         self.lost += len(lost)
         self._submit_again(tries)
-        return rows.pick(~strays), sent_s[~strays]
+        return rows.pick(~is_lost), sent_s[~is_lost]
 
     def _draws(self, count: int) -> NDArray:
         """(count,) what picks the orderer of each of the next submissions: a draw of its own, or its stream's."""
@@ -224,37 +224,37 @@ class Stages:
             sent_s = self.orderers.passed_s(sent_s, self._draws(len(sent_s)))
         if self.streams is not None:
             return self.streams.taken_s(sent_s)
-        return taken_s(sent_s, self.channel.reigns, self.channel.ledger.patience)
+        return taken_s(sent_s, self.channel.leader_terms, self.channel.ledger.patience)
 
     # ---- ordering -----------------------------------------------------------------------------------------------
 
     def _ordered(self, until_s: float) -> tuple[Waiting, Blocks]:
         """Blocks cut up to *until_s* under every leader there was; ``Blocks.first`` counts from 0 in what returns."""
-        reigns, taken, parts, offset = self.channel.reigns, [], [], 0
+        leader_terms, taken, parts, offset = self.channel.leader_terms, [], [], 0
         while True:
-            end_s = min(until_s, float(reigns.to_s[self.reign]))
+            end_s = min(until_s, float(leader_terms.to_s[self.term]))
             done, blocks = self._under_one_leader(end_s)
             taken.append(done)
             parts.append(replace(blocks, first=blocks.first + offset, end=blocks.end + offset))
             offset += len(done)
-            if until_s < reigns.to_s[self.reign] or self.reign + 1 == len(reigns.to_s):
+            if until_s < leader_terms.to_s[self.term] or self.term + 1 == len(leader_terms.to_s):
                 break
-            self.reign += 1
-            self.cutter = Cutter(taking_from_s=float(reigns.from_s[self.reign]))
+            self.term += 1
+            self.cutter = Cutter(taking_from_s=float(leader_terms.from_s[self.term]))
         columns = {f: np.concatenate([getattr(p, f) for p in parts]) for f in Blocks.__slots__}
         return joined(taken) if len(taken) > 1 else taken[0], Blocks(**columns)
 
     def _under_one_leader(self, end_s: float) -> tuple[Waiting, Blocks]:
         """Blocks of the present leader up to *end_s*; what it loses is submitted again after the commit time-out."""
-        reigns, costs = self.channel.reigns, self.channel.ledger.costs
+        leader_terms, costs = self.channel.leader_terms, self.channel.ledger.costs
         here, later = self.waiting.split("handled_s", end_s)
         sizes = np.full(len(here), costs.transaction_bytes)
         blocks, self.cutter = cut_blocks(here.handled_s, sizes, self.rules, end_s, self.cutter)
-        lost_s = float(reigns.to_s[self.reign])
+        lost_s = float(leader_terms.to_s[self.term])
         over = end_s >= lost_s
         if over:  # what had left the leader is committed by the next one, the rest is gone
             survives = blocks.written_s <= lost_s
-            following = np.append(reigns.from_s, np.inf)[self.reign + 1]
+            following = np.append(leader_terms.from_s, np.inf)[self.term + 1]
             committed_s = np.where(blocks.committed_s > lost_s, following, blocks.committed_s)
             kept = {f: getattr(blocks, f)[survives] for f in Blocks.__slots__}
             blocks = Blocks(**(kept | {"committed_s": committed_s[survives]}))
@@ -291,7 +291,7 @@ class Stages:
             delivered_s=np.repeat(delivered_s[event], sizes),
             committed_s=each_s,
             projected_s=self.project.pass_through(
-                np.maximum.accumulate(each_s + self.channel.leg_s("event", each_s)), ledger.costs.project_s
+                np.maximum.accumulate(each_s + self.channel.delay_s("event", each_s)), ledger.costs.project_s
             ),
             again=ordered.original_s < np.inf,
             valid=self._valid(ordered, np.repeat(self.peers.known_s(peer_s), sizes)),
@@ -320,8 +320,8 @@ def passages(
     """Send sorted chunks of commands through the channel; yields what got into blocks, span by span.
 
     What is still under way at *horizon_s* is left out. *rng* picks orderers and draws the keys, for a channel that has
-    some. Spans end on multiples of half the commit time-out, so that whoever submits again does so in a later one; a
-    long span is taken back and cut where somebody did within it.
+    some. Spans end on multiples of half the commit time-out, so that what is submitted again is so in a later one; a
+    long span is taken back and cut where one did within it.
     """
     cell_s = channel.ledger.patience.commit_timeout_s / 2
     stages = Stages(channel, rng or np.random.default_rng(0))

@@ -7,7 +7,7 @@ import numpy as np
 
 from gxsim.fabric.channel import STAGES, Channel
 from gxsim.fabric.delivery import Orderer
-from gxsim.fabric.leader_terms import Reigns
+from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.pipeline import passages
 from gxsim.kernels.uptime import within
 from gxsim.observe.table import Column, Table, TableSchema
@@ -44,9 +44,11 @@ class Try:
 
 def well(channel: Channel) -> Channel:
     """The channel as it is while nothing fails: every member there, under the leader with the slowest commit."""
-    commit_s = channel.reigns.commit_s
+    commit_s = channel.leader_terms.commit_s
     orderers = tuple(Orderer.always() for _ in channel.orderers)
-    return Channel(ledger=channel.ledger, reigns=Reigns.unbroken(float(commit_s.max(initial=0.0))), orderers=orderers)
+    return Channel(
+        ledger=channel.ledger, leader_terms=LeaderTerms.unbroken(float(commit_s.max(initial=0.0))), orderers=orderers
+    )
 
 
 def tried(channel: Channel, rate: float, duration_s: float = DURATION_S) -> Try:

@@ -249,7 +249,7 @@ def stage_capacities(channel: Channel) -> Table:
     ledger, costs = channel.ledger, channel.ledger.costs
     size = min(ledger.max_message_count, max(1, ledger.preferred_max_bytes // costs.transaction_bytes))
     write_s = costs.write_s + size * costs.transaction_bytes / costs.write_rate_bytes
-    latency_s = write_s + float(channel.reigns.commit_s.max(initial=0.0))
+    latency_s = write_s + float(channel.leader_terms.commit_s.max(initial=0.0))
     capacities = {
         "outbox": costs.outbox_batch / ledger.poll_s,
         "submission": _per_s(costs.submitters, costs.submit_s),

@@ -16,7 +16,7 @@ from gxsim.consensus.group import Group, symmetric
 from gxsim.consensus.profiles import PROFILES
 from gxsim.consensus.voter import NO_MEMBER, Role
 from gxsim.fabric.broadcast import FORWARDED, REFUSED, TAKEN, PersistentStreams, answers
-from gxsim.fabric.leader_terms import Reigns
+from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.kernels.batching import Cutting, cut_blocks
 from gxsim.model.ledger import LedgerPatience
 from gxsim.recordings.etcd_outages import losses
@@ -128,10 +128,10 @@ def first_blocks(campaign_s: float, leader_s: float, rng: np.random.Generator) -
     The persistent one that is back first is kept by the orderer that campaigns, and so knows first; its first message
     after the crash meets a broken connection, the second one is forwarded.
     """
-    reigns = Reigns.of([(-np.inf, 0.0, campaign_s), (leader_s, np.inf, np.inf)], COMMIT_S)
+    leader_terms = LeaderTerms.of([(-np.inf, 0.0, campaign_s), (leader_s, np.inf, np.inf)], COMMIT_S)
     end_s = leader_s + 2 * LedgerPatience().forward_timeout_s
     sent_s = np.arange(STREAM_GAP_S + rng.uniform(0, STREAM_GAP_S), end_s, STREAM_GAP_S)
-    kept_s = PersistentStreams(1, reigns, LedgerPatience()).taken_s(sent_s)
+    kept_s = PersistentStreams(1, leader_terms, LedgerPatience()).taken_s(sent_s)
     fresh_s = np.arange(leader_s, end_s, 2 / RATE)
     arrival_s = np.concatenate([kept_s, fresh_s]) + HANDLE_S
     order = np.argsort(arrival_s, kind="stable")
@@ -247,13 +247,13 @@ def _events(trials: Sequence[Logged]) -> Iterator[Check]:
         yield Check(name=f"{name} time-out", agreed=-1.0 <= late_ms <= STALL_MS, detail=detail)
 
 
-def _believed(events: Sequence[Event], orderer: int) -> Reigns:
+def _believed(events: Sequence[Event], orderer: int) -> LeaderTerms:
     """What one orderer believed: the old leader until it said otherwise, the last one it named from then on."""
     changes = [e for e in events if e.orderer == orderer and e.event.startswith("leader_is_")]
     named = [e.t_ms / 1000 for e in changes if e.event != "leader_is_0"]
     first_s = changes[0].t_ms / 1000 if changes else np.inf
     leads_s = named[-1] if named else np.inf
-    return Reigns.of([(-np.inf, 0.0, first_s), (leads_s, np.inf, np.inf)], COMMIT_S)
+    return LeaderTerms.of([(-np.inf, 0.0, first_s), (leads_s, np.inf, np.inf)], COMMIT_S)
 
 
 FORMS = (
