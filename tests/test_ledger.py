@@ -9,10 +9,9 @@ from gxsim.fabric.channel import Channel, Passage, poisson
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peers import Peers
 from gxsim.fabric.pipeline import passages
-from gxsim.fabric.saturation import saturation_point, saturation_sweep
 from gxsim.fabric.series import LATENCIES, ledger_series
-from gxsim.fabric.tables import ledger_history, ledger_table, stage_capacities
-from gxsim.model.ledger import Ledger, LedgerCosts, LedgerPatience
+from gxsim.fabric.tables import ledger_history, ledger_table
+from gxsim.model.ledger import Ledger, LedgerPatience
 
 LEDGER = Ledger(
     name="mainnet",
@@ -24,6 +23,7 @@ LEDGER = Ledger(
     orderers="orderers",
     batch_timeout_s=1.0,
     event_peer="peer",
+    gateway_limit=0,
     projector="backend/projector",
     source="test",
 )
@@ -35,9 +35,9 @@ def run(channel: Channel, rate: float, horizon_s: float, chunk: int = 500_000) -
     """Everything that passed, in one piece."""
     created = poisson(rate, horizon_s, np.random.default_rng(7), chunk)
     parts = list(passages(channel, created, horizon_s))
-    names = set(Passage.__slots__) - {"lost", "until_s"}
+    names = set(Passage.__slots__) - {"lost", "refused", "until_s"}
     arrays = {n: np.concatenate([getattr(p, n) for p in parts], axis=-1) for n in names}
-    return Passage(**arrays, lost=sum(p.lost for p in parts), until_s=parts[-1].until_s)
+    return Passage(**arrays, lost=sum(p.lost for p in parts), refused=0, until_s=parts[-1].until_s)
 
 
 def created(rate: float, horizon_s: float) -> np.ndarray:
@@ -167,54 +167,6 @@ def test_commands_on_few_keys_void_each_other() -> None:
     assert shares[1] == pytest.approx(50 * 0.6 / 1000, rel=0.4)
     assert shares[2] < 0.001
     assert ledger_series(Channel(ledger=LEDGER), poisson(50, 600, rng), 600).void == 0
-
-
-def test_the_saturation_point_is_the_least_capacity_and_a_sweep_finds_it() -> None:
-    channel = Channel(ledger=LEDGER)
-    capacities = stage_capacities(channel).columns
-    assert capacities["stage"][0] == "submission"
-    least = capacities["per_s"][0]
-    sweep = saturation_sweep(channel, [0.5 * least, 0.95 * least, 1.2 * least])
-    assert sweep.columns["saturated"] == [False, False, True]
-    assert sweep.columns["committed_per_s"][2] == pytest.approx(least, rel=0.02)
-    assert sweep.columns["stage"][2] == "submission"
-
-
-@pytest.mark.parametrize(
-    ("stage", "costs"),
-    [
-        ("outbox", LedgerCosts(outbox_batch=10, submitters=100)),
-        ("submission", LedgerCosts()),
-        ("endorsement", LedgerCosts(endorse_servers=1)),
-        ("ordering", LedgerCosts(order_s=0.01)),
-        ("validation and commit", LedgerCosts(commit_s=0.01)),
-        ("projection", LedgerCosts(project_s=0.01)),
-    ],
-)
-def test_a_search_finds_every_stage_that_saturates_where_its_costs_say(stage: str, costs: LedgerCosts) -> None:
-    """A queue must gain 2 % of the time that passes, and the search stops at 2 %: 4 % together."""
-    channel = Channel(ledger=replace(LEDGER, costs=costs))
-    point = saturation_point(saturation_sweep(channel), "mainnet")
-    assert point is not None
-    capacities = stage_capacities(channel).columns
-    assert point[0] == stage == capacities["stage"][0]
-    assert point[1] == pytest.approx(capacities["per_s"][0], rel=0.04)
-
-
-def test_blocks_that_take_long_to_agree_on_saturate_consensus() -> None:
-    """Half a second per write of a log and blocks of at most 20: 40 a second."""
-    ledger = replace(LEDGER, max_message_count=20, costs=LedgerCosts(write_s=0.5))
-    point = saturation_point(saturation_sweep(Channel(ledger=ledger)), "mainnet")
-    assert point == ("consensus", pytest.approx(40.0, rel=0.04))
-
-
-def test_a_group_that_commits_slowly_saturates_with_its_blocks_in_flight() -> None:
-    """Five blocks of 20 in half a second."""
-    ledger = replace(LEDGER, max_message_count=20)
-    channel = Channel(ledger=ledger, leader_terms=LeaderTerms.unbroken(0.5))
-    point = saturation_point(saturation_sweep(channel), "mainnet")
-    assert point is not None
-    assert point[1] == pytest.approx(20 * ledger.max_inflight_blocks / 0.5, rel=0.04)
 
 
 def test_tables_name_every_latency_and_every_bin() -> None:

@@ -1,6 +1,7 @@
 """``gxsim ledger``: what it prints of a channel, the rates it tries, and what it says where there is none."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -34,18 +35,18 @@ def test_it_tells_of_a_channel_although_the_scenario_does_not_ask(quiet: Path) -
     assert told.exit_code == 0
     for words in ("Commit latency and backlog", "submission to commit", "fabric/peer0-org1", "Saturation"):
         assert words in told.stdout
-    assert "mainnet commits at most 195/s; above that validation and commit falls behind." in told.stdout.replace(
-        "\n", " "
-    )
+    first = " ".join(told.stdout.split("\n\n")[0].split())
+    assert re.match(r"mainnet carries \d+ to \d+/s, most likely \d+/s, limited by ", first)
+    assert "no published measurement has peers with 1 CPU, CouchDB on Fabric 2.5 or distant orderers" in first
     assert "Lost and repeated commands" not in told.stdout, "nothing was lost"
 
 
-def test_rates_of_ones_own_are_tried_instead_of_a_search(quiet: Path) -> None:
+def test_rates_of_ones_own_are_tried_instead_of_those_around_the_capacity(quiet: Path) -> None:
     arguments = ["ledger", str(quiet), "--rate", "50", "--rate", "400", "-o", "json"]
     tables = json.loads(CliRunner().invoke(app, arguments).stdout)["tables"]
     sweep = tables["ledger_saturation"]["columns"]
     assert sweep["offered_per_s"] == [50.0, 400.0]
-    assert sweep["stage"] == ["", "submission"], "of all that cannot follow, the one that loses most"
+    assert sweep["stage"] == ["", tables["ledger_capacity"]["columns"]["stage"][0]]
     assert {"ledger", "ledger_latency", "ledger_peers", "ledger_peer_heights", "ledger_clients"} <= set(tables)
 
 

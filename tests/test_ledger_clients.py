@@ -18,7 +18,7 @@ from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.tables import client_table, ledger_table
 from gxsim.kernels.histogram import BINS
 from gxsim.loader.case import Case
-from gxsim.model.ledger import Ledger, LedgerPatience
+from gxsim.model.ledger import Ledger, LedgerCosts, LedgerPatience
 from gxsim.study.simulate import simulate
 from tests.reference import ledger as reference
 
@@ -31,6 +31,7 @@ LEDGER = Ledger(
     orderers="orderers",
     batch_timeout_s=0.983,
     event_peer="peer",
+    gateway_limit=0,
     source="test",
 )
 AWAY = np.array([[-np.inf, 300.0], [420.0, np.inf]])
@@ -134,7 +135,7 @@ def test_chunks_do_not_show_where_clients_are_impatient() -> None:
 
 def test_impatient_clients_keep_a_channel_from_recovering() -> None:
     """Commits lag behind submissions by more than clients wait, so that what they send again fills every block."""
-    ledger = replace(LEDGER, state_database="CouchDB")
+    ledger = replace(LEDGER, costs=LedgerCosts(commit_s=0.005))
     calm, storm = (watched(replace(ledger, resubmission=how), 150.0, 1800.0) for how in ("lost", "anew"))
     assert calm.uncommitted[-1] < 300
     assert storm.uncommitted[-1] > 20 * calm.uncommitted[-1]

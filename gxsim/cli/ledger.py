@@ -14,7 +14,9 @@ def ledger(
     filename: MoreFiles = None,
     rate: Annotated[
         list[float] | None,
-        typer.Option("--rate", min=0.001, help="Try this rate of commands instead of a search; may be repeated."),
+        typer.Option(
+            "--rate", min=0.001, help="Try this rate of commands instead of those around the capacity; may be repeated."
+        ),
     ] = None,
     resubmission: Annotated[
         str, typer.Option("--resubmission", help="What clients send again: lost, envelope or anew; as the model says.")
@@ -22,6 +24,9 @@ def ledger(
     broadcast: Annotated[
         str, typer.Option("--broadcast", help="Streams to orderers: gateway or persistent; as the model says.")
     ] = "",
+    waits_for_commit: Annotated[
+        bool, typer.Option("--waits-for-commit", help="Each submitter waits for a commit before its next command.")
+    ] = False,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
     runs: Runs = 1,
     node_shape: Shapes = None,
@@ -30,13 +35,14 @@ def ledger(
     output: Output = Format.table,
     verbose: Verbose = False,
 ) -> None:
-    """Follow every write of a scenario to its projection: stalls, latencies, peers, clients, saturation by sweep."""
+    """Follow every write of a scenario to its projection: capacity, stalls, latencies, peers and clients."""
     from gxsim.cli.output import case_from, show_grids
     from gxsim.cli.progress import progress_of
     from gxsim.dependencies.graph import CHANNEL
     from gxsim.model.notes import ABOUT_SERVICES
     from gxsim.report.document import tables_document
-    from gxsim.report.ledger import ledger_grids, saturation
+    from gxsim.report.ledger import ledger_grids
+    from gxsim.report.ledger_capacity import capacity_lines, saturation, stages
     from gxsim.report.paths_opening import opening_lines
     from gxsim.report.ranges import request_range_grids
     from gxsim.study.ledger import ledger as follow
@@ -48,12 +54,19 @@ def ledger(
             rates=rate or (),
             resubmission=resubmission,
             broadcast=broadcast,
+            waits_for_commit=waits_for_commit,
             seed=seed,
             runs=runs,
             progress=progress,
         )
     ranges = request_range_grids(answer.ranges, answer.result.seed, runs)
-    grids = [*ranges, *ledger_grids(answer.result), saturation(answer.saturation)]
+    grids = [
+        *ranges,
+        *ledger_grids(answer.result, with_capacity=False),
+        stages(answer.tables),
+        saturation(answer.saturation),
+    ]
     document = tables_document("LedgerResult", answer.tables.values(), scenario=case.scenario.name)
     started, opening = answer.result.beginning, opening_lines(answer.tables, case.model, CHANNEL)
+    opening += capacity_lines(answer.tables)
     show_grids(grids, document, output, started, about=(ABOUT_SERVICES,), opening=opening, verbose=verbose)

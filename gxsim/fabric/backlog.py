@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
+from gxsim.fabric.pace import pace_at
 from gxsim.kernels.intervals import runs
 
 LEVEL_BLOCKS = 2  # a peer so far behind is level with the orderers: blocks on their way
@@ -24,8 +25,8 @@ RECENT = 30
 def usual_wait_s(channel: Channel) -> float:
     """The longest that a command waits for its commit in a channel without a fault or a queue."""
     ledger, costs = channel.ledger, channel.ledger.costs
-    full_block_s = costs.block_s + ledger.max_message_count * channel.commit_s
-    return ledger.poll_s + costs.submit_s + costs.endorse_s + ledger.batch_timeout_s + full_block_s + MARGIN_S
+    full_block_s = pace_at(channel, 0.0).peers[ledger.event_peer].latency_s(channel.full_block)
+    return ledger.poll_s + costs.submit_s + channel.endorsement_s + ledger.batch_timeout_s + full_block_s + MARGIN_S
 
 
 class Upcoming:

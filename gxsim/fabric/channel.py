@@ -1,5 +1,6 @@
 """A channel of Hyperledger Fabric in one run, and the times at which its transactions pass each stage."""
 
+import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
@@ -7,13 +8,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.delivery import Orderer
+from gxsim.fabric.fitted import FITTED, Fitted
 from gxsim.fabric.leader_terms import LeaderTerms
+from gxsim.fabric.resources import UNKNOWN, ResourceHistory, Resources, resources_at
+from gxsim.fabric.work import Work, work_of
 from gxsim.kernels.batching import Cutting
 from gxsim.kernels.intervals import at
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either
-from gxsim.model.ledger import Ledger
+from gxsim.model.ledger import GATEWAY, Ledger
 
-COMMIT_S = {"goleveldb": 1 / 372, "CouchDB": 1 / 194}  # Caliper on Fabric 1.4.0, 100-byte assets
 Steps = tuple[NDArray, NDArray]  # (changes,) times, and one-way delays from each on
 # The stages of a transaction: each ends at one of its times, and begins at the one before.
 STAGES = {
@@ -36,8 +39,9 @@ class Channel:
     ``outbox`` is when the database of the commands can be read and written. ``peers`` says by Service when a peer
     answers and can write; one that is not listed always does. ``vanished_s`` says by Service when one went away with
     its node, so that no connection was closed. ``delays`` has
-    one-way delays of the network by name (``endorse/ORGANISATION``, ``submit``, ``forward``, ``deliver/PEER``,
-    ``event``) and ``open`` when a message gets through; a way that is not listed has no delay and is always open.
+    one-way delays of the network by name (``endorse/ORGANISATION``, from the gateway ``relay/ORGANISATION``,
+    ``submit``, ``forward``, ``deliver/PEER``, ``event``) and ``open`` when a message gets through; a way that is not
+    listed has no delay and is always open. ``resources`` says by Service what a peer has to work with.
     ``sent_to_old_leader`` (changes,) are times, and which share of submissions from each on is acknowledged by a leader
     that is cut off from the majority, so that they are never ordered.
     """
@@ -54,6 +58,12 @@ class Channel:
     delays: Mapping[str, Steps] = field(default_factory=dict)
     open: Mapping[str, Windows] = field(default_factory=dict)
     sent_to_old_leader: Steps = field(default_factory=lambda: (np.zeros(1), np.zeros(1)))
+    resources: Mapping[str, ResourceHistory] = field(default_factory=dict)
+    fitted: Fitted = FITTED
+
+    def resources_of(self, peer: str, time_s: float = 0.0) -> Resources:
+        """What a peer has at *time_s*."""
+        return resources_at(self.resources[peer], time_s) if peer in self.resources else UNKNOWN
 
     def delay_s(self, name: str, at_s: NDArray) -> NDArray:
         """One way of a message that leaves at *at_s*, by its way: what every hop costs, and the network's delay."""
@@ -89,10 +99,44 @@ class Channel:
         return self.ledger.endorsements
 
     @property
-    def commit_s(self) -> float:
-        """Per transaction at a committing peer."""
-        stated_s = self.ledger.costs.commit_s
-        return COMMIT_S[self.ledger.state_database] if stated_s is None else stated_s
+    def gateway_organisation(self) -> str:
+        """That of the event peer, which is taken for the clients' gateway; empty if that does not endorse."""
+        return self.ledger.peers[self.ledger.event_peer]
+
+    @property
+    def gateway_limit(self) -> int:
+        """Requests that the gateway takes at a time; 0: any number.
+
+        A client that waits for the status of a commit is one of them (internal/peer/node/grpc_limiters.go).
+        """
+        ledger = self.ledger
+        if ledger.gateway_limit is not None:
+            return ledger.gateway_limit
+        return self.resources_of(ledger.event_peer).gateway_limit if ledger.broadcast == GATEWAY else 0
+
+    @property
+    def most_under_way(self) -> int:
+        """Commands between proposal and commit; 0: any number."""
+        limits = (self.gateway_limit, self.ledger.waits_for_commit * self.ledger.costs.submitters)
+        return min(filter(None, limits), default=0)
+
+    @property
+    def work(self) -> Work:
+        """What a transaction and a block are for a peer, in the middle of what the model says of their scale."""
+        low, high = self.ledger.costs.scale or (1.0, 1.0)
+        return work_of(self.ledger, self.fitted, math.sqrt(low * high))
+
+    @property
+    def endorsement_s(self) -> float:
+        """What an idle peer takes to answer a proposal."""
+        stated_s = self.ledger.costs.endorse_s
+        return self.work.endorse_s if stated_s is None else stated_s
+
+    @property
+    def full_block(self) -> int:
+        """Transactions in a block that is cut by their count or their bytes."""
+        ledger = self.ledger
+        return min(ledger.max_message_count, max(1, ledger.preferred_max_bytes // ledger.costs.transaction_bytes))
 
     @property
     def cutting(self) -> Cutting:
@@ -140,6 +184,7 @@ class Passage:
     block_transactions: NDArray  # (blocks,)
     peer_s: NDArray  # (peers, blocks) committed by each peer, in the order of the ledger's peers
     lost: int
+    refused: int  # by a full gateway, at first
     until_s: float
     left_outbox_s: NDArray
 

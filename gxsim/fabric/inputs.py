@@ -45,7 +45,8 @@ def input_table(model: Model, ledgers: Sequence[Ledger]) -> Table:
 
 def default_costs(costs: LedgerCosts) -> list[str]:
     """The names in a file of the costs that have their default values."""
-    return [file_name(field.name) for field in fields(costs) if getattr(costs, field.name) == field.default]
+    of_stages = [field for field in fields(costs) if field.name != "scale"]
+    return [file_name(field.name) for field in of_stages if getattr(costs, field.name) == field.default]
 
 
 def _source(model: Model, ledger: Ledger) -> str:

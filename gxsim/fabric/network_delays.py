@@ -35,6 +35,7 @@ def network_delays(
 ) -> NetworkDelays:
     """The mean one-way delays between parties of a channel that are there, whenever one moves or a link changes."""
     ways = {f"endorse/{org}": (SUBMITTER, *peers) for org, peers in ledger.endorsers.items()}
+    ways |= {f"relay/{org}": (ledger.event_peer, *peers) for org, peers in ledger.endorsers.items()}
     ways |= {"submit": (SUBMITTER, ORDERERS), "forward": (ORDERERS, LEADER), "event": (ledger.event_peer, PROJECTOR)}
     ways |= {f"deliver/{peer}": (ORDERERS, peer) for peer in ledger.peers}
     placed, serving = timeline.changes("pod_node"), timeline.changes("pod_serving")

@@ -1,15 +1,59 @@
 """The peers of a channel: how each gets its blocks, and when it has committed them."""
 
 import copy
+from bisect import bisect_right
+from collections.abc import Sequence
 from itertools import permutations
+from typing import Self
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import fetched, passed_on, pulled, pulling, streams
-from gxsim.kernels.uptime import both, next_up
+from gxsim.fabric.pace import CFS_PERIOD_S, PeerPace, paces_of
+from gxsim.kernels.uptime import Windows, both, next_up, window_end
 from gxsim.traffic.servers import Servers
+
+
+class Committer:
+    """One peer at work. A block is committed when it has had its turn, and when the peer's CPUs have been enough.
+
+    ``paces`` hold from each of ``times_s`` on, for the blocks that begin then.
+    """
+
+    def __init__(self, up: Windows, times_s: NDArray, paces: Sequence[PeerPace]):
+        changes = [number for number, pace in enumerate(paces) if number == 0 or pace != paces[number - 1]]
+        self.times_s, self.paces = [*times_s[changes].tolist(), np.inf], [paces[number] for number in changes]
+        self.row, self.cpus, self.done_s = Servers(up), Servers(up), -np.inf
+
+    def __deepcopy__(self, _: object) -> Self:
+        twin = copy.copy(self)
+        twin.row, twin.cpus = copy.deepcopy((self.row, self.cpus))
+        return twin
+
+    def commit(self, delivered_s: NDArray, sizes: NDArray) -> NDArray:
+        """(blocks,) when each is committed."""
+        parts = [np.empty(0)]
+        while len(sizes):
+            change = min(bisect_right(self.times_s, max(delivered_s[0], self.done_s)), len(self.paces))
+            pace, until_s, count = self.paces[change - 1], self.times_s[change], len(sizes)
+            if until_s < np.inf and count > 1:
+                count = int(np.searchsorted(delivered_s, until_s))
+                trial_s = copy.deepcopy(self)._at_pace(pace, delivered_s[:count], sizes[:count])
+                count = min(count, int(np.searchsorted(trial_s, until_s)) + 1)
+            parts.append(self._at_pace(pace, delivered_s[:count], sizes[:count]))
+            delivered_s, sizes = delivered_s[count:], sizes[count:]
+        return np.concatenate(parts)
+
+    def _at_pace(self, pace: PeerPace, delivered_s: NDArray, sizes: NDArray) -> NDArray:
+        """Its endorsements count with the block that they are in, and were made before it came."""
+        endorsing_s = sizes * pace.endorsing_s
+        computed_s = self.cpus.pass_through(delivered_s, sizes * pace.cpu_s + endorsing_s) - endorsing_s - CFS_PERIOD_S
+        done_s = np.maximum(self.row.pass_through(delivered_s, pace.in_a_row_s(sizes)), computed_s)
+        done_s = np.maximum(np.maximum.accumulate(next_up(done_s, self.row.windows)), self.done_s)
+        self.done_s = float(done_s[-1])
+        return done_s
 
 
 class Peers:
@@ -17,33 +61,41 @@ class Peers:
 
     def __init__(self, channel: Channel, rng: np.random.Generator):
         self.channel, self.ledger, self.up = channel, channel.ledger, channel.up
-        self.commit_s = channel.commit_s
+        self.paces = paces = paces_of(channel)
         self.gossip_s = channel.ledger.patience.gossip_s + channel.ledger.costs.hop_s
         leading = pulling(channel.ledger, self.up).items()
         pulls = {peer: both(windows, channel.reach(f"deliver/{peer}")) for peer, windows in leading}
         patience, accepting = channel.ledger.patience, channel.leader_terms.accepting
         self.streams = {peer: streams(pulls[peer], channel.orderers, accepting, patience, rng) for peer in self.up}
-        self.stations = {peer: Servers(windows) for peer, windows in self.up.items()}
+        self.stations = {
+            peer: Committer(windows, paces.times_s, [pace.peers[peer] for pace in paces.paces])
+            for peer, windows in self.up.items()
+        }
         self.latest_s = dict.fromkeys(self.up, -np.inf)  # arrival of each peer's last block
         position = {peer: i for i, peer in enumerate(self.up)}
         self.endorsing = [[position[peer] for peer in peers] for peers in channel.ledger.endorsers.values()]
-        self.endorsements = channel.endorsements
+        self.endorsements, self.event = channel.endorsements, position[channel.ledger.event_peer]
 
     def commit(self, sent_s: NDArray, sizes: NDArray) -> tuple[NDArray, NDArray]:
         """(peers, blocks) when each peer gets and has committed blocks that orderers can send from *sent_s* on."""
         delay_s = {peer: self.channel.delay_s(f"deliver/{peer}", sent_s) for peer in self.up}
         arrival_s = {peer: next_up(sent_s, windows) + delay_s[peer] for peer, windows in self.streams.items()}
-        service_s = self.ledger.costs.block_s + self.commit_s * sizes
         if self.ledger.gossip and len(sent_s):
             arrival_s = self._gossiped(arrival_s)
         if self.ledger.state_transfer and len(sent_s):
             prompt_s = sent_s + np.max(list(delay_s.values()), axis=0)
-            arrival_s = self._transferred(arrival_s, prompt_s, service_s)
+            arrival_s = self._transferred(arrival_s, prompt_s, sizes)
         delivered_s = np.array([self._in_order(peer, times_s) for peer, times_s in arrival_s.items()])
         for peer, times_s in zip(self.up, delivered_s, strict=True):
             self.latest_s[peer] = float(times_s[-1]) if len(times_s) else self.latest_s[peer]
         stations = zip(self.stations.values(), delivered_s, strict=True)
-        return delivered_s, np.array([station.pass_through(times_s, service_s) for station, times_s in stations])
+        return delivered_s, np.array([station.commit(times_s, sizes) for station, times_s in stations])
+
+    def heard_s(self, sent_s: NDArray, committed_s: NDArray) -> NDArray:
+        """(blocks,) when clients hear of each commit: from the event peer, and once that is away from any other."""
+        away_s = window_end(sent_s, self.up[self.ledger.event_peer])
+        heard_s = np.minimum(committed_s[self.event], np.maximum(committed_s.min(axis=0), away_s))
+        return heard_s + self.channel.delay_s(f"endorse/{self.channel.gateway_organisation}", heard_s)
 
     def known_s(self, committed_s: NDArray) -> NDArray:
         """(blocks,) when as many organisations as must endorse have a peer that has committed; from (peers, blocks)."""
@@ -66,7 +118,7 @@ class Peers:
                 arrival_s[peer] = np.minimum(arrival_s[peer], pushed_s)
         return arrival_s
 
-    def _transferred(self, arrival_s: dict[str, NDArray], prompt_s: NDArray, service_s: NDArray) -> dict[str, NDArray]:
+    def _transferred(self, arrival_s: dict[str, NDArray], prompt_s: NDArray, sizes: NDArray) -> dict[str, NDArray]:
         """Arrivals with the blocks that any other peer hands over when it is asked: state transfer.
 
         A peer asks those that had committed without being asked themselves. None has to ask where all blocks came
@@ -76,7 +128,7 @@ class Peers:
         if all((times_s <= prompt_s + self.gossip_s).all() for times_s in arrival_s.values()):
             return arrival_s
         kept_s = {
-            peer: copy.deepcopy(self.stations[peer]).pass_through(self._in_order(peer, times_s), service_s)
+            peer: copy.deepcopy(self.stations[peer]).commit(self._in_order(peer, times_s), sizes)
             for peer, times_s in arrival_s.items()
         }
         for peer in arrival_s:

@@ -1,26 +1,27 @@
-"""How much a channel carries: its pipeline played at rising rates until a stage falls behind."""
+"""A channel played at even rates below and above its capacity: what it commits, how late, and what fails."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 
 import numpy as np
+from numpy.typing import NDArray
 
+from gxsim.fabric.capacity import ENDORSEMENT, SUBMITTER, limits, without_faults
 from gxsim.fabric.channel import STAGES, Channel
-from gxsim.fabric.delivery import Orderer
-from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.pipeline import passages
 from gxsim.kernels.uptime import within
 from gxsim.observe.table import Column, Table, TableSchema
 
-DURATION_S = 240.0  # of one try; long against batches, polls and gossip
+DURATION_S = 240.0  # of a try at a rate that is asked for; long against batches, polls and gossip
 GROWING = 0.02  # of the time that passes: a queue whose wait grows faster does not keep up
-FIRST_RATE, HIGHEST_RATE = 10.0, 100_000.0
-PRECISION = 0.02
+LOADS = (0.25, 0.5, 0.75, 0.95, 1.1, 1.5)  # shares of the capacity
+BLOCKS, COMMANDS = 80, 300_000  # a try at one of these lasts for so many batch timeouts, or so many commands
 
 LEDGER_SATURATION = TableSchema(
     "ledger_saturation",
-    f"The channel played for {DURATION_S:.0f} s at each rate, nothing failing: what is committed per second, and "
-    "the stage whose wait grows most, with the seconds it gains per second",
+    "The channel played at each rate, nothing failing: what is committed per second, how late, what fails, and the "
+    "stage whose wait grows most, with the seconds it gains per second",
     (
         Column("channel", str, "Name of the channel", "Channel"),
         Column("offered_per_s", float, "Commands that come", "Offered"),
@@ -28,100 +29,117 @@ LEDGER_SATURATION = TableSchema(
         Column("saturated", bool, "Whether a stage does not keep up"),
         Column("stage", str, "The stage that falls behind most; empty: none", "Falls behind"),
         Column("growth", float, "Seconds by which its wait grows each second", "Delay added per second"),
+        Column("confirmed_per_s", float, "Commands whose client hears of the commit: its throughput", "Confirmed"),
+        Column("failed_per_s", float, "Commands that the gateway refuses, or that outlast commitTimeout", "Failed"),
+        Column("latency_s", float, "Mean time from submission to commit; empty: it grows", "Latency"),
     ),
     given_by=("gxsim run", "gxsim ledger"),
 )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Try:
-    """One rate: what was committed per second, in the second half, and the stages whose wait grew, most first."""
+class LoadPoint:
+    """One rate, and per second of the second half of its try what was committed, confirmed, and failed.
+
+    ``stage`` does not keep up, or is empty; ``growth`` is the wait that is gained per second. ``latency_s`` is the mean
+    from submission to commit, NaN without a commit.
+    """
 
     rate: float
     committed_per_s: float
-    growing: tuple[tuple[str, float], ...]  # stage, and seconds of wait gained per second
+    confirmed_per_s: float
+    failed_per_s: float
+    latency_s: float
+    stage: str
+    growth: float
 
 
-def well(channel: Channel) -> Channel:
-    """The channel as it is while nothing fails: every member there, under the leader with the slowest commit."""
-    commit_s = channel.leader_terms.commit_s
-    orderers = tuple(Orderer.always() for _ in channel.orderers)
-    return Channel(
-        ledger=channel.ledger, leader_terms=LeaderTerms.unbroken(float(commit_s.max(initial=0.0))), orderers=orderers
+def duration_of(channel: Channel, rate: float) -> float:
+    """For how long a try at *rate* has to be played."""
+    timeout_s = channel.ledger.batch_timeout_s
+    usual_s = np.clip(
+        COMMANDS / rate, 5 * timeout_s, max(BLOCKS * timeout_s, 4 * channel.ledger.patience.commit_timeout_s)
+    )
+    return float(max(usual_s, BLOCKS / rate, BLOCKS * channel.ledger.poll_s))
+
+
+def measure(channel: Channel, rate: float, duration_s: float = DURATION_S) -> LoadPoint:
+    """Send commands evenly at *rate* through a channel ``without_faults``.
+
+    A full gateway refuses any of a command's calls, also the last one, for the status of its commit. That is taken to
+    get through as often as others: so the more is offered, the less of what is committed is confirmed.
+    """
+    even_s = (np.arange(int(rate * duration_s)) + 0.5) / rate
+    parts = list(passages(channel, np.array_split(even_s, max(1, len(even_s) // 200_000)), duration_s))
+    times_s = {
+        name: np.concatenate([getattr(part, name)[~part.again] for part in parts])
+        for name in ("created_s", *STAGES.values())
+    }
+    committed_s = times_s["committed_s"]
+    late = within(committed_s, np.array([[duration_s / 2, duration_s]]))
+    in_time = committed_s[late] - times_s["arrival_s"][late] <= channel.ledger.patience.commit_timeout_s
+    committed = _rate_of(committed_s[late], duration_s / 2)
+    confirmed = committed * (float(in_time.mean()) if len(in_time) else 1.0)
+    failed, stages = committed - confirmed, limits(channel)
+    least, (stage, growth) = stages[0], _most_growing(times_s, duration_s)
+    sent = min(rate, *(limit.rate for limit in stages if limit.kind == SUBMITTER))
+    if sent > least.rate and any(part.refused for part in parts):
+        confirmed = min(confirmed * least.rate / sent, sent)
+        failed, stage = sent - confirmed, least.stage
+    elif rate > least.rate and (stage in ("", ENDORSEMENT) or channel.ledger.waits_for_commit):  # the cause is later
+        stage = least.stage
+    return LoadPoint(
+        rate=rate,
+        committed_per_s=committed,
+        confirmed_per_s=confirmed,
+        failed_per_s=failed,
+        latency_s=float((committed_s - times_s["taken_s"])[late].mean()) if late.any() else np.nan,
+        stage=stage,
+        growth=growth,
     )
 
 
-def tried(channel: Channel, rate: float, duration_s: float = DURATION_S) -> Try:
-    """Send commands evenly at *rate*, and see which waits grow in the second half of what got through."""
-    even_s = (np.arange(int(rate * duration_s)) + 0.5) / rate
-    parts = list(passages(channel, np.array_split(even_s, max(1, len(even_s) // 200_000)), duration_s))
-    first = [~part.again for part in parts]
-    columns = {
-        name: np.concatenate([getattr(part, name)[once] for part, once in zip(parts, first, strict=True)])
-        for name in ("created_s", *STAGES.values())
-    }
-    half = np.array([[duration_s / 2, duration_s]])
-    committed = float(within(columns["committed_s"], half).sum() / (duration_s / 2))
-    growing, before_s = [], columns["created_s"]
-    for stage, name in STAGES.items():
-        gained = _growth(before_s, columns[name] - before_s, duration_s)
-        if gained > GROWING:
-            growing.append((stage, gained))
-        before_s = columns[name]
-    return Try(rate=rate, committed_per_s=committed, growing=tuple(sorted(growing, key=lambda one: -one[1])))
+def _rate_of(committed_s: NDArray, duration_s: float) -> float:
+    """Commands per second from the first commit to the last: they come in blocks."""
+    after = committed_s[committed_s > committed_s[0]] if len(committed_s) else committed_s
+    return float(len(after) / (after[-1] - committed_s[0])) if len(after) else len(committed_s) / duration_s
 
 
-def _growth(at_s: np.ndarray, wait_s: np.ndarray, duration_s: float) -> float:
+def _most_growing(times_s: dict[str, NDArray], duration_s: float) -> tuple[str, float]:
+    """The stage whose wait grows most and by how much; none if all keep up."""
+    growths = [_growth(before_s, after_s - before_s, duration_s) for before_s, after_s in pairwise(times_s.values())]
+    return (list(STAGES)[int(np.argmax(growths))], max(growths)) if max(growths) > GROWING else ("", 0.0)
+
+
+def _growth(at_s: NDArray, wait_s: NDArray, duration_s: float) -> float:
     """Seconds of wait gained per second, between the third and the fourth quarter of those that came to a stage."""
     inside = np.isfinite(wait_s) & (at_s < duration_s)
     at_s, wait_s = at_s[inside], wait_s[inside]
-    if len(at_s) < 8:
-        return 0.0
-    end_s = float(at_s[-1])
+    end_s = float(at_s[-1]) if len(at_s) >= 8 else 0.0
     third, fourth = (within(at_s, end_s * np.array([[q, q + 0.25]])) for q in (0.5, 0.75))
-    return float((wait_s[fourth].mean() - wait_s[third].mean()) / (0.25 * end_s))
-
-
-def rising(channel: Channel, rates: Sequence[float] = ()) -> Iterator[Try]:
-    """Tries at *rates*; without them, at rates doubled until a stage falls behind, and halved towards that point."""
-    if rates:
-        yield from (tried(channel, rate) for rate in rates)
-        return
-    low, rate = 0.0, FIRST_RATE
-    while rate <= HIGHEST_RATE:
-        one = tried(channel, rate)
-        yield one
-        if one.growing:
-            break
-        low, rate = rate, 2 * rate
-    high = rate
-    while high - low > PRECISION * high and low > 0:
-        one = tried(channel, (low + high) / 2)
-        yield one
-        low, high = (low, one.rate) if one.growing else (one.rate, high)
-
-
-def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
-    """One row per rate that was tried, in order of rate, with the stage that fell behind."""
-    found = sorted(rising(well(channel), rates), key=lambda one: one.rate)
-    return LEDGER_SATURATION.table(
-        {
-            "channel": channel.ledger.name,
-            "offered_per_s": one.rate,
-            "committed_per_s": one.committed_per_s,
-            "saturated": bool(one.growing),
-            "stage": one.growing[0][0] if one.growing else "",
-            "growth": one.growing[0][1] if one.growing else 0.0,
-        }
-        for one in found
+    return (
+        float((wait_s[fourth].mean() - wait_s[third].mean()) / (0.25 * end_s)) if third.any() and fourth.any() else 0.0
     )
 
 
-def saturation_point(sweep: Table, channel: str) -> tuple[str, float] | None:
-    """The stage of a channel that falls behind first, and the highest rate that was carried; None if none did."""
-    tries = [row for row in sweep.rows() if row["channel"] == channel]
-    saturated = [row for row in tries if row["saturated"]]
-    if not saturated:
-        return None
-    carried = [row["offered_per_s"] for row in tries if not row["saturated"]]
-    return saturated[0]["stage"], max(carried, default=0.0)
+def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
+    """One row for each of *rates* in order, with the stage that fell behind; without any, around the capacity."""
+    channel = without_faults(channel)
+    tries = [(rate, max(DURATION_S, duration_of(channel, rate))) for rate in sorted(rates)]
+    if not tries:
+        capacity = limits(channel)[0].rate
+        tries = [(rate, duration_of(channel, rate)) for rate in (float(f"{load * capacity:.3g}") for load in LOADS)]
+    return LEDGER_SATURATION.table(
+        {
+            "channel": channel.ledger.name,
+            "offered_per_s": point.rate,
+            "committed_per_s": point.committed_per_s,
+            "saturated": bool(point.stage),
+            "stage": point.stage,
+            "growth": point.growth,
+            "confirmed_per_s": point.confirmed_per_s,
+            "failed_per_s": point.failed_per_s,
+            "latency_s": None if point.stage or np.isnan(point.latency_s) else point.latency_s,
+        }
+        for point in (measure(channel, *one) for one in tries)
+    )

@@ -35,7 +35,8 @@ class LedgerSeries:
     ``others_ahead`` the most blocks that another peer had more than it. None of these depends on the bins.
     ``curves`` are quantiles of latencies, NaN where there were too few. ``lost`` counts what was acknowledged and died
     with its leader, ``resubmitted`` what was sent more than once, ``duplicates`` what got into a second block, of which
-    ``applied_twice`` took effect again, and ``void`` what was in a block but read what had changed.
+    ``applied_twice`` took effect again, and ``void`` what was in a block but read what had changed. ``refused``
+    found the gateway full, and were sent when it had room.
     """
 
     channel: Channel
@@ -58,6 +59,7 @@ class LedgerSeries:
     histograms: dict[str, NDArray]
     block_intervals: NDArray  # histogram
     lost: int
+    refused: int
     resubmitted: int
     duplicates: int
     applied_twice: int
@@ -185,7 +187,7 @@ class _Tally:
             for name, levels in CURVES.items()
         }
         self.lag_s = np.zeros(self.bins)
-        self.sums = dict.fromkeys(("lost", "resubmitted", "duplicates", "applied_twice", "void"), 0)
+        self.sums = dict.fromkeys(("lost", "refused", "resubmitted", "duplicates", "applied_twice", "void"), 0)
 
     def counting(self, created_s: Iterable[NDArray]) -> Iterator[NDArray]:
         """The chunks as they come, counted."""
@@ -209,6 +211,7 @@ class _Tally:
         if len(passage.block_s):
             self.last_block_s = float(passage.block_s[-1])
         self.sums["lost"] += passage.lost
+        self.sums["refused"] += passage.refused
         self.sums["resubmitted"] += int((passage.attempts > 1).sum())
         self.sums["duplicates"] += int(passage.again.sum())
         self.sums["applied_twice"] += int((passage.again & passage.valid).sum())

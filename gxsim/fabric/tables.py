@@ -1,15 +1,13 @@
-"""Tables about the channels of a ledger: latencies, history, peers, what was sent twice, what each stage can do."""
+"""Tables about the channels of a ledger: latencies, history, peers, and what was sent twice."""
 
 from collections.abc import Sequence
 from dataclasses import asdict
-from operator import itemgetter
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.backlog import LEVEL_BLOCKS, MARGIN_S
-from gxsim.fabric.channel import Channel
 from gxsim.fabric.series import CURVES, LedgerSeries
 from gxsim.kernels.histogram import quantile
 from gxsim.observe.table import Column, Table, TableSchema
@@ -117,16 +115,7 @@ LEDGER_CLIENTS = TableSchema(
         Column("duplicates", int, "Commands that are in two blocks", "In two blocks"),
         Column("applied_twice", int, "Commands that took effect twice", "Applied twice"),
         Column("void", int, "Commands in a block without effect, as what they read had changed", "Void"),
-    ),
-    GIVEN_BY,
-)
-LEDGER_CAPACITY = TableSchema(
-    "ledger_capacity",
-    "Transactions per second that each stage of the channel can sustain with full blocks, by its costs alone",
-    (
-        CHANNEL,
-        Column("stage", str, "Stage of the pipeline, such as endorsement"),
-        Column("per_s", float, "Commands that it can take at most"),
+        Column("refused", int, "Commands that found the gateway full, and were sent when it had room", "Refused"),
     ),
     GIVEN_BY,
 )
@@ -239,31 +228,7 @@ def client_table(series: Sequence[LedgerSeries]) -> Table:
             "duplicates": one.duplicates,
             "applied_twice": one.applied_twice,
             "void": one.void,
+            "refused": one.refused,
         }
         for one in series
     )
-
-
-def stage_capacities(channel: Channel) -> Table:
-    """What each stage can do at most, per second with full blocks, least first."""
-    ledger, costs = channel.ledger, channel.ledger.costs
-    size = min(ledger.max_message_count, max(1, ledger.preferred_max_bytes // costs.transaction_bytes))
-    write_s = costs.write_s + size * costs.transaction_bytes / costs.write_rate_bytes
-    latency_s = write_s + float(channel.leader_terms.commit_s.max(initial=0.0))
-    capacities = {
-        "outbox": costs.outbox_batch / ledger.poll_s,
-        "submission": _per_s(costs.submitters, costs.submit_s),
-        "endorsement": _per_s(costs.endorse_servers, costs.endorse_s),
-        "ordering": _per_s(1, costs.order_s),
-        "consensus": min(_per_s(size, write_s), _per_s(size * ledger.max_inflight_blocks, latency_s)),
-        "validation and commit": _per_s(size, costs.block_s + size * channel.commit_s),
-        "projection": _per_s(1, costs.project_s),
-    }
-    return LEDGER_CAPACITY.table(
-        {"channel": ledger.name, "stage": stage, "per_s": rate}
-        for stage, rate in sorted(capacities.items(), key=itemgetter(1))
-    )
-
-
-def _per_s(amount: float, time_s: float) -> float:
-    return amount / time_s if time_s > 0 else np.inf

@@ -88,6 +88,12 @@ def next_up(times_s: NDArray, windows: Windows) -> NDArray:
     return np.maximum(times_s, np.append(windows[:, 0], np.inf)[window])
 
 
+def window_end(times_s: NDArray, windows: Windows) -> NDArray:
+    """The end of the window that holds at each time; the time itself where none does."""
+    ends_s = np.append(windows[:, 1], np.inf)[np.searchsorted(windows[:, 1], times_s, side="right")]
+    return np.where(within(times_s, windows), ends_s, times_s)
+
+
 def within(times_s: NDArray, windows: Windows) -> NDArray:
     """Whether each time lies in a window."""
     window = np.searchsorted(windows[:, 0], times_s, side="right") - 1

@@ -9,32 +9,60 @@ MIB = 1024**2
 EVERY, STATIC, ELECTED = "every", "static", "elected"
 GATEWAY, PERSISTENT = "gateway", "persistent"
 LOST, ENVELOPE, ANEW = "lost", "envelope", "anew"
+GOLEVELDB, COUCHDB = "goleveldb", "CouchDB"
+SSD, CACHED = "ssd", "cached"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LedgerCosts:
-    """What each stage costs; the defaults are documented, recorded or published values, as each ``doc`` says."""
+    """What each stage costs; the defaults are chosen, recorded or fitted to published values, as each ``doc`` says."""
 
     outbox_batch: int = spec(100, doc="Rows that one look at the outbox takes; chosen", ge=1)
-    submitters: int = spec(2, doc="Commands that are submitted at a time; chosen", ge=1, le=MOST_SERVERS)
+    submitters: int = spec(
+        2,
+        doc="Commands that are prepared at a time; with waitsForCommit no more are under way; chosen",
+        ge=1,
+        le=MOST_SERVERS,
+    )
     submit_s: float = spec(0.0075, doc="What a submitter does for one command; chosen", ge=0)
-    endorse_s: float = spec(0.005, doc="Chaincode execution at one peer; chosen", ge=0)
-    endorse_servers: int = spec(8, doc="Executions at a time of one organisation; chosen", ge=1, le=MOST_SERVERS)
+    endorse_s: float | None = spec(
+        None, doc="Chaincode execution at one peer; absent: the CPU time of a simple one, as published", ge=0
+    )
+    endorse_servers: int | None = spec(
+        None, doc="Executions at a time of one organisation; absent: its peers' CPUs decide", ge=1, le=MOST_SERVERS
+    )
     order_s: float = spec(0.0003, doc="Per transaction at the leading orderer; recorded acks at 500 tx/s", ge=0)
     write_s: float = spec(0.002, doc="One synchronous write of the log; recorded disk", ge=0)
     write_rate_bytes: int = spec(200 * MIB, doc="What the orderers' disk writes per second in a row", ge=1)
     transaction_bytes: int = spec(
-        4096, doc="An endorsed transaction in a block; commonly 3 to 5 KiB", ge=1, le=1024 * MIB, small=True
+        4096,
+        doc="An endorsed transaction in a block: commonly 3 to 5 KiB, and the values that it writes",
+        ge=1,
+        le=1024 * MIB,
+        small=True,
     )
     hop_s: float = spec(0.0005, doc="A message between two of them, beside the network's delay", ge=0)
-    block_s: float = spec(0.010, doc="Per block at a committing peer; chosen", ge=0)
+    block_s: float | None = spec(
+        None, doc="Per block at a committing peer; absent: by its disk and database, as published", ge=0
+    )
     commit_s: float | None = spec(
         None,
-        doc="Per transaction at a committing peer; absent: Caliper's rates on Fabric 1.4.0 with 100-byte assets, "
-        "372/s with goleveldb and 194/s with CouchDB",
+        doc="Per transaction at a committing peer, in a row and whatever its CPUs; absent: by its CPUs and database "
+        "and by keys and bytes, as published",
         ge=0,
     )
     project_s: float = spec(0.001, doc="Per transaction at the projector; chosen", ge=0)
+    scale: tuple[float, float] | None = spec(
+        None,
+        doc="Lowest and highest factor of your peers' costs over the published ones, as `gxsim ledger --fit` gives it; "
+        "absent: as far as published networks differ",
+        gt=0,
+        le=10_000,
+    )
+
+    def __post_init__(self) -> None:
+        if self.scale is not None and self.scale[0] > self.scale[1]:
+            raise ValueError(f"scale: expected the lowest factor first, got {self.scale[0]:g} and {self.scale[1]:g}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -85,6 +113,17 @@ class Ledger:
     share: float = spec(1.0, doc="Share of the outbox's commands that are meant for this channel", gt=0, le=1)
     submitter: str = spec("", doc="Workload that submits (namespace/name)", names="workload")
     poll_s: float = spec(0.1, doc="Pause between two looks at the outbox", ge=0.001)
+    waits_for_commit: bool = spec(
+        False, doc="Whether each of costs.submitters waits for the commit of a command before it takes the next"
+    )
+    gateway_limit: int | None = spec(
+        None,
+        doc="Commands between proposal and commit that the gateways take, together; 0: any number, as for clients that "
+        "follow block events; absent: CORE_PEER_LIMITS_CONCURRENCY_GATEWAYSERVICE of the event peer, else 500, and 0 "
+        "before Fabric 2.4 or with broadcast: persistent",
+        ge=0,
+        le=1_000_000,
+    )
     endorsers: Mapping[str, tuple[str, ...]] = spec(
         doc="Services of the endorsing peers by organisation", names="Service"
     )
@@ -95,6 +134,7 @@ class Ledger:
     )
     chaincode: str = spec("", doc="Service that peers run the chaincode with", names="Service")
     keys: int = spec(0, doc="Keys that commands read and write, each as often; 0: no two ever the same", ge=0)
+    keys_written: int = spec(1, doc="Keys that one transaction writes", ge=0, le=100_000)
     broadcast: str = spec(
         GATEWAY,
         doc="gateway: a stream to an orderer per transaction; persistent: each submitter keeps one",
@@ -112,7 +152,12 @@ class Ledger:
     max_message_count: int = spec(500, doc="Transactions that cut a block", ge=1)
     preferred_max_bytes: int = spec(2 * MIB, doc="Bytes that cut a block", ge=1, small=True)
     max_inflight_blocks: int = spec(5, doc="Blocks proposed and not committed; no transaction is taken meanwhile", ge=1)
-    state_database: str = spec("goleveldb", doc="State database of the peers", choices=("goleveldb", "CouchDB"))
+    state_database: str = spec(GOLEVELDB, doc="State database of the peers", choices=(GOLEVELDB, COUCHDB))
+    peer_disk: str = spec(
+        SSD,
+        doc="Disk of the peers: an SSD, or one behind a write cache; for others state costs.block",
+        choices=(SSD, CACHED),
+    )
     state_databases: Mapping[str, str] = spec(
         doc="Service of each peer's CouchDB, by the peer's; while none answers, or its disk is full, the peer can "
         "neither endorse nor commit",

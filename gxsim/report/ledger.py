@@ -1,4 +1,4 @@
-"""Sections about ledgers: stalls and backlog, latencies, peers, clients, and the saturation rate."""
+"""Sections about ledgers: stalls and backlog, latencies, peers and clients."""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
@@ -6,15 +6,15 @@ from typing import Any
 import numpy as np
 
 from gxsim.fabric.backlog import IDLE, LEVEL_BLOCKS, STALLED, Pause
-from gxsim.fabric.saturation import LEDGER_SATURATION, saturation_point
 from gxsim.fabric.series import LedgerSeries
 from gxsim.fabric.tables import LEDGER_CLIENTS, LEDGER_LATENCY, LEDGER_PEERS, PROBABILITIES
 from gxsim.observe.table import Table
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
+from gxsim.report.ledger_capacity import capacity_sentences, per_s
 from gxsim.report.words import duration, time_of_day
 from gxsim.study.result import Result
 
-FEW = "not enough data"
+FEW = "too few"
 LATENCY_WORDS = {
     "created_to_acknowledged": "command to acknowledgement",
     "submitted_to_committed": "submission to commit",
@@ -25,7 +25,7 @@ LATENCY_WORDS = {
 }
 
 
-def channels(result: Result) -> Grid:
+def channels(result: Result, *, with_capacity: bool = True) -> Grid:
     """Each channel: how long it stalled, its backlog, and when it had caught up."""
     start_s = result.case.scenario.clock_s
     rows = []
@@ -54,7 +54,8 @@ def channels(result: Result) -> Grid:
         Heading("Caught up at", True),
         Heading("Largest projector lag", True),
     )
-    note = " ".join(sentence for series in result.ledgers for sentence in _sentences(result.tables, series) if sentence)
+    sentences = (sentence for series in result.ledgers for sentence in _sentences(result.tables, series, with_capacity))
+    note = " ".join(filter(None, sentences))
     peers = ", ".join(dict.fromkeys(series.ledger.event_peer for series in result.ledgers))
     legend = (
         f"Committed, Stalled and Idle follow the event peer ({peers}), Blocks the orderers. Stalled: the longest time "
@@ -64,30 +65,24 @@ def channels(result: Result) -> Grid:
     return Grid(name="ledger", title="Ledger", note=note, legend=legend, columns=columns, rows=tuple(rows))
 
 
-def _sentences(tables: Mapping[str, Table], series: LedgerSeries) -> Iterator[str]:
+def _sentences(tables: Mapping[str, Table], series: LedgerSeries, with_capacity: bool) -> Iterator[str]:
     """What stands above the figures of a channel: where it stopped, and what they assume."""
     yield _without_outbox(series)
     yield _several_stalls(series)
     yield _other_peers(series)
     inputs = next(row for row in tables["ledger_inputs"].rows() if row["channel"] == series.name)
     yield _rate(inputs)
-    yield _limit(tables, series.name)
-    if inputs["default_costs"]:
-        yield f"That limit and the latencies assume the default costs of {inputs['default_costs']}."
+    yield from capacity_sentences(tables, series.name) if with_capacity else ()
 
 
 def _rate(inputs: Mapping[str, Any]) -> str:
     """The rate of writes that a row of ``ledger_inputs`` assumes, its source, and what contradicts it."""
     source = f" (source: {inputs['source']})" if inputs["source"] else ""
-    text = f"{inputs['channel']} assumes {_per_s(inputs['writes_per_s'])} writes/s{source}"
+    text = f"{inputs['channel']} assumes {per_s(inputs['writes_per_s'])} writes/s{source}"
     if not inputs["contradicted_by"]:
         return f"{text}."
-    allowed = f"{_per_s(inputs['growth_low_per_s'])} to {_per_s(inputs['growth_high_per_s'])} writes/s"
+    allowed = f"{per_s(inputs['growth_low_per_s'])} to {per_s(inputs['growth_high_per_s'])} writes/s"
     return f"{text}; the model's growth {inputs['contradicted_by']!r} contradicts that: it allows {allowed}."
-
-
-def _per_s(rate: float) -> str:
-    return f"{rate:,.0f}" if rate >= 100 else f"{rate:.2g}" if rate < 1 else f"{rate:.3g}"
 
 
 def _without_outbox(series: LedgerSeries) -> str:
@@ -114,13 +109,6 @@ def _other_peers(series: LedgerSeries) -> str:
     if series.others_ahead <= LEVEL_BLOCKS or not stall_s(series):
         return ""
     return f"Other peers were up to {series.others_ahead:,} blocks ahead of the event peer of {series.name}."
-
-
-def _limit(tables: Mapping[str, Table], channel: str) -> str:
-    """Where the channel saturates, by the sweep of the run."""
-    sweep = tables.get("ledger_saturation")
-    point = saturation_point(sweep, channel) if sweep else None
-    return f"{channel} commits at most {point[1]:.0f}/s; above that {point[0]} falls behind." if point else ""
 
 
 def latencies(result: Result) -> Grid:
@@ -162,7 +150,8 @@ def peers(result: Result) -> Grid:
 
 def clients(result: Result) -> Grid:
     """Commands that clients lost or sent again; without rows where there are none."""
-    table, counts = result.tables.get("ledger_clients"), ("lost", "resubmitted", "duplicates", "applied_twice", "void")
+    table = result.tables.get("ledger_clients")
+    counts = ("lost", "resubmitted", "duplicates", "applied_twice", "void", "refused")
     rows = tuple(
         row(
             client["channel"],
@@ -174,26 +163,11 @@ def clients(result: Result) -> Grid:
     )
     shown = (heading(LEDGER_CLIENTS[name]) for name in counts)
     columns = (heading(LEDGER_CLIENTS["channel"]), Heading("Stream, resubmission"), *shown)
-    note = "An acknowledged command can be lost before it is ordered. Void: what it read had changed before the commit."
-    return Grid(name="ledger_clients", title="Lost and repeated commands", note=note, columns=columns, rows=rows)
-
-
-def saturation(table: Table) -> Grid:
-    """Every rate that was tried, and what fell behind."""
-    rows = tuple(
-        row(
-            rate["channel"],
-            f"{rate['offered_per_s']:.1f}/s",
-            f"{rate['committed_per_s']:.1f}/s",
-            Cell(rate["stage"] or "–", "bad" if rate["saturated"] else ""),
-            f"{rate['growth']:.2f} s" if rate["saturated"] else "–",
-        )
-        for rate in table.rows()
+    note = (
+        "An acknowledged command can be lost before it is ordered. Void: what it read had changed before the commit. "
+        "Refused: by a full gateway, and sent when that had room."
     )
-    columns = tuple(heading(column) for column in LEDGER_SATURATION.columns if column.name != "saturated")
-    channels = dict.fromkeys(table.columns["channel"])
-    note = " ".join(_limit({"ledger_saturation": table}, channel) for channel in channels)
-    return Grid(name="ledger_saturation", title="Saturation", note=note, columns=columns, rows=rows)
+    return Grid(name="ledger_clients", title="Lost and repeated commands", note=note, columns=columns, rows=rows)
 
 
 def idle_s(series: LedgerSeries) -> float:
@@ -220,9 +194,10 @@ def _longest(series: LedgerSeries, state: str) -> Pause | None:
     )
 
 
-def ledger_grids(result: Result) -> list[Grid]:
-    """The sections of a run that have something to say."""
-    return [grid for grid in (section(result) for section in SECTIONS) if grid.rows]
+def ledger_grids(result: Result, *, with_capacity: bool = True) -> list[Grid]:
+    """The sections of a run that have something to say; *with_capacity* the first also says what a channel carries."""
+    grids = (channels(result, with_capacity=with_capacity), *(section(result) for section in SECTIONS[1:]))
+    return [grid for grid in grids if grid.rows]
 
 
 SECTIONS: tuple[Callable[[Result], Grid], ...] = (channels, latencies, peers, clients)

@@ -10,7 +10,8 @@ from gxsim.consensus.conditions import conditions
 from gxsim.consensus.history import LeaderHistory
 from gxsim.dependencies.health import Health
 from gxsim.engine.raft_groups import leader_histories, leader_history
-from gxsim.fabric.assembly import channel_of, paths_of
+from gxsim.fabric.assembly import channel_of, paths_of, sharing_peers
+from gxsim.fabric.capacity_tables import limit_table, stage_capacities
 from gxsim.fabric.channel import Channel, poisson
 from gxsim.fabric.commands import through_paths, write_rate
 from gxsim.fabric.inputs import input_table
@@ -23,7 +24,6 @@ from gxsim.fabric.tables import (
     pause_table,
     peer_history,
     peer_table,
-    stage_capacities,
 )
 from gxsim.loader.case import Case
 from gxsim.observe.connections import connection_table
@@ -41,7 +41,11 @@ LEDGER_BIN_S = 60.0
 LEDGER_ASSUMPTIONS = (
     "Commands come as a Poisson stream at the channel's own rate or, where the traffic is not played, at the "
     "populations' rates times the share of the paths that write and do not fail.",
-    "Channels share orderers and peers, but not their time: each has its own elections, batches and commits.",
+    "Each channel has its own elections, batches, commits and gateway limit; of the CPUs of a peer it has what the "
+    "mean rates of other channels leave, and at least its share by these rates.",
+    "The event peer is the clients' gateway. It asks its own organisation, and of the others those with most CPUs; the "
+    "peers of one share its endorsements by their CPUs. The CPU time of chaincode counts at the peer.",
+    "A command that a full gateway refuses is sent as soon as that has room.",
     "After its time-out a client submits again what the model's resubmission says; it hears of a commit as soon as any "
     "peer has it.",
     "Messages between the parties of a channel take the mean delay between the nodes of those that are there; peers "
@@ -124,8 +128,8 @@ def ledger_tables(
     *writes_s* are the times at which requests left a write in each outbox, where the traffic was played too.
     """
     timeline = health.timeline
-    series, capacities, sweeps = [], [], []
-    for channel in channels(case, health, histories, streams):
+    series, capacities, sweeps, least = [], [], [], []
+    for channel in sharing_peers(list(channels(case, health, histories, streams)), case.model):
         ledger = channel.ledger
         commands = streams.take(f"ledger/{ledger.name}/commands")
         if writes_s is None or ledger.rate is not None:
@@ -138,6 +142,7 @@ def ledger_tables(
         rng = streams.take(f"ledger/{ledger.name}")
         series.append(ledger_series(channel, created_s, timeline.horizon_s, bin_s=LEDGER_BIN_S, rng=rng))
         capacities.append(stage_capacities(channel))
+        least.append(limit_table(channel, write_rate(case.model, ledger)))
         sweeps.append(saturation_sweep(channel))
     if not series:
         return (), []
@@ -146,6 +151,7 @@ def ledger_tables(
     return tuple(series), [
         *(table(series) for table in about),
         inputs,
+        Table.stacked(least),
         Table.stacked(capacities),
         Table.stacked(sweeps),
     ]

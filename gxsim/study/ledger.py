@@ -54,16 +54,18 @@ def ledger(
     rates: float | Sequence[float] = (),
     resubmission: str = "",
     broadcast: str = "",
+    waits_for_commit: bool = False,
     seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
 ) -> LedgerAnswer:
     """Every write to the ledgers of *case* followed to its projection: latency, stalls, peers, clients, saturation.
 
-    *rates* of commands are tried in place of a search for the highest one. *resubmission* is what clients send again
+    *rates* of commands are tried in place of those around the capacity. *resubmission* is what clients send again
     (``lost``, ``envelope`` or ``anew``), *broadcast* how they reach orderers (``gateway`` or ``persistent``); as the
-    model says where they are empty. Further *runs* have the seeds after *seed*, and give the table ``ranges``;
-    *progress* gets the share of them that is done. Raises ScenarioError where no ledger is described or runs.
+    model says where they are empty. With *waits_for_commit* each submitter does so, whatever the model says. Further
+    *runs* have the seeds after *seed*, and give the table ``ranges``; *progress* gets the share of them that is done.
+    Raises ScenarioError where no ledger is described or runs.
     """
     for rate in items_of(rates):
         check_commands(rate, DURATION_S)
@@ -74,7 +76,12 @@ def ledger(
     if not case.model.ledgers:
         raise ScenarioError(name, "its model has no ledger; describe a channel under spec.ledgers of the model")
     ledgers = tuple(
-        replace(channel, resubmission=resubmission or channel.resubmission, broadcast=broadcast or channel.broadcast)
+        replace(
+            channel,
+            resubmission=resubmission or channel.resubmission,
+            broadcast=broadcast or channel.broadcast,
+            waits_for_commit=waits_for_commit or channel.waits_for_commit,
+        )
         for channel in case.model.ledgers
     )
     data_plane = tuple(dict.fromkeys((*case.scenario.data_plane, "ledger")))

@@ -1,5 +1,7 @@
 """A peer's and a client's way through an outage, message by message: what the array functions must agree with."""
 
+from collections.abc import Callable
+
 import numpy as np
 
 Window = tuple[float, float]
@@ -40,3 +42,20 @@ def fetched(kept: list[float], source: list[Window], to: list[Window], period: f
     looks = [k * period for k in range(int(until / period) + 1)]
     together = [look for look in looks if holds(source, look) and holds(to, look)]
     return [next((look for look in together if look >= one), np.inf) for one in kept]
+
+
+def committed_with_a_limit(
+    ready_s: list[float], most: int, size: int, timeout_s: float, block_s: Callable[[int], float]
+) -> list[float]:
+    """When each command is committed if *most* are under way at a time, and only batches and commits take time."""
+    committed_s: list[float] = []
+    while len(committed_s) < len(ready_s):
+        first, batch = len(committed_s), list[float]()
+        for number in range(first, min(first + size, first + most, len(ready_s))):
+            sent_s = max(ready_s[number], committed_s[number - most] if number >= most else 0.0)
+            if batch and sent_s > batch[0] + timeout_s:
+                break
+            batch.append(sent_s)
+        cut_s = batch[-1] if len(batch) == size else batch[0] + timeout_s
+        committed_s += [max(cut_s, committed_s[-1] if committed_s else 0.0) + block_s(len(batch))] * len(batch)
+    return committed_s

@@ -1,0 +1,189 @@
+"""How many commands a second each stage of a channel can take, in closed form, and what limits it to that."""
+
+import math
+from dataclasses import dataclass, replace
+
+import numpy as np
+
+from gxsim.fabric.channel import Channel
+from gxsim.fabric.delivery import Orderer
+from gxsim.fabric.leader_terms import LeaderTerms
+from gxsim.fabric.pace import COUCHDB_ROUND_TRIPS, Pace, pace_at
+from gxsim.kernels.intervals import at
+from gxsim.model.ledger import COUCHDB, GATEWAY
+from gxsim.units import human_duration
+
+# What limits a channel: each needs another remedy.
+SUBMITTER, ENDORSEMENT, ORDER, VALIDATION, DATABASE = "submitter", "endorsement", "order", "validation", "database"
+PROJECTOR = "projector"
+SUBMISSION, COMMIT = "submission", "validation and commit"  # stages
+HALVINGS = 40
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Limit:
+    """A ``stage`` takes at most ``rate``; ``kind`` is what limits it, and ``cause`` says that with its figures."""
+
+    stage: str
+    rate: float
+    kind: str
+    cause: str
+
+
+def without_faults(channel: Channel) -> Channel:
+    """The channel as it is at the start with every member there, under the leader with the slowest commit."""
+    return Channel(
+        ledger=channel.ledger,
+        leader_terms=LeaderTerms.unbroken(float(channel.leader_terms.commit_s.max(initial=0.0))),
+        orderers=tuple(Orderer.always() for _ in channel.orderers),
+        delays={name: (np.zeros(1), np.array([at(*steps, 0.0)])) for name, steps in channel.delays.items()},
+        resources={peer: ((-math.inf, channel.resources_of(peer)),) for peer in channel.resources},
+        fitted=channel.fitted,
+    )
+
+
+def scaled(channel: Channel, scale: float) -> Channel:
+    """The channel with peers whose costs are *scale* times the published ones."""
+    costs = replace(channel.ledger.costs, scale=(scale, scale))
+    return replace(channel, ledger=replace(channel.ledger, costs=costs))
+
+
+def limits(channel: Channel) -> list[Limit]:
+    """Of all stages of a channel ``without_faults``, the least first."""
+    ledger, costs, pace = channel.ledger, channel.ledger.costs, pace_at(channel, 0.0)
+    looks = f"each look at the outbox takes {costs.outbox_batch:,} commands, one every {human_duration(ledger.poll_s)}"
+    ordering = f"the leading orderer takes {human_duration(costs.order_s)} for a transaction"
+    projecting = f"the projector takes {human_duration(costs.project_s)} for a transaction"
+    stages = [
+        Limit(stage="outbox", rate=costs.outbox_batch / ledger.poll_s, kind=SUBMITTER, cause=looks),
+        _submission(channel, pace),
+        commit_limit(channel, pace),
+        _endorsement(channel, pace),
+        Limit(stage="ordering", rate=_rate(1, costs.order_s), kind=ORDER, cause=ordering),
+        _consensus(channel),
+        Limit(stage="projection", rate=_rate(1, costs.project_s), kind=PROJECTOR, cause=projecting),
+    ]
+    if channel.gateway_limit and channel.gateway_limit == channel.most_under_way:
+        stages.append(_gateway(channel, pace))
+    return sorted(stages, key=lambda limit: limit.rate)
+
+
+def commit_latency_s(channel: Channel, pace: Pace, size: float) -> float:
+    """From a proposal until its client hears of the commit of a block of *size*, without any wait."""
+    ledger, costs, now_s = channel.ledger, channel.ledger.costs, np.zeros(1)
+
+    def delay_s(way: str) -> float:
+        return float(channel.delay_s(way, now_s)[0])
+
+    own = channel.gateway_organisation if ledger.broadcast == GATEWAY else ""
+    others = [name for name, share in pace.asked.items() if share and name != own]
+    answers_s = sorted(2 * delay_s(f"{'relay' if own else 'endorse'}/{name}") for name in others)
+    rounds_s = [2 * delay_s(f"endorse/{own}")] * bool(own) + answers_s[: channel.endorsements - bool(own)][-1:]
+    ways = ("submit", "forward", f"deliver/{ledger.event_peer}", f"endorse/{channel.gateway_organisation}")
+    ordering_s = costs.order_s + _write_s(channel, size) + float(channel.leader_terms.commit_s.max(initial=0.0))
+    endorsing_s = sum(rounds_s) + len(rounds_s) * channel.endorsement_s
+    return endorsing_s + sum(map(delay_s, ways)) + ordering_s + pace.peers[ledger.event_peer].latency_s(size)
+
+
+def waiting_rate(channel: Channel, pace: Pace) -> float:
+    """What the submitters carry if each waits for its commit: fewer than fill a block wait for the batch timeout."""
+    costs, size = channel.ledger.costs, channel.full_block
+    count = min(costs.submitters, channel.gateway_limit or costs.submitters)
+    if count < size:
+        return count / (costs.submit_s + channel.ledger.batch_timeout_s + commit_latency_s(channel, pace, count))
+    return _rate(
+        count // size * size, costs.submit_s + (size - 1) * costs.order_s + commit_latency_s(channel, pace, size)
+    )
+
+
+def commit_limit(channel: Channel, pace: Pace) -> Limit:
+    """Of the weakest peer that is needed: the event peer, or the best one of an organisation that has to endorse."""
+    size = channel.full_block
+    needed = [channel.ledger.event_peer, *(pace.best[name] for name, share in pace.asked.items() if share)]
+    name = max(needed, key=lambda peer: pace.peers[peer].interval_s(size))
+    kind, cause = peer_cause(channel, pace, name)
+    return Limit(stage=COMMIT, rate=_rate(1, pace.peers[name].interval_s(size)), kind=kind, cause=cause)
+
+
+def peer_cause(channel: Channel, pace: Pace, name: str) -> tuple[str, str]:
+    """The kind of limit of a peer, and its cause: its CPUs, or the largest part of what it does in a row."""
+    ledger, peer, size = channel.ledger, pace.peers[name], channel.full_block
+    has = peer.resources
+    if peer.cpu_s + peer.endorsing_s >= peer.interval_s(size):
+        cpu_s = human_duration((peer.cpu_s + peer.endorsing_s) * has.cpus)
+        cause = f"{name} has {_cpus(has.cpus)}, and computes {cpu_s} for a transaction"
+        return ENDORSEMENT if peer.endorsing_s > peer.cpu_s else VALIDATION, cause
+    if ledger.costs.commit_s is not None and size * peer.commit_s >= peer.block_s:
+        return VALIDATION, f"costs.commit states {human_duration(peer.commit_s)} for a transaction"
+    if peer.validation_s(size) > peer.block_s + size * peer.commit_s:
+        at_a_time = min(has.validators, size)
+        return VALIDATION, f"{name} validates {at_a_time} at a time, in {human_duration(peer.validate_s)} each"
+    if peer.block_s > size * peer.commit_s:
+        is_far = ledger.state_database == COUCHDB and 2 * COUCHDB_ROUND_TRIPS * has.database_round_trip_s > peer.block_s
+        why = f", as its CouchDB is {human_duration(has.database_round_trip_s)} away" if is_far else ""
+        return DATABASE, f"{name} takes {human_duration(peer.block_s)} to store each block of {size:,}{why}"
+    is_short = ledger.state_database == COUCHDB and has.database_cpus < 1
+    database = ledger.state_database + (f", which has {_cpus(has.database_cpus)}" if is_short else "")
+    return DATABASE, f"{name} takes {human_duration(peer.commit_s)} to commit a transaction to {database}"
+
+
+def _submission(channel: Channel, pace: Pace) -> Limit:
+    costs = channel.ledger.costs
+    rate = _rate(costs.submitters, costs.submit_s)
+    cause = f"commands are prepared {costs.submitters:,} at a time, in {human_duration(costs.submit_s)} each"
+    if channel.ledger.waits_for_commit and channel.most_under_way == costs.submitters:
+        rate = waiting_rate(channel, pace)
+        lasts = human_duration(costs.submitters / rate)
+        cause = f"commands are submitted {costs.submitters:,} at a time, and each takes {lasts} until its commit"
+    return Limit(stage=SUBMISSION, rate=rate, kind=SUBMITTER, cause=cause)
+
+
+def _gateway(channel: Channel, pace: Pace) -> Limit:
+    """The highest even rate at which none is refused: just before a commit, its block and all since are under way."""
+    ledger, most = channel.ledger, channel.gateway_limit
+
+    def longest_s(rate: float) -> float:
+        size = min(max(rate * ledger.batch_timeout_s, 1.0), channel.full_block)
+        return min(ledger.batch_timeout_s, (channel.full_block - 1) / rate) + commit_latency_s(channel, pace, size)
+
+    low, high = 1e-6, 1e9
+    for _ in range(HALVINGS):
+        middle = math.sqrt(low * high)
+        low, high = (middle, high) if middle * longest_s(middle) <= most else (low, middle)
+    cause = f"it takes {most:,} requests at a time, and each waits up to {human_duration(most / low)} for its commit"
+    return Limit(stage=GATEWAY, rate=low, kind=GATEWAY, cause=cause)
+
+
+def _endorsement(channel: Channel, pace: Pace) -> Limit:
+    name = max(pace.endorsing_s, key=lambda organisation: pace.endorsing_s[organisation])
+    servers = channel.ledger.costs.endorse_servers
+    if pace.endorsing_s[name] > pace.peers[pace.best[name]].endorsing_s:
+        cause = f"{name} executes {servers:,} at a time, in {human_duration(channel.endorsement_s)} each"
+    else:
+        cpus = sum(pace.peers[peer].resources.cpus for peer in channel.ledger.endorsers[name])
+        cause = f"the peers of {name} have {_cpus(cpus)}, and one takes {human_duration(channel.work.endorse_s)}"
+    return Limit(stage="endorsement", rate=_rate(1, pace.endorsing_s[name]), kind=ENDORSEMENT, cause=cause)
+
+
+def _consensus(channel: Channel) -> Limit:
+    size, inflight = channel.full_block, channel.ledger.max_inflight_blocks
+    write_s = _write_s(channel, size)
+    agreed_s = write_s + float(channel.leader_terms.commit_s.max(initial=0.0))
+    if write_s * inflight >= agreed_s:
+        cause = f"the orderers take {human_duration(write_s)} to write a block of {size:,}"
+    else:
+        cause = f"the orderers agree on {inflight:,} blocks of {size:,} at a time, in {human_duration(agreed_s)}"
+    return Limit(stage="consensus", rate=_rate(size, max(write_s, agreed_s / inflight)), kind=ORDER, cause=cause)
+
+
+def _write_s(channel: Channel, size: float) -> float:
+    costs = channel.ledger.costs
+    return costs.write_s + size * costs.transaction_bytes / costs.write_rate_bytes
+
+
+def _cpus(count: float) -> str:
+    return f"{count:.3g} CPU{'s' if count > 1 else ''}"
+
+
+def _rate(count: float, time_s: float) -> float:
+    return count / time_s if time_s > 0 else math.inf
