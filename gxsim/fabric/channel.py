@@ -67,8 +67,9 @@ class Channel:
 
     def delay_s(self, name: str, at_s: NDArray) -> NDArray:
         """One way of a message that leaves at *at_s*, by its way: what every hop costs, and the network's delay."""
-        hop_s = np.full(len(at_s), self.ledger.costs.hop_s)
-        return hop_s + at(*self.delays[name], at_s) if name in self.delays else hop_s
+        if name not in self.delays:
+            return np.full(len(at_s), self.ledger.costs.hop_s)
+        return self.ledger.costs.hop_s + at(*self.delays[name], at_s)
 
     def reach(self, name: str) -> Windows:
         """When messages get through on a way."""

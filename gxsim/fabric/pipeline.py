@@ -341,8 +341,16 @@ def passages(
 
 def _copy_of(stages: Stages) -> Stages:
     """A copy to go back to; it shares what is only ever replaced, and may be large."""
-    submitters = stages.submitters
-    shared = (stages.channel, stages.peers.paces, submitters.outbox_s, submitters.queued, submitters.again)
+    submitters, peers = stages.submitters, stages.peers
+    rows = (
+        submitters.outbox_s,
+        submitters.queued,
+        submitters.again,
+        submitters.ready,
+        stages.waiting,
+        stages.travelling,
+    )
+    shared = (*rows, stages.channel, stages.rules, peers.ledger, peers.paces, peers.up, peers.streams)
     return copy.deepcopy(stages, {id(part): part for part in shared})
 
 

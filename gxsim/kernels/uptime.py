@@ -66,24 +66,26 @@ def in_turn(
     is a queue of its own, which one pass over the array solves however overloaded it is (``queueing.fifo`` cannot).
     """
     free_s = np.full(servers, -np.inf) if free_s is None else free_s
-    departure_s = np.empty(len(arrival_s))
-    for server in range(servers):
-        customers = slice(server, None, servers)
-        arrivals = arrival_s[customers]
-        if len(arrivals) == 0:
-            continue
-        service = np.broadcast_to(service_s, arrival_s.shape)[customers]
-        busy = np.cumsum(service)
-        ready = np.maximum(arrivals, free_s[server]) if np.isfinite(free_s[server]) else arrivals
-        departure_s[customers] = np.maximum.accumulate(ready - busy + service) + busy
-        free_s[server] = departure_s[customers][-1]
-    turn = len(arrival_s) % servers  # the next arrival meets the server whose turn it is
-    free_s[:] = np.roll(free_s, -turn)
-    return departure_s
+    count = len(arrival_s)
+    if count == 0:
+        return np.empty(0)
+    width, service_s = min(servers, count), np.full(count, service_s)
+    if count % width:  # those that fill the last turn come last and take no time
+        missing = width - count % width
+        arrival_s, service_s = np.append(arrival_s, np.full(missing, -np.inf)), np.append(service_s, np.zeros(missing))
+    service_s = service_s.reshape(-1, width)  # (turns, servers)
+    busy_s, ready_s = service_s.cumsum(axis=0), np.maximum(arrival_s.reshape(-1, width), free_s[:width])
+    departure_s = np.maximum.accumulate(ready_s - busy_s + service_s) + busy_s
+    free_s[:width] = departure_s[-1]
+    if count % servers:  # the next arrival meets the server whose turn it is
+        free_s[:] = np.roll(free_s, -count)
+    return departure_s.ravel()[:count]
 
 
 def next_up(times_s: NDArray, windows: Windows) -> NDArray:
     """The first moment at or after each time that lies in a window; inf when none follows."""
+    if _always(windows):
+        return np.maximum(times_s, -np.inf)
     window = np.searchsorted(windows[:, 1], times_s, side="right")
     return np.maximum(times_s, np.append(windows[:, 0], np.inf)[window])
 
@@ -96,6 +98,8 @@ def window_end(times_s: NDArray, windows: Windows) -> NDArray:
 
 def within(times_s: NDArray, windows: Windows) -> NDArray:
     """Whether each time lies in a window."""
+    if _always(windows):
+        return np.less(times_s, np.inf)
     window = np.searchsorted(windows[:, 0], times_s, side="right") - 1
     return (window >= 0) & (times_s < np.append(windows[:, 1], -np.inf)[window])
 

@@ -19,6 +19,11 @@ class Servers:
     def __post_init__(self) -> None:
         self.free_s = np.full(self.servers, -np.inf)
 
+    def __deepcopy__(self, _: object) -> "Servers":
+        twin = Servers(self.windows, self.servers)
+        twin.free_s[:] = self.free_s
+        return twin
+
     def pass_through(self, arrival_s: NDArray, service_s: NDArray | float) -> NDArray:
         """(arrivals,) departures; inf for work that they never get to."""
         done = in_turn(worked(arrival_s, self.windows), service_s, servers=self.servers, free_s=self.free_s)
