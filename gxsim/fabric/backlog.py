@@ -9,13 +9,14 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.fabric.capacity import commit_latency_s, without_faults
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.pace import pace_at
 from gxsim.kernels.intervals import runs
 
 LEVEL_BLOCKS = 2  # a peer so far behind is level with the orderers: blocks on their way
 STALLED, IDLE = "stalled", "idle"
-MARGIN_S = 2.0  # chosen: for the network and for Raft, and less than an election of Fabric's orderers takes
+MARGIN_S = 2.0  # chosen: for short queues, and less than an election of Fabric's orderers takes
 IDLE_S = 60.0  # chosen: so long without a command is idle at any rate
 # A shorter gap is idle if it exceeds the time in which so many commands came before it. In a Poisson process of any
 # rate, one gap in 2**RECENT does that by chance.
@@ -24,9 +25,9 @@ RECENT = 30
 
 def usual_wait_s(channel: Channel) -> float:
     """The longest that a command waits for its commit in a channel without a fault or a queue."""
-    ledger, costs = channel.ledger, channel.ledger.costs
-    full_block_s = pace_at(channel, 0.0).peers[ledger.event_peer].latency_s(channel.full_block)
-    return ledger.poll_s + costs.submit_s + channel.endorsement_s + ledger.batch_timeout_s + full_block_s + MARGIN_S
+    channel, ledger = without_faults(channel), channel.ledger
+    full_block_s = commit_latency_s(channel, pace_at(channel, 0.0), channel.full_block)
+    return ledger.poll_s + ledger.costs.submit_s + ledger.batch_timeout_s + full_block_s + MARGIN_S
 
 
 class Upcoming:

@@ -13,10 +13,11 @@ from gxsim.fabric.pipeline import passages
 from gxsim.kernels.uptime import within
 from gxsim.observe.table import Column, Table, TableSchema
 
-DURATION_S = 240.0  # of a try at a rate that is asked for; long against batches, polls and gossip
+DURATION_S = 240.0  # of a try; long against batches, polls and gossip
 GROWING = 0.02  # of the time that passes: a queue whose wait grows faster does not keep up
 LOADS = (0.25, 0.5, 0.75, 0.95, 1.1, 1.5)  # shares of the capacity
-BLOCKS, COMMANDS = 80, 300_000  # a try at one of these lasts for so many batch timeouts, or so many commands
+BLOCKS = 40  # a try has at least so many, and as many looks at the outbox
+ROUNDS = 60  # a try ends earlier once each slot for a command under way can have been used so often
 
 LEDGER_SATURATION = TableSchema(
     "ledger_saturation",
@@ -55,12 +56,12 @@ class LoadPoint:
 
 
 def duration_of(channel: Channel, rate: float) -> float:
-    """For how long a try at *rate* has to be played."""
-    timeout_s = channel.ledger.batch_timeout_s
-    usual_s = np.clip(
-        COMMANDS / rate, 5 * timeout_s, max(BLOCKS * timeout_s, 4 * channel.ledger.patience.commit_timeout_s)
+    """For how long a try at *rate* is played: ``DURATION_S``, but neither for very many blocks nor for very few."""
+    ledger, slots = channel.ledger, channel.most_under_way
+    enough_s = min(DURATION_S, ROUNDS * slots / rate if slots else np.inf)
+    return max(
+        enough_s, BLOCKS * min(ledger.batch_timeout_s, channel.full_block / rate), BLOCKS / rate, BLOCKS * ledger.poll_s
     )
-    return float(max(usual_s, BLOCKS / rate, BLOCKS * channel.ledger.poll_s))
 
 
 def measure(channel: Channel, rate: float, duration_s: float = DURATION_S) -> LoadPoint:
@@ -125,10 +126,7 @@ def _growth(at_s: NDArray, wait_s: NDArray, duration_s: float) -> float:
 def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
     """One row for each of *rates* in order, with the stage that fell behind; without any, around the capacity."""
     channel = without_faults(channel)
-    tries = [(rate, max(DURATION_S, duration_of(channel, rate))) for rate in sorted(rates)]
-    if not tries:
-        capacity = limits(channel)[0].rate
-        tries = [(rate, duration_of(channel, rate)) for rate in (float(f"{load * capacity:.3g}") for load in LOADS)]
+    rates = sorted(rates) or [float(f"{load * limits(channel)[0].rate:.3g}") for load in LOADS]
     return LEDGER_SATURATION.table(
         {
             "channel": channel.ledger.name,
@@ -141,5 +139,5 @@ def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
             "failed_per_s": point.failed_per_s,
             "latency_s": None if point.stage or np.isnan(point.latency_s) else point.latency_s,
         }
-        for point in (measure(channel, *one) for one in tries)
+        for point in (measure(channel, rate, duration_of(channel, rate)) for rate in rates)
     )

@@ -1,0 +1,117 @@
+"""What the manifests and faults of a run give the peers of a channel, and what that does to its answer."""
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+import gxsim
+from gxsim.fabric.channel import Channel
+
+CHOSEN = {"source": "chosen"}
+
+
+def application(name: str, node: str, **container) -> list[dict]:
+    labels = {"app": name}
+    first = {"name": name, "image": "hyperledger/fabric-peer:2.5.4", "ports": [{"containerPort": 7051}], **container}
+    log = {"name": "log", "image": "log:1", "resources": {"limits": {"cpu": "100m"}}}
+    template = {"metadata": {"labels": labels}, "spec": {"nodeName": node, "containers": [log, first]}}
+    head = {"metadata": {"name": name}}
+    return [
+        {
+            "apiVersion": "apps/v1",
+            "kind": "Deployment",
+            **head,
+            "spec": {"selector": {"matchLabels": labels}, "template": template},
+        },
+        {"apiVersion": "v1", "kind": "Service", **head, "spec": {"selector": labels, "ports": [{"port": 7051}]}},
+    ]
+
+
+def own(kind: str, **spec) -> dict:
+    return {"apiVersion": "gxsim/v1alpha1", "kind": kind, "metadata": {"name": "test"}, "spec": spec}
+
+
+def answer(folder: Path, peer: dict, *channels: dict, faults: tuple = (), couchdb: dict | None = None):
+    amounts = {"cpu": "16", "memory": "64Gi", "pods": "20"}
+    nodes = [
+        {
+            "apiVersion": "v1",
+            "kind": "Node",
+            "metadata": {"name": name},
+            "status": {"capacity": amounts, "allocatable": amounts},
+        }
+        for name in "ab"
+    ]
+    parts = [
+        *application("peer", "a", **peer),
+        *application("orderer", "b"),
+        *application("couchdb", "a", **couchdb or {}),
+    ]
+    ledger = {"rate": 20, "endorsers": {"org": ["default/peer"]}, "eventPeer": "default/peer", "orderers": "raft"}
+    group = {"name": "raft", "protocol": "fabric", "namespace": "default", "podSelector": {"app": "orderer"}, **CHOSEN}
+    ledgers = [{"name": f"c{number}", **ledger, **one, **CHOSEN} for number, one in enumerate(channels or [{}])]
+    files = {
+        "cluster.yaml": [*nodes, *parts],
+        "model.yaml": [own("Model", consensusGroups=[group], ledgers=ledgers)],
+        "scenario.yaml": [
+            own("Scenario", manifests=["cluster.yaml"], model="model.yaml", horizon="10m", faults=list(faults))
+        ],
+    }
+    for name, documents in files.items():
+        (folder / name).write_text(yaml.safe_dump_all(documents))
+    return gxsim.ledger(folder / "scenario.yaml")
+
+
+def channel(*arguments, **options) -> Channel:
+    return answer(*arguments, **options).result.ledgers[0].channel
+
+
+def limit(cpu: str) -> dict:
+    return {"resources": {"limits": {"cpu": cpu}}}
+
+
+@pytest.mark.parametrize(("peer", "cpus"), [({}, 16.0), (limit("500m"), 0.5)])
+def test_a_peer_has_the_limit_of_its_own_container_and_the_threads_of_its_node(
+    tmp_path: Path, peer: dict, cpus: float
+) -> None:
+    has = channel(tmp_path, peer).resources_of("default/peer")
+    assert (has.cpus, has.validators, has.version, has.gateway_limit) == (cpus, 16, (2, 5), 500)
+
+
+def test_variables_of_a_peer_set_its_validators_and_the_limit_of_its_gateway(tmp_path: Path) -> None:
+    variables = {"CORE_PEER_VALIDATORPOOLSIZE": "2", "CORE_PEER_LIMITS_CONCURRENCY_GATEWAYSERVICE": "20000"}
+    one = channel(tmp_path, {"env": [{"name": name, "value": value} for name, value in variables.items()]})
+    assert (one.resources_of("default/peer").validators, one.gateway_limit) == (2, 20_000)
+
+
+def test_a_peer_before_fabric_2_4_has_no_gateway(tmp_path: Path) -> None:
+    assert channel(tmp_path, {"image": "hyperledger/fabric-peer:amd64-2.2.3"}).gateway_limit == 0
+
+
+def test_the_limit_of_a_couchdb_is_named_where_it_decides(tmp_path: Path) -> None:
+    ledger = {"stateDatabase": "CouchDB", "stateDatabases": {"default/peer": "default/couchdb"}, "gatewayLimit": 0}
+    (row,) = answer(tmp_path, {}, ledger, couchdb=limit("50m")).tables["ledger_limit"].rows()
+    assert row["limit"] == "database"
+    assert row["cause"].endswith("to CouchDB, which has 0.05 CPU")
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"kind": "StressChaos", "action": "cpu-stress", "parameters": {"workers": 1000}},
+        {"kind": "IOChaos", "action": "disk-slow", "parameters": {"latency": "1s"}},
+    ],
+)
+def test_a_peer_falls_behind_while_a_fault_takes_its_cpu_or_disk(tmp_path: Path, fault: dict) -> None:
+    fault = {**fault, "at": "2m", "duration": "2m", "selector": {"labelSelectors": {"app": "peer"}}}
+    (series,) = answer(tmp_path, limit("1"), faults=(fault,)).result.ledgers
+    assert series.most_uncommitted[1] < 100 < 500 < series.most_uncommitted[3]
+    assert series.most_uncommitted[-1] < 100
+
+
+def test_a_channel_has_the_cpus_that_another_leaves(tmp_path: Path) -> None:
+    quiet, busy = (series.channel for series in answer(tmp_path, limit("2"), {"rate": 1}, {"rate": 100}).result.ledgers)
+    each_s = quiet.work.endorse_s + quiet.work.validate_s + quiet.work.commit_s
+    assert quiet.resources_of("default/peer").cpus == pytest.approx(2 - 100 * each_s)
+    assert busy.resources_of("default/peer").cpus == pytest.approx(2 - each_s)
