@@ -166,6 +166,16 @@ def test_another_organisation_is_asked_while_the_gateways_own_is_away() -> None:
     assert max((part.endorsed_s - part.proposed_s).max() for part in parts) < 0.05
 
 
+def test_an_organisation_that_is_no_longer_asked_answers_nothing() -> None:
+    one = replace(
+        channel(endorsement="ANY"),
+        peers={"peer": np.array([[50.0, np.inf]])},
+        delays={"endorse/org1": (np.zeros(1), np.ones(1))},
+    )
+    proposed_s, endorsed_s = columns(one, np.arange(1.0, 90.0), 100, "proposed_s", "endorsed_s")
+    assert (endorsed_s - proposed_s)[proposed_s > 50] == pytest.approx(2.0, abs=0.01)
+
+
 # ---- commands under way ---------------------------------------------------------------------------------------------
 
 

@@ -8,7 +8,7 @@ import numpy as np
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.pace import COUCHDB_ROUND_TRIPS, Pace, pace_at
+from gxsim.fabric.pace import COUCHDB_ROUND_TRIPS, Pace, pace_at, proposal_interval_s
 from gxsim.kernels.intervals import at
 from gxsim.model.ledger import COUCHDB, GATEWAY
 from gxsim.units import human_duration
@@ -75,13 +75,15 @@ def commit_latency_s(channel: Channel, pace: Pace, size: float) -> float:
     def delay_s(way: str) -> float:
         return float(channel.delay_s(way, now_s)[0])
 
+    def answer_s(way: str, name: str) -> float:
+        return 2 * delay_s(f"{way}/{name}") + max(channel.endorsement_s, proposal_interval_s(channel, pace, name))
+
     own = channel.gateway_organisation if ledger.broadcast == GATEWAY else ""
     others = [name for name, share in pace.asked.items() if share and name != own]
-    answers_s = sorted(2 * delay_s(f"{'relay' if own else 'endorse'}/{name}") for name in others)
-    rounds_s = [2 * delay_s(f"endorse/{own}")] * bool(own) + answers_s[: channel.endorsements - bool(own)][-1:]
+    answers_s = [0.0, *sorted(answer_s("relay" if own else "endorse", name) for name in others)]
+    endorsing_s = (answer_s("endorse", own) if own else 0.0) + answers_s[channel.endorsements - bool(own)]
     ways = ("submit", "forward", f"deliver/{ledger.event_peer}", f"endorse/{channel.gateway_organisation}")
     ordering_s = costs.order_s + _write_s(channel, size) + float(channel.leader_terms.commit_s.max(initial=0.0))
-    endorsing_s = sum(rounds_s) + len(rounds_s) * channel.endorsement_s
     return endorsing_s + sum(map(delay_s, ways)) + ordering_s + pace.peers[ledger.event_peer].latency_s(size)
 
 

@@ -4,7 +4,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.pace import Pace, Paces
+from gxsim.fabric.pace import Paces, proposal_interval_s
 from gxsim.fabric.silence import Callees
 from gxsim.kernels.uptime import both, window_end, windows_of
 from gxsim.model.ledger import GATEWAY
@@ -23,7 +23,8 @@ class Endorsers:
         self.channel, self.rng, self.times_s = channel, rng, paces.times_s
         self.endorsement_s = channel.endorsement_s
         self.intervals_s = {
-            name: np.array([_interval_s(channel, pace, name) for pace in paces.paces]) for name in ledger.endorsers
+            name: np.array([proposal_interval_s(channel, pace, name) for pace in paces.paces])
+            for name in ledger.endorsers
         }
         asked = {name: np.array([pace.asked[name] > 0 for pace in paces.paces]) for name in ledger.endorsers}
         self.queues = {
@@ -64,14 +65,3 @@ class Endorsers:
             if peers.may_hang(proposed_s):
                 sent_s = np.maximum(sent_s, peers.passed_s(proposed_s, self.rng.random(len(proposed_s)) / asked))
         return sent_s
-
-
-def _interval_s(channel: Channel, pace: Pace, organisation: str) -> float:
-    """An organisation whose peers all commit less than the event peer endorses no faster than its best one commits.
-
-    A peer that is behind reads an older state, and endorsements count only if their results are the same.
-    """
-    peers = pace.best[organisation], channel.ledger.event_peer
-    best_s, event_s = (pace.peers[peer].interval_s(channel.full_block) for peer in peers)
-    is_weaker = pace.asked[organisation] > 0 and best_s > event_s
-    return max(pace.endorsing_s[organisation], best_s if is_weaker else 0.0)

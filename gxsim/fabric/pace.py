@@ -106,6 +106,18 @@ def pace_at(channel: Channel, time_s: float) -> Pace:
     )
 
 
+def proposal_interval_s(channel: Channel, pace: Pace, organisation: str) -> float:
+    """The least time between two proposals of the channel at an organisation.
+
+    One whose peers all commit less than the event peer endorses no faster than its best one commits: a peer that is
+    behind reads an older state, and endorsements count only if their results are the same.
+    """
+    peers = pace.best[organisation], channel.ledger.event_peer
+    best_s, event_s = (pace.peers[peer].interval_s(channel.full_block) for peer in peers)
+    is_weaker = pace.asked[organisation] > 0 and best_s > event_s
+    return max(pace.endorsing_s[organisation], best_s if is_weaker else 0.0)
+
+
 def _peer_pace(channel: Channel, work: Work, resources: Resources, endorsing_s: float) -> PeerPace:
     round_trips = COUCHDB_ROUND_TRIPS * (channel.ledger.state_database == COUCHDB)
     waiting_s = SYNCHRONOUS_WRITES * resources.write_delay_s + round_trips * resources.database_round_trip_s

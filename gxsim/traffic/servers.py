@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kernels.uptime import Windows, clock, in_turn, worked
+from gxsim.kernels.uptime import Windows, clock, in_turn, next_up, worked
 
 
 @dataclass(slots=True)
@@ -27,4 +27,5 @@ class Servers:
     def pass_through(self, arrival_s: NDArray, service_s: NDArray | float) -> NDArray:
         """(arrivals,) departures; inf for work that they never get to."""
         done = in_turn(worked(arrival_s, self.windows), service_s, servers=self.servers, free_s=self.free_s)
-        return clock(np.maximum.accumulate(done), self.windows)
+        done_s = clock(np.maximum.accumulate(done), self.windows)
+        return np.maximum(done_s, next_up(arrival_s, self.windows))  # also work that takes no time needs a server
