@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Annotated
 
 import typer
@@ -27,6 +28,20 @@ def ledger(
     waits_for_commit: Annotated[
         bool, typer.Option("--waits-for-commit", help="Each submitter waits for a commit before its next command.")
     ] = False,
+    fit: Annotated[
+        Path | None,
+        typer.Option(
+            "--fit",
+            metavar="REPORT",
+            help="Fit the peers' costs to your own measurement by Caliper: report.html, its log, Markdown, CSV or -.",
+        ),
+    ] = None,
+    fit_round: Annotated[
+        str, typer.Option("--round", metavar="NAME", help="The round of that report to take, by name or number.")
+    ] = "",
+    fit_channel: Annotated[
+        str, typer.Option("--channel", metavar="NAME", help="The channel that it measured, if there are several.")
+    ] = "",
     seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
     runs: Runs = 1,
     node_shape: Shapes = None,
@@ -43,6 +58,7 @@ def ledger(
     from gxsim.report.document import tables_document
     from gxsim.report.ledger import ledger_grids
     from gxsim.report.ledger_capacity import capacity_lines, saturation, stages
+    from gxsim.report.ledger_fit import fit_lines, rounds
     from gxsim.report.paths_opening import opening_lines
     from gxsim.report.ranges import request_range_grids
     from gxsim.study.ledger import ledger as follow
@@ -55,6 +71,9 @@ def ledger(
             resubmission=resubmission,
             broadcast=broadcast,
             waits_for_commit=waits_for_commit,
+            fit=fit,
+            fit_round=fit_round,
+            fit_channel=fit_channel,
             seed=seed,
             runs=runs,
             progress=progress,
@@ -69,4 +88,7 @@ def ledger(
     document = tables_document("LedgerResult", answer.tables.values(), scenario=case.scenario.name)
     started, opening = answer.result.beginning, opening_lines(answer.tables, case.model, CHANNEL)
     opening += capacity_lines(answer.tables)
+    if answer.fit is not None:
+        opening = [*fit_lines(answer.fit, answer.tables, case.model), *opening]
+        grids.insert(0, rounds(answer.tables["ledger_fit_rounds"]))
     show_grids(grids, document, output, started, about=(ABOUT_SERVICES,), opening=opening, verbose=verbose)

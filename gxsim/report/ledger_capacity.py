@@ -76,6 +76,8 @@ def _at_its_rate(limit: Row, rate: float) -> Iterator[str]:
 
 
 def _why_a_range(limit: Row) -> str:
+    if limit["own_range"] and limit["low_per_s"] != limit["high_per_s"]:
+        return "The range is what your own measurement leaves open (costs.scale)."
     if limit["own_range"]:
         return "The peers' costs are those of your own measurement (costs.scale)."
     fit = "gxsim ledger --fit REPORT takes your own"

@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from pathlib import Path
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.fabric.own_measurement import Fit, fit_report
 from gxsim.fabric.saturation import DURATION_S, saturation_sweep
 from gxsim.loader.bounds import check_commands
+from gxsim.loader.caliper import CaliperReport, read_report
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.model.ledger import ANEW, ENVELOPE, GATEWAY, LOST, PERSISTENT
@@ -18,22 +21,30 @@ from gxsim.observe.request_ranges import channel_figures
 from gxsim.observe.table import Table
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, load
+from gxsim.study.data_plane import channels, consensus_tables
+from gxsim.study.play import Loss, play
 from gxsim.study.result import Result
 from gxsim.study.seeds import first_with_ranges
 from gxsim.study.simulate import simulate
+from gxsim.study.tables import RunTables
+
+MEASURED_S = 60.0  # of the run without faults that shows what a channel has to work with
+NO_ORDERER = "no orderer of its ledgers is in the manifests; add the manifests of Fabric"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LedgerAnswer(Answer):
     """The tables of ``result`` that are about ledgers; *saturation* is the one with the rates that were tried.
 
-    Of several ``runs`` they are those of the first, and ``ranges`` has the figures of all.
+    Of several ``runs`` they are those of the first, and ``ranges`` has the figures of all. ``fit`` is what
+    was taken from a Caliper report.
     """
 
     result: Result
     saturation: Table
     ranges: Table | None = None
     runs: int = 1
+    fit: Fit | None = None
 
     @property
     def beginning(self) -> Beginning | None:
@@ -45,7 +56,8 @@ class LedgerAnswer(Answer):
         about = {name: table for name, table in self.result.tables.items() if name.startswith("ledger")}
         by_graph = {name: self.result.tables[name] for name in ("failing", "health")}
         ranges = {} if self.ranges is None else by_name(self.ranges)
-        return about | {self.saturation.name: self.saturation} | by_graph | ranges
+        fitted = {} if self.fit is None else by_name(*self.fit.tables)
+        return about | {self.saturation.name: self.saturation} | by_graph | ranges | fitted
 
 
 def ledger(
@@ -55,6 +67,9 @@ def ledger(
     resubmission: str = "",
     broadcast: str = "",
     waits_for_commit: bool = False,
+    fit: str | Path | None = None,
+    fit_round: str = "",
+    fit_channel: str = "",
     seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
@@ -65,10 +80,17 @@ def ledger(
     (``lost``, ``envelope`` or ``anew``), *broadcast* how they reach orderers (``gateway`` or ``persistent``); as the
     model says where they are empty. With *waits_for_commit* each submitter does so, whatever the model says. Further
     *runs* have the seeds after *seed*, and give the table ``ranges``; *progress* gets the share of them that is done.
-    Raises ScenarioError where no ledger is described or runs.
+
+    *fit* is a report of Hyperledger Caliper, to which the costs of a channel's peers are fitted before the run;
+    *fit_round* and *fit_channel* choose its round and the channel. Raises ScenarioError where no ledger is described or
+    runs, and for a report that says nothing of commits.
     """
     for rate in items_of(rates):
         check_commands(rate, DURATION_S)
+    if fit is None and (fit_round or fit_channel):
+        chosen = Argument("fit_round" if fit_round else "fit_channel")
+        raise ScenarioError(chosen, "it chooses what a Caliper report is fitted to; add ", Argument("fit", "REPORT"))
+    report = None if fit is None else read_report(fit)
     case = load(case)
     _check("resubmission", resubmission, (LOST, ENVELOPE, ANEW))
     _check("broadcast", broadcast, (GATEWAY, PERSISTENT))
@@ -89,19 +111,41 @@ def ledger(
         case, scenario=replace(case.scenario, data_plane=data_plane), model=replace(case.model, ledgers=ledgers)
     )
     case = case.with_seed(seed)
+    fitted = None
+    if report is not None:
+        case, fitted = _fitted(case, name, report, round_name=fit_round, channel_name=fit_channel)
     once = partial(_run, case, name)
     result, ranges = first_with_ranges(once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
     result = replace(result, beginning=result.beginning and result.beginning.of_runs(runs, result.seed, "ledger"))
     saturation = result.tables["ledger_saturation"]
     if rates:
         saturation = Table.stacked([saturation_sweep(series.channel, items_of(rates)) for series in result.ledgers])
-    return LedgerAnswer(result=result, saturation=saturation, ranges=ranges, runs=runs)
+    return LedgerAnswer(result=result, saturation=saturation, ranges=ranges, runs=runs, fit=fitted)
+
+
+def _fitted(case: Case, name: str, report: CaliperReport, *, round_name: str, channel_name: str) -> tuple[Case, Fit]:
+    """*case* with the ``costs.scale`` that follows from *report*, which was measured without the scenario's faults."""
+    case.check_names(*case.scenario.data_plane)
+    with case.located():
+        future = next(play(case, (), [Loss(faults=(), horizon_s=MEASURED_S)]))
+        histories, _ = consensus_tables(case, future.timeline, future.streams)
+        measured = list(channels(case, RunTables(case, future.timeline).health, histories, future.streams))
+    if not measured:
+        raise ScenarioError(name, NO_ORDERER)
+    fit = fit_report(report, measured, case.model, round_name=round_name, channel_name=channel_name)
+    ledgers = tuple(
+        replace(one, costs=replace(one.costs, scale=fit.costs.scale))
+        if one.name == fit.channel and fit.costs.scale
+        else one
+        for one in case.model.ledgers
+    )
+    return replace(case, model=replace(case.model, ledgers=ledgers)), fit
 
 
 def _run(case: Case, name: str, seed: int | None, *, progress: Callable[[float], None] | None) -> Result:
     result = simulate(case, seed=seed)
     if not result.ledgers:
-        raise ScenarioError(name, "no orderer of its ledgers is in the manifests; add the manifests of Fabric")
+        raise ScenarioError(name, NO_ORDERER)
     if progress:
         progress(1.0)
     return result
