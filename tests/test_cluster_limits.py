@@ -7,6 +7,7 @@ import pytest
 import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.plan.headroom import Headroom
+from gxsim.report.failed_requests import first_lines
 from gxsim.report.story import headline
 
 NODE = """\
@@ -202,6 +203,17 @@ def test_a_database_accepts_a_number_of_connections(
     assert (row["at_start"], row["most"], row["accepted"]) == (25, 125, accepted)
     assert (row["refused_from_s"] is not None and row["refused_from_s"] > 300) == (accepted < 125)
     assert headline(result).startswith("default/db accepts") == (accepted < 125)
+
+
+def test_old_and_new_pods_of_a_rollout_have_connections_at_once(tmp_path: Path) -> None:
+    path = tmp_path / "cluster.yaml"
+    database = DATABASE.format(container="image: 'postgres:17'", station="maxConnections: 25, ")
+    rollout = database.replace("action: scale", "action: rollout-restart").replace("{replicas: 5}", "{}")
+    path.write_text(NODE.format(name="a", network="10.42.0.0/24") + WEB + rollout)
+    (row,) = gxsim.run(path).tables["connections"].rows()
+    assert row["most"] == 50
+    assert row["refused_from_s"] > 300
+    assert any(line.startswith("default/db accepts 25") for line in first_lines(gxsim.paths(path)))
 
 
 def test_a_program_that_is_no_known_database_has_no_known_limit(tmp_path: Path) -> None:

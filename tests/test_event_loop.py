@@ -74,6 +74,11 @@ WORLDS = {
         "populations": users(),
     },
     "kept connections": {"faults": [KILL], "stations": stations(connections=3)},
+    "kept connections to a lost node": {
+        "loss": ("one", "10s", "15s"),
+        "paths": [path("page", STEPS, retries=1, **SHORT)],
+        "stations": stations(connections=9),
+    },
     "turns": {"stations": stations(balancing="roundRobin")},
     "a shared CPU": {"stations": stations(cpuBound=True), "limits": {"cpu": "1900m"}},
     **{f"work is {work}": {"stations": stations(changes=change(work))} for work in ("resumed", "restarted", "lost")},
@@ -107,7 +112,7 @@ def played(folder: Path, world: dict, until_s: float):
                 moving.advance(end_s)
             tally = moving.finish()
         found = {name: getattr(tally, name) for name in ("sent", "attempts", "outcomes", "latency_s", "answers")}
-        for name in ("steps", "replicas", "busy_s", "unserved"):
+        for name in ("steps", "replicas", "busy_s", "unserved", "unlisted"):
             found |= {f"{name} {number}": sums for number, sums in enumerate(getattr(tally, name))}
         found |= {f"moved {number}": moved_s[:, :-1] for number, moved_s in enumerate(tally.moved_s)}
         return found | {name: np.sort(np.concatenate(times_s)) for name, times_s in moving.written_s.items()}

@@ -1,111 +1,154 @@
-"""Kept connections while DNS fails, and what ``gxsim paths`` and ``gxsim ledger`` say beside their figures."""
+"""Connections that are kept to a pod which hangs or is out of reach, against closed forms; outages that are bridged."""
 
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
-import yaml
 
-from gxsim.dependencies.graph import CHANNEL, PATH
-from gxsim.loader.case import Case
-from gxsim.observe.health import FAILING, HEALTH
-from gxsim.report.paths import answer_grids
-from gxsim.report.paths_opening import opening_lines
-from gxsim.study.case import load
+from gxsim.errors import ScenarioError
+from gxsim.report.failed_requests import first_lines
+from gxsim.report.story import headline
+from gxsim.rng import Streams
 from gxsim.study.paths import paths
-from tests.small_world import network, path, small_world
-from tests.test_traffic_failures import FIXED, FRONT, during, scale, upstream, without_dns
+from gxsim.study.simulate import simulate
+from gxsim.traffic.endpoints import SILENT, STALE
+from gxsim.traffic.pinning import Keeping, pinned_at, pinned_connections
+from tests.small_world import path
+from tests.test_traffic_callers import WEB, ZONES, Fields, about, failed, plan_of, world
 
-COREDNS = "kube-system/Deployment/coredns"
-POOL, CONNECTIONS, UPSTREAM = {**FIXED, "pool": 50}, {**FIXED, "connections": 4}, upstream("default/back")
-BACK = {"namespaces": ["default"], "labelSelectors": {"app": "back"}}
-
-
-def kill(selector: dict[str, Any], action: str = "pod-kill", **fields: Any) -> dict[str, Any]:
-    return {"kind": "PodChaos", "action": action, "selector": selector, "at": "220s", **fields}
-
-
-def with_fault(folder: Path, fault: dict[str, Any], station: dict[str, Any] = POOL) -> Case:
-    """DNS fails from 200 s to 450 s, and *station* is that of the back service."""
-    without_dns(folder, stations=[{**station, "step": "default/back"}, FIXED])
-    scenario = yaml.safe_load((folder / "scenario.yaml").read_text())
-    scenario["spec"]["faults"] += [fault, scale(COREDNS, 1, "450s")]
-    (folder / "scenario.yaml").write_text(yaml.safe_dump(scenario))
-    return load(folder / "scenario.yaml")
+ON = ["a2", "b1", "c1"]
+STOP = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["c1"]}, "at": "10s"}
+HANG = {"kind": "PodChaos", "action": "pod-unresponsive", "selector": WEB, "mode": "one", "at": "10s"}
+FAULTS = {
+    "stop": STOP,
+    "crash": STOP | {"action": "node-crash"},
+    "partition": STOP | {"kind": "NetworkChaos", "action": "partition"},
+    "hang": HANG,
+}
+CHOSEN = {"serviceTime": "1ms", "servers": 50, "source": "chosen"}
 
 
-def path_fails_s(case: Case) -> float:
-    rows = paths(case).tables["failing"].rows()
-    return sum(row["failing_s"] for row in rows if (row["kind"], row["state"]) == (PATH, "fails"))
+def kept(folder: Path, fault: Fields, web: Fields, *, answer_s: float, connect_s: float = 0, **fields: Any) -> Any:
+    """A proxy on a1 calls three pods elsewhere, whose station has the fields *web*."""
+    timeouts = {"answerTimeout": f"{answer_s}s", "connectTimeout": f"{connect_s or answer_s}s"}
+    stations = [{"step": "default/web", **CHOSEN, **web}, {"step": "*", **CHOSEN}]
+    page = path("page", ["proxy", "default/web"], **timeouts)
+    return world(folder, **{"faults": [fault], "on": ON, "rate": 60, "paths": [page], "stations": stations, **fields})
 
 
-@pytest.mark.parametrize("station", [POOL, CONNECTIONS, UPSTREAM])
-@pytest.mark.parametrize("action", ["pod-kill", "container-kill"])
-def test_what_starts_without_dns_fails_until_dns_is_back(tmp_path: Path, station: dict, action: str) -> None:
-    case = with_fault(tmp_path, kill(FRONT, action), station)
-    assert during(case, "all") == 0
-    assert path_fails_s(case) == pytest.approx(230, abs=5)
+@pytest.mark.parametrize("holds", [False, True], ids=["arrays", "loop"])
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_third_of_the_calls_fails_until_the_timeout_endpoint_or_not(tmp_path: Path, fault: str, holds: bool) -> None:
+    web = {"connections": 6, "balancing": "roundRobin", "holds": holds}
+    answer = paths(kept(tmp_path, FAULTS[fault], web, answer_s=59, connect_s=1))
+    assert failed(answer) == about(60 * 59 / 3)
+    assert {row["step"] for row in answer.tables["request_failures"].rows()} == {"default/web"}
 
 
-def test_a_pod_that_was_there_before_goes_on_beside_a_new_one(tmp_path: Path) -> None:
-    case = with_fault(tmp_path, kill(FRONT, mode="one"))
-    assert during(case, "all") == pytest.approx(50, abs=2)
-    assert path_fails_s(case) == 0
+@pytest.mark.parametrize("holds", [False, True], ids=["arrays", "loop"])
+def test_a_new_connection_may_lead_to_the_dead_pod_again(tmp_path: Path, holds: bool) -> None:
+    """A share p fails for the idle time and the answer timeout, then p², p³ … for that and the connect timeout."""
+    answer = paths(kept(tmp_path, STOP, {"connections": 1000, "holds": holds}, answer_s=4, connect_s=1, rate=500))
+    idle_s, p = 1000 / 500, 1 / 3
+    assert failed(answer) == pytest.approx(500 * (p * (idle_s + 4) + p**2 / (1 - p) * (idle_s + 1)), rel=0.15)
 
 
-def test_a_pod_that_starts_before_dns_fails_keeps_its_connections(tmp_path: Path) -> None:
-    assert during(with_fault(tmp_path, kill(FRONT, at="100s")), "all") == 100
+@pytest.mark.parametrize(("answer_s", "calls"), [(59, 100 / 3), (5, 100 / 3 / (1 - 1 / 3))])
+def test_each_dead_connection_of_a_pool_costs_one_call(tmp_path: Path, answer_s: float, calls: float) -> None:
+    answer = paths(kept(tmp_path, STOP, {"pool": 100, "balancing": "roundRobin"}, answer_s=answer_s, rate=200))
+    assert failed(answer) == pytest.approx(calls, rel=0.15)
 
 
-def test_a_pod_that_hung_keeps_its_connections(tmp_path: Path) -> None:
-    assert during(with_fault(tmp_path, kill(FRONT, "pod-unresponsive", duration="5s")), "all") == 100
+def test_the_other_connections_of_a_pool_go_on(tmp_path: Path) -> None:
+    web = {"pool": 6, "poolTimeout": "1s", "balancing": "roundRobin"}
+    assert failed(paths(kept(tmp_path, STOP, web, answer_s=61, rate=20))) == 2
 
 
-@pytest.mark.parametrize(("station", "percent"), [(POOL, 0), (CONNECTIONS, 0), (UPSTREAM, 100)])
-def test_connections_to_pods_that_are_gone_need_a_lookup(tmp_path: Path, station: dict, percent: int) -> None:
-    assert during(with_fault(tmp_path, kill(BACK), station), "all") == percent
+def test_a_pod_that_answers_again_before_the_timeout_keeps_its_connections(tmp_path: Path) -> None:
+    case = kept(tmp_path, HANG | {"duration": "9s"}, {"connections": 6, "balancing": "roundRobin"}, answer_s=30)
+    assert failed(paths(case)) == about(60 * 9 / 3)
+    found = pinned_at(plan_of(case), 1, Streams(1))[True].found[-1, 0]
+    assert np.unique(found, return_counts=True)[1].tolist() == [2, 2, 2]
 
 
-def test_connections_do_not_outlast_a_restart_of_the_node(tmp_path: Path) -> None:
-    stop = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["two"]}, "at": "220s", "duration": "10s"}
-    assert during(with_fault(tmp_path, stop), "all") == 0
+def test_a_pod_that_answers_again_later_is_idle_and_not_called_new(tmp_path: Path) -> None:
+    case = kept(tmp_path, HANG | {"duration": "30s"}, {"connections": 6, "balancing": "roundRobin"}, answer_s=2)
+    assert any(line.startswith("1 pod of default/web that is back stays idle") for line in first_lines(paths(case)))
 
 
-def test_paths_says_first_what_may_fail_behind_an_inferred_need(tmp_path: Path) -> None:
-    small_world(tmp_path, faults=[scale("default/Deployment/back", 0, "300s")], paths=[path("page", ["default/front"])])
-    objects = list(yaml.safe_load_all((tmp_path / "cluster.yaml").read_text()))
-    objects[2]["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "DB_HOST", "value": "back"}]
-    (tmp_path / "cluster.yaml").write_text(yaml.safe_dump_all(objects))
-    answer = paths(tmp_path / "scenario.yaml")
-    line = opening_lines(answer.tables, answer.case.model, PATH)[0]
-    assert line.startswith("Path page may fail for 5m: it needs Service default/front, and behind that default/back")
+def test_a_caller_that_starts_later_has_no_connection_to_a_pod_that_is_no_endpoint(tmp_path: Path) -> None:
+    plan = plan_of(kept(tmp_path, STOP, {"connections": 60}, answer_s=100))
+    callers = plan.stops[0].endpoints.replicas
+    callers.begin_s[callers.node == 1] = 69.0
+    keeping = Keeping(connections=60, answer_s=100, connect_s=100, in_turn=True, affinity=False, callers=(callers,))
+    pinned = pinned_connections(plan.stops[1].endpoints, len(ZONES), keeping, np.random.default_rng(1))
+    found = pinned.found[np.searchsorted(pinned.times_s, 69.0) - 1]
+    assert np.isin(found[:2], (STALE, SILENT)).sum(axis=1).tolist() == [20, 0]
 
 
-def test_all_times_count_in_which_a_channel_may_fail(tmp_path: Path) -> None:
-    same = {"object": "main", "kind": CHANNEL, "why": "it needs DNS", "first_cause": "Node/one", "chain": ""}
-    times = [(0.0, 60.0, "may fail"), (60.0, 70.0, "fails"), (70.0, 190.0, "may fail")]
-    health = HEALTH.table([{**same, "from_s": begin, "to_s": end, "state": state} for begin, end, state in times])
-    line = opening_lines({"health": health, "failing": FAILING.table([])}, small_world(tmp_path).model, CHANNEL)[0]
-    assert line.startswith("Channel main may fail for 3m: it needs DNS (first cause: Node/one).")
+def test_session_affinity_leads_to_a_dead_pod_for_as_long_as_it_is_an_endpoint(tmp_path: Path) -> None:
+    def failures(node: str, service: Fields) -> int:
+        return failed(paths(kept(tmp_path, STOP | {"selector": {"nodes": [node]}}, {}, answer_s=1, service=service)))
+
+    by_node = {node: failures(node, {"sessionAffinity": "ClientIP"}) for node in ON}
+    assert sorted(by_node.values())[:2] == [0, 0]
+    assert max(by_node.values()) == pytest.approx(3 * failures(max(by_node, key=by_node.get), {}), rel=0.1)
 
 
-@pytest.mark.parametrize("has_network", [True, False])
-def test_network_time_is_unknown_without_a_network(tmp_path: Path, has_network: bool) -> None:
-    case = small_world(tmp_path, **({"network": network()} if has_network else {}))
-    grid = next(grid for grid in answer_grids(paths(case)) if grid.name == "waterfall")
-    assert {row[2].text == "unknown" for row in grid.rows} == {not has_network}
+# ---- what the first lines say ----------------------------------------------------------------------------------------
+
+KILL = {"kind": "PodChaos", "action": "pod-kill", "selector": WEB, "at": "10s"}
+RETRIES = {"attempts": 5, "backoff": "5s", "source": "chosen"}
 
 
-def test_the_cause_of_a_failing_path_is_the_one_that_lasts(tmp_path: Path) -> None:
-    rows = paths(with_fault(tmp_path, kill(FRONT))).tables["failing"].rows()
-    assert [row["needs"].split("/")[0] for row in rows if row["kind"] == PATH] == ["DNS"]
+def one_pod(folder: Path, web: Fields, proxy: Fields | None = None, fault: Fields = KILL, **fields: Any) -> Any:
+    stations = [{"step": "default/web", **CHOSEN, **web}, {"step": "*", **CHOSEN, **(proxy or {})}]
+    return world(folder, **{"faults": [fault], "on": ["b1"], "rate": 20, "stations": stations, **fields})
 
 
-def test_requests_fail_whose_caller_is_cut_off_from_dns(tmp_path: Path) -> None:
-    without_dns(tmp_path, stations=[FIXED])
-    scenario = yaml.safe_load((tmp_path / "scenario.yaml").read_text())
-    ends = {"selector": FRONT, "target": {"namespaces": ["kube-system"]}, "at": "200s", "duration": "250s"}
-    scenario["spec"]["faults"] = [{"kind": "NetworkChaos", "action": "partition", **ends}]
-    (tmp_path / "scenario.yaml").write_text(yaml.safe_dump(scenario))
-    case = load(tmp_path / "scenario.yaml")
-    assert (during(case, "all"), path_fails_s(case)) == (0, 250)
+def test_an_outage_that_retries_bridge_is_not_said_to_fail_requests(tmp_path: Path) -> None:
+    case = one_pod(tmp_path, {"retries": RETRIES})
+    for text in (" ".join(first_lines(paths(case))), headline(simulate(case))):
+        assert "All requests fail" not in text
+        assert "first attempts fail, and are answered after a retry." in text
+
+
+@pytest.mark.parametrize("hit_ratio", [0.5, 1])
+def test_an_outage_behind_a_cache_is_not_said_to_fail_all_requests(tmp_path: Path, hit_ratio: float) -> None:
+    assert "All requests fail" not in headline(simulate(one_pod(tmp_path, {}, {"hitRatio": hit_ratio})))
+
+
+def test_of_an_outage_that_is_partly_bridged_the_failures_are_counted(tmp_path: Path) -> None:
+    result = simulate(one_pod(tmp_path, {"retries": RETRIES | {"attempts": 1, "backoff": "4s"}}, rate=200))
+    (row,) = result.tables["bridged"].rows()
+    assert row["sent"] - row["failed"] == about(200 * (4 - 1))  # callers know of the new pod 1 s after the graph
+    assert "sent then fail, the others are answered after a retry." in headline(result)
+
+
+def test_calls_that_wait_for_a_pool_during_an_outage_are_not_said_to_fail(tmp_path: Path) -> None:
+    page = path("page", ["proxy", "default/web"], answerTimeout="12s")
+    text = headline(simulate(one_pod(tmp_path, {"pool": 5}, fault=HANG | {"duration": "9s"}, paths=[page])))
+    assert "the others are answered after a wait in a pool or queue." in text
+
+
+def test_an_outage_that_nothing_bridges_fails_all_requests(tmp_path: Path) -> None:
+    assert headline(simulate(one_pod(tmp_path, {}))).startswith("All requests fail for")
+
+
+def test_tries_that_find_no_endpoint_are_counted(tmp_path: Path) -> None:
+    scale = {"kind": "Operation", "action": "scale", "selector": WEB, "at": "10s", "parameters": {"replicas": 0}}
+    answer = paths(one_pod(tmp_path, {"retries": RETRIES | {"attempts": 2, "backoff": "1s"}}, fault=scale))
+    assert any(line.endswith("3.0 times per request.") for line in first_lines(answer))
+
+
+def test_a_rate_limit_that_fails_requests_has_a_remedy(tmp_path: Path) -> None:
+    answer = paths(world(tmp_path, faults=[], edge={"rateLimit": 0.01}))
+    assert any(line.startswith("Change: proxy has a rate limit of 0.01/s") for line in first_lines(answer))
+
+
+def test_a_rate_may_name_a_service_without_its_namespace(tmp_path: Path) -> None:
+    case = world(tmp_path, faults=[])
+    assert paths(case, rate="web=10").traffic.tally.sent.sum() == about(700)
+    with pytest.raises(ScenarioError, match="two rates"):
+        paths(case, rate=["web=10", "default/web=20"])

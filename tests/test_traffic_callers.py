@@ -297,7 +297,7 @@ IN_TURN = {"connections": 12, "balancing": "roundRobin"}
 
 def test_kept_connections_are_dealt_in_turn_and_stay(tmp_path: Path) -> None:
     plan = plan_of(world(tmp_path, faults=[DRAIN], on=["a1", "a2", "b1"], sleep_s=2, station=IN_TURN))
-    pinned = pinned_at(plan.stops[1], len(ZONES), Streams(1))[True]
+    pinned = pinned_at(plan, 1, Streams(1))[True].found
     assert [sorted(np.bincount(pinned[epoch, 0], minlength=4)) for epoch in (0, -1)] == [[0, 4, 4, 4], [0, 0, 6, 6]]
 
 

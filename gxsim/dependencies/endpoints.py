@@ -7,6 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kernels.intervals import at, combine, count, steps
+from gxsim.model.cluster import Service
 from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, roots
 from gxsim.state.applied_objects import versions_of
 from gxsim.state.autoscaling import Autoscaled, Scaling
@@ -104,6 +105,14 @@ def ready_series(timeline: Timeline, members: Mapping[str, NDArray[np.bool_]]) -
     changes = [timeline.changes(quantity) for quantity in ("pod_ready", "pod_terminating")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
     return _series(timeline, _always(members), (times, rows, (values[:, 0] > 0) & (values[:, 1] == 0)))
+
+
+def running_series(timeline: Timeline, services: Sequence[Service]) -> list[ServiceSeries]:
+    """The same for *services*, where all pods are believed that have started up and still run, endpoints or not."""
+    changes = [timeline.changes(quantity) for quantity in ("pod_running", "pod_answering")]
+    times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
+    members = {service.key: members_of(timeline.state, service) for service in services}
+    return _series(timeline, members, (times, rows, (values[:, 0] > 0) & (values[:, 1] > 0)))
 
 
 def _ready(endpoints: Changes) -> Points:

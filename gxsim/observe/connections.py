@@ -1,16 +1,16 @@
 """Connections that pods keep open to a database, against those that it accepts."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.dependencies.endpoints import ServiceSeries
+from gxsim.dependencies.endpoints import ServiceSeries, running_series
 from gxsim.kernels.intervals import at
 from gxsim.model.model import Model
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.state import ClusterState
+from gxsim.timeline import Timeline
 from gxsim.traffic.pool_sizes import accepted_by, callers_by_step
 
 CONNECTIONS = TableSchema(
@@ -30,19 +30,20 @@ CONNECTIONS = TableSchema(
 )
 
 
-def connection_table(
-    state: ClusterState, model: Model, services: Sequence[ServiceSeries], horizon_s: float
-) -> Table | None:
+def connection_table(timeline: Timeline, model: Model) -> Table | None:
     """One row per step of which both numbers are known; None where there is none.
 
-    A caller has its connections open while it is ready, whatever is called through them.
+    A caller has its connections open from when it has started up until it ends, ready or not, and called or not.
     """
-    series = {service.name: service for service in services}
-    rows = []
+    state, rows = timeline.state, []
     for step, callers in callers_by_step(model).items():
         station = model.station_of(step)
         accepted = accepted_by(state, station, step) if station is not None and station.pool else None
-        if station is None or accepted is None or step not in series:
+        if station is None or accepted is None:
+            continue
+        services = [service for service in state.cluster.services if service.key in (step, *callers)]
+        series = {one.name: one for one in running_series(timeline, services)} if services else {}
+        if step not in series:
             continue
         times_s = np.unique(
             np.concatenate([[0.0], *(series[name].times_s for name in (step, *callers) if name in series)])
@@ -54,7 +55,7 @@ def connection_table(
                 "step": step,
                 "callers": ", ".join(callers),
                 "by_default": not accepted.stated,
-                **_compared(times_s, wanted, room, horizon_s),
+                **_compared(times_s, wanted, room, timeline.horizon_s),
             }
         )
     return CONNECTIONS.table(rows) if rows else None
@@ -75,8 +76,8 @@ def _compared(times_s: NDArray, wanted: NDArray, room: NDArray, horizon_s: float
 
 
 def _pods(model: Model, series: Mapping[str, ServiceSeries], name: str, times_s: NDArray) -> NDArray:
-    """(times,) the pods of a Service that answer, or the nodes of an edge."""
+    """(times,) the pods of a Service that run, or the nodes of an edge."""
     if name in series:
-        return at(series[name].times_s, series[name].answering, times_s).astype(np.int64)
+        return at(series[name].times_s, series[name].believed, times_s).astype(np.int64)
     nodes = next((len(edge.nodes) for edge in model.edges if edge.name == name), 0)
     return np.full(len(times_s), nodes)

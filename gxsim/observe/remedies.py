@@ -3,6 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from operator import itemgetter
+from typing import Any
 
 import numpy as np
 
@@ -14,6 +15,7 @@ from gxsim.nodes.durations import StopSignals
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.timeline import Timeline
 from gxsim.traffic.endpoints import REFUSED, Endpoints, service_endpoints
+from gxsim.traffic.pinning import keeping_of
 from gxsim.traffic.routes import Plan
 from gxsim.units import human_duration
 
@@ -30,6 +32,18 @@ REMEDIES = TableSchema(
 )
 OF_ENDPOINTS = {"no_endpoint", "refused", "no_connection", "no_answer", "timed_out", "no_lookup"}
 ONE_REPLICA = "one replica"
+SHARED_ADDRESS = (
+    "raise the limit, or let it see their own addresses by externalTrafficPolicy: Local, the PROXY protocol or "
+    "X-Forwarded-For"
+)
+DEAD_ENDPOINTS = (
+    "dead endpoints until the node is marked NotReady",
+    "let callers try another after a short connect timeout",
+)
+DEAD_CONNECTIONS = (
+    "kept connections to pods that do not answer",
+    "give calls a short timeout, after which callers close the connection and try again",
+)
 NO_REPLICAS = "been scaled to 0", "keep a replica for as long as it is called"
 
 
@@ -49,11 +63,14 @@ def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
     for service in health.timeline.state.cluster.services:
         if service.key in failed and service.key not in endpoints:
             endpoints[service.key] = service_endpoints(health.timeline, service)
+    kept = {stop.name for n, stop in enumerate(plan.stops) if (keeping := keeping_of(plan, n)) and keeping.answer_s}
     rows = [
         {"step": step, "finding": finding, "remedy": remedy, "failed": count}
         for step, count in failed.most_common()
         if step in endpoints
-        for finding, remedy in _findings(health, service_vertex(step), endpoints[step], causes[step])
+        for finding, remedy in _findings(
+            health, service_vertex(step), endpoints[step], causes[step], is_kept=step in kept
+        )
     ]
     rows += [
         {"step": step, "finding": finding, "remedy": remedy, "failed": count + failed[step]}
@@ -61,7 +78,26 @@ def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
         if step in endpoints
         for finding, remedy in _short_grace(health, endpoints[step])
     ]
+    rows += _rate_limits(failures, plan)
     return REMEDIES.table(sorted(rows, key=itemgetter("failed"), reverse=True))
+
+
+def _rate_limits(failures: Table, plan: Plan) -> Iterator[dict[str, Any]]:
+    """A row for each step with a rate limit on a path whose requests fail for one."""
+    routes, failed = {route.path.name: route for route in plan.routes}, Counter[tuple[str, float, bool]]()
+    for row in (row for row in failures.rows() if row["cause"] == "rate_limited"):
+        route = routes[row["path"]]
+        for step, stop in enumerate(plan.stops[number] for number in route.stops):
+            limits = [*(route.path.rate_limits if step == 0 else ()), stop.station.rate_limit]
+            rates = [limit.rate for limit in limits if limit]
+            if rates:
+                failed[stop.name, min(rates), step in route.seeing_clients] += row["failed"]
+            if stop.edge is not None and stop.edge.rate_limit:
+                failed[stop.name, stop.edge.rate_limit, True] += row["failed"]
+    for (name, rate, sees_users), count in failed.items():
+        finding = f"a rate limit of {rate:.3g}/s for each address{'' if sees_users else ', which users share'}"
+        remedy = "raise the limit or its burst" if sees_users else SHARED_ADDRESS
+        yield {"step": name, "finding": finding, "remedy": remedy, "failed": count}
 
 
 def _short_grace(health: Health, endpoints: Endpoints) -> Iterator[tuple[str, str]]:
@@ -79,7 +115,9 @@ def _short_grace(health: Health, endpoints: Endpoints) -> Iterator[tuple[str, st
             return
 
 
-def _findings(health: Health, service: Vertex, endpoints: Endpoints, causes: set[str]) -> Iterator[tuple[str, str]]:
+def _findings(
+    health: Health, service: Vertex, endpoints: Endpoints, causes: set[str], *, is_kept: bool
+) -> Iterator[tuple[str, str]]:
     state, graph, replicas = health.timeline.state, health.graph, endpoints.replicas
     rows = (row for workload in graph.backends[service] for row in graph.workloads[workload])
     workloads = [state.owners[row].workload for row in rows]
@@ -107,15 +145,14 @@ def _findings(health: Health, service: Vertex, endpoints: Endpoints, causes: set
     elif len(set(nodes.tolist())) == 1 and any(lost.all() for lost in is_lost):
         yield f"all its replicas on {state.nodes[nodes[0]].name}", "spread them with topologySpreadConstraints"
     elif causes & {"no_connection", "timed_out"} and Effect.STOPS_NODES in effects:
-        yield (
-            "dead endpoints until the node is marked NotReady",
-            "let callers try another after a short connect timeout",
-        )
+        yield DEAD_CONNECTIONS if is_kept else DEAD_ENDPOINTS
     elif "no_connection" in causes and health.own.services[service.key].external_traffic_policy == "Local":
         yield (
             "externalTrafficPolicy Local, so that a node without a pod gets requests until its health checks fail",
             "let pods sleep for longer than that in preStop, with a grace period and minReadySeconds to match",
         )
+    elif is_kept and causes & {"no_connection", "no_answer"}:
+        yield DEAD_CONNECTIONS
     if is_empty.any() and len(nodes) > 1 and Effect.DRAINS_NODES in effects and not _has_budget(health, workloads):
         yield "no PodDisruptionBudget", "add one with maxUnavailable: 1, so that a drain waits for the new pod"
     if not any(container.readiness_probe for one in workloads for container in one.template.containers):

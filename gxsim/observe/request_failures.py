@@ -15,6 +15,7 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.traffic import tally
 from gxsim.traffic.endpoints import HANGING, REFUSED, SILENT
 from gxsim.traffic.phases import AFTER, BEFORE
+from gxsim.traffic.pinning import stale_windows
 from gxsim.traffic.routes import Route, Stop, is_external
 
 if TYPE_CHECKING:
@@ -139,6 +140,9 @@ class Failures:
         for step, stop in enumerate(plan.stops[number] for number in route.stops):
             callers = None if is_external(plan, route, step) else plan.stops[route.stops[route.callers[step]]]
             shares = self._shares(stop, callers)
+            for window in stale_windows(plan, route.stops[step]):
+                for own in (tally.DEAD_NODE, tally.HANGING_POD, tally.TIMED_OUT):
+                    shares[own] += within(self.times_s, window) / stop.endpoints.count.max(initial=1)
             weights.append((reaching * shares.get(cause, 0.0)).mean(axis=1))
             if cause == tally.LOST and not stop.within:
                 weights[-1] = np.histogram(stop.endpoints.replicas.end_s - 1e-6, self.slots.edges_s)[0].astype(float)

@@ -42,6 +42,7 @@ CALLERS = TableSchema(
         Column("pre_stop_s", float, "The shortest preStop sleep of the pods that stop, else of all"),
         Column("grace_s", float, "The shortest grace period of those"),
         Column("container", str, "The container whose sleep that is, where its pod has several"),
+        Column("new_pods", int, "How many of the idle pods are new; the others answer again after a fault"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
@@ -128,7 +129,7 @@ def _by_slot(grid: NDArray, share: NDArray, edges_s: NDArray) -> NDArray:
 
 
 def _idle_pods(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
-    """Pods that came during the run, are ready at its end, and have had next to none of the visits since."""
+    """Pods that came or came back in the run, are ready at its end, and have had next to none of the visits since."""
     edges_s = traffic.slots.edges_s
     for number, stop in enumerate(traffic.plan.stops):
         endpoints, replicas = stop.endpoints, stop.endpoints.replicas
@@ -149,7 +150,8 @@ def _idle_pods(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]
                 idle.append(int(replicas.owner[replica]))
         if idle:
             cause = AFFINITY if stop.service.session_affinity == "ClientIP" else KEPT
-            yield _row(traffic, state, (number, cause), 0, idle)
+            new_pods = sum(np.count_nonzero(replicas.owner == owner) == 1 for owner in idle)
+            yield _row(traffic, state, (number, cause), 0, idle) | {"new_pods": int(new_pods)}
 
 
 def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, where: list[int]) -> dict[str, Any]:
@@ -171,6 +173,7 @@ def _row(traffic: Traffic, state: ClusterState, key: Key, requests: int, where: 
         "pre_stop_s": first.listens_for_s if first else None,
         "grace_s": min((template.termination_grace_period_s for template in templates), default=None),
         "container": first.name if first and its_template and len(its_template.containers) > 1 else "",
+        "new_pods": None,
     }
 
 

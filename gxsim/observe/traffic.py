@@ -127,6 +127,7 @@ STATIONS = TableSchema(
         Column(
             "unserved_per_second", float, "Further calls that find a pod which hangs, refuses or is away", "Unserved"
         ),
+        Column("no_endpoint_per_second", float, "Further calls that find no endpoint"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
@@ -388,8 +389,12 @@ def station_table(traffic: Traffic) -> Table:
             visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
             busy_s = work_done_s(traffic, number, slots, taken=station.holds)
             live = alive_s > 0
-            unserved = traffic.tally.unserved[number].reshape(len(traffic.plan.entry), -1)[:, slots].sum() / lasts_s
-            calls = {"step": stop.name, "phase": PHASES[phase], "unserved_per_second": float(unserved)}
+            unserved, unlisted = (
+                float(counts[number].reshape(len(traffic.plan.entry), -1)[:, slots].sum() / lasts_s)
+                for counts in (traffic.tally.unserved, traffic.tally.unlisted)
+            )
+            calls: dict[str, Any] = {"step": stop.name, "phase": PHASES[phase]}
+            calls |= {"unserved_per_second": unserved, "no_endpoint_per_second": unlisted}
             if not visits[live].any():
                 rows += [NO_VISITS | calls | {"pods": int(live.sum())}] if unserved else []
                 continue

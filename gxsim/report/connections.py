@@ -1,9 +1,23 @@
-"""The grid of connections that callers keep open to a database."""
+"""Connections that callers keep open to a database, as sentences and as a grid."""
+
+from collections.abc import Iterator, Mapping
 
 from gxsim.observe.connections import CONNECTIONS
 from gxsim.observe.table import Table
 from gxsim.report.grid import Cell, Grid, headings, row
+from gxsim.report.words import time_of_day
 from gxsim.units import human_duration
+
+
+def refused_connections(tables: Mapping[str, Table], start_s: float) -> Iterator[str]:
+    """Which databases are asked for more connections than they accept, and from when on."""
+    for step in tables["connections"].rows() if "connections" in tables else ():
+        if step["refused_from_s"] is not None:
+            accepted = f"{step['accepted']} connections{' by default' if step['by_default'] else ''}"
+            yield (
+                f"{step['step']} accepts {accepted}, and its callers want {step['most']}: from "
+                f"{time_of_day(step['refused_from_s'], start_s)} on it refuses new ones, those of other clients too."
+            )
 
 
 def connections_grid(table: Table) -> Grid:

@@ -58,11 +58,15 @@ def multiplied_calls(tables: Mapping[str, Table]) -> Iterator[str]:
     usual = {one["step"]: one["visits_per_request"] for one in tables["saturation"].rows()}
     for step in dict.fromkeys(one["step"] for one in phases):
         own = [one for one in phases if one["step"] == step]
-        at_first = (own[0]["visits_per_second"] + own[0]["unserved_per_second"]) / rates[own[0]["phase"]]
-        unserved = (one for one in own if one["unserved_per_second"])
-        worst = max(unserved, key=lambda one: one["visits_per_second"] + one["unserved_per_second"], default=None)
+        at_first = _calls(own[0]) / rates[own[0]["phase"]]
+        worst = max((one for one in own if _calls(one) > one["visits_per_second"]), key=_calls, default=None)
         if worst is None:
             continue
-        calls = worst["visits_per_second"] + worst["unserved_per_second"]
+        calls = _calls(worst)
         if (each := calls / rates[worst["phase"]]) >= 1.5 * max(at_first, usual.get(step, 0.0)):
             yield f"Retries multiply: while it fails, {step} is called at {calls:,.0f}/s, {each:.1f} times per request."
+
+
+def _calls(station: Mapping[str, Any]) -> float:
+    """The tries a second of the callers of a row of ``stations``, whether they find a pod or not."""
+    return float(station["visits_per_second"] + station["unserved_per_second"] + station["no_endpoint_per_second"])

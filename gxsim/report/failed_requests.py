@@ -11,6 +11,7 @@ from gxsim.observe.health import FAILING, HEALTH
 from gxsim.observe.request_failures import Failures
 from gxsim.observe.stopping_pods import NO_POD_AT_CALLER
 from gxsim.observe.traffic import FAILURES
+from gxsim.report.connections import refused_connections
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
 from gxsim.report.paths_opening import opening_lines
@@ -69,6 +70,7 @@ def first_lines(answer: PathsAnswer) -> list[str]:
         lines += capacity_sentences(answer.tables, only_warnings=True)
     else:
         lines += queue_sentences(answer.tables)
+    lines += refused_connections(answer.tables, clock_s)
     if not answer.case.scenario.faults:
         lines += _without_faults(answer)
     return [*lines, *filter(None, _of_graph(answer, {row["path"] for row in rows}))]
@@ -218,7 +220,7 @@ def _of_graph(answer: PathsAnswer, failing: set[str]) -> list[str]:
         "failing": FAILING.table(row for row in answer.tables["failing"].rows() if _is_other(row, failing)),
         "health": HEALTH.table(row for row in answer.tables["health"].rows() if _is_other(row, played)),
     }
-    return opening_lines(tables, model, PATH)
+    return opening_lines({**answer.tables, **tables}, model, PATH)
 
 
 def _is_other(row: Row, paths: set[str]) -> bool:

@@ -7,6 +7,7 @@ from gxsim.dependencies.first_causes import ONE_SIDE
 from gxsim.dependencies.graph import CHANNEL, DNS, GROUP, LINK, PATH, SERVICE, SLOW_DISK
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.model.model import Model
+from gxsim.observe.bridged import RETRY, WAIT
 from gxsim.observe.health import FAILING, chain_of
 from gxsim.observe.ranges import MAY_FAIL_FOR
 from gxsim.observe.table import Table
@@ -17,6 +18,7 @@ from gxsim.units import counted, human_duration, listed
 Row = Mapping[str, Any]
 Span = Callable[[Row], str]  # for how long a row fails: "for 6m", "until repaired"
 ALL = 0.999  # of the requests
+BRIDGES = {RETRY: "after a retry", WAIT: "after a wait in a pool or queue"}
 
 
 def for_how_long(failing: Row) -> str:
@@ -25,13 +27,24 @@ def for_how_long(failing: Row) -> str:
 
 
 def first_sentences(
-    failing: Table, model: Model, span: Span = for_how_long, ranges: Table | None = None
+    failing: Table,
+    model: Model,
+    span: Span = for_how_long,
+    ranges: Table | None = None,
+    *,
+    bridged: Table | None = None,
 ) -> Iterator[str]:
-    """What users cannot do, which channels stop, and what follows from the loss of DNS; *ranges* are of all runs."""
+    """What users cannot do, which channels stop, and what follows from the loss of DNS; *ranges* are of all runs.
+
+    Where requests were played, *bridged* has the paths whose requests do not all fail.
+    """
+    played = {one["path"]: one for one in bridged.rows()} if bridged is not None else {}
     certain = [one for one in failing.rows() if one["state"] == STATES[FAILS]]
     for state, verb in ((FAILS, "fail"), (MAY_FAIL, "may fail")):
         paths = [one for one in failing.rows() if (one["kind"], one["state"]) == (PATH, STATES[state])]
-        yield from _requests(paths, model, span, verb, ranges)
+        spared = [one for one in paths if state == FAILS and _is_spared(one, played.get(one["object"]))]
+        yield from _requests([one for one in paths if one not in spared], model, span, verb, ranges)
+        yield from _spared_requests(spared, played, span)
     for channel in (one for one in certain if one["kind"] == CHANNEL):
         yield f"Channel {channel['object']} stops {span(channel)}, as it needs {_lacking([channel])}."
     for dns in (one for one in certain if one["kind"] == DNS.kind):
@@ -55,6 +68,32 @@ def _requests(paths: Sequence[Row], model: Model, span: Span, verb: str, ranges:
         beside = f"; they may fail for {human_duration(may_s)}{varies} more" if may_s > longest["failing_s"] else ""
         yield f"{which} {verb} {span(longest)}, {why}{beside}."
         paths = [path for path in paths if path not in alike]
+
+
+def _is_spared(path: Row, played: Row | None) -> bool:
+    """Whether fewer requests of *path* fail than its sentence would say; that of a partition speaks of both sides."""
+    return played is not None and not (played["failed"] and path["why"].endswith(ONE_SIDE))
+
+
+def _spared_requests(paths: Sequence[Row], played: Mapping[str, Row], span: Span) -> Iterator[str]:
+    """What *paths* lack, and what became of the requests that were *played* meanwhile."""
+    alike: dict[tuple[str, bool], list[Row]] = {}
+    for path in paths:
+        own = played[path["object"]]
+        alike.setdefault((own["by"], own["failed"] > 0), []).append(path)
+    for (by, _), rows in alike.items():
+        names, longest = [one["object"] for one in rows], max(rows, key=lambda path: path["failing_s"])
+        sent, failed = (sum(played[name][column] for name in names) for column in ("sent", "failed"))
+        answered = f"are answered {' or '.join(BRIDGES[word] for word in by.split())}".rstrip()
+        if failed:
+            fate = f"{failed:,} of the {sent:,} sent then fail{'s' if failed == 1 else ''}, the others {answered}"
+        elif sent:
+            fate = f"first attempts fail, and {answered}" if RETRY in by else f"those sent then {answered}"
+        else:
+            fate = "none happens to be sent in that time"
+        lasts = span(longest)
+        lasts = lasts if all(span(one) == lasts for one in rows) else lasts.replace("for ", "for up to ", 1)
+        yield f"Requests to {listed(names, 3)} lack {_lacking(rows)} {lasts}: {fate}."
 
 
 def _lacking(rows: Sequence[Row]) -> str:

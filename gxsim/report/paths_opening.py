@@ -18,7 +18,8 @@ def opening_lines(tables: Mapping[str, Table], model: Model, kind: str) -> list[
     """What fails for certain, and which objects of *kind*, paths or channels, may; *tables* are those of an answer."""
     uncertain = list(_may_fail(tables["health"], model, kind))
     certain = [{**one, "may_fail_s": 0.0} for one in tables["failing"].rows() if one["state"] == STATES[FAILS]]
-    sentences = [*first_sentences(FAILING.table(certain), model), *uncertain, *([NOT_PLAYED] if uncertain else [])]
+    first = first_sentences(FAILING.table(certain), model, bridged=tables.get("bridged"))
+    sentences = [*first, *uncertain, *([NOT_PLAYED] if uncertain else [])]
     return [" ".join(sentences), ""] if sentences else []
 
 

@@ -65,7 +65,11 @@ def _longer_sleep(row: Row) -> str:
 
 def _idle(row: Row) -> str:
     pods = row["where"].split()
-    idle = f"{counted(len(pods), 'new pod')} of {row['step']} stay{'' if len(pods) > 1 else 's'} idle ({listed(pods)})"
+    which = f"{counted(len(pods), 'new pod')} of {row['step']}"
+    if row["new_pods"] < len(pods):
+        back = f"{'are' if len(pods) > 1 else 'is'} {'new or ' if row['new_pods'] else ''}back"
+        which = f"{counted(len(pods), 'pod')} of {row['step']} that {back}"
+    idle = f"{which} stay{'' if len(pods) > 1 else 's'} idle ({listed(pods)})"
     if row["cause"] == AFFINITY:
         return f"{idle}: sessionAffinity keeps callers with the pods that they have."
     return f"{idle}: kept connections stay with their pods. A maximum age of connections spreads them again."

@@ -18,6 +18,7 @@ from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
 from gxsim.observe.table import Table
+from gxsim.report.connections import refused_connections
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
@@ -65,7 +66,11 @@ def headline(result: Result) -> str:
             *outside(result.case),
             *uptime_sentences(result),
             *first_sentences(
-                tables["failing"], result.case.model, partial(_for_how_long, tables), tables.get("ranges")
+                tables["failing"],
+                result.case.model,
+                partial(_for_how_long, tables),
+                tables.get("ranges"),
+                bridged=tables.get("bridged"),
             ),
             *job_ranges(tables.get("ranges")),
             *([f"The first run (seed {result.seed}):"] if result.runs > 1 else []),
@@ -74,7 +79,7 @@ def headline(result: Result) -> str:
             *_without_leader(result),
             *leases_and_voters(result.timeline, start_s),
             *refused_faults(result.state, start_s),
-            *_refused_connections(result),
+            *refused_connections(tables, start_s),
             *cold_caches(tables),
             *multiplied_calls(tables),
             *capacity_sentences(tables, only_warnings=True),
@@ -169,18 +174,6 @@ def _without_leader(result: Result) -> Iterator[str]:
         if is_so.any():
             lasts_s = float(durations(times_s, result.timeline.horizon_s)[is_so > 0].sum())
             yield f"Consensus group {group.name} keeps no leader for {duration(lasts_s)}, though a majority is up."
-
-
-def _refused_connections(result: Result) -> Iterator[str]:
-    """Which databases are asked for more connections than they accept, and from when on."""
-    table, start_s = result.tables.get("connections"), result.case.scenario.clock_s
-    for row in table.rows() if table is not None else ():
-        if row["refused_from_s"] is not None:
-            accepted = f"{row['accepted']} connections{' by default' if row['by_default'] else ''}"
-            yield (
-                f"{row['step']} accepts {accepted}, and its callers want {row['most']}: from "
-                f"{time_of_day(row['refused_from_s'], start_s)} on it refuses new ones, those of other clients too."
-            )
 
 
 def _stalled_rollouts(result: Result) -> Iterator[str]:

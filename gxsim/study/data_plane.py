@@ -26,6 +26,7 @@ from gxsim.fabric.tables import (
     peer_table,
 )
 from gxsim.loader.case import Case
+from gxsim.observe.bridged import bridged_tables
 from gxsim.observe.connections import connection_table
 from gxsim.observe.consensus import leader_table, write_gaps
 from gxsim.observe.table import Table
@@ -68,7 +69,7 @@ def play(case: Case, health: Health, streams: Streams) -> Played:
     """The consensus groups of *case*, and of traffic and ledger what its scenario asks for, in the run of *health*."""
     timeline = health.timeline
     histories, tables = consensus_tables(case, timeline, streams)
-    connections = connection_table(timeline.state, case.model, health.services, timeline.horizon_s)
+    connections = connection_table(timeline, case.model)
     ledgers: tuple[LedgerSeries, ...] = ()
     assumptions: tuple[str, ...] = ()
     if connections is not None:
@@ -113,7 +114,7 @@ def traffic_tables(case: Case, health: Health, streams: Streams) -> tuple[Mappin
     """
     timeline = health.timeline
     traffic = run_traffic(case.model, timeline, streams, clock_s=case.scenario.clock_s, keep_writes=True, health=health)
-    return traffic.writes_s, tables_of(traffic, timeline.state)
+    return traffic.writes_s, [*tables_of(traffic, timeline.state), *bridged_tables(traffic, health)]
 
 
 def ledger_tables(

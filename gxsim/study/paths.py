@@ -13,6 +13,7 @@ import numpy as np
 from gxsim.dependencies.health import Health
 from gxsim.errors import Argument, ScenarioError
 from gxsim.observe.answer import Answer, by_name
+from gxsim.observe.bridged import bridged_tables
 from gxsim.observe.ranges import Figures
 from gxsim.observe.remedies import remedy_table
 from gxsim.observe.request_failures import Failures
@@ -114,7 +115,7 @@ def _run(
     traffic = runs[names[0]]
     tables = tables_of(traffic, result.state)
     tables += [result.tables[name] for name in ("connections", "scalings") if len(result.tables.get(name, ()))]
-    tables += [result.tables["failing"], result.tables["health"]]
+    tables += [result.tables["failing"], result.tables["health"], *bridged_tables(traffic, health)]
     failures = Failures(traffic)
     failed = failures.table()
     tables += [failed, remedy_table(failed, traffic.plan, health)]

@@ -38,7 +38,7 @@ def with_requests(case: Case, rate: Rate = None) -> Case:
     What the Model states holds. Paths are derived where it has none, and for each Service that *rate* names and that
     begins none. *rate* is as for ``gxsim.paths``. Raises ScenarioError.
     """
-    rates, stated = rates_of(rate), case.model
+    rates, stated = _with_full_names(rates_of(rate), case), case.model
     if not case.cluster.nodes:
         raise ScenarioError("nodes", "the input has none, so that no pod answers; add some with ", EXAMPLE)
     entries, named = list[Entry](), dict[str, list[int]]()
@@ -55,6 +55,21 @@ def with_requests(case: Case, rate: Rate = None) -> Case:
 
 
 # ---- paths -----------------------------------------------------------------------------------------------------------
+
+
+def _with_full_names(rates: Rates, case: Case) -> Rates:
+    """*rates* with ``shop/web`` for ``web``, where no path has that name; raises ScenarioError unless it is unique."""
+    named, paths = dict[str, float](), {path.name for path in case.model.paths}
+    for name, rate in rates.named.items():
+        keys = [service.key for service in case.cluster.services if service.name == name and name not in paths] or [
+            name
+        ]
+        if len(keys) > 1:
+            raise ScenarioError(RATE, f"{listed(keys)} are all named {name!r}; write one of these")
+        if keys[0] in named:
+            raise ScenarioError(RATE, f"{keys[0]} has two rates; give it one")
+        named[keys[0]] = rate
+    return rates._replace(named=named)
 
 
 def _with_paths(case: Case, rates: Rates) -> tuple[Case, list[Entry], dict[str, list[int]]]:

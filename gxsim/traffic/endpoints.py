@@ -23,6 +23,7 @@ from gxsim.traffic.partitions import Side, away, cut_off, node_changes_s, sides
 
 # Instead of a replica: the pod is gone from a node that lives; packets go nowhere; there is no endpoint; the pod hangs.
 REFUSED, SILENT, EMPTY, HANGING = -1, -2, -3, -4
+STALE = -5  # on a kept connection: packets go nowhere, and the caller waits for an answer, not for a connection
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,9 +51,10 @@ class Endpoints:
     finds; in a run with partitions, or where the ``policy`` prefers near pods, ``views`` has what callers on each node
     find. ``outside`` is all that for callers outside the cluster, where it differs.
 
-    ``accepts_until_s`` (replicas,) is when each stops to take connections. ``stopping`` (epochs, owners) are pods that
-    have had SIGTERM while callers still take them for ready, and others are. ``has_ready`` (epochs,) is whether
-    callers use ready endpoints; ``dropped`` whether their node drops calls, which shows as one ``SILENT`` endpoint.
+    ``behind`` (epochs, owners) is what a call finds at each pod, endpoint or not. ``stopping`` (epochs, owners) are
+    pods that have had SIGTERM while callers still take them for ready, and others are. ``has_ready`` (epochs,) is
+    whether callers use ready endpoints; ``dropped`` whether their node drops calls, which shows as one ``SILENT``
+    endpoint.
     """
 
     replicas: Replicas
@@ -61,7 +63,7 @@ class Endpoints:
     target: NDArray
     owner: NDArray
     home: NDArray
-    accepts_until_s: NDArray
+    behind: NDArray
     stopping: NDArray
     has_ready: NDArray
     dropped: NDArray
@@ -117,7 +119,6 @@ def service_endpoints(
         return replace(
             endpoints,
             count=endpoints.count + dropped,
-            accepts_until_s=np.minimum(replicas.end_s, closes_s[replicas.owner]),
             stopping=withdrawn & slices.ready & has_other,
             has_ready=(listed & slices.ready).any(axis=1),
             dropped=dropped,
@@ -266,7 +267,7 @@ def _endpoints(epochs: NDArray, replicas: Replicas, listed: NDArray, replica: ND
         target=target,
         owner=front,
         home=node,
-        accepts_until_s=replicas.end_s,
+        behind=replica,
         stopping=np.zeros_like(listed),
         has_ready=count > 0,
         dropped=np.zeros(len(epochs), bool),

@@ -16,7 +16,7 @@ from gxsim.kernels.keyed import salt_of, uniforms
 from gxsim.rng import Streams
 from gxsim.traffic.arrivals import Source
 from gxsim.traffic.batches import Batch, Join
-from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT
+from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT, STALE
 from gxsim.traffic.entry import Entry
 from gxsim.traffic.hops import Ends, Hops, outside
 from gxsim.traffic.read_only import refused
@@ -42,7 +42,7 @@ from gxsim.traffic.tally import (
 from gxsim.traffic.visits import serve
 from gxsim.traffic.ways import Ways
 
-OUTCOMES = {REFUSED: DEAD_POD, SILENT: DEAD_NODE, EMPTY: NO_ENDPOINT, HANGING: HANGING_POD}
+OUTCOMES = {REFUSED: DEAD_POD, SILENT: DEAD_NODE, STALE: DEAD_NODE, EMPTY: NO_ENDPOINT, HANGING: HANGING_POD}
 
 
 class Flow:
@@ -163,13 +163,13 @@ class Flow:
         """
         external = is_external(self.plan, route, batch.step)
         at_s, replica = batch.at_s, self._reached(stage, caller, batch.at_s, batch.ident, 0, external)
-        waits_s = {SILENT: route.path.connect_timeout_s, HANGING: route.path.answer_timeout_s}
+        waits_s = {SILENT: route.path.connect_timeout_s} | dict.fromkeys((HANGING, STALE), route.path.answer_timeout_s)
         attempts = 0 if stage.stop.edge is not None else route.path.retries
         for number in range(attempts + 1):
             failed = np.flatnonzero(replica < 0)
             if len(failed) == 0:
                 break
-            self.tally.miss(stage.number, batch.key[failed[replica[failed] != EMPTY]])
+            self.tally.miss(stage.number, batch.key[failed], replica[failed] != EMPTY)
             at_s = at_s.copy()
             for why, wait_s in waits_s.items():
                 at_s[failed] += np.where(replica[failed] == why, wait_s, 0.0)

@@ -13,6 +13,7 @@ from gxsim.state.degradation import change_times
 from gxsim.traffic.dns import answers
 from gxsim.traffic.endpoints import EMPTY, Endpoints
 from gxsim.traffic.kube_proxy import ANYWHERE
+from gxsim.traffic.pinning import stale_windows
 from gxsim.traffic.read_only import changes_s, refused
 from gxsim.traffic.routes import Plan, Stop, is_external
 from gxsim.traffic.spread import spreads_of
@@ -50,9 +51,9 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     """The slots of a run.
 
     ``degraded`` is when everyone answers and a fault slows some link, processor or disk down; ``undetected`` when some
-    step of a path has endpoints that are dead and still listed; ``outage`` when one has fewer that answer than at the
-    start, refuses writes because its disk is full or lacks what it needs, when name lookups fail, or when a node that
-    DNS answers is down or drops requests; ``after`` when all is well again.
+    step of a path has dead pods that are still listed, or to which connections are kept; ``outage`` when one has fewer
+    that answer than at the start, refuses writes because its disk is full or lacks what it needs, when name lookups
+    fail, or when a node that DNS answers is down or drops requests; ``after`` when all is well again.
     """
     slow_s = change_times(plan.degradations)
     answers_s = (stop.endpoints.times_s for stop in plan.stops)
@@ -61,7 +62,8 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     spreads = () if all(population.edge for population in plan.model.populations) else set(spreads_of(plan))
     checks_s = (spread.times_s for spread in spreads)
     turnover = _turnover(plan)
-    others_s = (*checks_s, *map(changes_s, lookups), *answers_s, *errors_s)
+    stale = [window for number in range(len(plan.stops)) for window in stale_windows(plan, number)]
+    others_s = (*map(np.ravel, stale), *checks_s, *map(changes_s, lookups), *answers_s, *errors_s)
     grid = np.unique(np.concatenate([[0.0], plan.down_s, slow_s, turnover.ravel(), *others_s]))
     grid = grid[(grid >= 0) & (grid < horizon_s)]
     undetected, missing = np.zeros(len(grid), bool), np.zeros(len(grid), bool)
@@ -78,6 +80,8 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
         stoppers += [at(times_s, answering == 0, grid).astype(bool), *refusing]
         if stop.edge is None:
             undetected |= at(times_s, listed > answering, grid).astype(bool)
+    for window in stale:
+        undetected |= within(grid, window)
     for spread in spreads:
         undetected |= spread.lost_share(plan, grid) > 0
     for node in np.unique(plan.entry[[bool(users.edge) for users in plan.model.populations]]):

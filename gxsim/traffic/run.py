@@ -28,6 +28,8 @@ ASSUMPTIONS = (
     "the model says so.",
     "A visit costs one way there and one way back, as on an open connection; each picks its endpoint anew "
     "unless the model says how many connections callers keep, or their `pool`.",
+    "A kept connection to a pod that hangs or is out of reach stays until a call on it times out, endpoint or not. It "
+    "carries many calls at a time, one of a `pool` only one. A pool to a single pod is played as new connections.",
     "nginx keeps connections to an upstream open by default since 1.29.7, and behind a NodePort each stays with its "
     "pod (keepalive in ngx_http_upstream_module): state `connections` at the step behind such an edge.",
     "The servers of an edge are nginx worker processes, over which requests are spread evenly. Each learns by itself "

@@ -14,7 +14,8 @@ from gxsim.model.paths import Station
 from gxsim.rng import Streams
 from gxsim.traffic.batches import Batch
 from gxsim.traffic.changes import disrupted_pod
-from gxsim.traffic.pinning import pinned_at
+from gxsim.traffic.endpoints import EMPTY
+from gxsim.traffic.pinning import Pinned, pinned_at
 from gxsim.traffic.routes import Plan, Stop
 
 
@@ -54,7 +55,7 @@ class Stage:
     number: int
     stop: Stop
     salts: Salts
-    pinned: dict[bool, NDArray]  # (epochs, nodes, connections) replicas, by whether callers are external
+    pinned: dict[bool, Pinned]  # by whether callers are external
     now: Queues
 
     def services(self, ident: NDArray) -> NDArray:
@@ -88,7 +89,7 @@ def stage_of(plan: Plan, number: int, streams: Streams, slot_edges_s: NDArray) -
     """The *number*-th stop of *plan* before its first visit; its station changes up to the last of *slot_edges_s*."""
     stop = plan.stops[number]
     endpoints, station, nodes = stop.endpoints, stop.station, len(plan.node_s)
-    pinned = pinned_at(stop, nodes, streams)
+    pinned = pinned_at(plan, number, streams)
     names = ("service", "picks", "keptopen", "hits")
     salts = Salts(*(salt_of(streams.take(f"traffic/{name}/{stop.name}")) for name in names))
     replicas = len(endpoints.replicas.node)
@@ -140,8 +141,9 @@ def found_by(
     if not stage.pinned:
         return picked
     drawn = uniforms(stage.salts.connection, ident, attempt)
-    pinned = stage.pinned[external][epoch, node, (drawn * stage.stop.station.connections).astype(np.int64)]
-    return np.where(pinned >= 0, pinned, picked)
+    pinned, connection = stage.pinned[external], (drawn * stage.stop.station.connections).astype(np.int64)
+    kept = pinned.found[np.searchsorted(pinned.times_s, at_s, side="right") - 1, node, connection]
+    return np.where(kept != EMPTY, kept, picked)
 
 
 # ---- being served ----------------------------------------------------------------------------------------------------

@@ -40,8 +40,8 @@ class Tally:
     ``busy_s[stop]`` (replicas,) service actually done; ``held_s[stop]`` (replicas, keys) how long servers were taken,
     where that is longer; ``moved_s[stop]`` (replicas, slots + 1) what to add to both for when work was done: requests
     that are sent in one slot may be served in a later one, or after all of them; ``unserved[stop]`` (keys,) calls that
-    found an endpoint which hangs, refuses or is out of reach; ``warm_s[stop]`` (replicas,) when a cache that began
-    empty was warm.
+    found an endpoint which hangs, refuses or is out of reach, ``unlisted[stop]`` those that found none;
+    ``warm_s[stop]`` (replicas,) when a cache that began empty was warm.
     """
 
     def __init__(self, plan: Plan, populations: int, edges_s: NDArray):
@@ -61,6 +61,7 @@ class Tally:
         self.held = {number: place for place, number in enumerate(_holding(plan))}
         self.moved_s = [np.zeros((len(stop.endpoints.replicas.node), len(edges_s))) for stop in plan.stops]
         self.unserved = [np.zeros(keys, np.int64) for _ in plan.stops]
+        self.unlisted = [np.zeros(keys, np.int64) for _ in plan.stops]
         self.warm_s = [np.full(len(stop.endpoints.replicas.node), np.inf) for stop in plan.stops]
         self.last_s = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
 
@@ -72,9 +73,10 @@ class Tally:
         """Requests that are sent, for the first time or again."""
         self.attempts += np.bincount(key, minlength=self.keys)
 
-    def miss(self, stop: int, key: NDArray) -> None:
-        """Calls that find an endpoint of *stop*, and no pod that serves them."""
-        self.unserved[stop] += np.bincount(key, minlength=self.keys)
+    def miss(self, stop: int, key: NDArray, is_listed: NDArray) -> None:
+        """Calls that no pod of *stop* serves; *is_listed* says which have found an endpoint."""
+        self.unserved[stop] += np.bincount(key[is_listed], minlength=self.keys)
+        self.unlisted[stop] += np.bincount(key[~is_listed], minlength=self.keys)
 
     def count(self, route: int, cause: int, key: NDArray) -> None:
         """Requests that end for *cause*."""

@@ -39,6 +39,7 @@ from gxsim.traffic.loop.structs import (
     World,
     blank,
 )
+from gxsim.traffic.pinning import Pinned
 from gxsim.traffic.processors import Cores
 from gxsim.traffic.routes import USER, Plan
 from gxsim.traffic.stages import Stage, stage_of
@@ -60,6 +61,7 @@ MOST_CALLS = 5_000_000 * TIMES  # under way at one time; each takes some 400 byt
 WRITES_AT_ONCE = 1 << 16
 NO_FLOATS, NO_INTS, NO_FLAGS = np.empty(0), np.empty(0, np.int64), np.empty(0, bool)
 ALWAYS = Spans(edges_s=NO_FLOATS)
+NOT_PINNED = Pinned(times_s=NO_FLOATS, found=np.empty((0, 0, 0), np.int64))
 # What the words of proxy_next_upstream mean; limit_req and a full pod answer with 503.
 NEXT_ON = {
     nginx.ERROR: (DEAD_POD, LOST),
@@ -75,7 +77,7 @@ def world_of(plan: Plan, sources: Sequence[Source], streams: Streams, tally: Tal
     addresses = np.cumsum([len(plan.node_names), *(source.noun.clients for source in sources)]).tolist()
     stops = [_stop(plan, stage, tally) for stage in stages]
     pods = 1 + max(int(stop.endpoints.replicas.pod.max(initial=0)) for stop in plan.stops)
-    nowhere = replace(blank(Replica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf)
+    nowhere = replace(blank(Replica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf, hung_until_s=NO_FLOATS)
     routes = [_route(plan, number, stages, stops, tally) for number in range(len(plan.routes))]
     _add_limits(plan, routes, addresses[-1])
     return World(
@@ -168,6 +170,7 @@ def _stop(plan: Plan, stage: Stage, tally: Tally) -> Stop:
         last_s=tally.last_s[number],
         worked_s=tally.moved_s[number],
         unserved=tally.unserved[number],
+        unlisted=tally.unlisted[number],
     )
     made.replicas = [_replica(stage, made, *one) for one in enumerate(stop.over_time or [None] * replicas)]
     if station.upstream is not None and stop.edge is None:
@@ -235,6 +238,7 @@ def _replica(stage: Stage, stop: Stop, number: int, over_time: Cores | None) -> 
         ends_s=np.empty(station.servers if stop.is_plain else 0),
         sharing=Agenda(),
         pages=np.zeros(station.pages, bool) if stage.stop.starts_empty[number] else NO_FLAGS,
+        hung_until_s=np.zeros(station.servers if stop.is_pool else 0),
     )
     replica.change.replica = replica.wake.replica = replica
     if not stop.is_plain and replica.end_s < math.inf:
@@ -380,12 +384,15 @@ def _in_order(stop: Stop, *, is_joined: bool) -> int:
 def _views(plan: Plan, route: planned.Route, step: int, stage: Stage) -> list[View]:
     stop, known = plan.stops[route.stops[step]], dict[int, View]()
     found = [planned.found_from(plan, route, step, node) for node in range(len(plan.node_names))]
-    pinned = _ints(stage.pinned.get(planned.is_external(plan, route, step), np.empty((0, 0, 0))))
+    pinned = stage.pinned.get(planned.is_external(plan, route, step), NOT_PINNED)
     for endpoints in found:
         if id(endpoints) not in known:
-            peers = _peers(plan, stop, endpoints)
             known[id(endpoints)] = View(
-                count=_ints(endpoints.count), target=_ints(endpoints.target), pinned=pinned, peers=peers
+                count=_ints(endpoints.count),
+                target=_ints(endpoints.target),
+                pinned=_ints(pinned.found),
+                pinned_s=_floats(pinned.times_s),
+                peers=_peers(plan, stop, endpoints),
             )
     return [known[id(endpoints)] for endpoints in found]
 

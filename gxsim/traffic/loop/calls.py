@@ -7,7 +7,7 @@ import math
 
 from gxsim.kernels.keyed import uniform
 from gxsim.kernels.upstream import NO_PEER, done
-from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT
+from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT, STALE
 from gxsim.traffic.loop.agenda import add, move, remove
 from gxsim.traffic.loop.caches import fill, is_hit
 from gxsim.traffic.loop.choice import found_by, holds_at
@@ -70,9 +70,10 @@ def send(world: World, call: Call, now_s: float) -> Call:
         if found >= 0:
             break
         stop.unserved[call.key] += found != EMPTY
+        stop.unlisted[call.key] += found == EMPTY and call.tried is None
         if found == SILENT:
             now_s += route.connect_timeout_s
-        elif found == HANGING:
+        elif found in (HANGING, STALE):
             now_s += tries.timeout_s if tries is not None and is_upstream else route.answer_timeout_s
     if found < 0:
         return fail(call, _cause_of(call, found), now_s)
@@ -91,7 +92,7 @@ def _cause_of(call: Call, found: int) -> int:
     """Why *call* fails that has *found* no replica; where an upstream has none left to try, why the last one did."""
     if found == EMPTY:
         return NO_ENDPOINT if call.tried is None else call.tried.cause
-    return DEAD_POD if found == REFUSED else DEAD_NODE if found == SILENT else HANGING_POD
+    return DEAD_POD if found == REFUSED else HANGING_POD if found == HANGING else DEAD_NODE
 
 
 def arrive(world: World, call: Call, now_s: float) -> Call | None:

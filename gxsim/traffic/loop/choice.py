@@ -20,18 +20,21 @@ def found_by(world: World, call: Call, at_s: float, attempt: int) -> int:
     view, epoch = call.step.views[node], count_up_to(stop.times_s, at_s) - 1
     if stop.is_edge:
         return view.target[epoch, stop.column[node]]
-    found = _chosen(call, view, epoch, at_s) if len(stop.balancers) else _picked(call, view, epoch, attempt)
+    found = _chosen(call, view, epoch, at_s) if len(stop.balancers) else _picked(call, view, epoch, at_s, attempt)
     if found >= 0 and len(world.links) and is_severed(world, call.origin, stop.replicas[found], at_s):
         return SILENT
     return found
 
 
-def _picked(call: Call, view: View, epoch: int, attempt: int) -> int:
+def _picked(call: Call, view: View, epoch: int, at_s: float, attempt: int) -> int:
     stop, node, count = call.step.stop, call.origin.node, view.count[epoch]
     if len(view.pinned):
         drawn = uniform(stop.connection_salt, chance_of(call), attempt)
-        kept = view.pinned[epoch, node, int(drawn * view.pinned.shape[2])]
-        if kept >= 0:
+        moment = count_up_to(view.pinned_s, at_s) - 1
+        kept = view.pinned[moment, node, int(drawn * view.pinned.shape[2])]
+        if kept < 0 and len(call.origin.hung_until_s):
+            kept = _free_in_pool(call, view, moment, drawn, at_s)
+        if kept != EMPTY:
             return kept
     if count == 0:
         return view.target[epoch, -1]
@@ -39,6 +42,22 @@ def _picked(call: Call, view: View, epoch: int, attempt: int) -> int:
         stop.turns[node] += 1
         return view.target[epoch, (stop.turns[node] - 1) % count]
     return view.target[epoch, int(uniform(stop.pick_salt, chance_of(call), attempt) * count)]
+
+
+def _free_in_pool(call: Call, view: View, moment: int, drawn: float, at_s: float) -> int:
+    """What *call* finds on the *drawn* connection of its pool, or on the next on which no other call hangs."""
+    pool, route, tries = call.origin, call.step.route, call.step.stop.tries
+    size, kept = int(pool.servers), EMPTY
+    for passed in range(size):
+        connection = (int(drawn * size) + passed) % size
+        kept = view.pinned[moment, pool.node, connection * view.pinned.shape[2] // size]
+        if kept >= 0 or kept == EMPTY:
+            break
+        if pool.hung_until_s[connection] <= at_s:
+            wait_s = route.connect_timeout_s if kept == SILENT else route.answer_timeout_s
+            pool.hung_until_s[connection] = at_s + (wait_s if tries is None else min(wait_s, tries.timeout_s))
+            break
+    return kept
 
 
 def _chosen(call: Call, view: View, epoch: int, at_s: float) -> int:

@@ -146,6 +146,7 @@ class Replica:
     # Of a cache that starts empty: which pages it has, and what share of the hits they make.
     pages: Flags
     warmth: float = 0.0
+    hung_until_s: Floats  # of a pool: until when a call waits in vain on each connection
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -212,6 +213,7 @@ class Stop:
     last_s: Floats
     worked_s: Floats2
     unserved: Ints
+    unlisted: Ints
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -220,7 +222,8 @@ class View:
 
     count: Ints
     target: Ints2
-    pinned: Ints3  # empty without kept connections
+    pinned: Ints3  # as in ``Pinned``; empty without kept connections
+    pinned_s: Floats
     peers: list[Peers]  # for an upstream
 
 
