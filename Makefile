@@ -4,9 +4,10 @@ VENV := .venv
 BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 SHARED ?= ../shared
+TABLE ?= $(SHARED)/truth/fabric_performance/results.csv
 PYTEST := $(BIN)/python -m pytest -n auto --dist worksteal
 
-.PHONY: demo test test-slow test-all check bench docs validate swarm fuzz clean
+.PHONY: demo test test-slow test-all check bench docs validate fit swarm fuzz clean
 
 demo: $(READY)  ## a recorded cluster is saved by kubectl and loses a node; exit code 1 says that Services are down
 	$(BIN)/python tests/demo.py || test $$? = 1
@@ -29,6 +30,9 @@ bench: $(READY)  ## benchmarks, as ratios within one run
 
 validate: $(READY)  ## replay every recording of the real components
 	$(BIN)/gxsim validate tests/truth $(wildcard $(SHARED)/truth)
+
+fit: $(READY)  ## print the costs of a Fabric peer, fitted to published measurements; or TABLE=yours.csv
+	$(BIN)/python benchmarks/fit_ledger.py $(TABLE)
 
 swarm: $(READY)  ## 10 000 random clusters and fault schedules
 	GXSIM_SWARM_SEEDS=10000 $(BIN)/python -m pytest tests/test_swarm.py -n auto

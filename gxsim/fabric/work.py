@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from gxsim.fabric.fitted import Fitted
 from gxsim.model.ledger import CACHED, COUCHDB, Ledger
 
+ENVELOPE_BYTES = 4096  # of a transaction without values: certificates and signatures, which CouchDB does not store
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Work:
@@ -31,7 +33,8 @@ def work_of(ledger: Ledger, fitted: Fitted, scale: float) -> Work:
     if costs.commit_s is not None:
         return Work(endorse_s=endorse_s, stated_s=costs.commit_s, block_s=block_s)
     signatures_s = fitted.validate_s + fitted.validate_s_per_endorsement * ledger.endorsements
-    couchdb_s = fitted.couchdb_s + fitted.couchdb_s_per_key * keys + fitted.couchdb_s_per_byte * size_bytes
+    value_bytes = max(0, size_bytes - ENVELOPE_BYTES)
+    couchdb_s = fitted.couchdb_s + fitted.couchdb_s_per_key * keys + fitted.couchdb_s_per_byte * value_bytes
     return Work(
         endorse_s=endorse_s,
         validate_s=scale * (signatures_s + fitted.validate_s_per_byte * size_bytes),

@@ -1,0 +1,217 @@
+"""Fit the costs of a Fabric peer to a table of published measurements, and print them as gxsim has them.
+
+docs/ledger-costs.md has the method. No random numbers are drawn: the same table gives the same constants.
+"""
+
+import argparse
+import hashlib
+import math
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, fields
+from pathlib import Path
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.errors import GxsimError
+from gxsim.fabric.fitted import Fitted
+from gxsim.loader.tables import read_table
+from gxsim.recordings.fabric_performance import check_row, row_of
+from gxsim.recordings.fabric_performance_relations import RELATIONS
+from gxsim.recordings.fabric_performance_rows import ALL, Row, Setup, trial_of, why_left_out
+from gxsim.recordings.fabric_performance_trials import capacity_of
+
+# Chosen orders of magnitude. The fit begins at them, and they decide what the rows do not.
+GUESS = {
+    "endorse_s": 1.5e-3,
+    "endorse_s_per_byte": 5e-8,
+    "validate_s": 6e-4,
+    "validate_s_per_endorsement": 4e-4,
+    "validate_s_per_byte": 3e-8,
+    "commit_s": 1.5e-4,
+    "commit_s_per_key": 3e-5,
+    "commit_s_per_byte": 2e-8,
+    "couchdb_s": 3e-4,
+    "couchdb_s_per_key": 4e-4,
+    "couchdb_s_per_byte": 6e-8,
+    "couchdb_block_s": 2e-2,
+    "block_s": 6e-3,
+    "cached_block_s": 1e-3,
+    "open_share": 0.6,
+    "query_open_share": 0.6,
+    "generator_s": 3e-3,
+    "generator_s_per_byte": 3e-7,
+    "javascript_s": 2e-3,
+    "javascript_s_per_byte": 1e-6,
+    "javascript_1_s_per_byte": 1e-6,
+    "couchdb_cpus": 3.0,
+    "uncached_s": 1e-3,
+    "unbulked_s_per_key": 1e-2,
+}
+OF_SETUP = [field.name for field in fields(Setup)]
+OF_PEERS = [name for name in GUESS if name not in OF_SETUP]
+GUESS_WEIGHT = 0.002  # of the square of a constant's log ratio to its guess; a source weighs 1
+LATENCY_WEIGHT = 0.25  # of a row's latency, against its rate
+ROBUST_FROM = 0.2  # log ratio from which a residual counts by its size and not by its square
+STEP, MOST_STEPS, LEAST_GAIN = 0.02, 30, 1e-3
+QUANTILE = 0.95  # of the errors in capacity, that a spread covers
+
+Constants = Mapping[str, float]
+
+
+@dataclass(frozen=True, slots=True)
+class Measurement:
+    """A row of the table, with what only the fit may know of it."""
+
+    number: int
+    source: str
+    is_kept_away: bool
+    row: Row
+
+
+def read_measurements(path: Path) -> list[Measurement]:
+    """All rows of the table. The quarter that is kept away from the fit is decided by a hash, which must not change."""
+    return [
+        Measurement(number, cells.get("source", ""), _digest(cells)[0] % 4 == 0, row_of(cells))
+        for number, cells in enumerate(read_table(path).dicts(), 1)
+    ]
+
+
+def _digest(cells: Mapping[str, str]) -> bytes:
+    return hashlib.sha256(",".join(cells.values()).encode()).digest()
+
+
+def _typed(constants: Constants, near_spread: float = 1.0, far_spread: float = 1.0) -> tuple[Fitted, Setup]:
+    fitted = Fitted(**{name: constants[name] for name in OF_PEERS}, near_spread=near_spread, far_spread=far_spread)
+    return fitted, Setup(**{name: constants[name] for name in OF_SETUP})
+
+
+def log_ratios(rows: Sequence[Row], constants: Constants) -> NDArray:
+    """(rows, 2) of gxsim's rate to the measured one, and of the latency of a closed loop by Little's law, else 0.
+
+    A row that was not driven to capacity is a lower bound.
+    """
+    fitted, setup = _typed(constants)
+    ratios = np.zeros((len(rows), 2))
+    for number, row in enumerate(rows):
+        trial = trial_of(row, fitted, setup)
+        rate = capacity_of(trial) if row.is_at_capacity else min(capacity_of(trial), row.achieved_tps)
+        ratios[number, 0] = math.log(rate / row.achieved_tps)
+        if trial.open and row.latency_s and row.is_at_capacity:
+            ratios[number, 1] = math.log(trial.open / rate / row.latency_s)
+    return ratios
+
+
+def weights_of(measurements: Sequence[Measurement]) -> NDArray:
+    """(rows,) so that each source weighs 1, however many rows it has."""
+    counts = Counter(one.source for one in measurements)
+    return np.array([1 / counts[one.source] for one in measurements])
+
+
+def fit(measurements: Sequence[Measurement]) -> Constants:
+    """The constants that fit best; their logarithms are fitted, so that none is negative."""
+    rows = [one.row for one in measurements]
+
+    def constants(logs: NDArray) -> Constants:
+        return {name: GUESS[name] * math.exp(log) for name, log in zip(GUESS, logs, strict=True)}
+
+    weights = np.outer(weights_of(measurements), (1, LATENCY_WEIGHT)).ravel()
+    return constants(_minimise(lambda logs: log_ratios(rows, constants(logs)).ravel(), weights, len(GUESS)))
+
+
+def _minimise(residuals_at: Callable[[NDArray], NDArray], weights: NDArray, count: int) -> NDArray:
+    """(count,) with the least pseudo-Huber loss: steps of Gauss and Newton, reweighted, and halved until they gain."""
+
+    def loss(point: NDArray, residuals: NDArray) -> float:
+        robust = 2 * ROBUST_FROM * (np.hypot(ROBUST_FROM, residuals) - ROBUST_FROM)
+        return float(weights @ robust + GUESS_WEIGHT * point @ point)
+
+    point, unit = np.zeros(count), np.eye(count)
+    residuals = residuals_at(point)
+    for _ in range(MOST_STEPS):
+        slopes = np.array([residuals_at(point + STEP * axis) - residuals for axis in unit]) / STEP
+        weighted = slopes * weights * ROBUST_FROM / np.hypot(ROBUST_FROM, residuals)
+        step = np.linalg.solve(weighted @ slopes.T + GUESS_WEIGHT * unit, weighted @ residuals + GUESS_WEIGHT * point)
+        for halvings in range(6):
+            trial = point - step / 2**halvings
+            trial_residuals = residuals_at(trial)
+            if loss(trial, trial_residuals) < (1 - LEAST_GAIN) * loss(point, residuals):
+                point, residuals = trial, trial_residuals
+                break
+        else:
+            break
+    return point
+
+
+def fit_all(measurements: Sequence[Measurement]) -> tuple[Fitted, Setup]:
+    """The constants to three digits, from the rows with a rate that are not kept away; raises ValueError.
+
+    ``near_spread`` is a quantile of the errors in capacity. ``far_spread`` is the same quantile for a source that is
+    left out of the fit; there are few sources, so the worst one counts.
+    """
+    used = [one for one in measurements if one.row.achieved_tps and not (one.is_kept_away or why_left_out(one.row))]
+    capacities = [one for one in used if one.row.is_at_capacity and one.row.phase == ALL]
+    sources = sorted({one.source for one in capacities})
+    if len(sources) < 2:
+        raise ValueError("the table needs capacities with stated conditions from at least two sources")
+    constants = fit(used)
+    near = _spread(capacities, constants)
+    far = max(
+        _spread([one for one in capacities if one.source == source], fit([one for one in used if one.source != source]))
+        for source in sources
+    )
+    spreads = {"near_spread": round(near, 1), "far_spread": round(max(near, far), 1)}
+    return _typed({name: float(f"{value:.3g}") for name, value in constants.items()}, **spreads)
+
+
+def _spread(measurements: Sequence[Measurement], constants: Constants) -> float:
+    errors = abs(log_ratios([one.row for one in measurements], constants)[:, 0])
+    return math.exp(np.quantile(errors, QUANTILE, weights=weights_of(measurements), method="inverted_cdf"))
+
+
+def constant_lines(name: str, constants: Fitted | Setup) -> Iterator[str]:
+    """The assignment, as it stands in the package."""
+    yield f"{name} = {type(constants).__name__}("
+    yield from (f"    {field}={value!r}," for field, value in asdict(constants).items())
+    yield ")"
+
+
+def agreement_lines(measurements: Sequence[Measurement]) -> Iterator[str]:
+    """How the constants that gxsim has now agree with the rows and the relations."""
+    reasons = Counter(why_left_out(one.row) for one in measurements)
+    yield from (f"left out, {reason}: {count}" for reason, count in reasons.items() if reason)
+    agreed: dict[str, list[bool]] = {"all": [], "kept away": []}
+    for one in (one for one in measurements if not why_left_out(one.row)):
+        check = check_row(f"row {one.number}", one.row)
+        for group in ("all", one.source, *["kept away"] * one.is_kept_away):
+            agreed.setdefault(group, []).append(check.agreed)
+        if not check.agreed:
+            yield f"{check.name} ({one.source}{', kept away' * one.is_kept_away}): {check.detail}"
+    yield from (f"{group}: {sum(checks)} of {len(checks)} agree" for group, checks in agreed.items())
+    for name, figures in RELATIONS.items():
+        yield f"relation {name}"
+        yield from (f"  {figure}{'' if figure.holds else ': does not hold'}" for figure in figures())
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("table", type=Path, help="CSV file with the columns that docs/ledger-costs.md lists")
+    parser.add_argument("--agreement", action="store_true", help="fit nothing; compare gxsim as it is with the table")
+    arguments = parser.parse_args()
+    try:
+        measurements = read_measurements(arguments.table)
+        if arguments.agreement:
+            lines = list(agreement_lines(measurements))
+        else:
+            fitted, setup = fit_all(measurements)
+            lines = ["# gxsim/fabric/fitted.py", *constant_lines("FITTED", fitted)]
+            lines += ["# gxsim/recordings/fabric_performance_rows.py", *constant_lines("SETUP", setup)]
+    except (GxsimError, ValueError) as error:
+        parser.error(str(error))
+    sys.stdout.write("\n".join(lines) + "\n")
+
+
+if __name__ == "__main__":
+    main()
