@@ -44,6 +44,7 @@ GUESS = {
     "generator_s": 3e-3,
     "generator_s_per_byte": 3e-7,
     "javascript_s": 2e-3,
+    "javascript_s_per_key": 2e-3,
     "javascript_s_per_byte": 1e-6,
     "javascript_1_s_per_byte": 1e-6,
     "couchdb_cpus": 3.0,

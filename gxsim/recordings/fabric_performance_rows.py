@@ -119,7 +119,8 @@ class Setup:
     query_open_share: float
     generator_s: float  # for each call: the proposal, and the broadcast
     generator_s_per_byte: float
-    javascript_s: float  # more than Go, for an execution and for each key in it
+    javascript_s: float  # more than Go, for an execution
+    javascript_s_per_key: float
     javascript_s_per_byte: float
     javascript_1_s_per_byte: float  # in its place, before Fabric 2
     couchdb_cpus: float  # that CouchDB keeps busy while a peer waits for it
@@ -128,16 +129,17 @@ class Setup:
 
 
 SETUP = Setup(
-    open_share=0.585,
-    query_open_share=0.493,
-    generator_s=0.00351,
-    generator_s_per_byte=4e-07,
-    javascript_s=0.00281,
-    javascript_s_per_byte=1.37e-06,
-    javascript_1_s_per_byte=4.42e-07,
-    couchdb_cpus=3.66,
+    open_share=0.584,
+    query_open_share=0.496,
+    generator_s=0.00368,
+    generator_s_per_byte=3.94e-07,
+    javascript_s=0.00213,
+    javascript_s_per_key=0.00347,
+    javascript_s_per_byte=1.34e-06,
+    javascript_1_s_per_byte=4.31e-07,
+    couchdb_cpus=3.61,
     uncached_s=0.00108,
-    unbulked_s_per_key=0.00959,
+    unbulked_s_per_key=0.0096,
 )
 
 
@@ -265,7 +267,7 @@ def _peer_share(row: Row, ledger: Ledger, costs: Fitted, setup: Setup) -> float:
     execution_s = work.endorse_s
     if row.noted(r"(JavaScript|Node(\.js)?) chaincode"):
         per_byte_s = setup.javascript_1_s_per_byte if release < (2, 0) else setup.javascript_s_per_byte
-        execution_s += setup.javascript_s * (1 + row.keys) + per_byte_s * payload_bytes
+        execution_s += setup.javascript_s + setup.javascript_s_per_key * row.keys + per_byte_s * payload_bytes
     commit_s = is_written * (work.validate_s + work.commit_s)
     database_s = setup.couchdb_cpus * work.database_s * (is_written or row.keys)
     machine_s = executions * execution_s + neighbours * (commit_s + database_s)
