@@ -7,8 +7,8 @@ from dataclasses import dataclass
 class Fitted:
     """Seconds of one logical CPU for a transaction, unless the name says block; bytes are those of the transaction.
 
-    The spreads are factors by which the costs of a network may be higher or lower: of one that is like those measured,
-    and of one that is not.
+    For CouchDB they are those of its values alone. The spreads are factors by which the costs of a network may be
+    higher or lower: of one that is like those measured, and of one that is not.
     """
 
     endorse_s: float

@@ -9,8 +9,8 @@ from gxsim.fabric.saturation import measure
 from gxsim.recordings.fabric_performance_rows import ALL, COMMIT, QUERY, Trial
 
 RATE_FACTOR, LATENCY_FACTOR = 1.5, 2.0  # by which gxsim may differ from a measurement
-# A trial is played for so many blocks, and so many times its latency, but for no more commands or seconds than these.
-BLOCKS, LATENCIES, MOST_COMMANDS, LONGEST_S = 40, 10, 200_000, 3600.0
+# A trial is played for so many blocks, and so many times its latency, but for no more than the other three.
+BLOCKS, LATENCIES, MOST_BLOCKS, MOST_COMMANDS, LONGEST_S = 40, 10, 3000, 200_000, 3600.0
 EAGER = 2.0  # times the capacity: what is offered to a load generator that keeps a number of requests open
 
 
@@ -42,11 +42,12 @@ def outcome_of(trial: Trial) -> Outcome:
         return Outcome(rate, max(open_s, _query_s(trial)))
     if trial.phase == COMMIT:
         return Outcome(rate, pace.peers[channel.ledger.event_peer].latency_s(channel.full_block))
-    block_s = max(min(channel.full_block / rate, channel.ledger.batch_timeout_s), 1 / rate)
+    size = min(channel.full_block, channel.most_under_way or math.inf)
+    block_s = max(min(size / rate, channel.ledger.batch_timeout_s), 1 / rate)
     latency_s = max(open_s, commit_latency_s(channel, pace, rate * block_s))
     offered = min(trial.rate or math.inf, EAGER * capacity)
-    duration_s = min(max(BLOCKS * block_s, LATENCIES * latency_s), MOST_COMMANDS / offered, LONGEST_S)
-    point = measure(channel, offered, duration_s)
+    duration_s = min(max(BLOCKS * block_s, LATENCIES * latency_s), MOST_BLOCKS * block_s, MOST_COMMANDS / offered)
+    point = measure(channel, offered, min(duration_s, LONGEST_S))
     return Outcome(point.committed_per_s, point.latency_s)
 
 
