@@ -20,7 +20,7 @@ from gxsim.fabric.fitted import Fitted
 from gxsim.loader.tables import read_table
 from gxsim.recordings.fabric_performance import check_row, row_of
 from gxsim.recordings.fabric_performance_relations import RELATIONS
-from gxsim.recordings.fabric_performance_rows import ALL, Row, Setup, trial_of, why_left_out
+from gxsim.recordings.fabric_performance_rows import ALL, QUERY, Row, Setup, trial_of, why_left_out
 from gxsim.recordings.fabric_performance_trials import capacity_of
 
 # Chosen orders of magnitude. The fit begins at them, and they decide what the rows do not.
@@ -39,8 +39,6 @@ GUESS = {
     "couchdb_block_s": 2e-2,
     "block_s": 6e-3,
     "cached_block_s": 1e-3,
-    "open_share": 0.6,
-    "query_open_share": 0.6,
     "generator_s": 3e-3,
     "generator_s_per_byte": 3e-7,
     "javascript_s": 2e-3,
@@ -114,12 +112,22 @@ def weights_of(measurements: Sequence[Measurement]) -> NDArray:
 def fit(measurements: Sequence[Measurement]) -> Constants:
     """The constants that fit best; their logarithms are fitted, so that none is negative."""
     rows = [one.row for one in measurements]
+    shares = {
+        "open_share": _open_share([row for row in rows if row.phase == ALL]),
+        "query_open_share": _open_share([row for row in rows if row.phase == QUERY]),
+    }
 
     def constants(logs: NDArray) -> Constants:
-        return {name: GUESS[name] * math.exp(log) for name, log in zip(GUESS, logs, strict=True)}
+        return shares | {name: GUESS[name] * math.exp(log) for name, log in zip(GUESS, logs, strict=True)}
 
     weights = np.outer(weights_of(measurements), (1, LATENCY_WEIGHT)).ravel()
     return constants(_minimise(lambda logs: log_ratios(rows, constants(logs)).ravel(), weights, len(GUESS)))
+
+
+def _open_share(rows: Sequence[Row]) -> float:
+    """The median by Little's law; 1 without a row. Steps along a slope cannot find it: clients are whole numbers."""
+    closed = [row for row in rows if row.in_flight and row.latency_s and row.is_at_capacity]
+    return float(np.median([row.achieved_tps * row.latency_s / row.in_flight for row in closed] or [1.0]))
 
 
 def _minimise(residuals_at: Callable[[NDArray], NDArray], weights: NDArray, count: int) -> NDArray:

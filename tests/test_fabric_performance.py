@@ -107,7 +107,7 @@ def test_a_row_without_stated_conditions_is_left_out_with_its_reason(cells: dict
         {"fabric_version": "2.x", "organisations": 100, "peers": 300, "note": "325 channels"},
         {"fabric_version": "3.0", "logical_cpus": 0.5, "payload_bytes": 1e7, "keys_written": 1000},
         {"phase": "commit", "endorsements": 3, "latency_avg_s": 0.1},
-        {"phase": "query", "in_flight": 1, "latency_avg_s": 0.1},
+        {"phase": "query", "endorsements": 0, "in_flight": 1, "latency_avg_s": 0.1},
         {"phase": "", "logical_cpus": "", "max_message_count": 1, "in_flight": 1, "latency_avg_s": 0.1},
     ],
     ids=str,
@@ -162,7 +162,7 @@ def test_each_relation_holds(name: str) -> None:
         ("validate_s_per_endorsement", 4, 5),
         ("block_s", 40, 6),
         ("cached_block_s", 200, 7),
-        ("endorse_s", 200, 8),
+        ("validate_s", 10, 8),
     ],
 )
 def test_a_wrong_cost_breaks_its_relation(

@@ -35,7 +35,7 @@ class Row(Struct, frozen=True, kw_only=True):
     phase: str = ALL
     organisations: Count | None = None
     peers: Count | None = None
-    endorsements: Count | None = None
+    endorsements: Annotated[int, Meta(ge=0, description="a whole number of at least 0")] | None = None
     state_database: str = ""
     max_message_count: Count | None = None
     batch_timeout_s: Figure | None = None
@@ -129,17 +129,17 @@ class Setup:
 
 
 SETUP = Setup(
-    open_share=0.584,
-    query_open_share=0.496,
-    generator_s=0.00368,
-    generator_s_per_byte=3.94e-07,
-    javascript_s=0.00213,
-    javascript_s_per_key=0.00347,
-    javascript_s_per_byte=1.34e-06,
-    javascript_1_s_per_byte=4.31e-07,
-    couchdb_cpus=3.61,
-    uncached_s=0.00108,
-    unbulked_s_per_key=0.0096,
+    open_share=0.644,
+    query_open_share=0.47,
+    generator_s=0.0036,
+    generator_s_per_byte=3.95e-07,
+    javascript_s=0.00215,
+    javascript_s_per_key=0.00351,
+    javascript_s_per_byte=1.31e-06,
+    javascript_1_s_per_byte=4.34e-07,
+    couchdb_cpus=3.6,
+    uncached_s=0.00109,
+    unbulked_s_per_key=0.00959,
 )
 
 
