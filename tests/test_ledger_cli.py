@@ -36,8 +36,11 @@ def test_it_tells_of_a_channel_although_the_scenario_does_not_ask(quiet: Path) -
     for words in ("Commit latency and backlog", "submission to commit", "fabric/peer0-org1", "Saturation"):
         assert words in told.stdout
     first = " ".join(told.stdout.split("\n\n")[0].split())
-    assert re.match(r"mainnet carries \d+ to \d+/s, most likely \d+/s, limited by ", first)
-    assert "no published measurement has peers with 1 CPU, CouchDB on Fabric 2.5 or distant orderers" in first
+    assert re.match(r"mainnet carries [\d.]+ to \d+/s, most likely \d+/s, limited by ", first)
+    assert (
+        "no published measurement has peers with 1 CPU, CouchDB on Fabric 2.5, a CouchDB with 0.5 CPU or distant orderers"
+        in first
+    )
     assert "Lost and repeated commands" not in told.stdout, "nothing was lost"
 
 

@@ -113,7 +113,7 @@ def peer_cause(channel: Channel, pace: Pace, name: str) -> tuple[str, str]:
     has = peer.resources
     if peer.cpu_s + peer.endorsing_s >= peer.interval_s(size):
         cpu_s = human_duration((peer.cpu_s + peer.endorsing_s) * has.cpus)
-        cause = f"{name} has {_cpus(has.cpus)}, and computes {cpu_s} for a transaction"
+        cause = f"{name} has {cpus_text(has.cpus)}, and computes {cpu_s} for a transaction"
         return ENDORSEMENT if peer.endorsing_s > peer.cpu_s else VALIDATION, cause
     if ledger.costs.commit_s is not None and size * peer.commit_s >= peer.block_s:
         return VALIDATION, f"costs.commit states {human_duration(peer.commit_s)} for a transaction"
@@ -124,8 +124,8 @@ def peer_cause(channel: Channel, pace: Pace, name: str) -> tuple[str, str]:
         is_far = ledger.state_database == COUCHDB and 2 * COUCHDB_ROUND_TRIPS * has.database_round_trip_s > peer.block_s
         why = f", as its CouchDB is {human_duration(has.database_round_trip_s)} away" if is_far else ""
         return DATABASE, f"{name} takes {human_duration(peer.block_s)} to store each block of {size:,}{why}"
-    is_short = ledger.state_database == COUCHDB and has.database_cpus < 1
-    database = ledger.state_database + (f", which has {_cpus(has.database_cpus)}" if is_short else "")
+    is_short = ledger.state_database == COUCHDB and has.database_cpus < channel.fitted.couchdb_cpus
+    database = ledger.state_database + (f", which has {cpus_text(has.database_cpus)}" if is_short else "")
     return DATABASE, f"{name} takes {human_duration(peer.commit_s)} to commit a transaction to {database}"
 
 
@@ -163,7 +163,7 @@ def _endorsement(channel: Channel, pace: Pace) -> Limit:
         cause = f"{name} executes {servers:,} at a time, in {human_duration(channel.endorsement_s)} each"
     else:
         cpus = sum(pace.peers[peer].resources.cpus for peer in channel.ledger.endorsers[name])
-        cause = f"the peers of {name} have {_cpus(cpus)}, and one takes {human_duration(channel.work.endorse_s)}"
+        cause = f"the peers of {name} have {cpus_text(cpus)}, and one takes {human_duration(channel.work.endorse_s)}"
     return Limit(stage="endorsement", rate=_rate(1, pace.endorsing_s[name]), kind=ENDORSEMENT, cause=cause)
 
 
@@ -183,7 +183,8 @@ def _write_s(channel: Channel, size: float) -> float:
     return costs.write_s + size * costs.transaction_bytes / costs.write_rate_bytes
 
 
-def _cpus(count: float) -> str:
+def cpus_text(count: float) -> str:
+    """So many CPUs, in words."""
     return f"{count:.3g} CPU{'s' if count > 1 else ''}"
 
 

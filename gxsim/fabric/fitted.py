@@ -23,6 +23,7 @@ class Fitted:
     couchdb_s_per_key: float
     couchdb_s_per_byte: float
     couchdb_block_s: float
+    couchdb_cpus: float  # that it keeps busy meanwhile; with fewer it takes longer
     block_s: float  # with an SSD
     cached_block_s: float  # with a write cache before it
     near_spread: float
@@ -42,6 +43,7 @@ FITTED = Fitted(
     couchdb_s_per_key=0.000681,
     couchdb_s_per_byte=4.16e-08,
     couchdb_block_s=0.0238,
+    couchdb_cpus=3.6,
     block_s=0.00482,
     cached_block_s=0.000903,
     near_spread=1.5,

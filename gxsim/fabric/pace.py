@@ -124,7 +124,9 @@ def _peer_pace(channel: Channel, work: Work, resources: Resources, endorsing_s: 
     return PeerPace(
         resources=resources,
         validate_s=work.validate_s,
-        commit_s=work.stated_s + work.commit_s + work.database_s / min(resources.database_cpus, 1.0),
+        commit_s=work.stated_s
+        + work.commit_s
+        + work.database_s * max(channel.fitted.couchdb_cpus / resources.database_cpus, 1.0),
         block_s=work.block_s + waiting_s,
         cpu_s=(work.validate_s + work.commit_s) / resources.cpus,
         endorsing_s=endorsing_s,

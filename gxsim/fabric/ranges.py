@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from gxsim.fabric.capacity import scaled
+from gxsim.fabric.capacity import cpus_text, scaled
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.resources import ASSUMED_CPUS
 from gxsim.model.ledger import COUCHDB
@@ -48,12 +48,14 @@ def _unmeasured(channel: Channel) -> Iterator[str]:
     if not all(peer.has_known_cpus for peer in peers):
         yield f"peers whose CPUs are unknown ({ASSUMED_CPUS} are assumed)"
     if not LEAST_CPUS <= fewest <= MOST_CPUS:
-        yield f"peers with {fewest:.3g} CPU{'s' if fewest > 1 else ''}"
+        yield f"peers with {cpus_text(fewest)}"
     for major, minor in (peer.version for peer in peers if peer.version and not OLDEST <= peer.version <= NEWEST):
         yield f"Fabric {major}.{minor}"
     if ledger.state_database == COUCHDB:
         if (version := max(peer.version or NEWEST for peer in peers)) > NEWEST_WITH_COUCHDB:
             yield f"CouchDB on Fabric {version[0]}.{version[1]}"
+        if (cpus := min(peer.database_cpus for peer in peers)) < channel.fitted.couchdb_cpus:
+            yield f"a CouchDB with {cpus_text(cpus)}"
         if max(peer.database_round_trip_s for peer in peers) > NEAR_S:
             yield "a distant CouchDB"
     ways_s = [float(channel.delay_s(way, np.zeros(1))[0]) for way in ("submit", f"deliver/{ledger.event_peer}")]

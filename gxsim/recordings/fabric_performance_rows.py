@@ -123,7 +123,6 @@ class Setup:
     javascript_s_per_key: float
     javascript_s_per_byte: float
     javascript_1_s_per_byte: float  # in its place, before Fabric 2
-    couchdb_cpus: float  # that CouchDB keeps busy while a peer waits for it
     uncached_s: float  # for each signature, without the identity cache
     unbulked_s_per_key: float  # at CouchDB, without bulk reads and writes
 
@@ -137,7 +136,6 @@ SETUP = Setup(
     javascript_s_per_key=0.00351,
     javascript_s_per_byte=1.31e-06,
     javascript_1_s_per_byte=4.34e-07,
-    couchdb_cpus=3.6,
     uncached_s=0.00109,
     unbulked_s_per_key=0.00959,
 )
@@ -269,7 +267,7 @@ def _peer_share(row: Row, ledger: Ledger, costs: Fitted, setup: Setup) -> float:
         per_byte_s = setup.javascript_1_s_per_byte if release < (2, 0) else setup.javascript_s_per_byte
         execution_s += setup.javascript_s + setup.javascript_s_per_key * row.keys + per_byte_s * payload_bytes
     commit_s = is_written * (work.validate_s + work.commit_s)
-    database_s = setup.couchdb_cpus * work.database_s * (is_written or row.keys)
+    database_s = costs.couchdb_cpus * work.database_s * (is_written or row.keys)
     machine_s = executions * execution_s + neighbours * (commit_s + database_s)
     if row.machines == 1 and row.phase != COMMIT and not row.noted("sent at once"):
         machine_s += (1 + is_written) * (setup.generator_s + setup.generator_s_per_byte * payload_bytes)
