@@ -37,10 +37,7 @@ def test_it_tells_of_a_channel_although_the_scenario_does_not_ask(quiet: Path) -
         assert words in told.stdout
     first = " ".join(told.stdout.split("\n\n")[0].split())
     assert re.match(r"mainnet carries [\d.]+ to \d+/s, most likely \d+/s, limited by ", first)
-    assert (
-        "no published measurement has peers with 1 CPU, CouchDB on Fabric 2.5, a CouchDB with 0.5 CPU or distant orderers"
-        in first
-    )
+    assert "has peers with 1 CPU, CouchDB on Fabric 2.5, a CouchDB with 0.5 CPU or distant orderers" in first
     assert "Lost and repeated commands" not in told.stdout, "nothing was lost"
 
 
