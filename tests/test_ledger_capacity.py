@@ -60,6 +60,8 @@ BOUND = [
     ),
     ("gateway", "gateway", channel(gateway_limit=200)),
     ("endorsement", "endorsement", channel(costs={"endorse_servers": 1, "endorse_s": 0.005})),
+    ("endorsement", "endorsement", channel(costs={"endorse_s": 0.1})),
+    ("gateway", "gateway", channel(gateway_limit=None, batch_timeout_s=2.0)),
     ("ordering", "order", channel(costs={"order_s": 0.01})),
     ("consensus", "order", channel(costs={"write_s": 0.5}, max_message_count=20)),
     ("consensus", "order", replace(channel(max_message_count=20), leader_terms=LeaderTerms.unbroken(0.5))),
@@ -209,6 +211,25 @@ def test_no_more_are_under_way_than_the_gateway_takes_also_after_an_outage() -> 
     under_way = np.arange(1, len(proposed_s) + 1) - np.searchsorted(committed_s, np.sort(proposed_s), side="right")
     assert under_way.max() == 100
     np.testing.assert_array_equal(np.sort(through_s), created_s)
+
+
+def test_a_gateway_that_holds_a_block_refuses_long_before_it_is_saturated() -> None:
+    one = channel(gateway_limit=500, batch_timeout_s=2.0)
+    (row,) = limit_table(one, 0.0).rows()
+    below, above = (measure(one, load * row["refuses_from_per_s"], 60.0) for load in (0.95, 1.5))
+    assert below.retried_per_s == 0 < above.retried_per_s
+    assert (above.stage, above.failed_per_s) == ("", 0)
+
+
+def test_submitters_that_wait_and_are_no_more_than_the_gateway_takes_are_never_refused() -> None:
+    point = measure(channel(costs={"submitters": 500}, waits_for_commit=True, gateway_limit=500), 5000.0, 10.0)
+    assert (point.stage, point.failed_per_s) == ("submission", 0)
+
+
+def test_the_latency_at_light_load_is_that_of_random_arrivals() -> None:
+    """The first of a block waits the timeout of 1 s, and on average one more waits half of it."""
+    (row,) = limit_table(channel(), 1.0).rows()
+    assert row["low_latency_s"] == pytest.approx(0.75, abs=0.04)
 
 
 def test_a_submitter_that_waits_counts_the_batch_timeout_once() -> None:

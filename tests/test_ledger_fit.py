@@ -12,11 +12,11 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.fabric.assembly import sharing_peers
 from gxsim.fabric.capacity import COMMIT, limits, scaled
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.own_measurement import CAPACITY, LOWER_BOUND, NOTHING, QUERY, Fit, fit_report
 from gxsim.fabric.ranges import cost_range
+from gxsim.fabric.sharing import sharing_peers
 from gxsim.loader.caliper import CaliperReport, Round, RoundConfig, read_report
 from gxsim.model.model import Model
 from tests.test_ledger_capacity import channel, cpus
@@ -310,8 +310,8 @@ def test_one_of_several_channels_is_named_by_the_user_or_the_report() -> None:
         fit(measured(rate, 2 * rate), channels=channels)
     assert fit(measured(rate, 2 * rate, config=RoundConfig(channel="b")), channels=channels).channel == "b"
     result = fit(measured(rate, 2 * rate), channels=channels, channel_name="b")
-    model = Model(ledgers=tuple(one.ledger for one in channels))
-    assert rate_of(sharing_peers([channels[0], fitted(channels[1], result)], model)[1]) == pytest.approx(rate, rel=2e-4)
+    rates = [one.ledger.rate for one in channels]
+    assert rate_of(sharing_peers([channels[0], fitted(channels[1], result)], rates)[1]) == pytest.approx(rate, rel=2e-4)
 
 
 # ---- the command ----------------------------------------------------------------------------------------------------

@@ -115,3 +115,34 @@ def test_a_channel_has_the_cpus_that_another_leaves(tmp_path: Path) -> None:
     each_s = quiet.work.endorse_s + quiet.work.validate_s + quiet.work.commit_s
     assert quiet.resources_of("default/peer").cpus == pytest.approx(2 - 100 * each_s)
     assert busy.resources_of("default/peer").cpus == pytest.approx(2 - each_s)
+
+
+def test_the_container_of_a_peer_is_known_by_its_image(tmp_path: Path) -> None:
+    assert channel(tmp_path, {**limit("2"), "ports": []}).resources_of("default/peer").cpus == 2
+
+
+@pytest.mark.parametrize(
+    ("peer", "ledger", "database"),
+    [
+        ({}, {}, "goleveldb"),
+        ({}, {"stateDatabases": {"default/peer": "default/couchdb"}}, "CouchDB"),
+        ({"env": [{"name": "CORE_LEDGER_STATE_STATEDATABASE", "value": "CouchDB"}]}, {}, "CouchDB"),
+    ],
+)
+def test_a_state_database_that_is_not_stated_follows_from_the_peers(tmp_path: Path, peer, ledger, database) -> None:
+    assert channel(tmp_path, peer, ledger).ledger.state_database == database
+
+
+def test_peers_on_one_node_share_its_cpus(tmp_path: Path) -> None:
+    """The application named couchdb serves as a second peer, on the same node."""
+    ledger = {"endorsers": {"org": ["default/peer"], "other": ["default/couchdb"]}, "endorsement": "ALL"}
+    result = answer(tmp_path, {}, ledger)
+    work = result.result.ledgers[0].channel.work
+    peers = next(row for row in result.tables["ledger_capacity"].rows() if row["stage"] == "validation and commit")
+    assert peers["per_s"] == pytest.approx(16 / (2 * (work.endorse_s + work.validate_s + work.commit_s)))
+    assert peers["cause"].startswith("the peers and databases on a share 16 CPUs")
+
+
+def test_channels_share_the_gateway_of_a_peer(tmp_path: Path) -> None:
+    busy = {"rate": 150, "maxMessageCount": 1000}
+    assert [series.channel.gateway_limit for series in answer(tmp_path, {}, busy, busy).result.ledgers] == [250, 250]

@@ -143,7 +143,9 @@ def test_a_pod_without_a_limit_on_a_node_of_unknown_size_has_a_core_per_visit(tm
     result = simulate(case)
     result.state.nodes[:] = [dataclasses.replace(n, capacity={}, allocatable={}) for n in result.state.nodes]
     stop = plan_traffic(case.model, result.timeline).stops[1]
-    cores = replica_cores(case.model, result.timeline, stop.service, replicas=stop.endpoints.replicas, threads=3)
+    cores = replica_cores(
+        case.model, result.timeline, stop.service.container_in, replicas=stop.endpoints.replicas, threads=3
+    )
     assert cores == ([(0.0, 3.0)], [(0.0, 3.0)])
 
 

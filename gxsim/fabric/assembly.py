@@ -1,6 +1,5 @@
 """The channels of a model in one run: when the parts of each worked, as the dependency graph has it."""
 
-from collections.abc import Sequence
 from dataclasses import replace
 
 import numpy as np
@@ -9,20 +8,15 @@ from numpy.typing import NDArray
 from gxsim.consensus.history import LeaderHistory
 from gxsim.dependencies.graph import DISK, PATH, Vertex, service_vertex
 from gxsim.dependencies.health import Health
-from gxsim.fabric.capacity import without_faults
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.commands import write_rate, writing_paths
+from gxsim.fabric.commands import writing_paths
 from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import leader_terms_of
-from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays, sent_to_old_leader
-from gxsim.fabric.pace import pace_at
-from gxsim.fabric.resources import resource_history
+from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays
+from gxsim.fabric.resources import resource_histories
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either, windows_of
-from gxsim.model.ledger import Ledger
-from gxsim.model.model import Model
+from gxsim.model.ledger import COUCHDB, GOLEVELDB, Ledger
 from gxsim.timeline import Timeline
-
-LEAST_SHARE = 0.01  # chosen: of the CPUs of a peer that other channels fill, for one with next to no commands
 
 
 def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s: NDArray) -> Channel:
@@ -36,8 +30,10 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
     pods[PROJECTOR] = _pods(health.graph.workloads_named(ledger.projector), health)
     inside = {party: mask for party, mask in pods.items() if mask.any()}
     found = network_delays(ledger, history, inside, timeline, delays_s)
+    resources = resource_histories(health.model, timeline, ledger, delays_s)
+    has_couchdb = ledger.state_databases or any(has.uses_couchdb for own in resources.values() for _, has in own)
     return Channel(
-        ledger=ledger,
+        ledger=replace(ledger, state_database=ledger.state_database or (COUCHDB if has_couchdb else GOLEVELDB)),
         leader_terms=leader_terms_of(history),
         orderers=orderers_of(history, timeline),
         outbox=_takes_writes(ledger.outbox, health),
@@ -51,37 +47,8 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
         projector=_workload_works(ledger.projector, health),
         delays=found.delays,
         open=found.open,
-        resources={
-            peer: resource_history(health.model, timeline, (peer, ledger.state_databases.get(peer, "")), delays_s)
-            for peer in ledger.peers
-        },
-        sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
+        resources=resources,
     )
-
-
-def sharing_peers(channels: Sequence[Channel], model: Model) -> list[Channel]:
-    """The channels with the CPUs that the others on the same peers leave them, at their mean rates."""
-    if len(channels) == 1:
-        return list(channels)
-    used = [_cpus_used(channel, write_rate(model, channel.ledger)) for channel in channels]
-    shared = []
-    for channel, own in zip(channels, used, strict=True):
-        resources = {}
-        for peer, history in channel.resources.items():
-            in_all = sum(cpus.get(peer, 0.0) for cpus in used)
-            share = max(own[peer] / in_all, LEAST_SHARE) if in_all else 1.0
-            resources[peer] = tuple(
-                (from_s, replace(has, cpus=max(has.cpus - (in_all - own[peer]), has.cpus * share)))
-                for from_s, has in history
-            )
-        shared.append(replace(channel, resources=resources))
-    return shared
-
-
-def _cpus_used(channel: Channel, rate: float) -> dict[str, float]:
-    """By peer, at *rate*."""
-    peers = pace_at(without_faults(channel), 0.0).peers
-    return {name: rate * (peer.cpu_s + peer.endorsing_s) * peer.resources.cpus for name, peer in peers.items()}
 
 
 def paths_of(ledger: Ledger, health: Health) -> list[tuple[float, Windows]]:

@@ -10,7 +10,7 @@ from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.pace import COUCHDB_ROUND_TRIPS, Pace, pace_at, proposal_interval_s
 from gxsim.kernels.intervals import at
-from gxsim.model.ledger import COUCHDB, GATEWAY
+from gxsim.model.ledger import COUCHDB, GATEWAY, GOLEVELDB
 from gxsim.units import human_duration
 
 # What limits a channel: each needs another remedy.
@@ -63,7 +63,7 @@ def limits(channel: Channel) -> list[Limit]:
         _consensus(channel),
         Limit(stage="projection", rate=_rate(1, costs.project_s), kind=PROJECTOR, cause=projecting),
     ]
-    if channel.gateway_limit and channel.gateway_limit == channel.most_under_way:
+    if channel.gateway_fills:
         stages.append(_gateway(channel, pace))
     return sorted(stages, key=lambda limit: limit.rate)
 
@@ -87,22 +87,42 @@ def commit_latency_s(channel: Channel, pace: Pace, size: float) -> float:
     return endorsing_s + sum(map(delay_s, ways)) + ordering_s + pace.peers[ledger.event_peer].latency_s(size)
 
 
-def waiting_rate(channel: Channel, pace: Pace) -> float:
-    """What the submitters carry if each waits for its commit: fewer than fill a block wait for the batch timeout."""
-    costs, size = channel.ledger.costs, channel.full_block
-    count = min(costs.submitters, channel.gateway_limit or costs.submitters)
+def _waiting_rate(channel: Channel, pace: Pace, count: int, pause_s: float) -> float:
+    """What *count* commands at a time carry, each *pause_s* after a commit: too few for a block wait its timeout."""
+    size = channel.full_block
     if count < size:
-        return count / (costs.submit_s + channel.ledger.batch_timeout_s + commit_latency_s(channel, pace, count))
-    return _rate(
-        count // size * size, costs.submit_s + (size - 1) * costs.order_s + commit_latency_s(channel, pace, size)
-    )
+        return count / (pause_s + channel.ledger.batch_timeout_s + commit_latency_s(channel, pace, count))
+    proposals_s = (proposal_interval_s(channel, pace, name) for name in channel.ledger.endorsers)
+    filling_s = (size - 1) * max(channel.ledger.costs.order_s, *proposals_s)  # they all come at once
+    return _rate(count // size * size, pause_s + filling_s + commit_latency_s(channel, pace, size))
+
+
+def longest_open_s(channel: Channel, pace: Pace, rate: float) -> float:
+    """For how long the first command of a block is under way, at an even *rate*."""
+    timeout_s = channel.ledger.batch_timeout_s
+    size = min(max(rate * timeout_s, 1.0), channel.full_block)
+    return min(timeout_s, (channel.full_block - 1) / rate) + commit_latency_s(channel, pace, size)
+
+
+def refusing_rate(channel: Channel, pace: Pace) -> float:
+    """The even rate from which the gateway is full just before a commit: of that block and all that came since."""
+    low, high = 1e-6, 1e9
+    for _ in range(HALVINGS):
+        middle = math.sqrt(low * high)
+        has_room = middle * longest_open_s(channel, pace, middle) <= channel.gateway_limit
+        low, high = (middle, high) if has_room else (low, middle)
+    return low
+
+
+def needed_peers(channel: Channel, pace: Pace) -> list[str]:
+    """The event peer, and the best one of each organisation that is asked to endorse."""
+    return [channel.ledger.event_peer, *(pace.best[name] for name, share in pace.asked.items() if share)]
 
 
 def commit_limit(channel: Channel, pace: Pace) -> Limit:
-    """Of the weakest peer that is needed: the event peer, or the best one of an organisation that has to endorse."""
+    """Of the weakest peer that is needed."""
     size = channel.full_block
-    needed = [channel.ledger.event_peer, *(pace.best[name] for name, share in pace.asked.items() if share)]
-    name = max(needed, key=lambda peer: pace.peers[peer].interval_s(size))
+    name = max(needed_peers(channel, pace), key=lambda peer: pace.peers[peer].interval_s(size))
     kind, cause = peer_cause(channel, pace, name)
     return Limit(stage=COMMIT, rate=_rate(1, pace.peers[name].interval_s(size)), kind=kind, cause=cause)
 
@@ -112,8 +132,10 @@ def peer_cause(channel: Channel, pace: Pace, name: str) -> tuple[str, str]:
     ledger, peer, size = channel.ledger, pace.peers[name], channel.full_block
     has = peer.resources
     if peer.cpu_s + peer.endorsing_s >= peer.interval_s(size):
-        cpu_s = human_duration((peer.cpu_s + peer.endorsing_s) * has.cpus)
-        cause = f"{name} has {cpus_text(has.cpus)}, and computes {cpu_s} for a transaction"
+        cause = f"{name} has {cpus_text(has.cpus)}, and computes {human_duration(peer.computes_s)} for a transaction"
+        if host := peer.crowded:
+            computes = f"compute {human_duration(pace.computes_s[host.name])} for a transaction"
+            cause = f"the peers and databases on {host.name} share {cpus_text(host.cpus)}, and {computes}"
         return ENDORSEMENT if peer.endorsing_s > peer.cpu_s else VALIDATION, cause
     if ledger.costs.commit_s is not None and size * peer.commit_s >= peer.block_s:
         return VALIDATION, f"costs.commit states {human_duration(peer.commit_s)} for a transaction"
@@ -125,7 +147,9 @@ def peer_cause(channel: Channel, pace: Pace, name: str) -> tuple[str, str]:
         why = f", as its CouchDB is {human_duration(has.database_round_trip_s)} away" if is_far else ""
         return DATABASE, f"{name} takes {human_duration(peer.block_s)} to store each block of {size:,}{why}"
     is_short = ledger.state_database == COUCHDB and has.database_cpus < channel.fitted.couchdb_cpus
-    database = ledger.state_database + (f", which has {cpus_text(has.database_cpus)}" if is_short else "")
+    database = (ledger.state_database or GOLEVELDB) + (
+        f", which has {cpus_text(has.database_cpus)}" if is_short else ""
+    )
     return DATABASE, f"{name} takes {human_duration(peer.commit_s)} to commit a transaction to {database}"
 
 
@@ -133,36 +157,30 @@ def _submission(channel: Channel, pace: Pace) -> Limit:
     costs = channel.ledger.costs
     rate = _rate(costs.submitters, costs.submit_s)
     cause = f"commands are prepared {costs.submitters:,} at a time, in {human_duration(costs.submit_s)} each"
-    if channel.ledger.waits_for_commit and channel.most_under_way == costs.submitters:
-        rate = waiting_rate(channel, pace)
+    if channel.ledger.waits_for_commit and not channel.gateway_fills:
+        rate = _waiting_rate(channel, pace, costs.submitters, costs.submit_s)
         lasts = human_duration(costs.submitters / rate)
         cause = f"commands are submitted {costs.submitters:,} at a time, and each takes {lasts} until its commit"
     return Limit(stage=SUBMISSION, rate=rate, kind=SUBMITTER, cause=cause)
 
 
 def _gateway(channel: Channel, pace: Pace) -> Limit:
-    """The highest even rate at which none is refused: just before a commit, its block and all since are under way."""
-    ledger, most = channel.ledger, channel.gateway_limit
-
-    def longest_s(rate: float) -> float:
-        size = min(max(rate * ledger.batch_timeout_s, 1.0), channel.full_block)
-        return min(ledger.batch_timeout_s, (channel.full_block - 1) / rate) + commit_latency_s(channel, pace, size)
-
-    low, high = 1e-6, 1e9
-    for _ in range(HALVINGS):
-        middle = math.sqrt(low * high)
-        low, high = (middle, high) if middle * longest_s(middle) <= most else (low, middle)
-    cause = f"it takes {most:,} requests at a time, and each waits up to {human_duration(most / low)} for its commit"
-    return Limit(stage=GATEWAY, rate=low, kind=GATEWAY, cause=cause)
+    """With clients that try again; a gateway that holds a whole block then carries more than where it first refuses."""
+    most, rate = channel.gateway_limit, refusing_rate(channel, pace)
+    if most >= channel.full_block:
+        rate = max(rate, _waiting_rate(channel, pace, most, 0.0))
+    is_shared = channel.ledger.gateway_limit is None and channel.resources_of(channel.ledger.event_peer).shares_gateway
+    takes = f"it takes {most:,} requests at a time{' beside those of other channels' if is_shared else ''}"
+    cause = f"{takes}, and each waits up to {human_duration(most / rate)} for its commit"
+    return Limit(stage=GATEWAY, rate=rate, kind=GATEWAY, cause=cause)
 
 
 def _endorsement(channel: Channel, pace: Pace) -> Limit:
     name = max(pace.endorsing_s, key=lambda organisation: pace.endorsing_s[organisation])
-    servers = channel.ledger.costs.endorse_servers
-    if pace.endorsing_s[name] > pace.peers[pace.best[name]].endorsing_s:
-        cause = f"{name} executes {servers:,} at a time, in {human_duration(channel.endorsement_s)} each"
+    if pace.endorsing_s[name] == pace.asked[name] * (channel.endorsement_s / channel.executions) > 0:
+        cause = f"{name} executes {channel.executions:,.0f} at a time, in {human_duration(channel.endorsement_s)} each"
     else:
-        cpus = sum(pace.peers[peer].resources.cpus for peer in channel.ledger.endorsers[name])
+        cpus = sum(channel.resources_of(peer).cpus for peer in channel.ledger.endorsers[name])
         cause = f"the peers of {name} have {cpus_text(cpus)}, and one takes {human_duration(channel.work.endorse_s)}"
     return Limit(stage="endorsement", rate=_rate(1, pace.endorsing_s[name]), kind=ENDORSEMENT, cause=cause)
 

@@ -4,13 +4,15 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.fabric.capacity import limits, without_faults
+from gxsim.fabric.capacity import limits, refusing_rate, without_faults
 from gxsim.fabric.channel import Channel
+from gxsim.fabric.pace import pace_at
 from gxsim.fabric.ranges import cost_range
 from gxsim.fabric.saturation import duration_of, measure
 from gxsim.fabric.tables import CHANNEL, GIVEN_BY
 from gxsim.observe.table import Column, Table, TableSchema
 
+COMMANDS, MOST_LOOKS = 1000, 1_000_000  # a mean latency is taken of so many, unless the outbox is looked at more often
 KINDS = "submitter, gateway, endorsement, order, validation, database or projector"
 LOW = Column("low_per_s", float, "The same with peers at the slow end of their range", "At least")
 HIGH = Column("high_per_s", float, "The same with peers at the fast end", "At most")
@@ -47,6 +49,9 @@ LEDGER_LIMIT = TableSchema(
         Column("own_range", bool, "Whether the range is costs.scale of the model"),
         Column("low_latency_s", float, "Mean from submission to commit at its rate, with fast peers; empty: it grows"),
         Column("high_latency_s", float, "The same with slow peers"),
+        Column(
+            "refuses_from_per_s", float, "From which rate the gateway refuses some at first; empty: not below capacity"
+        ),
         Column("submitters", int, "Commands that are prepared at a time"),
         Column("waiting_per_s", float, "What these would carry if each waited for its commit; empty: they do"),
     ),
@@ -79,6 +84,7 @@ def limit_table(channel: Channel, rate: float) -> Table:
     ledger, costs = channel.ledger, cost_range(channel)
     limit, low, high = (limits(one)[0] for one in (channel, costs.slowest, costs.fastest))
     waiting = replace(channel, ledger=replace(ledger, waits_for_commit=True))
+    refusing = refusing_rate(channel, pace_at(channel, 0.0)) if channel.gateway_fills else np.inf
     row = {
         "channel": ledger.name,
         "per_s": limit.rate,
@@ -92,6 +98,7 @@ def limit_table(channel: Channel, rate: float) -> Table:
         "own_range": costs.is_own,
         "low_latency_s": _latency_s(costs.fastest, rate) if 0 < rate < high.rate else None,
         "high_latency_s": _latency_s(costs.slowest, rate) if 0 < rate < low.rate else None,
+        "refuses_from_per_s": refusing if refusing < limit.rate else None,
         "submitters": ledger.costs.submitters,
         "waiting_per_s": None if ledger.waits_for_commit else limits(waiting)[0].rate,
     }
@@ -99,5 +106,7 @@ def limit_table(channel: Channel, rate: float) -> Table:
 
 
 def _latency_s(channel: Channel, rate: float) -> float | None:
-    latency_s = measure(channel, rate, duration_of(channel, rate)).latency_s
+    """Of commands that come at random, as in a run."""
+    duration_s = max(duration_of(channel, rate), min(COMMANDS / rate, MOST_LOOKS * channel.ledger.poll_s))
+    latency_s = measure(channel, rate, duration_s, rng=np.random.default_rng(0)).latency_s
     return None if np.isnan(latency_s) else latency_s

@@ -17,6 +17,7 @@ from gxsim.kernels.intervals import at
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either
 from gxsim.model.ledger import GATEWAY, Ledger
 
+EXECUTIONS = 8  # chosen: at a time, of chaincode whose time the model states
 Steps = tuple[NDArray, NDArray]  # (changes,) times, and one-way delays from each on
 # The stages of a transaction: each ends at one of its times, and begins at the one before.
 STAGES = {
@@ -120,6 +121,18 @@ class Channel:
         """Commands between proposal and commit; 0: any number."""
         limits = (self.gateway_limit, self.ledger.waits_for_commit * self.ledger.costs.submitters)
         return min(filter(None, limits), default=0)
+
+    @property
+    def gateway_fills(self) -> bool:
+        """Whether more commands can come than the gateway takes."""
+        is_within = self.ledger.waits_for_commit and self.ledger.costs.submitters <= self.gateway_limit
+        return self.gateway_limit > 0 and not is_within
+
+    @property
+    def executions(self) -> float:
+        """Of chaincode at a time in one organisation; inf where only CPUs limit them."""
+        costs = self.ledger.costs
+        return costs.endorse_servers or (math.inf if costs.endorse_s is None else EXECUTIONS)
 
     @property
     def work(self) -> Work:

@@ -9,11 +9,12 @@ from functools import partial
 from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.fabric.assembly import sharing_peers
 from gxsim.fabric.capacity import COMMIT, HALVINGS, Limit, commit_latency_s, limits, scaled, without_faults
 from gxsim.fabric.channel import Channel
+from gxsim.fabric.commands import write_rate
 from gxsim.fabric.pace import pace_at
 from gxsim.fabric.ranges import cost_range
+from gxsim.fabric.sharing import sharing_peers
 from gxsim.fabric.tables import CHANNEL
 from gxsim.loader.caliper import LATENCY_STEP_S, RATE_STEP, CaliperReport, Round
 from gxsim.loader.fields import unknown_name
@@ -378,7 +379,7 @@ class _Peers:
     def channel(self, scale: float) -> Channel:
         """As Caliper's workers meet it, which do not wait as the model's submitters may."""
         channels = self.stating(waits_for_commit=False).changed(partial(scaled, scale=scale)).channels
-        return sharing_peers(channels, self.model)[self.index]
+        return sharing_peers(channels, [write_rate(self.model, one.ledger) for one in channels])[self.index]
 
     def limit(self, stage: str, scale: float) -> Limit:
         unlimited = Limit(stage=stage, rate=math.inf, kind=stage, cause="")

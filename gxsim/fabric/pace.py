@@ -1,13 +1,14 @@
 """How fast the peers of a channel endorse and commit at a time: their work, over what they have to do it with."""
 
+from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.resources import Resources
+from gxsim.fabric.resources import Host, Resources
 from gxsim.fabric.work import Work
 from gxsim.kernels.uptime import next_up, within
 from gxsim.model.ledger import COUCHDB
@@ -24,7 +25,7 @@ class PeerPace:
     """One peer takes its blocks in a row; it validates the transactions of one side by side, and then commits them.
 
     Besides, all that it does has to fit into its CPUs. ``endorsing_s`` is how long its endorsements take all of these,
-    for each transaction of the channel.
+    for each transaction of the channel. On a ``crowded`` node, its own or its database's, it has a part of the CPUs.
     """
 
     resources: Resources
@@ -33,6 +34,12 @@ class PeerPace:
     block_s: float
     cpu_s: float  # for how long validation and commit of a transaction take all its CPUs
     endorsing_s: float
+    crowded: Host | None = None
+
+    @property
+    def computes_s(self) -> float:
+        """CPU time for each transaction of the channel."""
+        return (self.cpu_s + self.endorsing_s) * self.resources.cpus
 
     def validation_s(self, sizes: NDArray | float) -> NDArray:
         """(blocks,) until all transactions are validated, unless the CPUs are throttled."""
@@ -62,6 +69,7 @@ class Pace:
     asked: Mapping[str, float]
     endorsing_s: Mapping[str, float]
     best: Mapping[str, str]  # by organisation, the peer that commits most
+    computes_s: Mapping[str, float]  # by node, the CPU time of all its peers and databases for a transaction
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,10 +102,17 @@ def pace_at(channel: Channel, time_s: float) -> Pace:
         peer: _peer_pace(channel, work, resources[peer], endorsing_s.get(organisation, 0.0))
         for peer, organisation in ledger.peers.items()
     }
-    each_s = channel.endorsement_s / (ledger.costs.endorse_servers or np.inf)
+    computes_s, database_s = defaultdict[str, float](float), work.database_s * channel.fitted.couchdb_cpus
+    for peer in (one for name, one in paces.items() if name in up):
+        for host, each_s in ((peer.resources.host, peer.computes_s), (peer.resources.database_host, database_s)):
+            if host is not None:
+                computes_s[host.name] += each_s
+    paces = {name: _on_its_nodes(peer, computes_s) for name, peer in paces.items()}
+    each_s = channel.endorsement_s / channel.executions
     return Pace(
         peers=paces,
         asked=asked,
+        computes_s=dict(computes_s),
         endorsing_s={name: max(endorsing_s[name], asked[name] * each_s) for name in working},
         best={
             name: min(peers, key=lambda peer: paces[peer].interval_s(channel.full_block))
@@ -130,6 +145,20 @@ def _peer_pace(channel: Channel, work: Work, resources: Resources, endorsing_s: 
         block_s=work.block_s + waiting_s,
         cpu_s=(work.validate_s + work.commit_s) / resources.cpus,
         endorsing_s=endorsing_s,
+    )
+
+
+def _on_its_nodes(peer: PeerPace, computes_s: Mapping[str, float]) -> PeerPace:
+    """Peers and databases on one node all work on each transaction, and so share its CPUs by their work."""
+    has = peer.resources
+    intervals_s = {host: computes_s.get(host.name, 0.0) / host.cpus for host in (has.host, has.database_host) if host}
+    host = max(intervals_s, key=lambda one: intervals_s[one], default=None)
+    slower = intervals_s[host] / (peer.cpu_s + peer.endorsing_s) if host and peer.computes_s else 0.0
+    if slower <= 1 + 1e-9:
+        return peer
+    cpu_s, endorsing_s = peer.cpu_s * slower, peer.endorsing_s * slower
+    return replace(
+        peer, resources=replace(has, cpus=has.cpus / slower), cpu_s=cpu_s, endorsing_s=endorsing_s, crowded=host
     )
 
 

@@ -296,7 +296,7 @@ class Stages:
             block_transactions=sizes,
             peer_s=peer_s,
             lost=self.lost,
-            refused=self.held_up if self.channel.most_under_way == self.channel.gateway_limit else 0,
+            refused=self.held_up if self.channel.gateway_fills else 0,
             until_s=self.now_s,
             left_outbox_s=np.concatenate(self.left_outbox_s),
         )

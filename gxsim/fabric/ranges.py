@@ -5,13 +5,14 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from gxsim.fabric.capacity import cpus_text, scaled
+from gxsim.fabric.capacity import cpus_text, needed_peers, scaled
 from gxsim.fabric.channel import Channel
+from gxsim.fabric.pace import pace_at
 from gxsim.fabric.resources import ASSUMED_CPUS
 from gxsim.model.ledger import COUCHDB
 
 # The conditions of the published measurements that the costs are fitted to.
-LEAST_CPUS, MOST_CPUS = 4, 40  # of a peer of Fabric 1.1 or later: two share a machine with 8; one has a machine with 40
+LEAST_CPUS, MOST_CPUS = 6, 40  # the smallest machine has 8, of which a node may keep some; the largest 40
 OLDEST, NEWEST, NEWEST_WITH_COUCHDB = (1, 1), (2, 5), (2, 1)
 MOST_BYTES, MOST_KEYS, MOST_ENDORSEMENTS = 410_000, 50, 3
 NEAR_S = 0.01  # chosen: all were made in one room; a round trip of so much is between sites
@@ -42,8 +43,8 @@ def cost_range(channel: Channel) -> CostRange:
 
 
 def _unmeasured(channel: Channel) -> Iterator[str]:
-    ledger = channel.ledger
-    peers = [channel.resources_of(peer) for peer in ledger.peers]
+    ledger, pace = channel.ledger, pace_at(channel, 0.0)
+    peers = [pace.peers[peer].resources for peer in needed_peers(channel, pace)]
     fewest = min(peer.cpus for peer in peers)
     if not all(peer.has_known_cpus for peer in peers):
         yield f"peers whose CPUs are unknown ({ASSUMED_CPUS} are assumed)"

@@ -2,6 +2,8 @@
 
 import math
 import re
+from collections import defaultdict
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -9,18 +11,27 @@ from numpy.typing import NDArray
 
 from gxsim.dependencies.settings import SettingsReader, objects_in
 from gxsim.kernels.intervals import at
-from gxsim.model.cluster import Service
+from gxsim.model.ledger import COUCHDB, Ledger
 from gxsim.model.model import Model
-from gxsim.model.pod import PodTemplate
+from gxsim.model.pod import Container, PodTemplate
 from gxsim.state.degradation import change_times
 from gxsim.state.links import links_at, write_delays
 from gxsim.timeline import Timeline
 from gxsim.traffic.endpoints import Replicas, service_endpoints
-from gxsim.traffic.processors import Cores, replica_cores
+from gxsim.traffic.processors import Cores, CpuDemand, cpu_demand, replica_cores, share_milli
 
 ASSUMED_CPUS = 8  # of a peer without a limit on a node of unknown size; as the machines of most measurements
 GATEWAY_LIMIT = 500  # peer.limits.concurrency.gatewayService in sampleconfig/core.yaml, since Fabric 2.4
 GATEWAY_SINCE = (2, 4)
+PEER_IMAGE, COUCHDB_IMAGE = r"(.*-)?peer", r"(.*-)?couchdb[0-9]*"  # names, as of hyperledger/fabric-peer
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """A node, and the CPUs that its other pods leave to the peers and databases of a channel."""
+
+    name: str
+    cpus: float
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,6 +48,10 @@ class Resources:
     database_round_trip_s: float = 0.0
     write_delay_s: float = 0.0
     gateway_limit: int = GATEWAY_LIMIT
+    shares_gateway: bool = False  # the limit is what other channels leave
+    uses_couchdb: bool = False
+    host: Host | None = None
+    database_host: Host | None = None
     version: tuple[int, int] | None = None
 
 
@@ -53,7 +68,7 @@ def resources_at(history: ResourceHistory, time_s: float) -> Resources:
 class _Pods:
     """The lives of the pods behind a Service, with the cores of each."""
 
-    service: Service
+    container_in: Callable[[PodTemplate], Container]
     replicas: Replicas
     cores: tuple[Cores, ...]
 
@@ -64,43 +79,87 @@ class _Pods:
         times_s, cores = np.array(self.cores[life]).T
         return life, float(at(times_s, cores, time_s, blank=cores[0]))
 
+    def place(self, time_s: float) -> tuple[int, int]:
+        """The node and the pod of that life."""
+        life = self.at(time_s)[0]
+        return int(self.replicas.node[life]), int(self.replicas.pod[life])
 
-def resource_history(model: Model, timeline: Timeline, names: tuple[str, str], delays_s: NDArray) -> ResourceHistory:
-    """Of a peer, by the *names* of its Service and that of its CouchDB; *delays_s* is (nodes, nodes), one way."""
-    peer, database = (_pods(model, timeline, name) for name in names)
-    if peer is None:
-        return ((-math.inf, UNKNOWN),)
-    parties = [peer] if database is None else [peer, database]
-    times_s = {time_s for pods in parties for cores in pods.cores for time_s, _ in cores}
+
+def resource_histories(
+    model: Model, timeline: Timeline, ledger: Ledger, delays_s: NDArray
+) -> dict[str, ResourceHistory]:
+    """By Service, of the peers that have had a pod; *delays_s* is (nodes, nodes), one way."""
+    parties = {name: pods for name in ledger.peers if (pods := _peer_and_database(model, timeline, ledger, name))}
+    everyone = [pods for pair in parties.values() for pods in pair]
+    times_s = {time_s for pods in everyone for cores in pods.cores for time_s, _ in cores}
     times_s |= {0.0, *change_times(timeline.degradations).tolist()}
-    history: list[tuple[float, Resources]] = []
+    demand, histories = cpu_demand(model, timeline.state), {name: list[tuple[float, Resources]]() for name in parties}
     for time_s in sorted(filter(math.isfinite, times_s)):
-        resources = _resources(timeline, peer, time_s)
-        if database is not None:
-            round_trip_s = _round_trip_s(timeline, parties, time_s, delays_s)
-            resources = replace(resources, database_cpus=database.at(time_s)[1], database_round_trip_s=round_trip_s)
-        if not history or resources != history[-1][1]:
-            history.append((time_s if history else -math.inf, resources))
-    return tuple(history)
+        hosts = _hosts(demand, timeline, everyone, time_s)
+        for name, (peer, *databases) in parties.items():
+            resources = replace(_resources(timeline, peer, time_s), host=hosts.get(peer.place(time_s)[0]))
+            for database in databases:
+                resources = replace(
+                    resources,
+                    database_cpus=database.at(time_s)[1],
+                    database_round_trip_s=_round_trip_s(timeline, parties[name], time_s, delays_s),
+                    database_host=hosts.get(database.place(time_s)[0]),
+                )
+            if not histories[name] or resources != histories[name][-1][1]:
+                histories[name].append((time_s if histories[name] else -math.inf, resources))
+    return {name: tuple(history) for name, history in histories.items()}
 
 
-def _pods(model: Model, timeline: Timeline, name: str) -> _Pods | None:
-    for service in timeline.state.cluster.services:
-        if f"{service.namespace}/{service.name}" == name:
-            replicas = service_endpoints(timeline, service).replicas
-            cores = replica_cores(model, timeline, service, replicas=replicas, threads=ASSUMED_CPUS)
-            return _Pods(service, replicas, cores) if cores and all(cores) else None
-    return None
+def _peer_and_database(model: Model, timeline: Timeline, ledger: Ledger, name: str) -> list[_Pods]:
+    """A peer, and its CouchDB if that is known: the one that the model names, else a container of the peer's pod."""
+    peer = _pods(model, timeline, name, PEER_IMAGE)
+    if peer is None:
+        return []
+    state = timeline.state
+    has_own = _of_image(state.templates[state.pod_template[peer.replicas.pod[0]]], COUCHDB_IMAGE) is not None
+    database = _pods(model, timeline, ledger.state_databases.get(name, name if has_own else ""), COUCHDB_IMAGE)
+    return [peer] if database is None else [peer, database]
+
+
+def _pods(model: Model, timeline: Timeline, name: str, image: str) -> _Pods | None:
+    """The container that counts is the one of this *image*, else the one with the Service's port."""
+    service = next((one for one in timeline.state.cluster.services if f"{one.namespace}/{one.name}" == name), None)
+    if service is None:
+        return None
+
+    def container_in(template: PodTemplate) -> Container:
+        return _of_image(template, image) or service.container_in(template)
+
+    replicas = service_endpoints(timeline, service).replicas
+    cores = replica_cores(model, timeline, container_in, replicas=replicas, threads=ASSUMED_CPUS)
+    return _Pods(container_in, replicas, cores) if cores and all(cores) else None
+
+
+def _of_image(template: PodTemplate, pattern: str) -> Container | None:
+    return next((one for one in template.containers if re.fullmatch(pattern, one.image_name)), None)
+
+
+def _hosts(demand: CpuDemand, timeline: Timeline, everyone: list[_Pods], time_s: float) -> dict[int, Host]:
+    """By row, the nodes of known size."""
+    by_node = defaultdict[int, set[int]](set)
+    for node, pod in (pods.place(time_s) for pods in everyone):
+        by_node[node].add(pod)
+    return {
+        node: Host(timeline.node_names[node], share_milli(demand, timeline, (node, sorted(pods)), size, time_s) / 1000)
+        for node, pods in by_node.items()
+        if (size := float(demand.capacity[node])) < math.inf
+    }
 
 
 def _resources(timeline: Timeline, peer: _Pods, time_s: float) -> Resources:
     """Without ``peer.validatorPoolSize`` there are as many validators as the node has CPUs (core/peer/config.go)."""
     state, (life, cpus) = timeline.state, peer.at(time_s)
     template = state.templates[state.pod_template[peer.replicas.pod[life]]]
-    node, container = state.nodes[peer.replicas.node[life]], peer.service.container_in(template)
+    node, container = state.nodes[peer.replicas.node[life]], peer.container_in(template)
     node_cpus = math.ceil(node.capacity.get("cpu", node.allocatable.get("cpu", 0)) / 1000)
     threads = node_cpus or max(ASSUMED_CPUS, math.ceil(cpus))
-    numbers, version = _numbers(timeline, template, container.name), _version(container.image)
+    variables, version = _variables(timeline, template, container.name), _version(container.image)
+    numbers = {name: int(text) for name, text in variables.items() if re.fullmatch(r"[0-9]{1,9}", text.strip())}
     default_limit = GATEWAY_LIMIT if version is None or version >= GATEWAY_SINCE else 0
     ends = peer.replicas.node[[life]], peer.replicas.pod[[life]]
     return Resources(
@@ -109,18 +168,15 @@ def _resources(timeline: Timeline, peer: _Pods, time_s: float) -> Resources:
         has_known_cpus=bool(node_cpus or container.limits.get("cpu")),
         write_delay_s=float(write_delays(timeline.degradations, time_s, *ends)[0]),
         gateway_limit=numbers.get("CORE_PEER_LIMITS_CONCURRENCY_GATEWAYSERVICE", default_limit),
+        uses_couchdb=variables.get("CORE_LEDGER_STATE_STATEDATABASE") == COUCHDB,
         version=version,
     )
 
 
-def _numbers(timeline: Timeline, template: PodTemplate, container: str) -> dict[str, int]:
-    """The variables of a container that are whole numbers."""
+def _variables(timeline: Timeline, template: PodTemplate, container: str) -> Mapping[str, str]:
     spec, reader = template.manifest.get("spec") or {}, SettingsReader(timeline.state.cluster.configurations)
-    for written in objects_in(spec.get("containers")):
-        if written.get("name") == container:
-            variables = reader.settings(written, spec, template.namespace).variables
-            return {name: int(text) for name, text in variables.items() if re.fullmatch(r"[0-9]{1,9}", text.strip())}
-    return {}
+    written = next((one for one in objects_in(spec.get("containers")) if one.get("name") == container), {})
+    return reader.settings(written, spec, template.namespace).variables
 
 
 def _version(image: str) -> tuple[int, int] | None:
@@ -130,7 +186,6 @@ def _version(image: str) -> tuple[int, int] | None:
 
 
 def _round_trip_s(timeline: Timeline, parties: list[_Pods], time_s: float, delays_s: NDArray) -> float:
-    lives = [(pods.replicas, pods.at(time_s)[0]) for pods in parties]
-    node, pod = np.array([(replicas.node[life], replicas.pod[life]) for replicas, life in lives]).T
+    node, pod = np.array([pods.place(time_s) for pods in parties]).T
     added_s = links_at(timeline.degradations, time_s, node, pod).delay_s
     return float(delays_s[node[0], node[1]] + delays_s[node[1], node[0]] + added_s[0, 1] + added_s[1, 0])

@@ -31,7 +31,10 @@ LEDGER_SATURATION = TableSchema(
         Column("stage", str, "The stage that falls behind most; empty: none", "Falls behind"),
         Column("growth", float, "Seconds by which its wait grows each second", "Delay added per second"),
         Column("confirmed_per_s", float, "Commands whose client hears of the commit: its throughput", "Confirmed"),
-        Column("failed_per_s", float, "Commands that the gateway refuses, or that outlast commitTimeout", "Failed"),
+        Column(
+            "failed_per_s", float, "Commands that a saturated gateway refuses, or that outlast commitTimeout", "Failed"
+        ),
+        Column("retried_per_s", float, "Commands that the gateway refuses at first, although all get through"),
         Column("latency_s", float, "Mean time from submission to commit; empty: it grows", "Latency"),
     ),
     given_by=("gxsim run", "gxsim ledger"),
@@ -50,6 +53,7 @@ class LoadPoint:
     committed_per_s: float
     confirmed_per_s: float
     failed_per_s: float
+    retried_per_s: float
     latency_s: float
     stage: str
     growth: float
@@ -64,14 +68,17 @@ def duration_of(channel: Channel, rate: float) -> float:
     )
 
 
-def measure(channel: Channel, rate: float, duration_s: float = DURATION_S) -> LoadPoint:
-    """Send commands evenly at *rate* through a channel ``without_faults``.
+def measure(
+    channel: Channel, rate: float, duration_s: float = DURATION_S, *, rng: np.random.Generator | None = None
+) -> LoadPoint:
+    """Send commands evenly at *rate* through a channel ``without_faults``; with *rng* at random times.
 
     A full gateway refuses any of a command's calls, also the last one, for the status of its commit. That is taken to
     get through as often as others: so the more is offered, the less of what is committed is confirmed.
     """
     even_s = (np.arange(int(rate * duration_s)) + 0.5) / rate
-    parts = list(passages(channel, np.array_split(even_s, max(1, len(even_s) // 200_000)), duration_s))
+    sent_s = even_s if rng is None else np.sort(rng.uniform(0.0, duration_s, len(even_s)))
+    parts = list(passages(channel, np.array_split(sent_s, max(1, len(sent_s) // 200_000)), duration_s))
     times_s = {
         name: np.concatenate([getattr(part, name)[~part.again] for part in parts])
         for name in ("created_s", *STAGES.values())
@@ -94,6 +101,7 @@ def measure(channel: Channel, rate: float, duration_s: float = DURATION_S) -> Lo
         committed_per_s=committed,
         confirmed_per_s=confirmed,
         failed_per_s=failed,
+        retried_per_s=0.0 if stage else sum(part.refused for part in parts) / duration_s,
         latency_s=float((committed_s - times_s["taken_s"])[late].mean()) if late.any() else np.nan,
         stage=stage,
         growth=growth,
@@ -137,6 +145,7 @@ def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
             "growth": point.growth,
             "confirmed_per_s": point.confirmed_per_s,
             "failed_per_s": point.failed_per_s,
+            "retried_per_s": point.retried_per_s,
             "latency_s": None if point.stage or np.isnan(point.latency_s) else point.latency_s,
         }
         for point in (measure(channel, rate, duration_of(channel, rate)) for rate in rates)

@@ -373,7 +373,8 @@ def _config(page: _Page) -> tuple[list[Mapping], str]:
         documents = yaml_documents(page.config.encode())
     except YamlError as error:
         return [], f"line {page.config_line + (error.line or 1) - 1}: {error.problem}"
-    rounds = _mapping(documents[0].value if documents else None).get("rounds")
+    config = _mapping(documents[0].value if documents else None)
+    rounds = _mapping(config.get("test", config)).get("rounds")
     if not isinstance(rounds, list):
         return [], f"line {page.config_line}: expected a list under rounds"
     return [_mapping(one) for one in rounds], ""

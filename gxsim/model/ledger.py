@@ -29,7 +29,10 @@ class LedgerCosts:
         None, doc="Chaincode execution at one peer; absent: the CPU time of a simple one, as published", ge=0
     )
     endorse_servers: int | None = spec(
-        None, doc="Executions at a time of one organisation; absent: its peers' CPUs decide", ge=1, le=MOST_SERVERS
+        None,
+        doc="Executions at a time of one organisation; absent: its peers' CPUs decide, and 8 beside a stated endorse",
+        ge=1,
+        le=MOST_SERVERS,
     )
     order_s: float = spec(0.0003, doc="Per transaction at the leading orderer; recorded acks at 500 tx/s", ge=0)
     write_s: float = spec(0.002, doc="One synchronous write of the log; recorded disk", ge=0)
@@ -152,7 +155,12 @@ class Ledger:
     max_message_count: int = spec(500, doc="Transactions that cut a block", ge=1)
     preferred_max_bytes: int = spec(2 * MIB, doc="Bytes that cut a block", ge=1, small=True)
     max_inflight_blocks: int = spec(5, doc="Blocks proposed and not committed; no transaction is taken meanwhile", ge=1)
-    state_database: str = spec(GOLEVELDB, doc="State database of the peers", choices=(GOLEVELDB, COUCHDB))
+    state_database: str | None = spec(
+        None,
+        doc="State database of the peers; absent: CouchDB with stateDatabases or by CORE_LEDGER_STATE_STATEDATABASE of "
+        "a peer, else goleveldb",
+        choices=(GOLEVELDB, COUCHDB),
+    )
     peer_disk: str = spec(
         SSD,
         doc="Disk of the peers: an SSD, or one behind a write cache; for others state costs.block",

@@ -46,6 +46,9 @@ def capacity_sentences(tables: Mapping[str, Table], channel: str) -> Iterator[st
         yield f"At the low end it is limited by {LIMIT_WORDS[limit['low_limit']]}: {limit['low_cause']}."
     if peers["cause"] != limit["cause"] and math.isfinite(peers["high_per_s"]):
         yield f"Its peers would commit {_range(peers)}: {peers['cause']}."
+    if limit["refuses_from_per_s"] is not None:
+        refusing = per_s(limit["refuses_from_per_s"])
+        yield f"From some {refusing}/s on the gateway is full before each commit: clients that do not try again fail."
     yield from _at_its_rate(limit, inputs["writes_per_s"])
     yield _why_a_range(limit)
     if limit["waiting_per_s"] is not None:
@@ -105,13 +108,19 @@ def stages(tables: Mapping[str, Table]) -> Grid:
     return Grid(name="ledger_capacity", title="Capacity of each stage", note=note, columns=columns, rows=rows)
 
 
+def _failed(rate: Row) -> Cell:
+    if rate["failed_per_s"]:
+        return Cell(f"{per_s(rate['failed_per_s'])}/s", "bad")
+    return Cell(f"({per_s(rate['retried_per_s'])}/s)", "warn") if rate["retried_per_s"] else Cell("–")
+
+
 def saturation(table: Table) -> Grid:
     """Every rate that was tried, and what fell behind."""
     rows = tuple(
         row(
             rate["channel"],
             *(f"{per_s(rate[name])}/s" for name in ("offered_per_s", "committed_per_s", "confirmed_per_s")),
-            Cell(f"{per_s(rate['failed_per_s'])}/s", "bad") if rate["failed_per_s"] else "–",
+            _failed(rate),
             ("grows" if rate["growth"] else "–") if rate["latency_s"] is None else duration(rate["latency_s"]),
             Cell(rate["stage"] or "–", "bad" if rate["saturated"] else ""),
         )
@@ -120,7 +129,8 @@ def saturation(table: Table) -> Grid:
     names = ("channel", "offered_per_s", "committed_per_s", "confirmed_per_s", "failed_per_s", "latency_s", "stage")
     note = (
         "Even rates while nothing fails, with the most likely costs. Confirmed: the client hears of the commit. "
-        "Failed: refused by a full gateway, or later than commitTimeout. What the submitter cannot take waits."
+        "Failed: refused by a full gateway, or later than commitTimeout; in brackets those that get through "
+        "when they are sent again. What the submitter cannot take waits."
     )
     columns = tuple(heading(LEDGER_SATURATION[name]) for name in names)
     return Grid(name="ledger_saturation", title="Saturation", note=note, columns=columns, rows=rows)

@@ -94,7 +94,7 @@ def _assumed(fit: Fit, ledger: Ledger, model: Model) -> Iterator[str]:
     if scale and ledger.costs.commit_s is not None and all(c.field != "costs.commit" for c in fit.costs.contradictions):
         yield "costs.commit is stated, so the scale changes only endorsements and blocks; remove it to fit all costs."
     elif scale and not 1 / FAR < scale[1] < FAR:
-        yield "These costs are far from the published ones: check CPUs, keysWritten and costs.transactionBytes."
+        yield "These costs are far from the published ones: check CPUs, keysWritten and costs.transaction."
     if fit.report.config_problem:
         yield f"The benchmark config in the report was not read ({fit.report.config_problem})."
     if queries := [other.round.name for other in fit.readings if other.shows == QUERY]:

@@ -10,13 +10,14 @@ from gxsim.consensus.conditions import conditions
 from gxsim.consensus.history import LeaderHistory
 from gxsim.dependencies.health import Health
 from gxsim.engine.raft_groups import leader_histories, leader_history
-from gxsim.fabric.assembly import channel_of, paths_of, sharing_peers
+from gxsim.fabric.assembly import channel_of, paths_of
 from gxsim.fabric.capacity_tables import limit_table, stage_capacities
 from gxsim.fabric.channel import Channel, poisson
 from gxsim.fabric.commands import through_paths, write_rate
 from gxsim.fabric.inputs import input_table
 from gxsim.fabric.saturation import saturation_sweep
 from gxsim.fabric.series import LedgerSeries, ledger_series
+from gxsim.fabric.sharing import sharing_peers
 from gxsim.fabric.tables import (
     client_table,
     ledger_history,
@@ -42,8 +43,8 @@ LEDGER_BIN_S = 60.0
 LEDGER_ASSUMPTIONS = (
     "Commands come as a Poisson stream at the channel's own rate or, where the traffic is not played, at the "
     "populations' rates times the share of the paths that write and do not fail.",
-    "Each channel has its own elections, batches, commits and gateway limit; of the CPUs of a peer it has what the "
-    "mean rates of other channels leave, and at least its share by these rates.",
+    "Each channel has its own elections, batches and commits. Of the CPUs and the gateway of a peer it has what other "
+    "channels leave at their mean rates, and at least its share of what all use.",
     "The event peer is the clients' gateway. It asks its own organisation, and of the others those with most CPUs; the "
     "peers of one share its endorsements by their CPUs. The CPU time of chaincode counts at the peer.",
     "A command that a full gateway refuses is sent as soon as that has room.",
@@ -130,7 +131,8 @@ def ledger_tables(
     """
     timeline = health.timeline
     series, capacities, sweeps, least = [], [], [], []
-    for channel in sharing_peers(list(channels(case, health, histories, streams)), case.model):
+    alone = list(channels(case, health, histories, streams))
+    for channel in sharing_peers(alone, [write_rate(case.model, one.ledger) for one in alone]):
         ledger = channel.ledger
         commands = streams.take(f"ledger/{ledger.name}/commands")
         if writes_s is None or ledger.rate is not None:

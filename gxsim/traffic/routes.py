@@ -282,7 +282,9 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
     room = room_of(timeline, endpoints.replicas) if written else {}
     cores = None
     if station.cpu_bound:
-        cores = replica_cores(model, timeline, service, replicas=endpoints.replicas, threads=station.servers)
+        cores = replica_cores(
+            model, timeline, service.container_in, replicas=endpoints.replicas, threads=station.servers
+        )
     return Stop(
         name=name,
         station=station,
