@@ -62,6 +62,7 @@ BOUND = [
     ("endorsement", "endorsement", channel(costs={"endorse_servers": 1, "endorse_s": 0.005})),
     ("endorsement", "endorsement", channel(costs={"endorse_s": 0.1})),
     ("gateway", "gateway", channel(gateway_limit=None, batch_timeout_s=2.0)),
+    ("gateway", "gateway", channel(costs={"order_s": 0.0003}, gateway_limit=500, max_message_count=300)),
     ("ordering", "order", channel(costs={"order_s": 0.01})),
     ("consensus", "order", channel(costs={"write_s": 0.5}, max_message_count=20)),
     ("consensus", "order", replace(channel(max_message_count=20), leader_terms=LeaderTerms.unbroken(0.5))),

@@ -93,7 +93,8 @@ def _waiting_rate(channel: Channel, pace: Pace, count: int, pause_s: float) -> f
     if count < size:
         return count / (pause_s + channel.ledger.batch_timeout_s + commit_latency_s(channel, pace, count))
     proposals_s = (proposal_interval_s(channel, pace, name) for name in channel.ledger.endorsers)
-    filling_s = (size - 1) * max(channel.ledger.costs.order_s, *proposals_s)  # they all come at once
+    missing = size - count % size  # in the next block, when a commit lets them all go at once
+    filling_s = (missing - 1) * max(channel.ledger.costs.order_s, *proposals_s)
     return _rate(count // size * size, pause_s + filling_s + commit_latency_s(channel, pace, size))
 
 
