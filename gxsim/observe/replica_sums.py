@@ -37,3 +37,11 @@ def work_done_s(traffic: Traffic, number: int, slots: NDArray, taken: bool = Fal
     """(replicas,) work that a stop did within some slots, for any request; *taken*: how long servers were taken."""
     moved_s = traffic.tally.moved_s[number][:, slots].sum(axis=1)
     return (work_asked_s(traffic, number, slots, taken) + moved_s).clip(min=0.0)
+
+
+def work_done_by_slot_s(traffic: Traffic, number: int) -> NDArray:
+    """(replicas, slots) for how long the servers of a stop were taken within each slot."""
+    tally, slots = traffic.tally, len(traffic.slots.phase)
+    asked_s = tally.held_s[tally.held[number]] if number in tally.held else tally.replicas[number][SERVICE]
+    by_slot_s = asked_s.reshape(len(asked_s), len(traffic.plan.entry), slots).sum(axis=1)
+    return (by_slot_s + tally.moved_s[number][:, :slots]).clip(min=0.0)

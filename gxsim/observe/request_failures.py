@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -31,12 +31,19 @@ REQUEST_FAILURES = TableSchema(
         Column("cause", str, "Why, as the columns of the table `paths` name it", "Cause"),
         Column("failed", int, "Requests that fail", "Failed"),
         Column("certain", bool, "Whether they fail for certain; else the call is inferred, or its name lookup assumed"),
-        Column("from_start", bool, "Whether such requests fail before anything changes"),
-        Column("from_s", float, "When the first interval with such failures begins", "From"),
+        Column(
+            "from_start", bool, "Whether they fail from the start on; many more of them later have a row of their own"
+        ),
+        Column(
+            "from_s", float, "When the first interval with such failures begins; 0 for those from the start on", "From"
+        ),
         Column("to_s", float, "When the last one ends", "To"),
     ),
     given_by=("gxsim paths",),
 )
+OF_LOAD = (tally.FULL, tally.TOO_LATE, tally.TIMED_OUT, tally.RATE_LIMITED)  # causes that need no fault
+MANY = 10  # chosen: where so many requests fail in each slot, several slots without any are no chance
+MORE_FACTOR, MORE_SHARE = 2.0, 0.05  # chosen: by which a share of failures has to exceed the usual one to be news
 SAMPLES = 16  # moments of a slot at which the steps are looked at
 UNKNOWN_STEP = -1
 # What callers find behind a step where requests fail for a cause.
@@ -48,37 +55,63 @@ TARGETS = {
 }
 
 
+class Key(NamedTuple):
+    """Requests of a ``route`` that fail at a ``step`` for a ``cause``, ``from_start`` on or only later."""
+
+    route: int
+    step: int
+    cause: int
+    from_start: bool
+
+
 class Failures:
-    """The failed requests of *traffic*; ``counts`` has (slots,) of them by route, step and cause."""
+    """The failed requests of *traffic*; ``counts`` has (slots,) of them by their ``Key``."""
 
     def __init__(self, traffic: Traffic):
         self.traffic, self.slots = traffic, traffic.slots
         shape = traffic.tally.outcomes.shape[:2]
         outcomes = traffic.tally.outcomes.reshape(*shape, -1, len(self.slots.phase)).sum(axis=2)
         self.times_s = self.slots.edges_s[:-1, None] + np.outer(self.slots.lengths_s, np.arange(SAMPLES) / SAMPLES)
-        self.counts = dict[tuple[int, int, int], NDArray]()
+        self.counts = dict[Key, NDArray]()
         for route, cause in np.argwhere(outcomes.any(axis=2)).tolist():
             if cause != tally.ANSWERED:
                 counts = outcomes[route, cause]
                 counts = self._when_lost(traffic.plan.routes[route], counts) if cause == tally.LOST else counts
-                self.counts |= {(route, step, cause): n for step, n in self._by_step(route, cause, counts)}
+                for step, own in self._by_step(route, cause, counts):
+                    usual = self._from_start(own, outcomes[route].sum(axis=0), is_of_load=cause in OF_LOAD)
+                    parts = {Key(route, step, cause, True): usual, Key(route, step, cause, False): own - usual}
+                    self.counts |= {key: part for key, part in parts.items() if part.any()}
 
     def table(self) -> Table:
         """The table ``request_failures``."""
         return REQUEST_FAILURES.table(sorted(map(self._row, self.counts), key=lambda row: -row["failed"]))
 
-    def is_from_start(self, key: tuple[int, int, int]) -> bool:
-        """Whether the requests of *key* fail in the first half of the time before anything changes."""
-        first = np.flatnonzero(self.slots.stretch == 0)
+    def _from_start(self, counts: NDArray, sent: NDArray, *, is_of_load: bool) -> NDArray:
+        """(slots,) those of *counts* that fail as they do in the first half of the time before anything changes."""
+        rise_s = self.traffic.load.rises_s.min(initial=np.inf) if is_of_load else np.inf
+        first = np.flatnonzero((self.slots.stretch == 0) & (self.slots.edges_s[:-1] < rise_s))
         is_calm = self.slots.phase[0] == BEFORE or not self.slots.stretch.any()
         is_long = self.slots.lengths_s[first].sum() > 1.0
-        return bool((is_calm or is_long) and self.counts[key][first[: len(first) // 2]].any())
+        half = first[: max(1, len(first) // 2) if rise_s < np.inf else len(first) // 2]
+        if not (is_calm or is_long) or not counts[half].any():
+            return np.zeros_like(counts)
+        if not is_of_load:
+            return counts
+        begins = int(np.argmax(counts[first] > 0))
+        if begins > 1 and (counts[first[begins + 1 :]] > 0).all() and counts[first[begins:]].mean() >= MANY:
+            return np.zeros_like(counts)
+        shares = counts / sent.clip(min=1)
+        is_more = (shares > MORE_FACTOR * shares[first].max() + MORE_SHARE) & (counts >= MANY)
+        return counts * ~is_more
 
     def failing(self, counts: NDArray) -> NDArray:
-        """(slots,) those with failures, but for the last of a calm time: its requests were under way at a fault."""
+        """(slots,) those with failures, but for the last of a calm time: its requests were under way at a change."""
         fails, stretch = counts > 0, self.slots.stretch
         is_last = np.append(np.diff(stretch) > 0, False) & np.isin(self.slots.phase, (BEFORE, AFTER))
-        return fails & ~(is_last & (np.bincount(stretch, fails)[stretch] == 1))
+        fails &= ~(is_last & (np.bincount(stretch, fails)[stretch] == 1))
+        before_rise = np.isin(self.slots.edges_s[1:], self.traffic.load.rises_s)
+        before_rise &= ~np.isin(self.slots.edges_s[:-1], self.traffic.load.rises_s) & ~np.append(True, fails[:-1])
+        return fails & ~(before_rise & np.isin(self.slots.phase, (BEFORE, AFTER)) & np.append(fails[1:], False))
 
     def span_s(self, counts: NDArray) -> tuple[float, float]:
         """From when to when requests with these *counts* (slots,) fail."""
@@ -88,8 +121,8 @@ class Failures:
             return float(ends_s[0]), float(ends_s[-1])
         return float(edges_s[failing[0]]), float(edges_s[failing[-1] + 1])
 
-    def _row(self, key: tuple[int, int, int]) -> dict[str, Any]:
-        (number, step, cause), plan = key, self.traffic.plan
+    def _row(self, key: Key) -> dict[str, Any]:
+        (number, step, cause, from_start), plan = key, self.traffic.plan
         route = plan.routes[number]
         name = "" if step == UNKNOWN_STEP else route.steps[step]
         is_certain = name not in route.path.inferred
@@ -103,8 +136,8 @@ class Failures:
             "cause": tally.CAUSES[cause],
             "failed": int(self.counts[key].sum()),
             "certain": is_certain,
-            "from_start": self.is_from_start(key),
-            "from_s": from_s,
+            "from_start": from_start,
+            "from_s": 0.0 if from_start else from_s,
             "to_s": to_s,
         }
 
@@ -153,6 +186,7 @@ class Failures:
     def _shares(self, stop: Stop, callers: Stop | None) -> dict[int, NDArray]:
         """(slots, samples) the share of the calls of *stop* that fails, by cause; *callers* None are outside."""
         shares = defaultdict[int, NDArray](lambda: np.zeros(self.times_s.shape))
+        shares[tally.FULL] += stop.is_bounded
         if stop.within or stop.edge is not None:
             return shares
         endpoints = stop.endpoints.for_callers(external=callers is None)
@@ -169,7 +203,6 @@ class Failures:
             for replica, windows in by_replica.items():
                 share = (endpoints.target == replica).sum(axis=1) / endpoints.count.clip(min=1)
                 shares[cause] += share[epoch] * ~within(self.times_s, windows)
-        shares[tally.FULL] += stop.station.places is not None
         return shares
 
 

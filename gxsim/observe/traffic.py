@@ -14,6 +14,7 @@ from gxsim.kernels.waiting import mean_wait
 from gxsim.model.paths import Station
 from gxsim.observe.caches import cache_table
 from gxsim.observe.growing_queues import GrowingQueue, growing_queue_table, growing_queues, in_endless_queues
+from gxsim.observe.overloads import Overloads
 from gxsim.observe.replica_sums import replica_sums, work_done_s
 from gxsim.observe.saturation import saturation_table
 from gxsim.observe.stopping_pods import caller_tables
@@ -38,7 +39,7 @@ FAILURES = {  # causes, by the columns that count them
     "refused": "refused by a pod that has stopped",
     "no_connection": "endpoint out of reach",
     "no_answer": "endpoint that hangs",
-    "full": "refused by a full pod",
+    "full": "refused by a full pod or pool",
     "read_only": "refused by a store with a full disk",
     "lost": "lost with a pod",
     "timed_out": "no pod answered in time",
@@ -116,7 +117,7 @@ STATIONS = TableSchema(
     (
         STEP,
         PHASE,
-        Column("pods", int, "Pods behind the step"),
+        Column("pods", int, "Pods behind the step at a time, on average"),
         Column("servers_per_pod", float, "Requests that a pod serves at once"),
         Column("visits_per_second", float, "Requests that come there per second", "Visits"),
         Column("utilisation_percent", float, "Share of the phase for which its servers are busy", "Utilisation"),
@@ -192,16 +193,18 @@ LOAD_LATENCY = TableSchema(
 
 def tables_of(traffic: Traffic, state: ClusterState) -> list[Table]:
     """The tables of a *traffic* that has been run."""
-    queues = growing_queues(traffic)
+    overloads = Overloads(traffic)
+    queues, overloaded = growing_queues(overloads), overloads.table()
     return [
         path_table(traffic, queues),
         waterfall_table(traffic),
         station_table(traffic),
         node_traffic_table(traffic, state),
-        saturation_table(traffic),
+        saturation_table(traffic, overloaded),
         curve_table(traffic),
         cache_table(traffic),
         *([growing_queue_table(traffic, queues)] if queues else []),
+        *([overloaded] if len(overloaded) else []),
         *caller_tables(traffic, state),
     ]
 
@@ -217,8 +220,8 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
         for phase, slots in _slots_by_phase(_phases_of_users(traffic, outcomes)):
             lasts_s = float(traffic.slots.lengths_s[slots].sum())
             counts = outcomes[:, slots].sum(axis=1)
-            sent = int(counts.sum())
-            share, low, high = _share(outcomes[:, slots])
+            sent, splits = int(counts.sum()), _splits(traffic, slots)
+            share, low, high = _share(outcomes[:, slots], splits)
             row = {
                 "path": path,
                 "population": population,
@@ -235,14 +238,15 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
                 "endless_queue_percent": min(100.0, float(100 * waiting[slots].sum() / sent)) if sent else 0.0,
             }
             for name, probability in QUANTILES.items():
-                row[f"{name}_s"], row[f"{name}_low_s"], row[f"{name}_high_s"] = _interval(histogram[slots], probability)
+                interval = _interval(histogram[slots], probability, splits)
+                row[f"{name}_s"], row[f"{name}_low_s"], row[f"{name}_high_s"] = interval
             rows.append(row)
     return PATHS.table(rows)
 
 
 def is_endless(phase: Mapping[str, Any], name: str) -> bool:
-    """Whether the quantile *name* of a row of ``paths`` is the latency of a request in a queue that keeps growing."""
-    return bool(phase["endless_queue_percent"] > 100 * (1 - QUANTILES[name]))
+    """Whether the quantile *name* of a row of ``paths`` tells of a queue that keeps growing; with p99 all do."""
+    return bool(phase["endless_queue_percent"] > 100 * (1 - max(QUANTILES[name], QUANTILES["p99"])))
 
 
 def _of_group(traffic: Traffic, counts: NDArray, path: str, population: str) -> NDArray:
@@ -301,13 +305,22 @@ def _slots_by_phase(phases: NDArray) -> Iterator[tuple[int, NDArray]]:
             yield phase, slots
 
 
-def _share(outcomes: NDArray) -> list[float | None]:
+def _splits(traffic: Traffic, slots: NDArray) -> int | list[int]:
+    """Where *slots* are split into batches: by their number, or by time where changes of the load make them uneven."""
+    if not len(traffic.load.steep):
+        return BATCHES
+    lengths_s = traffic.slots.lengths_s[slots]
+    ends_s = np.arange(1, BATCHES) / BATCHES * lengths_s.sum()
+    return np.searchsorted(lengths_s.cumsum() - lengths_s / 2, ends_s).tolist()
+
+
+def _share(outcomes: NDArray, splits: int | list[int]) -> list[float | None]:
     """Percent answered of outcomes (causes, slots), and the ends of its interval."""
     sent = outcomes.sum()
     if sent == 0:
         return [None, None, None]
     percent = float(100 * outcomes[ANSWERED].sum() / sent)
-    batches = [part.sum(axis=1) for part in np.array_split(outcomes, BATCHES, axis=1)]
+    batches = [part.sum(axis=1) for part in np.array_split(outcomes, splits, axis=1)]
     if min(batch.sum() for batch in batches) == 0:
         return [percent, None, None]
     each = np.array([100 * batch[ANSWERED] / batch.sum() for batch in batches])
@@ -315,13 +328,13 @@ def _share(outcomes: NDArray) -> list[float | None]:
     return [percent, max(0.0, percent - half), min(100.0, percent + half)]
 
 
-def _interval(histogram: NDArray, probability: float) -> list[float | None]:
+def _interval(histogram: NDArray, probability: float, splits: int | list[int] = BATCHES) -> list[float | None]:
     """A quantile of histograms (slots, bins) and the ends of its interval."""
     pooled = histogram.sum(axis=0)
     if pooled.sum() * (1 - probability) < FEWEST_BEYOND:
         return [None, None, None]
     value = float(quantile(pooled, probability))
-    batches = np.array([part.sum(axis=0) for part in np.array_split(histogram, BATCHES)])
+    batches = np.array([part.sum(axis=0) for part in np.array_split(histogram, splits)])
     if (batches.sum(axis=1) * (1 - probability)).min() < FEWEST_BEYOND / (2 * BATCHES):
         return [value, None, None]
     half = T_975 * quantile(batches, probability).std(ddof=1) / math.sqrt(BATCHES)
@@ -413,7 +426,7 @@ def station_table(traffic: Traffic) -> Table:
             rows.append(
                 {
                     **calls,
-                    "pods": int(live.sum()),
+                    "pods": max(1, round(float(alive_s.sum()) / lasts_s)),
                     "servers_per_pod": servers,
                     "visits_per_second": float(visits.sum() / lasts_s),
                     "utilisation_percent": 100 * float(busy_s.sum() / could_s.sum()),

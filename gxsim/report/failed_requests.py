@@ -7,20 +7,23 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.dependencies.graph import PATH
+from gxsim.observe.failure_causes import Rise, failure_causes
 from gxsim.observe.health import FAILING, HEALTH
-from gxsim.observe.request_failures import Failures
+from gxsim.observe.request_failures import MANY, Failures
 from gxsim.observe.stopping_pods import NO_POD_AT_CALLER
 from gxsim.observe.traffic import FAILURES
 from gxsim.report.connections import refused_connections
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
 from gxsim.report.paths_opening import opening_lines
-from gxsim.report.saturation import capacity_sentences, queue_sentences
+from gxsim.report.saturation import RISES, capacity_sentences, near_limit, queue_sentences
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.serving_containers import serving_sentences
 from gxsim.report.stopping_pods import caller_sentences
 from gxsim.report.words import percent, time_of_day
 from gxsim.study.paths import PathsAnswer
+from gxsim.study.request_model import SELECTS_NO_POD
+from gxsim.timeline import FaultEvent
 from gxsim.traffic.tally import ANSWERED
 from gxsim.units import counted, human_duration, listed
 
@@ -57,7 +60,8 @@ def first_lines(answer: PathsAnswer) -> list[str]:
     lines = [*_of_changes(answer, later, sent)] if later else []
     if always:
         paths = listed(list(dict.fromkeys(row["path"] for row in always)), MOST)
-        lines.append(f"{_how_many(always, sent)} from the start on, at {paths}. Why: {_why(always)}.")
+        lines.append(f"{_how_many(always, sent)} from the start {_until(answer)}, at {paths}. Why: {_why(always)}.")
+    lines = [*_without_pods(answer), *lines]
     if not rows:
         lines.append(f"None of {sent:,} requests fails in {human_duration(answer.traffic.horizon_s)}.")
     lines += _changes(answer.tables["remedies"].rows(), sum(row["failed"] for row in rows))
@@ -67,9 +71,11 @@ def first_lines(answer: PathsAnswer) -> list[str]:
     lines += [*caller_sentences(answer.tables), *cold_caches(answer.tables), *multiplied_calls(answer.tables)]
     lines += serving_sentences(answer.traffic.plan)
     if not any(stop.station.assumed for stop in answer.traffic.plan.stops):
-        lines += capacity_sentences(answer.tables, only_warnings=True)
+        lines += capacity_sentences(answer.tables, only_warnings=True, clock_s=clock_s)
+        is_slow = any(row["cause"] in ("too_late", "full") for row in rows[:1])
+        lines += near_limit(answer.tables) if is_slow else []
     else:
-        lines += queue_sentences(answer.tables)
+        lines += queue_sentences(answer.tables, clock_s)
     lines += refused_connections(answer.tables, clock_s)
     if not answer.case.scenario.faults:
         lines += _without_faults(answer)
@@ -94,7 +100,7 @@ def _of_changes(answer: PathsAnswer, rows: Sequence[Row], sent: int) -> Iterator
     failures, clock_s = answer.failures, answer.case.scenario.clock_s
     by_route = np.zeros((len(answer.traffic.plan.routes), len(failures.slots.phase)), np.int64)
     for key, counts in failures.counts.items():
-        by_route[key[0]] += 0 if failures.is_from_start(key) else counts
+        by_route[key.route] += 0 if key.from_start else counts
     failing, (from_s, to_s) = failures.failing(by_route.sum(axis=0)), failures.span_s(by_route.sum(axis=0))
     lasts_s, begin = float(failures.slots.lengths_s[failing].sum()), time_of_day(from_s, clock_s)
     if not lasts_s:
@@ -105,17 +111,37 @@ def _of_changes(answer: PathsAnswer, rows: Sequence[Row], sent: int) -> Iterator
         when = f"for {human_duration(lasts_s)} in all between {begin} and {time_of_day(to_s, clock_s)}"
     else:
         when = f"for {human_duration(lasts_s)} from {begin} on"
-    yield f"{_how_many(rows, sent)}, {when}{_after(answer, to_s)}."
+    yield f"{_how_many(rows, sent)}, {when}{_after(answer)}."
     if lasts_s:
         yield f"In that time: {_affected(failures, by_route, failing)}."
     yield f"Why: {_why(rows)}."
 
 
-def _after(answer: PathsAnswer, to_s: float) -> str:
-    """``, after node-stop of worker-2``: the faults that begin up to *to_s*."""
-    events = (event for event in answer.fault_events if event.begins and event.time_s <= to_s)
-    faults = [f"{one.action} of {listed(one.targets, 2)}" if one.targets else one.action for one in events]
-    return f", after {listed(list(dict.fromkeys(faults)), 2)}" if faults else ""
+def _until(answer: PathsAnswer) -> str:
+    """``on``, or ``to 00:02:00`` where many requests fail from the start on, and then none any more."""
+    failures = answer.failures
+    counts = np.sum([counts for key, counts in failures.counts.items() if key.from_start], axis=0)
+    past = int(np.flatnonzero(counts)[-1]) + 1
+    if past + 1 >= len(counts) or counts[:past].mean() < MANY:
+        return "on"
+    return f"to {time_of_day(float(failures.slots.edges_s[past]), answer.case.scenario.clock_s)}"
+
+
+def _after(answer: PathsAnswer) -> str:
+    """``, after node-stop of worker-2``: the faults and rises of the load that can have let requests fail."""
+    causes = failure_causes(answer.failures, answer.fault_events, answer.tables.get("overloads"))
+    names = [RISES[one.kind].format(one.population) if isinstance(one, Rise) else _fault(one) for one in causes]
+    return f", after {listed(list(dict.fromkeys(names)), MOST)}" if names else ""
+
+
+def _fault(event: FaultEvent) -> str:
+    return f"{event.action} of {listed(event.targets, 2)}" if event.targets else event.action
+
+
+def _without_pods(answer: PathsAnswer) -> Iterator[str]:
+    """That routes lead to Services which select no pod."""
+    for note in (note for note in answer.case.notes if note.reason == SELECTS_NO_POD):
+        yield f"Not counted below: {note.subject}, as {note.reason}. Compare its selector with the labels of the pods."
 
 
 def _how_many(rows: Sequence[Row], sent: int) -> str:
@@ -175,6 +201,9 @@ def _why(rows: Sequence[Row]) -> str:
 
 def _cause(cause: str, by_step: Counter[str], *, is_certain: bool) -> str:
     names = [name for name, _ in by_step.most_common() if name]
+    if cause == "full" and names and all(" > " in name for name in names):
+        pools = [name.replace(" > ", " to ") for name in names]
+        return f"calls get no connection in time from the pool of {listed(pools, 2)} ({by_step.total():,})"
     is_at_step = names and cause in AT_STEP
     text = AT_STEP[cause].format(listed(names, 2)) if is_at_step else ANYWHERE.get(cause) or FAILURES[cause]
     doubt = ", if each call looks a name up" if cause == "no_lookup" else ", by inferred calls"

@@ -73,7 +73,9 @@ def _with_rate(grid: Grid, populations: Sequence[Population]) -> Grid:
     if not stated:
         return grid
     recorded = " beside the recorded ones" if len(stated) < len(populations) else ""
-    return replace(grid, title=f"{grid.title} (assumes {sum(stated):g} requests/s{recorded})")
+    changes = [name for name in ("profile", "bursts") if any(getattr(users, name) for users in populations)]
+    course = f" and its {' and '.join(changes)}" if changes else ""
+    return replace(grid, title=f"{grid.title} (assumes {sum(stated):g} requests/s{course}{recorded})")
 
 
 def _users_section(result: Result) -> Grid:

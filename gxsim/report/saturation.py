@@ -4,34 +4,102 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from gxsim.observe.overloads import BRIEF_S, LESS_CAPACITY, MORE_CAPACITY, RETRIES, START
 from gxsim.observe.saturation import SATURATION
 from gxsim.observe.table import Table
 from gxsim.report.grid import Cell, Grid, Heading, heading, row
-from gxsim.report.words import counted, duration, latency, percent
+from gxsim.report.words import counted, duration, latency, listed, percent, time_of_day
 from gxsim.traffic.capacity import CPU, MAX_CONNECTIONS, POOL
+from gxsim.traffic.stated_load import BURST, PROFILE, TRACE
 
 Row = Mapping[str, Any]
-BRIEF_S = 10.0  # chosen: a queue that grows for less is in the table only
+RISES = {BURST: "a burst of {}", PROFILE: "a rise in the profile of {}", TRACE: "a rise in the trace of {}"}
+NEAR_PERCENT = 80.0  # chosen: a single server then lets requests wait for four times their service
+NOT_SCALED = {"later_pods": None, "later_rate": None, "peak_from_s": None}
 
 
-def capacity_sentences(tables: Mapping[str, Table], *, only_warnings: bool = False) -> list[str]:
-    """Which queue grows, what saturates first, what is left without a node or a cache, and what to change.
+def capacity_sentences(tables: Mapping[str, Table], *, only_warnings: bool = False, clock_s: float = 0.0) -> list[str]:
+    """What is overloaded when, which queue grows, what saturates first, also without a node or a cache; what to change.
 
-    *tables* are those of a run or of ``paths``. With *only_warnings*, what carries the load is left out.
+    *tables* are those of a run or of ``paths`` that begins *clock_s* after midnight. With *only_warnings*, what
+    carries the load is left out.
     """
-    return [*queue_sentences(tables), *limit_sentences(tables.get("saturation"), only_warnings=only_warnings)]
+    return [*queue_sentences(tables, clock_s), *limit_sentences(tables.get("saturation"), only_warnings=only_warnings)]
 
 
-def queue_sentences(tables: Mapping[str, Table]) -> list[str]:
-    """The queue that grows fastest, an endless one before others; nothing where none grows."""
-    queues = list(tables["growing_queues"].rows()) if "growing_queues" in tables else []
-    queues = [one for one in queues if one["endless"] or one["to_s"] - one["from_s"] >= BRIEF_S]
-    if not queues:
+def queue_sentences(tables: Mapping[str, Table], clock_s: float = 0.0) -> list[str]:
+    """The worst overload, the longest that retries keep up, and the queue that grows fastest."""
+    if "traffic_over_time" not in tables:
         return []
     end_s = max(tables["traffic_over_time"].columns["to_s"])
+    overloads = list(tables["overloads"].rows()) if "overloads" in tables else []
+    overloads = [one for one in overloads if _lasts_s(one) >= BRIEF_S or one["cause"] in RISES or one["to_s"] == end_s]
+    is_steady = all(peak_s is None for peak_s in tables["saturation"].columns["peak_from_s"])
+    by_load = [one for one in overloads if one["cause"] != RETRIES]
+    storms = [one for one in overloads if one["cause"] == RETRIES]
+    return [
+        *_overload(by_load, clock_s, end_s, is_steady=is_steady),
+        *([_storm(max(storms, key=_lasts_s), clock_s)] if storms else []),
+        *_growing_queue(tables, overloads, end_s),
+    ]
+
+
+def _lasts_s(window: Row) -> float:
+    return float(window["to_s"] - window["from_s"])
+
+
+def _span(overload: Row, clock_s: float) -> str:
+    begin = time_of_day(overload["from_s"], clock_s) if overload["from_s"] else "the start"
+    return f"from {begin} to {time_of_day(overload['to_s'], clock_s) if overload['ended_by'] else 'the end of the run'}"
+
+
+def _overload(overloads: Sequence[Row], clock_s: float, end_s: float, *, is_steady: bool) -> Iterator[str]:
+    """The one of *overloads* with the most requests too many; ``_bottleneck`` has the limit of a steady start."""
+    if not overloads:
+        return
+    worst = max(overloads, key=lambda one: _lasts_s(one) * (one["offered_rate"] - one["saturation_rate"]))
+    is_known = is_steady and worst["cause"] == START and worst["pods"] >= worst["pods_at_start"]
+    if is_known and not worst["ended_by"]:
+        return
+    name = f"The pool of {worst['step'].replace(' > ', ' to ')}" if _is_pool(worst) else worst["step"]
+    text = f"{name} is overloaded {_span(worst, clock_s)}"
+    if worst["cause"] in RISES:
+        text += f" by {RISES[worst['cause']].format(worst['population'])}"
+    if worst["pods"] < worst["pods_at_start"]:
+        text += f", {'' if worst['cause'] == LESS_CAPACITY else 'at worst '}with {worst['pods']} of {worst['pods_at_start']} pods"
+    elif worst["cause"] == LESS_CAPACITY:
+        text += ", as it carries less than before"
+    if worst["ended_by"] == MORE_CAPACITY:
+        text += ", until it gets more capacity"
+    if worst["ended_by"] and not worst["bounded"] and worst["busy_until_s"] - worst["to_s"] >= BRIEF_S:
+        until_s = worst["busy_until_s"]
+        text += f"; requests queue until {'the end of the run' if until_s == end_s else time_of_day(until_s, clock_s)}"
+    limit = [] if is_known else [sentence for _, sentence in _bottleneck({**worst, **NOT_SCALED})]
+    limit = ["That is by assumed service times and servers."] if worst["assumed"] else limit
+    others = [f"{one['step']} from {time_of_day(one['from_s'], clock_s)}" for one in overloads if one is not worst]
+    yield " ".join([f"{text}.", *limit, *([f"Also overloaded: {listed(others, 2)}."] if others else [])])
+
+
+def _storm(storm: Row, clock_s: float) -> str:
+    """That retries keep a step overloaded which would carry the load without them."""
+    rates = (_number(storm[name]) for name in ("offered_rate", "retried_rate", "saturation_rate"))
+    load = "{} requests a second become {}, and it carries {}".format(*rates)
+    bound = "`poolTimeout`" if _is_pool(storm) else "`places`"
+    other = "" if storm["bounded"] else f", or bound its queue ({bound}) so that no pod works on what is given up"
+    return f"Retries keep {storm['step']} overloaded {_span(storm, clock_s)}: {load}. Retry less often{other}."
+
+
+def _growing_queue(tables: Mapping[str, Table], overloads: Sequence[Row], end_s: float) -> list[str]:
+    """The queue that grows fastest, an endless one before others that none of the *overloads* tells of."""
+    queues = list(tables["growing_queues"].rows()) if "growing_queues" in tables else []
+    queues = [one for one in queues if one["endless"] or (_lasts_s(one) >= BRIEF_S and not _is_during(one, overloads))]
+    if not queues:
+        return []
     queue = min(queues, key=lambda one: (not one["endless"], one["to_s"] < end_s))
     from_start = any(one["step"] == queue["step"] and one["from_s"] == 0 for one in queues)
     growth = f"by {_number(queue['growth_rate'])} requests a second"
+    if queue["growth_rate"] < 1e-6:
+        growth = "if ever more slowly"
     if queue["to_s"] < end_s:
         course = f"grows {growth} from {duration(queue['from_s'])} to {duration(queue['to_s'])} into the run"
     elif from_start:
@@ -45,22 +113,36 @@ def queue_sentences(tables: Mapping[str, Table]) -> list[str]:
     return [f"The queue {place} {course}: {rates}.{more if len(others) > 1 else ''}"]
 
 
+def _is_during(queue: Row, overloads: Sequence[Row]) -> bool:
+    own = (one for one in overloads if one["step"] == queue["step"])
+    return any(one["from_s"] < queue["to_s"] and queue["from_s"] < one["to_s"] for one in own)
+
+
 def limit_sentences(table: Table | None, *, only_warnings: bool = False) -> list[str]:
     """The sentences of ``capacity_sentences`` that come from the *table* ``saturation``."""
     steps = list(table.rows()) if table is not None else []
     if not steps:
         return []
     offered = steps[0]["offered_rate"]
-    limits = [*_bottleneck(steps[0]), *_without_cache(steps), *_shortage(steps)]
-    sentences = [text for rate, text in limits if rate <= offered or not only_warnings]
+    is_overload = only_warnings and steps[0]["peak_from_s"] is not None  # ``_overload`` has the pods of that time
+    limits = [*(() if is_overload else _bottleneck(steps[0])), *_without_cache(steps), *_shortage(steps)]
+    sentences = [text for rate, text in limits if rate <= offered * (1 + 1e-9) or not only_warnings]
     return sentences if only_warnings else [*sentences, *_without_node(steps)]
+
+
+def near_limit(tables: Mapping[str, Table]) -> list[str]:
+    """The limit of a bottleneck that is not overloaded, and so busy at the peak that its queues get long."""
+    step = next(iter(tables["saturation"].rows()), None)
+    if step is None or "overloads" in tables or not NEAR_PERCENT <= step["peak_percent"] < 100:
+        return []
+    return [f"{text} So near the limit queues get long: give it more capacity." for _, text in _bottleneck(step)]
 
 
 def _bottleneck(step: Row) -> Iterator[tuple[float, str]]:
     rate, pod = step["saturation_rate"], f"{_pod(step)} on {step['node']}".removesuffix(f" on {step['pod']}")
     if math.isinf(rate):
         return
-    load = f"at {_number(rate)} requests a second; you have {_number(step['offered_rate'])}"
+    load = f"at {_number(rate)} requests a second; you have {_number(step['offered_rate'])}{_at_peak(step)}"
     servers, taken = step["pod_servers"], latency(step["taken_s"])
     if _is_pool(step):
         text = f"The pool of {pod} is full {load}. It has {counted(round(servers), 'connection')} to {_called(step)}"
@@ -76,8 +158,15 @@ def _bottleneck(step: Row) -> Iterator[tuple[float, str]]:
         later = f"{counted(step['later_pods'], 'pod')} that it has later carry {_number(step['later_rate'])}"
         scaled = f" That is before {step['step'].partition(' > ')[0]} is scaled up: the {later}."
         text += " The pods that come later add nothing to that." if _are_idle(step) else scaled
-    is_short = max(rate, step["later_rate"] or 0.0) <= step["offered_rate"]
+    is_short = max(rate, step["later_rate"] or 0.0) <= step["offered_rate"] * (1 + 1e-9)
     yield rate, f"{text} {_change(step)}" if is_short else text
+
+
+def _at_peak(step: Row) -> str:
+    """When the offered rate of *step* holds; empty where it always does."""
+    if step["peak_from_s"] is None:
+        return ""
+    return f" at the peak, from {duration(step['peak_from_s'])} to {duration(step['peak_to_s'])} into the run"
 
 
 def _change(step: Row) -> str:
@@ -107,7 +196,8 @@ def _without_cache(steps: Sequence[Row]) -> Iterator[tuple[float, str]]:
     if step := _lowest(steps, "rate_without_cache"):
         rate, offered = step["rate_without_cache"], step["offered_rate"]
         name = f"the pool of {_pod(step)}" if _is_pool(step) else step["step"]
-        text = f"Without its cache {name} carries {_number(rate)} requests a second; you have {_number(offered)}."
+        load = f"you have {_number(offered)}{_at_peak(step)}"
+        text = f"Without its cache {name} carries {_number(rate)} requests a second; {load}."
         change = " Give it the capacity for that, or fill a new cache before it gets requests."
         yield rate, text + (change if rate <= offered < steps[0]["saturation_rate"] else "")
 
@@ -158,6 +248,7 @@ def _number(rate: float) -> str:
 def saturation_grid(table: Table) -> Grid:
     """One row per step, the bottleneck first, under the sentences on its limits."""
     has_cache = any(rate is not None for rate in table.columns["rate_without_cache"])
+    load = "now_percent" if all(peak_s is None for peak_s in table.columns["peak_from_s"]) else "peak_percent"
     rows = tuple(
         row(
             Cell(step["step"], "warn" if step["bottleneck"] else ""),
@@ -166,7 +257,7 @@ def saturation_grid(table: Table) -> Grid:
             step["limit"],
             step["pod"].rpartition("/")[2],
             _rate_cell(step, "saturation_rate"),
-            percent(step["now_percent"]),
+            percent(step["peak_percent"]),
             *([_rate_cell(step, "rate_without_cache")] if has_cache else []),
             _rate_cell(step, "rate_without_it", f" without {step['worst_node']}"),
         )
@@ -179,7 +270,7 @@ def saturation_grid(table: Table) -> Grid:
         heading(SATURATION["limit"]),
         heading(SATURATION["pod"], 130),
         heading(SATURATION["saturation_rate"]),
-        heading(SATURATION["now_percent"]),
+        heading(SATURATION[load]),
         *([heading(SATURATION["rate_without_cache"])] if has_cache else []),
         Heading("Worst node lost"),
     )

@@ -82,7 +82,7 @@ def headline(result: Result) -> str:
             *refused_connections(tables, start_s),
             *cold_caches(tables),
             *multiplied_calls(tables),
-            *capacity_sentences(tables, only_warnings=True),
+            *capacity_sentences(tables, only_warnings=True, clock_s=start_s),
             *_stalled_rollouts(result),
             *_bounded_scales(result),
             *scaling_sentences(tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}"),

@@ -27,6 +27,7 @@ from gxsim.units import counted, human_duration, listed
 # All chosen. The rate is lower in runs that would have more requests; one pod alone is busy for BUSY at most.
 ASSUMED_RATE, MOST_REQUESTS, CLIENTS = 100.0, 500_000, 1_000
 SERVICE_TIME_S, LEAST_SERVERS, BUSY = 0.01, 16, 0.25
+SELECTS_NO_POD = "the Service selects no pod of the input"
 CALM_HORIZON_S = 300.0  # of a run without a Scenario, in which nothing fails
 # Keys of the ConfigMap of ingress-nginx with which it learns the addresses of users (configmap.md there).
 REAL_ADDRESS = ("use-proxy-protocol", "use-forwarded-headers", "enable-real-ip")
@@ -139,7 +140,10 @@ def _notes_on_entries(services: Entries, entries: Sequence[Entry], idle: Sequenc
         yield _assumed(
             f"the proxy before {listed(direct, 3)} never fails", "the input has no Service of its controller"
         )
-    if absent := sorted(routed - services.services.keys()):
+    selecting = {one.key for one in services.state.cluster.services if one.selector and not services.workloads(one.key)}
+    if empty := sorted(routed & selecting):
+        yield _assumed(f"all requests to {listed(empty, 3)} fail at the proxy", SELECTS_NO_POD)
+    if absent := sorted(routed - services.services.keys() - selecting):
         yield _assumed(
             f"routes to {listed(absent, 3)} get no requests", "the input has no pods of such a Service", first=True
         )

@@ -10,6 +10,7 @@ from functools import cache
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kernels.upstream import IP_HASH
 from gxsim.traffic.dns import first_entries
 from gxsim.traffic.endpoints import Endpoints
 from gxsim.traffic.routes import USER, Plan, Route, Stop, found_from
@@ -90,8 +91,7 @@ class _Situation:
 def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capacity:
     """What the plan's stops can carry at the start of the run; without *measured*, by the model alone."""
     measured = measured or Measured(rates=np.array([population.rate for population in plan.model.populations]))
-    spreads = () if all(users.edge for users in plan.model.populations) else spreads_of(plan)
-    start = _Situation(plan=plan, measured=measured, spreads=spreads)
+    start = _situation(plan, measured)
     servers = [_servers_at_start(stop) for stop in plan.stops]
     visits, work_s = _demand(start)
     rates = _saturation_rates(servers, work_s)
@@ -118,6 +118,17 @@ def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capaci
         shortages=_shortages(start),
         scaled_up=dict(_scaled_up(start, servers)),
     )
+
+
+def _situation(plan: Plan, measured: Measured, time_s: float = 0.0) -> _Situation:
+    spreads = () if all(users.edge for users in plan.model.populations) else spreads_of(plan)
+    return _Situation(plan=plan, measured=measured, spreads=spreads, time_s=time_s)
+
+
+def is_sticky(stop: Stop) -> bool:
+    """Whether kept connections or hashes choose the pods of *stop*, so that only a run tells their shares."""
+    upstream = stop.station.upstream
+    return bool(stop.station.connections) or (upstream is not None and upstream.policy == IP_HASH)
 
 
 def _scaled_up(start: _Situation, servers: list[NDArray]) -> Iterator[tuple[int, tuple[int, float]]]:
@@ -220,14 +231,25 @@ def _demand(situation: _Situation) -> tuple[list[NDArray], list[NDArray]]:
     visits = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
     work_s = [own.copy() for own in visits]
     total = sum(route.path.share for route in plan.routes)
-    for number, route in enumerate(plan.routes):
-        tree = _CallTree(situation, number)
-        share = route.path.share / total * situation.measured.admitted.get(number, 1.0)
-        for step, reaching in enumerate(tree.visits(share)):
-            station = plan.stops[route.stops[step]].station
-            visits[route.stops[step]] += reaching
-            work_s[route.stops[step]] += reaching * (tree.busy_s[step] if station.holds else station.service_time_s)
+    for route, stop, each, each_s in _demand_by_route(situation):
+        share = plan.routes[route].path.share / total * situation.measured.admitted.get(route, 1.0)
+        visits[stop] += share * each
+        work_s[stop] += share * each_s
     return visits, work_s
+
+
+def demand_by_route(plan: Plan, measured: Measured, time_s: float) -> Iterator[tuple[int, int, NDArray, NDArray]]:
+    """For each step at *time_s* its route and stop, and (replicas,) visits and seconds per request on that route."""
+    return _demand_by_route(_situation(plan, measured, time_s))
+
+
+def _demand_by_route(situation: _Situation) -> Iterator[tuple[int, int, NDArray, NDArray]]:
+    for number, route in enumerate(situation.plan.routes):
+        tree = _CallTree(situation, number)
+        for step, reaching in enumerate(tree.visits()):
+            station = tree.stops[step].station
+            taken_s = tree.busy_s[step] if station.holds else station.service_time_s
+            yield number, route.stops[step], reaching, reaching * taken_s
 
 
 class _CallTree:
@@ -253,13 +275,13 @@ class _CallTree:
             self.goes_on[step], calling_s = self._call_steps(step, step, misses)
             self.busy_s[step] = stop.station.service_time_s + calling_s
 
-    def visits(self, share: float) -> list[NDArray]:
-        """By step, (replicas,) visits per request sent, of which *share* take this route."""
+    def visits(self) -> list[NDArray]:
+        """By step, (replicas,) visits per request on this route."""
         rates = self.situation.measured.rates
         senders = rates / rates.sum() if rates.any() else np.full(len(rates), 1 / len(rates))
         by_node = senders @ self._arrivals()
         nodes = np.flatnonzero(by_node)
-        visits = [share * by_node[nodes] @ self._shares(0, nodes)]
+        visits = [by_node[nodes] @ self._shares(0, nodes)]
         for stop, calls in zip(self.stops[1:], self.calls[1:], strict=True):
             visits.append(sum((visits[caller] @ made for caller, made in calls), np.zeros(len(stop.capacities))))
         return visits

@@ -17,6 +17,7 @@ from gxsim.traffic.pinning import stale_windows
 from gxsim.traffic.read_only import changes_s, refused
 from gxsim.traffic.routes import Plan, Stop, is_external
 from gxsim.traffic.spread import spreads_of
+from gxsim.traffic.stated_load import StatedLoad
 
 PHASES = ("before", "degraded", "undetected", "outage", "after")
 BEFORE, DEGRADED, UNDETECTED, OUTAGE, AFTER, STOPPED = range(6)
@@ -28,6 +29,7 @@ SLOTS = 24  # of a stretch: enough for eight batches of three, and for a curve o
 # Chosen: pods that begin or end so soon after each other are of one stretch; with more such stretches all are one.
 TURNOVER_S, MOST_TURNOVERS = 60.0, 8
 MOST_SLOTS = 480  # of a run with many faults
+AFTER_PEAK = 2.0 ** np.arange(-2, 8)  # chosen: slots end so many times the length of a peak after it
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,6 +108,20 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     rows = np.vstack([phase, calm_turnover, *(trouble & stopper for stopper in stoppers)])
     changes = np.flatnonzero(np.diff(rows, prepend=-1).any(axis=0))
     return _cut(np.append(grid[changes], horizon_s), phase[changes])
+
+
+def with_load_changes(cut: Slots, load: StatedLoad) -> Slots:
+    """*cut* in which slots also end where the *load* changes steeply, and are short after a brief peak."""
+    edges_s, steep_s, sent = cut.edges_s, load.steep_s, load.rates.sum(axis=1)
+    slot_s = cut.lengths_s[np.searchsorted(edges_s, steep_s, side="right") - 1]
+    after_s = np.outer(np.diff(steep_s, prepend=0.0), AFTER_PEAK)
+    is_short = (after_s < slot_s[:, None] / 2) & (sent[load.steep] < sent[load.steep - 1])[:, None]
+    more_s = np.append(steep_s, (steep_s[:, None] + after_s)[is_short][: MOST_SLOTS // 4])
+    is_inner = np.concatenate([[False], np.diff(cut.stretch) == 0, [False]])
+    gives_way = np.abs(edges_s[:-1, None] - more_s).min(axis=1, initial=np.inf) < cut.lengths_s / 4
+    edges_s = np.union1d(edges_s[~(is_inner & np.append(gives_way, False))], more_s[more_s < edges_s[-1]])
+    slot = np.searchsorted(cut.edges_s, edges_s[:-1], side="right") - 1
+    return Slots(edges_s=edges_s, phase=cut.phase[slot], stretch=cut.stretch[slot])
 
 
 def _turnover(plan: Plan) -> NDArray:

@@ -78,6 +78,11 @@ class Stop:
         return (self.endpoints.replicas.begin_s > 0) & (self.station.pages > 0)
 
     @property
+    def is_bounded(self) -> bool:
+        """Whether visits fail that find no place, or no connection in time, so that no queue grows for ever."""
+        return self.station.places is not None or (self.within and self.station.pool_timeout_s is not None)
+
+    @property
     def capacities(self) -> NDArray:
         """(replicas,) seconds of service that each can do in a second as it begins."""
         if self.cores is None:
@@ -101,16 +106,20 @@ class Stop:
 
     def could_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
         """(replicas,) seconds of service that each could do within the stretches of time from *begin_s* to *end_s*."""
+        return self.could_by_time_s(begin_s, end_s).sum(axis=1)
+
+    def could_by_time_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
+        """(replicas, times) as ``could_s``, for each stretch of time."""
         replicas = self.endpoints.replicas
         fixed = [[(begin, servers)] for begin, servers in zip(replicas.begin_s, self.capacities, strict=True)]
         steps = self.over_time or fixed
-        found = np.zeros(len(replicas.node))
+        found = np.zeros((len(replicas.node), len(begin_s)))
         for replica, own in enumerate(steps):
             times_s = [time_s for time_s, _ in own[1:]]
             for from_s, to_s, (_, cores) in zip(
                 [replicas.begin_s[replica], *times_s], [*times_s, replicas.end_s[replica]], own, strict=True
             ):
-                found[replica] += cores * (np.minimum(to_s, end_s) - np.maximum(from_s, begin_s)).clip(min=0.0).sum()
+                found[replica] += cores * (np.minimum(to_s, end_s) - np.maximum(from_s, begin_s)).clip(min=0.0)
         return found
 
     @property

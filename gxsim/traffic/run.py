@@ -15,8 +15,9 @@ from gxsim.timeline import Timeline
 from gxsim.traffic.arrivals import Source
 from gxsim.traffic.flow import Flow
 from gxsim.traffic.loop.run import Loop
-from gxsim.traffic.phases import Slots, slots, with_cold_caches
+from gxsim.traffic.phases import Slots, slots, with_cold_caches, with_load_changes
 from gxsim.traffic.routes import Plan, plan_traffic
+from gxsim.traffic.stated_load import StatedLoad, stated_load
 from gxsim.traffic.tally import Tally
 
 REQUESTS_AT_ONCE = 800_000  # fewer, and each call does too little; more, and the arrays leave the cache
@@ -70,6 +71,7 @@ class Traffic:
     """
 
     plan: Plan
+    load: StatedLoad
     slots: Slots
     tally: Tally
     horizon_s: float
@@ -98,7 +100,8 @@ def run_traffic(
         raise ScenarioError("model", "no request is sent; list populations, and paths with a share")
     end_s = timeline.horizon_s if until_s is None else until_s
     plan = plan_traffic(model, timeline, health)
-    cut = slots(plan, end_s)
+    load = stated_load(model.populations, clock_s, end_s)
+    cut = with_load_changes(slots(plan, end_s), load)
     sources = [Source(plan, timeline, number, clock_s, streams) for number in range(len(model.populations))]
     rate = sum(p.rate * max((c.factor for c in p.profile), default=1.0) for p in model.populations)
     has_waiting = any(population.users for population in model.populations)
@@ -118,4 +121,4 @@ def run_traffic(
         tally = moving.finish()
     cut = with_cold_caches(cut, plan, tally.warm_s)
     writes_s = {name: np.sort(np.concatenate(times)) for name, times in (moving.written_s or {}).items()}
-    return Traffic(plan=plan, slots=cut, tally=tally, horizon_s=end_s, writes_s=writes_s)
+    return Traffic(plan=plan, load=load, slots=cut, tally=tally, horizon_s=end_s, writes_s=writes_s)
