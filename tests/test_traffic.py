@@ -244,7 +244,7 @@ def test_a_lost_node_takes_its_users_and_until_it_is_noticed_half_of_the_others(
     (noticed,) = result.tables["node_losses"].rows()
     assert blind["lasts_s"] == pytest.approx(noticed["noticed_s"] - noticed["lost_s"] + 1)  # until callers know
     front = {row["phase"]: row for row in rows(tables["stations"], step="default/front")}
-    assert front["outage"]["pods"] == 2  # the second one is back a second before callers know
+    assert front["outage"]["pods"] == 1  # the second one is back only for the last second
     assert front["outage"]["visits_per_second"] == pytest.approx(50, rel=0.05)
     assert front["before"]["visits_per_second"] == pytest.approx(100, rel=0.05)
 

@@ -66,7 +66,8 @@ def _overload(overloads: Sequence[Row], clock_s: float, end_s: float, *, is_stea
     if worst["cause"] in RISES:
         text += f" by {RISES[worst['cause']].format(worst['population'])}"
     if worst["pods"] < worst["pods_at_start"]:
-        text += f", {'' if worst['cause'] == LESS_CAPACITY else 'at worst '}with {worst['pods']} of {worst['pods_at_start']} pods"
+        when = "" if worst["cause"] == LESS_CAPACITY else "at worst "
+        text += f", {when}with {worst['pods']} of {worst['pods_at_start']} pods"
     elif worst["cause"] == LESS_CAPACITY:
         text += ", as it carries less than before"
     if worst["ended_by"] == MORE_CAPACITY:
