@@ -144,7 +144,8 @@ class Overloads:
         plan, tally, slots = self.traffic.plan, self.traffic.tally, len(self.traffic.slots.phase)
         first, again = tally.sent.reshape(-1, slots).sum(axis=0), tally.attempts.reshape(-1, slots).sum(axis=0)
         has_retries = any(stop.station.retries or stop.station.upstream for stop in plan.stops)
-        if has_retries and not any(stop.starts_empty.any() for stop in plan.stops):
+        has_retries = has_retries or any(users.retries for users in plan.model.populations)
+        if has_retries and not any(stop.starts_empty.any() for stop in plan.stops):  # misses add visits, too
             first = np.bincount(self.slot, self.loads[number].visits.sum(axis=1) * self.lengths_s, slots)
             is_stated = [not users.users for users in plan.model.populations]
             again = tally.replicas[number][VISITS].sum(axis=0).reshape(-1, slots)[is_stated].sum(axis=0)
