@@ -281,3 +281,29 @@ def test_a_stated_scale_is_the_range() -> None:
         [published / 4, published / 2, published]
     )
     assert row["low_latency_s"] < row["high_latency_s"]
+
+
+# ---- changes during a run -------------------------------------------------------------------------------------------
+
+
+def test_proposals_that_waited_through_a_stress_are_endorsed_with_the_cpus_of_afterwards() -> None:
+    history = ((-math.inf, cpus(8)), (30.0, cpus(0.05)), (90.0, cpus(8)))
+    one = replace(channel(), resources={"other": history})
+    proposed_s, endorsed_s = columns(one, np.arange(0.0, 150.0, 0.005), 160, "proposed_s", "endorsed_s")
+    assert (endorsed_s - proposed_s).max() > 30
+    assert (endorsed_s - proposed_s)[proposed_s > 110].max() < 0.1
+
+
+def test_endorsements_and_commits_together_fit_into_the_cpus_however_much_is_offered() -> None:
+    one = channel(cpus(1), max_message_count=50)
+    endorsed_s, committed_s = columns(one, np.arange(0.0, 100.0, 0.001), 100, "endorsed_s", "committed_s")
+    work = one.work
+    used_s = (endorsed_s < 100).sum() * work.endorse_s + (committed_s < 100).sum() * (work.validate_s + work.commit_s)
+    assert used_s == pytest.approx(100, rel=0.01)
+
+
+def test_what_a_full_gateway_held_back_leaves_no_faster_than_the_submitters_work() -> None:
+    one = channel(costs={"submitters": 2, "submit_s": 0.01}, gateway_limit=500)
+    one = replace(one, chaincode=np.array([[-np.inf, 10.0], [110.0, np.inf]]))
+    (committed_s,) = columns(one, np.arange(0.0, 200.0, 0.01), 200, "committed_s")
+    assert ((committed_s > 120) & (committed_s < 170)).sum() == pytest.approx(50 * 200, rel=0.05)

@@ -146,3 +146,12 @@ def test_peers_on_one_node_share_its_cpus(tmp_path: Path) -> None:
 def test_channels_share_the_gateway_of_a_peer(tmp_path: Path) -> None:
     busy = {"rate": 150, "maxMessageCount": 1000}
     assert [series.channel.gateway_limit for series in answer(tmp_path, {}, busy, busy).result.ledgers] == [250, 250]
+
+
+def test_a_slow_disk_of_its_couchdb_holds_a_peer_up(tmp_path: Path) -> None:
+    fault = {"kind": "IOChaos", "action": "disk-slow", "parameters": {"latency": "2s"}, "at": "2m", "duration": "2m"}
+    ledger = {"stateDatabases": {"default/peer": "default/couchdb"}, "maxMessageCount": 10}
+    faults = ({**fault, "selector": {"labelSelectors": {"app": "couchdb"}}},)
+    (series,) = answer(tmp_path, {}, ledger, faults=faults).result.ledgers
+    assert series.committed[3] == pytest.approx(60 / 4 * 10, abs=10)
+    assert series.timed_out > 0

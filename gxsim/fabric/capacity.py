@@ -8,7 +8,7 @@ import numpy as np
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.pace import COUCHDB_ROUND_TRIPS, Pace, pace_at, proposal_interval_s
+from gxsim.fabric.pace import COUCHDB_ROUND_TRIPS, Pace, pace_at
 from gxsim.kernels.intervals import at
 from gxsim.model.ledger import COUCHDB, GATEWAY, GOLEVELDB
 from gxsim.units import human_duration
@@ -76,7 +76,7 @@ def commit_latency_s(channel: Channel, pace: Pace, size: float) -> float:
         return float(channel.delay_s(way, now_s)[0])
 
     def answer_s(way: str, name: str) -> float:
-        return 2 * delay_s(f"{way}/{name}") + max(channel.endorsement_s, proposal_interval_s(channel, pace, name))
+        return 2 * delay_s(f"{way}/{name}") + max(channel.endorsement_s, pace.endorsing_s[name])
 
     own = channel.gateway_organisation if ledger.broadcast == GATEWAY else ""
     others = [name for name, share in pace.asked.items() if share and name != own]
@@ -92,9 +92,8 @@ def _waiting_rate(channel: Channel, pace: Pace, count: int, pause_s: float) -> f
     size = channel.full_block
     if count < size:
         return count / (pause_s + channel.ledger.batch_timeout_s + commit_latency_s(channel, pace, count))
-    proposals_s = (proposal_interval_s(channel, pace, name) for name in channel.ledger.endorsers)
     missing = size - count % size  # in the next block, when a commit lets them all go at once
-    filling_s = (missing - 1) * max(channel.ledger.costs.order_s, *proposals_s)
+    filling_s = (missing - 1) * max(channel.ledger.costs.order_s, *pace.endorsing_s.values())
     return _rate(count // size * size, pause_s + filling_s + commit_latency_s(channel, pace, size))
 
 
@@ -133,11 +132,14 @@ def peer_cause(channel: Channel, pace: Pace, name: str) -> tuple[str, str]:
     ledger, peer, size = channel.ledger, pace.peers[name], channel.full_block
     has = peer.resources
     if peer.cpu_s + peer.endorsing_s >= peer.interval_s(size):
-        cause = f"{name} has {cpus_text(has.cpus)}, and computes {human_duration(peer.computes_s)} for a transaction"
+        cpus = cpus_text(has.cpus) + (" beside other channels" if has.shares_cpus else "")
+        cause = f"{name} has {cpus}, and computes {human_duration(peer.computes_s)} for a transaction"
         if host := peer.crowded:
             computes = f"compute {human_duration(pace.computes_s[host.name])} for a transaction"
             cause = f"the peers and databases on {host.name} share {cpus_text(host.cpus)}, and {computes}"
-        return ENDORSEMENT if peer.endorsing_s > peer.cpu_s else VALIDATION, cause
+        if peer.endorsing_s > peer.cpu_s:
+            return ENDORSEMENT, f"{cause}, more to endorse than to validate and commit"
+        return VALIDATION, cause
     if ledger.costs.commit_s is not None and size * peer.commit_s >= peer.block_s:
         return VALIDATION, f"costs.commit states {human_duration(peer.commit_s)} for a transaction"
     if peer.validation_s(size) > peer.block_s + size * peer.commit_s:

@@ -4,15 +4,53 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.pace import Paces, proposal_interval_s
+from gxsim.fabric.pace import Paces, keeping_up_s
+from gxsim.fabric.periods import periods_of, through_periods
 from gxsim.fabric.silence import Callees
-from gxsim.kernels.uptime import both, window_end, windows_of
+from gxsim.kernels.uptime import Windows, both, window_end, windows_of
 from gxsim.model.ledger import GATEWAY
 from gxsim.traffic.servers import Servers
 
+BLOCKS_AHEAD = 2  # chosen: an organisation endorses so many that its peers have not had the time for yet
+
+
+class _Queue:
+    def __init__(self, windows: Windows):
+        self.server, self.done_s = Servers(windows), -np.inf
+
+    def work(self, interval_s: float, arrival_s: NDArray, amounts: NDArray) -> NDArray:
+        done_s = self.server.pass_through(arrival_s, interval_s * amounts)
+        self.done_s = float(done_s[-1])
+        return done_s
+
+
+class Organisation:
+    """It gets all proposals, and spends on each what the share that it is ``asked`` for comes to.
+
+    A proposal is answered when it has had its turn, and when the peers have been able to keep up with it.
+    """
+
+    def __init__(self, channel: Channel, paces: Paces, name: str, answering: Windows):
+        self.times_s, self.is_asked = paces.times_s, np.array([pace.asked[name] > 0 for pace in paces.paces])
+        self.asked = both(answering, windows_of(self.times_s, self.is_asked))
+        turns_s = [pace.endorsing_s[name] for pace in paces.paces]
+        blocks_s = [keeping_up_s(channel, pace, name) for pace in paces.paces]
+        self.turns, self.turn_periods = _Queue(self.asked), periods_of(self.times_s, turns_s)
+        self.blocks, self.block_periods = _Queue(self.asked), periods_of(self.times_s, blocks_s)
+        self.rest_s = np.maximum(channel.endorsement_s - np.array(turns_s), 0.0)
+        self.ahead_s = BLOCKS_AHEAD * channel.full_block * np.array(blocks_s)
+
+    def answered_s(self, arrival_s: NDArray) -> NDArray:
+        """(proposals,) of those that arrive in order; what it is not asked for is answered once it is asked again."""
+        change = np.searchsorted(self.times_s, arrival_s, side="right") - 1
+        amounts = self.is_asked[change].astype(float)
+        turn_s = through_periods(self.turns, self.turn_periods, arrival_s, amounts) + self.rest_s[change]
+        kept_up_s = through_periods(self.blocks, self.block_periods, arrival_s, amounts)
+        return np.maximum(turn_s, kept_up_s - self.ahead_s[np.searchsorted(self.times_s, kept_up_s, side="right") - 1])
+
 
 class Endorsers:
-    """One queue for each organisation, in which a proposal weighs as much as the share that it is asked for.
+    """The organisations of a channel at work.
 
     Source of the order: planFromFirstEndorser in internal/pkg/gateway/endorse.go. A client without a gateway asks all
     at once.
@@ -20,15 +58,9 @@ class Endorsers:
 
     def __init__(self, channel: Channel, paces: Paces, rng: np.random.Generator):
         ledger, up = channel.ledger, channel.up
-        self.channel, self.rng, self.times_s = channel, rng, paces.times_s
-        self.endorsement_s = channel.endorsement_s
-        self.intervals_s = {
-            name: np.array([proposal_interval_s(channel, pace, name) for pace in paces.paces])
-            for name in ledger.endorsers
-        }
-        asked = {name: np.array([pace.asked[name] > 0 for pace in paces.paces]) for name in ledger.endorsers}
-        self.queues = {
-            name: Servers(both(windows, windows_of(paces.times_s, asked[name])))
+        self.channel, self.rng = channel, rng
+        self.organisations = {
+            name: Organisation(channel, paces, name, windows)
             for name, windows in zip(ledger.endorsers, channel.endorsing, strict=True)
         }
         self.callees = [
@@ -45,8 +77,8 @@ class Endorsers:
         sent_s, answers_s, way = self._past_vanished_peers(proposed_s), [], "endorse"
         if own and channel.ledger.broadcast == GATEWAY:
             answers_s.append(self._answered_s(own, way, sent_s))
-            sent_s, way = np.minimum(answers_s[0], window_end(sent_s, self.queues[own].windows)), "relay"
-        others = [name for name in self.queues if name != own or not answers_s]
+            sent_s, way = np.minimum(answers_s[0], window_end(sent_s, self.organisations[own].asked)), "relay"
+        others = [name for name in self.organisations if name != own or not answers_s]
         answers_s += [self._answered_s(name, way, sent_s) for name in others]
         if channel.endorsements == len(answers_s):
             return np.maximum.reduce(answers_s)
@@ -54,9 +86,7 @@ class Endorsers:
 
     def _answered_s(self, organisation: str, way: str, sent_s: NDArray) -> NDArray:
         delay_s = self.channel.delay_s(f"{way}/{organisation}", sent_s)
-        interval_s = self.intervals_s[organisation][np.searchsorted(self.times_s, sent_s, side="right") - 1]
-        passed_s = self.queues[organisation].pass_through(np.maximum.accumulate(sent_s + delay_s), interval_s)
-        return passed_s + np.maximum(self.endorsement_s - interval_s, 0.0) + delay_s
+        return self.organisations[organisation].answered_s(np.maximum.accumulate(sent_s + delay_s)) + delay_s
 
     def _past_vanished_peers(self, proposed_s: NDArray) -> NDArray:
         """When proposals go to peers that answer; each organisation is asked as often as the policy needs it."""

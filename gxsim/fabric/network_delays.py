@@ -37,6 +37,7 @@ def network_delays(
     ways = {f"endorse/{org}": (SUBMITTER, *peers) for org, peers in ledger.endorsers.items()}
     ways |= {f"relay/{org}": (ledger.event_peer, *peers) for org, peers in ledger.endorsers.items()}
     ways |= {"submit": (SUBMITTER, ORDERERS), "forward": (ORDERERS, LEADER), "event": (ledger.event_peer, PROJECTOR)}
+    ways |= {"relay": (ledger.event_peer, ORDERERS)}
     ways |= {f"deliver/{peer}": (ORDERERS, peer) for peer in ledger.peers}
     placed, serving = timeline.changes("pod_node"), timeline.changes("pod_serving")
     moved = [c.times_s[np.any([mask[c.rows] for mask in pods.values()], axis=0)] for c in (placed, serving) if pods]
@@ -55,8 +56,10 @@ def network_delays(
                 found[way, number] = _between(last[one], far, time_s, timeline, delays_s)
             elif one not in pods or not any(party in pods for party in others):
                 found[way, number] = 0.0
+    delays = {name: (times_s, np.where(np.isfinite(row), row, 0.0)) for name, row in zip(ways, found, strict=True)}
+    relayed = delays.pop("relay")  # what a submitter outside the cluster sends goes on from its gateway
     return NetworkDelays(
-        delays={name: (times_s, np.where(np.isfinite(row), row, 0.0)) for name, row in zip(ways, found, strict=True)},
+        delays=delays if SUBMITTER in pods else delays | {"submit": relayed},
         open={name: windows_of(times_s, np.isfinite(row)) for name, row in zip(ways, found, strict=True)},
     )
 

@@ -17,7 +17,7 @@ CFS_PERIOD_S = 0.1  # the kubelet's cpuCFSQuotaPeriod: a container may use the C
 # Of a block: private data, block file, its index, state and history (commit in core/ledger/kvledger/kv_ledger.go).
 SYNCHRONOUS_WRITES = 5
 # Of a block: versions read, documents written, savepoint read and written (statecouchdb/statecouchdb.go).
-COUCHDB_ROUND_TRIPS = 4
+COUCHDB_ROUND_TRIPS, COUCHDB_WRITES = 4, 2
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -121,21 +121,22 @@ def pace_at(channel: Channel, time_s: float) -> Pace:
     )
 
 
-def proposal_interval_s(channel: Channel, pace: Pace, organisation: str) -> float:
-    """The least time between two proposals of the channel at an organisation.
+def keeping_up_s(channel: Channel, pace: Pace, organisation: str) -> float:
+    """The least time between two proposals of the channel at an organisation in the long run.
 
-    One whose peers all commit less than the event peer endorses no faster than its best one commits: a peer that is
-    behind reads an older state, and endorsements count only if their results are the same.
+    Its best peer needs its CPUs for the blocks, too. One that commits less than the event peer endorses no faster than
+    that: a peer that is behind reads an older state, and endorsements count only if their results are the same.
     """
-    peers = pace.best[organisation], channel.ledger.event_peer
-    best_s, event_s = (pace.peers[peer].interval_s(channel.full_block) for peer in peers)
-    is_weaker = pace.asked[organisation] > 0 and best_s > event_s
-    return max(pace.endorsing_s[organisation], best_s if is_weaker else 0.0)
+    best, size = pace.peers[pace.best[organisation]], channel.full_block
+    is_weaker = best.interval_s(size) > pace.peers[channel.ledger.event_peer].interval_s(size)
+    return best.interval_s(size) if is_weaker else best.cpu_s + best.endorsing_s
 
 
 def _peer_pace(channel: Channel, work: Work, resources: Resources, endorsing_s: float) -> PeerPace:
-    round_trips = COUCHDB_ROUND_TRIPS * (channel.ledger.state_database == COUCHDB)
-    waiting_s = SYNCHRONOUS_WRITES * resources.write_delay_s + round_trips * resources.database_round_trip_s
+    couchdb_s = (
+        COUCHDB_ROUND_TRIPS * resources.database_round_trip_s + COUCHDB_WRITES * resources.database_write_delay_s
+    )
+    waiting_s = SYNCHRONOUS_WRITES * resources.write_delay_s + (channel.ledger.state_database == COUCHDB) * couchdb_s
     return PeerPace(
         resources=resources,
         validate_s=work.validate_s,

@@ -1,10 +1,7 @@
 """The peers of a channel: how each gets its blocks, and when it has committed them."""
 
 import copy
-from bisect import bisect_right
-from collections.abc import Sequence
 from itertools import permutations
-from typing import Self
 
 import numpy as np
 from numpy.typing import NDArray
@@ -12,41 +9,18 @@ from numpy.typing import NDArray
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import fetched, passed_on, pulled, pulling, streams
 from gxsim.fabric.pace import CFS_PERIOD_S, PeerPace, paces_of
+from gxsim.fabric.periods import periods_of, through_periods
 from gxsim.kernels.uptime import Windows, both, next_up, window_end
 from gxsim.traffic.servers import Servers
 
 
 class Committer:
-    """One peer at work. A block is committed when it has had its turn, and when the peer's CPUs have been enough.
+    """One peer at work. A block is committed when it has had its turn, and when the peer's CPUs have been enough."""
 
-    ``paces`` hold from each of ``times_s`` on, for the blocks that begin then.
-    """
-
-    def __init__(self, up: Windows, times_s: NDArray, paces: Sequence[PeerPace]):
-        changes = [number for number, pace in enumerate(paces) if number == 0 or pace != paces[number - 1]]
-        self.times_s, self.paces = [*times_s[changes].tolist(), np.inf], [paces[number] for number in changes]
+    def __init__(self, up: Windows):
         self.row, self.cpus, self.done_s = Servers(up), Servers(up), -np.inf
 
-    def __deepcopy__(self, _: object) -> Self:
-        twin = copy.copy(self)
-        twin.row, twin.cpus = copy.deepcopy((self.row, self.cpus))
-        return twin
-
-    def commit(self, delivered_s: NDArray, sizes: NDArray) -> NDArray:
-        """(blocks,) when each is committed."""
-        parts = [np.empty(0)]
-        while len(sizes):
-            change = min(bisect_right(self.times_s, max(delivered_s[0], self.done_s)), len(self.paces))
-            pace, until_s, count = self.paces[change - 1], self.times_s[change], len(sizes)
-            if until_s < np.inf and count > 1:
-                count = int(np.searchsorted(delivered_s, until_s))
-                trial_s = copy.deepcopy(self)._at_pace(pace, delivered_s[:count], sizes[:count])
-                count = min(count, int(np.searchsorted(trial_s, until_s)) + 1)
-            parts.append(self._at_pace(pace, delivered_s[:count], sizes[:count]))
-            delivered_s, sizes = delivered_s[count:], sizes[count:]
-        return np.concatenate(parts)
-
-    def _at_pace(self, pace: PeerPace, delivered_s: NDArray, sizes: NDArray) -> NDArray:
+    def work(self, pace: PeerPace, delivered_s: NDArray, sizes: NDArray) -> NDArray:
         """Its endorsements count with the block that they are in, and were made before it came."""
         endorsing_s = sizes * pace.endorsing_s
         computed_s = self.cpus.pass_through(delivered_s, sizes * pace.cpu_s + endorsing_s) - endorsing_s - CFS_PERIOD_S
@@ -67,10 +41,8 @@ class Peers:
         pulls = {peer: both(windows, channel.reach(f"deliver/{peer}")) for peer, windows in leading}
         patience, accepting = channel.ledger.patience, channel.leader_terms.accepting
         self.streams = {peer: streams(pulls[peer], channel.orderers, accepting, patience, rng) for peer in self.up}
-        self.stations = {
-            peer: Committer(windows, paces.times_s, [pace.peers[peer] for pace in paces.paces])
-            for peer, windows in self.up.items()
-        }
+        self.stations = {peer: Committer(windows) for peer, windows in self.up.items()}
+        self.periods = {peer: periods_of(paces.times_s, [one.peers[peer] for one in paces.paces]) for peer in self.up}
         self.latest_s = dict.fromkeys(self.up, -np.inf)  # arrival of each peer's last block
         position = {peer: i for i, peer in enumerate(self.up)}
         self.endorsing = [[position[peer] for peer in peers] for peers in channel.ledger.endorsers.values()]
@@ -88,8 +60,12 @@ class Peers:
         delivered_s = np.array([self._in_order(peer, times_s) for peer, times_s in arrival_s.items()])
         for peer, times_s in zip(self.up, delivered_s, strict=True):
             self.latest_s[peer] = float(times_s[-1]) if len(times_s) else self.latest_s[peer]
-        stations = zip(self.stations.values(), delivered_s, strict=True)
-        return delivered_s, np.array([station.commit(times_s, sizes) for station, times_s in stations])
+        return delivered_s, np.array(
+            [
+                through_periods(station, self.periods[peer], times_s, sizes)
+                for (peer, station), times_s in zip(self.stations.items(), delivered_s, strict=True)
+            ]
+        )
 
     def heard_s(self, sent_s: NDArray, committed_s: NDArray) -> NDArray:
         """(blocks,) when clients hear of each commit: from the event peer, and once that is away from any other."""
@@ -128,7 +104,9 @@ class Peers:
         if all((times_s <= prompt_s + self.gossip_s).all() for times_s in arrival_s.values()):
             return arrival_s
         kept_s = {
-            peer: copy.deepcopy(self.stations[peer]).commit(self._in_order(peer, times_s), sizes)
+            peer: through_periods(
+                copy.deepcopy(self.stations[peer]), self.periods[peer], self._in_order(peer, times_s), sizes
+            )
             for peer, times_s in arrival_s.items()
         }
         for peer in arrival_s:

@@ -54,6 +54,7 @@ class Stages:
         self.now_s = 0.0
         self.submitters = Submitters(channel)
         self.slots, self.has_slots, self.is_full = Slots(channel.most_under_way), channel.most_under_way > 0, False
+        self.retries = Servers(ALWAYS)
         self.endorsers = Endorsers(channel, self.peers.paces, rng)
         streams = PersistentStreams(costs.submitters, channel.leader_terms, ledger.patience)
         self.streams = streams if ledger.broadcast == PERSISTENT else None
@@ -99,10 +100,12 @@ class Stages:
         submitters, timeout_s, ordered_s = self.submitters, self.rules.batch_timeout_s, self.now_s
         while True:
             submitters.prepare(len(self.slots.free_s) + 1, end_s)
-            begin_s = next_up(self.slots.begin_s(submitters.ready.proposed_s), submitters.servers.windows)
+            free_s = next_up(self.slots.begin_s(submitters.ready.proposed_s), submitters.servers.windows)
+            begin_s = self._sent_again_s(copy.deepcopy(self.retries), free_s)
             first_s = begin_s[0] + timeout_s if len(begin_s) and not self._pending else self._timer_s()
             until_s = min(max(first_s, ordered_s), end_s)
             sent = self._send_in_slots(begin_s[: np.searchsorted(begin_s, until_s)])
+            self._sent_again_s(self.retries, free_s[:sent])
             if not len(self.slots.free_s):
                 until_s = min(self._next_cut_s(), end_s)
             ordered_s = max(ordered_s, until_s)
@@ -112,6 +115,14 @@ class Stages:
                 if ordered_s == end_s:
                     return
                 ordered_s = min(ordered_s + timeout_s, end_s)
+
+    def _sent_again_s(self, retries: Servers, free_s: NDArray) -> NDArray:
+        """Submitters have no more commands at hand than the gateway takes, so a backlog leaves at their own rate."""
+        costs = self.channel.ledger.costs
+        each_s = costs.submit_s / costs.submitters
+        if not (each_s and self.channel.gateway_fills):
+            return free_s
+        return np.maximum(free_s, retries.pass_through(free_s, each_s) - each_s * (self.channel.gateway_limit + 1))
 
     @property
     def _pending(self) -> int:
@@ -350,7 +361,7 @@ def _copy_of(stages: Stages) -> Stages:
         stages.waiting,
         stages.travelling,
     )
-    shared = (*rows, stages.channel, stages.rules, peers.ledger, peers.paces, peers.up, peers.streams)
+    shared = (*rows, stages.channel, stages.rules, peers.ledger, peers.paces, peers.up, peers.streams, peers.periods)
     return copy.deepcopy(stages, {id(part): part for part in shared})
 
 

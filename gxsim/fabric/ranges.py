@@ -44,12 +44,14 @@ def cost_range(channel: Channel) -> CostRange:
 
 def _unmeasured(channel: Channel) -> Iterator[str]:
     ledger, pace = channel.ledger, pace_at(channel, 0.0)
-    peers = [pace.peers[peer].resources for peer in needed_peers(channel, pace)]
+    names = needed_peers(channel, pace)
+    peers = [pace.peers[name].resources for name in names]
     fewest = min(peer.cpus for peer in peers)
     if not all(peer.has_known_cpus for peer in peers):
         yield f"peers whose CPUs are unknown ({ASSUMED_CPUS} are assumed)"
     if not LEAST_CPUS <= fewest <= MOST_CPUS:
-        yield f"peers with {cpus_text(fewest)}"
+        is_share = any(pace.peers[name].crowded or pace.peers[name].resources.shares_cpus for name in names)
+        yield f"peers with {'a share of ' if is_share else ''}{cpus_text(fewest)}"
     for major, minor in (peer.version for peer in peers if peer.version and not OLDEST <= peer.version <= NEWEST):
         yield f"Fabric {major}.{minor}"
     if ledger.state_database == COUCHDB:

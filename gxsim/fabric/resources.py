@@ -47,6 +47,8 @@ class Resources:
     database_cpus: float = math.inf
     database_round_trip_s: float = 0.0
     write_delay_s: float = 0.0
+    database_write_delay_s: float = 0.0
+    shares_cpus: bool = False  # they are what other channels leave
     gateway_limit: int = GATEWAY_LIMIT
     shares_gateway: bool = False  # the limit is what other channels leave
     uses_couchdb: bool = False
@@ -103,6 +105,7 @@ def resource_histories(
                     resources,
                     database_cpus=database.at(time_s)[1],
                     database_round_trip_s=_round_trip_s(timeline, parties[name], time_s, delays_s),
+                    database_write_delay_s=_write_delay_s(timeline, database, time_s),
                     database_host=hosts.get(database.place(time_s)[0]),
                 )
             if not histories[name] or resources != histories[name][-1][1]:
@@ -161,12 +164,12 @@ def _resources(timeline: Timeline, peer: _Pods, time_s: float) -> Resources:
     variables, version = _variables(timeline, template, container.name), _version(container.image)
     numbers = {name: int(text) for name, text in variables.items() if re.fullmatch(r"[0-9]{1,9}", text.strip())}
     default_limit = GATEWAY_LIMIT if version is None or version >= GATEWAY_SINCE else 0
-    ends = peer.replicas.node[[life]], peer.replicas.pod[[life]]
+    most = numbers.get("GOMAXPROCS") or threads  # threads that Go runs at a time
     return Resources(
-        cpus=cpus,
-        validators=min(numbers.get("CORE_PEER_VALIDATORPOOLSIZE") or threads, threads),
+        cpus=min(cpus, most),
+        validators=min(numbers.get("CORE_PEER_VALIDATORPOOLSIZE") or threads, threads, most),
         has_known_cpus=bool(node_cpus or container.limits.get("cpu")),
-        write_delay_s=float(write_delays(timeline.degradations, time_s, *ends)[0]),
+        write_delay_s=_write_delay_s(timeline, peer, time_s),
         gateway_limit=numbers.get("CORE_PEER_LIMITS_CONCURRENCY_GATEWAYSERVICE", default_limit),
         uses_couchdb=variables.get("CORE_LEDGER_STATE_STATEDATABASE") == COUCHDB,
         version=version,
@@ -183,6 +186,11 @@ def _version(image: str) -> tuple[int, int] | None:
     """By the tag of Fabric's own image; the tags of others say nothing about Fabric."""
     match = re.search(r"(?:^|/)fabric-peer:(?:[a-z0-9_]+-)?v?([1-9])\.([0-9]+)", image)
     return (int(match[1]), int(match[2])) if match else None
+
+
+def _write_delay_s(timeline: Timeline, pods: _Pods, time_s: float) -> float:
+    node, pod = np.array([pods.place(time_s)]).T
+    return float(write_delays(timeline.degradations, time_s, node, pod)[0])
 
 
 def _round_trip_s(timeline: Timeline, parties: list[_Pods], time_s: float, delays_s: NDArray) -> float:

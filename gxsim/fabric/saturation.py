@@ -85,7 +85,7 @@ def measure(
     }
     committed_s = times_s["committed_s"]
     late = within(committed_s, np.array([[duration_s / 2, duration_s]]))
-    in_time = committed_s[late] - times_s["arrival_s"][late] <= channel.ledger.patience.commit_timeout_s
+    in_time = committed_s[late] - times_s["proposed_s"][late] <= channel.ledger.patience.commit_timeout_s
     committed = _rate_of(committed_s[late], duration_s / 2)
     confirmed = committed * (float(in_time.mean()) if len(in_time) else 1.0)
     failed, stages = committed - confirmed, limits(channel)

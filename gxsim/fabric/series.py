@@ -36,7 +36,8 @@ class LedgerSeries:
     ``curves`` are quantiles of latencies, NaN where there were too few. ``lost`` counts what was acknowledged and died
     with its leader, ``resubmitted`` what was sent more than once, ``duplicates`` what got into a second block, of which
     ``applied_twice`` took effect again, and ``void`` what was in a block but read what had changed. ``refused``
-    found the gateway full, and were sent when it had room.
+    found the gateway full, and were sent when it had room; ``timed_out`` are in a block, and were committed later than
+    their client waited.
     """
 
     channel: Channel
@@ -60,6 +61,7 @@ class LedgerSeries:
     block_intervals: NDArray  # histogram
     lost: int
     refused: int
+    timed_out: int
     resubmitted: int
     duplicates: int
     applied_twice: int
@@ -187,7 +189,9 @@ class _Tally:
             for name, levels in CURVES.items()
         }
         self.lag_s = np.zeros(self.bins)
-        self.sums = dict.fromkeys(("lost", "refused", "resubmitted", "duplicates", "applied_twice", "void"), 0)
+        self.sums = dict.fromkeys(
+            ("lost", "refused", "timed_out", "resubmitted", "duplicates", "applied_twice", "void"), 0
+        )
 
     def counting(self, created_s: Iterable[NDArray]) -> Iterator[NDArray]:
         """The chunks as they come, counted."""
@@ -212,6 +216,8 @@ class _Tally:
             self.last_block_s = float(passage.block_s[-1])
         self.sums["lost"] += passage.lost
         self.sums["refused"] += passage.refused
+        given_up_s = passage.proposed_s + self.channel.ledger.patience.commit_timeout_s
+        self.sums["timed_out"] += int((once & (given_up_s < np.minimum(passage.committed_s, self.horizon_s))).sum())
         self.sums["resubmitted"] += int((passage.attempts > 1).sum())
         self.sums["duplicates"] += int(passage.again.sum())
         self.sums["applied_twice"] += int((passage.again & passage.valid).sum())

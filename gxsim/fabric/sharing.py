@@ -53,6 +53,7 @@ def _left(has: Resources, peer: str, use: Use, in_all: Use) -> Resources:
     return replace(
         has,
         cpus=left(("peer", peer), has.cpus),
+        shares_cpus=left(("peer", peer), has.cpus) < has.cpus,
         database_cpus=left(("database", peer), has.database_cpus),
         host=host(has.host),
         database_host=host(has.database_host),

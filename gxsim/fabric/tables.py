@@ -116,6 +116,7 @@ LEDGER_CLIENTS = TableSchema(
         Column("applied_twice", int, "Commands that took effect twice", "Applied twice"),
         Column("void", int, "Commands in a block without effect, as what they read had changed", "Void"),
         Column("refused", int, "Commands that found the gateway full, and were sent when it had room", "Refused"),
+        Column("timed_out", int, "Commands in a block whose commit came later than commitTimeout", "Timed out"),
     ),
     GIVEN_BY,
 )
@@ -229,6 +230,7 @@ def client_table(series: Sequence[LedgerSeries]) -> Table:
             "applied_twice": one.applied_twice,
             "void": one.void,
             "refused": one.refused,
+            "timed_out": one.timed_out,
         }
         for one in series
     )

@@ -151,7 +151,8 @@ def peers(result: Result) -> Grid:
 def clients(result: Result) -> Grid:
     """Commands that clients lost or sent again; without rows where there are none."""
     table = result.tables.get("ledger_clients")
-    counts = ("lost", "resubmitted", "duplicates", "applied_twice", "void", "refused")
+    names = ("lost", "resubmitted", "duplicates", "applied_twice", "void", "refused", "timed_out")
+    counts = [name for name in names if table and (name == "applied_twice" or any(table.columns[name]))]
     rows = tuple(
         row(
             client["channel"],
@@ -165,7 +166,7 @@ def clients(result: Result) -> Grid:
     columns = (heading(LEDGER_CLIENTS["channel"]), Heading("Stream, resubmission"), *shown)
     note = (
         "An acknowledged command can be lost before it is ordered. Void: what it read had changed before the commit. "
-        "Refused: by a full gateway, and sent when that had room."
+        "Refused: by a full gateway, and sent when that had room. Timed out: committed after commitTimeout."
     )
     return Grid(name="ledger_clients", title="Lost and repeated commands", note=note, columns=columns, rows=rows)
 
