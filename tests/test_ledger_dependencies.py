@@ -149,7 +149,7 @@ def test_without_its_database_a_channel_commits_nothing_and_says_why(tmp_path: P
     result = played(tmp_path, removed("backend-mainnet/StatefulSet/postgres"), planes)
     (series,) = result.ledgers
     assert series.committed[3:].sum() == 0
-    assert series.outbox.max() < 100
+    assert series.outbox[-1] == series.outbox[2] < 300, "its CouchDB is far away, so that the gateway was full"
     note = channels(result).note
     assert "backend-mainnet/postgres-primary, which holds the outbox of mainnet, failed for" in note
     assert "assumes 36 writes/s" in note

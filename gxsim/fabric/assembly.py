@@ -12,7 +12,7 @@ from gxsim.fabric.channel import Channel
 from gxsim.fabric.commands import writing_paths
 from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import leader_terms_of
-from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays
+from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays, sent_to_old_leader
 from gxsim.fabric.resources import resource_histories
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either, windows_of
 from gxsim.model.ledger import COUCHDB, GOLEVELDB, Ledger
@@ -48,6 +48,7 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
         delays=found.delays,
         open=found.open,
         resources=resources,
+        sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
     )
 
 

@@ -1,14 +1,16 @@
 """How many commands a second each stage of a channel can take, in closed form, and what limits it to that."""
 
 import math
+from collections.abc import Callable
 from dataclasses import dataclass, replace
+from typing import Any
 
 import numpy as np
 
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.pace import COUCHDB_ROUND_TRIPS, Pace, pace_at
+from gxsim.fabric.pace import COUCHDB_ROUND_TRIPS, Pace, PeerPace, pace_at
 from gxsim.kernels.intervals import at
 from gxsim.model.ledger import COUCHDB, GATEWAY, GOLEVELDB
 from gxsim.units import human_duration
@@ -17,7 +19,7 @@ from gxsim.units import human_duration
 SUBMITTER, ENDORSEMENT, ORDER, VALIDATION, DATABASE = "submitter", "endorsement", "order", "validation", "database"
 PROJECTOR = "projector"
 SUBMISSION, COMMIT = "submission", "validation and commit"  # stages
-HALVINGS = 40
+LEAST_RATE, MOST_RATE, HALVINGS = 1e-6, 1e9, 40
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,12 +108,7 @@ def longest_open_s(channel: Channel, pace: Pace, rate: float) -> float:
 
 def refusing_rate(channel: Channel, pace: Pace) -> float:
     """The even rate from which the gateway is full just before a commit: of that block and all that came since."""
-    low, high = 1e-6, 1e9
-    for _ in range(HALVINGS):
-        middle = math.sqrt(low * high)
-        has_room = middle * longest_open_s(channel, pace, middle) <= channel.gateway_limit
-        low, high = (middle, high) if has_room else (low, middle)
-    return low
+    return _highest(lambda rate: rate * longest_open_s(channel, pace, rate) <= channel.gateway_limit, MOST_RATE)
 
 
 def needed_peers(channel: Channel, pace: Pace) -> list[str]:
@@ -121,15 +118,34 @@ def needed_peers(channel: Channel, pace: Pace) -> list[str]:
 
 def commit_limit(channel: Channel, pace: Pace) -> Limit:
     """Of the weakest peer that is needed."""
-    size = channel.full_block
-    name = max(needed_peers(channel, pace), key=lambda peer: pace.peers[peer].interval_s(size))
-    kind, cause = peer_cause(channel, pace, name)
-    return Limit(stage=COMMIT, rate=_rate(1, pace.peers[name].interval_s(size)), kind=kind, cause=cause)
+    rates = {name: _committing(channel, pace.peers[name]) for name in needed_peers(channel, pace)}
+    name = min(rates, key=lambda peer: rates[peer][0])
+    kind, cause = _peer_cause(channel, pace, name, rates[name][1])
+    return Limit(stage=COMMIT, rate=rates[name][0], kind=kind, cause=cause)
 
 
-def peer_cause(channel: Channel, pace: Pace, name: str) -> tuple[str, str]:
+def _committing(channel: Channel, peer: PeerPace) -> tuple[float, int]:
+    """The rate that a peer keeps up with, and its blocks then: the batch timeout cuts them before they are full."""
+    size, timeout_s = channel.full_block, channel.ledger.batch_timeout_s
+    rate = _rate(1, peer.interval_s(size))
+    if channel.ledger.waits_for_commit or 1 + rate * timeout_s >= size:
+        return rate, size
+    rate = _highest(lambda rate: rate * peer.in_a_row_s(1 + rate * timeout_s) <= 1 + rate * timeout_s, rate)
+    return rate, int(1 + rate * timeout_s)
+
+
+def _highest(holds: Callable[[float], Any], high: float) -> float:
+    """The highest rate up to *high* for which something *holds* that does so for all lower ones."""
+    low = high if holds(high) else LEAST_RATE
+    for _ in range(HALVINGS * (low < high)):
+        middle = math.sqrt(low * high)
+        low, high = (middle, high) if holds(middle) else (low, middle)
+    return low
+
+
+def _peer_cause(channel: Channel, pace: Pace, name: str, size: int) -> tuple[str, str]:
     """The kind of limit of a peer, and its cause: its CPUs, or the largest part of what it does in a row."""
-    ledger, peer, size = channel.ledger, pace.peers[name], channel.full_block
+    ledger, peer = channel.ledger, pace.peers[name]
     has = peer.resources
     if peer.cpu_s + peer.endorsing_s >= peer.interval_s(size):
         cpus = cpus_text(has.cpus) + (" beside other channels" if has.shares_cpus else "")

@@ -21,7 +21,7 @@ CAUSE = Column("cause", str, "The figures behind that", "Cause")
 
 LEDGER_CAPACITY = TableSchema(
     "ledger_capacity",
-    "Transactions per second that each stage of the channel can sustain with full blocks, by its costs alone",
+    "Transactions per second that each stage of the channel can sustain, by its costs alone",
     (
         CHANNEL,
         Column("stage", str, "Stage of the pipeline, such as endorsement", "Stage"),
@@ -60,7 +60,7 @@ LEDGER_LIMIT = TableSchema(
 
 
 def stage_capacities(channel: Channel) -> Table:
-    """What each stage can do at most, per second with full blocks, least first."""
+    """What each stage can do at most, per second, least first."""
     channel = without_faults(channel)
     costs = cost_range(channel)
     low, high = ({limit.stage: limit.rate for limit in limits(end)} for end in (costs.slowest, costs.fastest))

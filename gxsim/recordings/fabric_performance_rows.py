@@ -130,14 +130,14 @@ class Setup:
 SETUP = Setup(
     open_share=0.644,
     query_open_share=0.47,
-    generator_s=0.0036,
-    generator_s_per_byte=3.95e-07,
-    javascript_s=0.00215,
-    javascript_s_per_key=0.00351,
-    javascript_s_per_byte=1.31e-06,
+    generator_s=0.00368,
+    generator_s_per_byte=3.94e-07,
+    javascript_s=0.00216,
+    javascript_s_per_key=0.00349,
+    javascript_s_per_byte=1.32e-06,
     javascript_1_s_per_byte=4.34e-07,
-    uncached_s=0.00109,
-    unbulked_s_per_key=0.00959,
+    uncached_s=0.00105,
+    unbulked_s_per_key=0.00948,
 )
 
 
