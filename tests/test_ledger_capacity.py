@@ -75,7 +75,7 @@ BOUND = [
     ),
     (COMMIT, "database", channel(state_database="CouchDB", keys_written=20, max_message_count=50)),
     (COMMIT, "database", channel(Resources(write_delay_s=0.05), max_message_count=50)),
-    (COMMIT, "database", channel(costs={"block_s": 0.45, "commit_s": 0.005})),  # blocks that the timeout cuts
+    (COMMIT, "validation", channel(costs={"block_s": 0.45, "commit_s": 0.005})),  # blocks that the timeout cuts
     ("projection", "projector", channel(costs={"project_s": 0.01})),
 ]
 

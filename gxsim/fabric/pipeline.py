@@ -76,7 +76,7 @@ class Stages:
     def advance(self, until_s: float) -> Passage | None:
         """Go on to *until_s*, and return what got into blocks; None if too many were under way: this is void then."""
         self.lost, self.held_up, self.left_outbox_s = 0, 0, [np.empty(0)]
-        self.submitters.forget_committed(self.now_s)
+        self.submitters.begin_span(self.now_s)
         if self.is_full:
             parts = list(self._block_by_block(until_s))
             self.is_full = bool(self.held_up or len(self.submitters.ready))

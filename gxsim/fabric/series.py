@@ -116,10 +116,9 @@ class _Curve:
         """Settle the bins before *upto*."""
         edges = np.searchsorted(self.times_s, np.arange(upto + 1) * self.bin_s)
         for number in np.flatnonzero(np.diff(edges)).tolist():
-            mine = self.values[edges[number] : edges[number + 1]]
-            for row, probability in enumerate(self.probabilities):
-                if len(mine) * (1 - probability) >= ENOUGH:
-                    self.points[row, number] = np.quantile(mine, probability)
+            values = self.values[edges[number] : edges[number + 1]]
+            has_enough = len(values) * (1 - np.array(self.probabilities)) >= ENOUGH
+            self.points[has_enough, number] = np.quantile(values, self.probabilities)[has_enough]
         self.times_s, self.values = self.times_s[edges[-1] :], self.values[edges[-1] :]
 
 

@@ -22,13 +22,17 @@ class Submitters:
         self.channel = channel
         self.outbox_s = np.empty(0)  # when each is created, also in the future
         self.again = self.queued = self.ready = Waiting.fresh(np.empty(0))
+        self.came_back = False
         self.looks = 0  # at the outbox so far
         self.servers = Servers(channel.submitting, channel.ledger.costs.submitters)
 
     @property
     def calm(self) -> bool:
-        """Whether no command is about to be submitted again."""
-        return not (len(self.again) or self.queued.attempts.any() or self.ready.attempts.any())
+        """Whether no command came back in this span, and none is about to be submitted whose commit may yet come."""
+        return not self.came_back and not self._may_be_committed()
+
+    def _may_be_committed(self) -> bool:
+        return any((rows.original_s < np.inf).any() for rows in (self.again, self.queued, self.ready))
 
     def write(self, created_s: NDArray) -> None:
         """Put further commands, sorted, into the outbox."""
@@ -36,12 +40,14 @@ class Submitters:
 
     def put_back(self, rows: Waiting) -> None:
         """Put commands back into the outbox, for the moment at which their client stops waiting for the commit."""
+        self.came_back |= len(rows) > 0
         ready_s = rows.answered_s + self.channel.ledger.patience.commit_timeout_s
         self.again = replace(rows, arrival_s=ready_s).pick(np.argsort(ready_s, kind="stable")).merged(self.again)
 
-    def forget_committed(self, now_s: float) -> None:
+    def begin_span(self, now_s: float) -> None:
         """Drop what was to be submitted again, and whose client has heard of its commit after all."""
-        if not self.calm:
+        self.came_back = False
+        if self._may_be_committed():
             self.again = self.again.pick(self.again.original_s > now_s)
             self.queued = self.queued.pick(self.queued.original_s > now_s)
 

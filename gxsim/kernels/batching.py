@@ -1,7 +1,9 @@
 """Batches: an outbox that is polled, and blocks that an orderer cuts."""
 
 from bisect import bisect_right
+from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -74,7 +76,9 @@ def cut_blocks(
     pending and starts the next batch under the old timer; at the most blocks in flight no message is taken.
     """
     memory = cutter or Cutter()
-    arrivals, sums = arrival_s.tolist(), np.concatenate([[0], np.cumsum(sizes_bytes)]).tolist()
+    # Views give single numbers as fast as lists do, and cost nothing for the many that are never asked for.
+    arrivals: Any = arrival_s.astype(float).data
+    sums: Any = np.concatenate([[0], np.cumsum(sizes_bytes)]).data
     timer, pending, floor = memory.timer_s, memory.pending, memory.taking_from_s
     free, inflight = memory.log_free_s, list(memory.inflight_s)
     rows: list[tuple[int, int, float, float, float]] = []
@@ -109,7 +113,13 @@ def cut_blocks(
 
 
 def _next_cut(
-    arrivals: list[float], sums: list[float], first: int, rules: Cutting, timer: float, pending: bool, floor: float
+    arrivals: Sequence[float],
+    sums: Sequence[float],
+    first: int,
+    rules: Cutting,
+    timer: float,
+    pending: bool,
+    floor: float,
 ) -> tuple[int, float, float, bool]:
     """End and instant of the block that starts at *first*; the timer and whether a message is pending after it."""
     taken = arrivals[first] if pending else max(arrivals[first], floor)
