@@ -310,3 +310,9 @@ def test_what_a_full_gateway_held_back_leaves_no_faster_than_the_submitters_work
     one = replace(one, chaincode=np.array([[-np.inf, 10.0], [110.0, np.inf]]))
     (committed_s,) = columns(one, np.arange(0.0, 200.0, 0.01), 200, "committed_s")
     assert ((committed_s > 120) & (committed_s < 170)).sum() == pytest.approx(50 * 200, rel=0.05)
+
+
+def test_what_distant_orderers_carry_is_a_range_too() -> None:
+    (row,) = limit_table(replace(FAR, ledger=replace(FAR.ledger, max_message_count=5)), 1.0).rows()
+    assert row["limit"] == "order"
+    assert (row["low_per_s"], row["high_per_s"]) == pytest.approx((25 / 0.152, 25 / 0.0687), rel=0.01)

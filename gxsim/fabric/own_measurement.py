@@ -31,6 +31,7 @@ CLIENT_S = 0.3  # chosen: what a busy worker and the chaincode may add to a late
 BEHIND = 0.02  # chosen: of the time of sending; a round that ends later by less has kept up
 MANY_FAILED = 0.05  # chosen: of the transactions of a round
 NEAR = 1.05  # chosen: rates within this factor are the same one
+LEAST_SIZE = 10  # chosen: a smaller number in the name of a round counts rounds
 LEAST_SCALE, MOST_SCALE = 0.01, 10_000.0  # chosen; the bound of costs.scale
 # The stages beside validation and commit that Caliper's transactions pass; outbox, submitter and projector they do not.
 PASSED = (GATEWAY, "endorsement", "ordering", "consensus")
@@ -249,12 +250,16 @@ def _best(file: str, readings: Sequence[Reading], *, is_chosen: bool) -> tuple[R
 
 
 def _work(one: Round) -> object:
-    """What rounds have in common that differ only in their load: module and arguments, else the name without a rate."""
+    """What rounds have in common that differ only in their load: module and arguments, else sizes in their names."""
     if any(one.config.workloads):
         return one.config.workloads, one.config.arguments
-    return re.sub(
-        r"\d{1,9}", lambda n: "" if math.isclose(int(n[0]), one.send_rate or 0, rel_tol=0.2) else n[0], one.name
-    )
+    numbers = re.finditer(r"(\d{1,9})[ _-]?([kmg]i?b?\b|b\b|bytes?|keys?|assets?)?", one.name, re.IGNORECASE)
+    return [
+        number[0]
+        for number in numbers
+        if number[2]
+        or not (int(number[1]) < LEAST_SIZE or math.isclose(int(number[1]), one.send_rate or 0, rel_tol=0.2))
+    ]
 
 
 # ---- what one round shows -------------------------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 """How far the costs of a channel's peers may be from the published ones, and why: the range of its capacity."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -16,6 +16,7 @@ LEAST_CPUS, MOST_CPUS = 6, 40  # the smallest machine has 8, of which a node may
 OLDEST, NEWEST, NEWEST_WITH_COUCHDB = (1, 1), (2, 5), (2, 1)
 MOST_BYTES, MOST_KEYS, MOST_ENDORSEMENTS = 410_000, 50, 3
 NEAR_S = 0.01  # chosen: all were made in one room; a round trip of so much is between sites
+DISTANT, DISTANCE_SPREAD = "distant orderers", 1.5  # chosen: the factor by which their round trips may be off
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,20 +38,33 @@ def cost_range(channel: Channel) -> CostRange:
     unmeasured = () if stated else tuple(dict.fromkeys(_unmeasured(channel)))
     spread = channel.fitted.far_spread if unmeasured else channel.fitted.near_spread
     low, high = stated or (1 / spread, spread)
+    further = DISTANCE_SPREAD if DISTANT in unmeasured else 1.0
     return CostRange(
-        slowest=scaled(channel, high), fastest=scaled(channel, low), unmeasured=unmeasured, is_own=stated is not None
+        slowest=_with_consensus(scaled(channel, high), further),
+        fastest=_with_consensus(scaled(channel, low), 1 / further),
+        unmeasured=unmeasured,
+        is_own=stated is not None,
     )
+
+
+def _with_consensus(channel: Channel, factor: float) -> Channel:
+    """With orderers that take *factor* times as long to agree on a block."""
+    return replace(channel, leader_terms=replace(channel.leader_terms, commit_s=channel.leader_terms.commit_s * factor))
 
 
 def _unmeasured(channel: Channel) -> Iterator[str]:
     ledger, pace = channel.ledger, pace_at(channel, 0.0)
     names = needed_peers(channel, pace)
-    peers = [pace.peers[name].resources for name in names]
-    fewest = min(peer.cpus for peer in peers)
+    peers = [channel.resources_of(name) for name in names]
+    crowded = [pace.peers[name] for name in names if pace.peers[name].crowded]
+    shares = [
+        peer.resources.cpus for peer in crowded if peer.crowded == peer.resources.host != peer.resources.database_host
+    ]
+    fewest = min(*shares, *(peer.cpus for peer in peers), np.inf)
     if not all(peer.has_known_cpus for peer in peers):
         yield f"peers whose CPUs are unknown ({ASSUMED_CPUS} are assumed)"
     if not LEAST_CPUS <= fewest <= MOST_CPUS:
-        is_share = any(pace.peers[name].crowded or pace.peers[name].resources.shares_cpus for name in names)
+        is_share = fewest in shares or any(peer.shares_cpus for peer in peers)
         yield f"peers with {'a share of ' if is_share else ''}{cpus_text(fewest)}"
     for major, minor in (peer.version for peer in peers if peer.version and not OLDEST <= peer.version <= NEWEST):
         yield f"Fabric {major}.{minor}"
@@ -63,7 +77,7 @@ def _unmeasured(channel: Channel) -> Iterator[str]:
             yield "a distant CouchDB"
     ways_s = [float(channel.delay_s(way, np.zeros(1))[0]) for way in ("submit", f"deliver/{ledger.event_peer}")]
     if max(channel.leader_terms.commit_s.max(initial=0.0), 2 * max(ways_s)) > NEAR_S:
-        yield "distant orderers"
+        yield DISTANT
     if ledger.costs.transaction_bytes > MOST_BYTES or ledger.keys_written > MOST_KEYS:
         yield "transactions so large"
     if ledger.endorsements > MOST_ENDORSEMENTS:

@@ -91,6 +91,8 @@ def measure(
     failed, stages = committed - confirmed, limits(channel)
     least, (stage, growth) = stages[0], _most_growing(times_s, duration_s)
     sent = min(rate, *(limit.rate for limit in stages if limit.kind == SUBMITTER))
+    if failed:  # the wait grows, so that what is not committed yet will be too late as well
+        failed = max(sent - confirmed, failed)
     if sent > least.rate and any(part.refused for part in parts):
         confirmed = min(confirmed * least.rate / sent, sent)
         failed, stage = sent - confirmed, least.stage

@@ -139,7 +139,7 @@ def peers(result: Result) -> Grid:
             Cell(f"{peer['behind']:,}", "warn" if peer["behind_from_s"] is not None else ""),
             "–" if peer["behind_from_s"] is None else time_of_day(peer["behind_from_s"], start_s),
             "–" if peer["behind_from_s"] is None else time_of_day(peer["level_s"], start_s),
-            "–" if peer["catch_up_per_s"] is None else f"{peer['catch_up_per_s']:.2g} blocks/s",
+            "–" if peer["catch_up_per_s"] is None else f"{per_s(peer['catch_up_per_s'])} blocks/s",
         )
         for peer in (table.rows() if table else ())
     )

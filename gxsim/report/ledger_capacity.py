@@ -83,12 +83,13 @@ def _why_a_range(limit: Row) -> str:
         return "The range is what your own measurement leaves open (costs.scale)."
     if limit["own_range"]:
         return "The peers' costs are those of your own measurement (costs.scale)."
+    subject = "The range" if " to " in _range(limit) else "The range of the peers"
     fit = "gxsim ledger --fit REPORT takes your own"
     if not limit["unmeasured"]:
-        return f"The range is as wide as published measurements of such peers differ; {fit}."
+        return f"{subject} is as wide as published measurements of such peers differ; {fit}."
     *first, last = limit["unmeasured"].split("; ")
     conditions = f"{', '.join(first)} or {last}" if first else last
-    return f"The range is wide, as no published measurement has {conditions}; {fit}."
+    return f"{subject} is wide, as no published measurement has {conditions}; {fit}."
 
 
 def stages(tables: Mapping[str, Table]) -> Grid:
