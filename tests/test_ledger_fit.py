@@ -362,3 +362,11 @@ def test_submitters_that_carry_less_and_a_contradiction_are_named(tmp_path: Path
 def test_a_round_without_a_report_is_refused() -> None:
     with pytest.raises(ScenarioError, match=r"^--round: .* add --fit REPORT$"):
         answer("gx/node-loss", "--round", "open")
+
+
+@pytest.mark.parametrize(
+    ("names", "rate"),
+    [(("create-normal", "create-overload"), 600), (("create", "create-2"), 600), (("create-100", "create-8kb"), 350)],
+)
+def test_a_collapse_does_not_undo_a_rate_that_the_same_work_sustained(names: tuple[str, str], rate: float) -> None:
+    assert fit(measured(600, name=names[0]), measured(350, 1000, name=names[1])).used.round.rate == rate

@@ -39,12 +39,17 @@ class Organisation:
         self.blocks, self.block_periods = _Queue(self.asked), periods_of(self.times_s, blocks_s)
         self.rest_s = np.maximum(channel.endorsement_s - np.array(turns_s), 0.0)
         self.ahead_s = BLOCKS_AHEAD * channel.full_block * np.array(blocks_s)
+        event_s = [pace.peers[channel.ledger.event_peer].interval_s(channel.full_block) for pace in paces.paces]
+        is_bounded = 0 < channel.most_under_way <= BLOCKS_AHEAD * channel.full_block
+        self.keeps_up = is_bounded and bool(np.less_equal(blocks_s, event_s).all())  # the event peer holds all back
 
     def answered_s(self, arrival_s: NDArray) -> NDArray:
         """(proposals,) of those that arrive in order; what it is not asked for is answered once it is asked again."""
         change = np.searchsorted(self.times_s, arrival_s, side="right") - 1
         amounts = self.is_asked[change].astype(float)
         turn_s = through_periods(self.turns, self.turn_periods, arrival_s, amounts) + self.rest_s[change]
+        if self.keeps_up:
+            return turn_s
         kept_up_s = through_periods(self.blocks, self.block_periods, arrival_s, amounts)
         return np.maximum(turn_s, kept_up_s - self.ahead_s[np.searchsorted(self.times_s, kept_up_s, side="right") - 1])
 

@@ -17,7 +17,7 @@ DURATION_S = 240.0  # of a try; long against batches, polls and gossip
 GROWING = 0.02  # of the time that passes: a queue whose wait grows faster does not keep up
 LOADS = (0.25, 0.5, 0.75, 0.95, 1.1, 1.5)  # shares of the capacity
 BLOCKS = 40  # a try has at least so many, and as many looks at the outbox
-ROUNDS = 60  # a try ends earlier once each slot for a command under way can have been used so often
+ROUNDS = 30  # a try ends earlier once each slot for a command under way can have been used so often
 
 LEDGER_SATURATION = TableSchema(
     "ledger_saturation",
