@@ -155,3 +155,20 @@ def test_a_slow_disk_of_its_couchdb_holds_a_peer_up(tmp_path: Path) -> None:
     (series,) = answer(tmp_path, {}, ledger, faults=faults).result.ledgers
     assert series.committed[3] == pytest.approx(60 / 4 * 10, abs=10)
     assert series.timed_out > 0
+
+
+def test_a_couchdb_is_found_by_the_address_in_the_peers_variables_or_called_unknown(tmp_path: Path) -> None:
+    def row(address: str) -> dict:
+        variables = {"STATEDATABASE": "CouchDB", "COUCHDBCONFIG_COUCHDBADDRESS": address}
+        peer = {"env": [{"name": f"CORE_LEDGER_STATE_{name}", "value": value} for name, value in variables.items()]}
+        return next(iter(answer(tmp_path, peer, couchdb=limit("250m")).tables["ledger_limit"].rows()))
+
+    assert row("couchdb:7051")["cause"].endswith("which has 0.25 CPU")
+    assert "a CouchDB that is not in the input" in row("db.example.com:5984")["unmeasured"]
+
+
+def test_a_peer_has_the_cpus_of_its_new_pod_after_a_rolling_update(tmp_path: Path) -> None:
+    (tmp_path / "new.yaml").write_text(yaml.safe_dump(application("peer", "a", **limit("500m"))[0]))
+    fault = {"kind": "Operation", "action": "apply", "at": "1m", "parameters": {"file": "new.yaml"}}
+    one = channel(tmp_path, limit("4"), faults=(fault,))
+    assert [one.resources_of("default/peer", time_s).cpus for time_s in (30.0, 300.0)] == [4.0, 0.5]

@@ -474,7 +474,7 @@ def _contradiction(peers: _Peers, limit: Limit, rate: float, scale: float) -> Co
         remedy = f"state costs.order: {_rounded_down(1000 / rate, 2):g}ms or less"
         return Contradiction(field="costs.order", limit=limit, remedy=remedy)
     if limit.stage == "consensus":
-        remedy = "state the maxMessageCount, preferredMaxBytes, maxInflightBlocks and costs.write of your orderers"
+        remedy = "state the maxMessageCount, preferredMax, maxInflightBlocks and costs.write of your orderers"
         return Contradiction(field="the orderers' blocks", limit=limit, remedy=remedy)
     servers = math.ceil((peers.channel(scale).ledger.costs.endorse_servers or 1) * rate / limit.rate)
     remedy = f"state costs.endorseServers: {servers} or more, or a shorter costs.endorse"

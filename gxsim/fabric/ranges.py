@@ -71,6 +71,8 @@ def _unmeasured(channel: Channel) -> Iterator[str]:
     if ledger.state_database == COUCHDB:
         if (version := max(peer.version or NEWEST for peer in peers)) > NEWEST_WITH_COUCHDB:
             yield f"CouchDB on Fabric {version[0]}.{version[1]}"
+        if not all(peer.has_known_database for peer in peers):
+            yield "a CouchDB that is not in the input (taken to be near and without a CPU limit, see stateDatabases)"
         if (cpus := min(peer.database_cpus for peer in peers)) < channel.fitted.couchdb_cpus:
             yield f"a CouchDB with {cpus_text(cpus)}"
         if max(peer.database_round_trip_s for peer in peers) > NEAR_S:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.dependencies.references import References
 from gxsim.dependencies.settings import SettingsReader, objects_in
 from gxsim.kernels.intervals import at
 from gxsim.model.ledger import COUCHDB, Ledger
@@ -23,6 +24,7 @@ from gxsim.traffic.processors import Cores, CpuDemand, cpu_demand, replica_cores
 ASSUMED_CPUS = 8  # of a peer without a limit on a node of unknown size; as the machines of most measurements
 GATEWAY_LIMIT = 500  # peer.limits.concurrency.gatewayService in sampleconfig/core.yaml, since Fabric 2.4
 GATEWAY_SINCE = (2, 4)
+COUCHDB_ADDRESS = "CORE_LEDGER_STATE_COUCHDBCONFIG_COUCHDBADDRESS"
 PEER_IMAGE, COUCHDB_IMAGE = r"(.*-)?peer", r"(.*-)?couchdb[0-9]*"  # names, as of hyperledger/fabric-peer
 
 
@@ -44,6 +46,7 @@ class Resources:
     cpus: float = ASSUMED_CPUS
     validators: int = ASSUMED_CPUS
     has_known_cpus: bool = True
+    has_known_database: bool = True
     database_cpus: float = math.inf
     database_round_trip_s: float = 0.0
     write_delay_s: float = 0.0
@@ -94,12 +97,14 @@ def resource_histories(
     parties = {name: pods for name in ledger.peers if (pods := _peer_and_database(model, timeline, ledger, name))}
     everyone = [pods for pair in parties.values() for pods in pair]
     times_s = {time_s for pods in everyone for cores in pods.cores for time_s, _ in cores}
+    times_s |= {end_s for pods in everyone for end_s in pods.replicas.end_s.tolist()}  # the next pod takes over
     times_s |= {0.0, *change_times(timeline.degradations).tolist()}
     demand, histories = cpu_demand(model, timeline.state), {name: list[tuple[float, Resources]]() for name in parties}
     for time_s in sorted(filter(math.isfinite, times_s)):
         hosts = _hosts(demand, timeline, everyone, time_s)
         for name, (peer, *databases) in parties.items():
             resources = replace(_resources(timeline, peer, time_s), host=hosts.get(peer.place(time_s)[0]))
+            resources = replace(resources, has_known_database=bool(databases))
             for database in databases:
                 resources = replace(
                     resources,
@@ -114,13 +119,16 @@ def resource_histories(
 
 
 def _peer_and_database(model: Model, timeline: Timeline, ledger: Ledger, name: str) -> list[_Pods]:
-    """A peer, and its CouchDB if that is known: the one that the model names, else a container of the peer's pod."""
+    """A peer, and its CouchDB if that is known: the one that the model or the peer names, or one in its pod."""
     peer = _pods(model, timeline, name, PEER_IMAGE)
     if peer is None:
         return []
     state = timeline.state
-    has_own = _of_image(state.templates[state.pod_template[peer.replicas.pod[0]]], COUCHDB_IMAGE) is not None
-    database = _pods(model, timeline, ledger.state_databases.get(name, name if has_own else ""), COUCHDB_IMAGE)
+    template = state.templates[state.pod_template[peer.replicas.pod[0]]]
+    references = References(state.cluster.services, state.cluster.configurations).of(template)
+    named = [f"{one.namespace}/{one.name}" for one in references if one.setting == COUCHDB_ADDRESS]
+    own = [name] if _of_image(template, COUCHDB_IMAGE) else []
+    database = _pods(model, timeline, ledger.state_databases.get(name) or [*own, *named, ""][0], COUCHDB_IMAGE)
     return [peer] if database is None else [peer, database]
 
 

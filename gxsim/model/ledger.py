@@ -168,7 +168,7 @@ class Ledger:
     )
     state_databases: Mapping[str, str] = spec(
         doc="Service of each peer's CouchDB, by the peer's; while none answers, or its disk is full, the peer can "
-        "neither endorse nor commit",
+        "neither endorse nor commit. Its CPUs, disk and distance count too, also of one that the peer's variables name",
         factory=dict,
         names="Service",
     )

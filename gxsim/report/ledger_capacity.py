@@ -75,7 +75,7 @@ def _at_its_rate(limit: Row, rate: float) -> Iterator[str]:
         yield f"{sent} {'are likely' if rate >= limit['per_s'] else 'may be'} too many."
     elif None not in latencies_s:
         lasts = " to ".join(dict.fromkeys(map(duration, latencies_s)))
-        yield f"{sent} take {lasts} on average from submission to commit."
+        yield f"{sent} take {lasts} on average from submission to commit, while nothing fails."
 
 
 def _why_a_range(limit: Row) -> str:
