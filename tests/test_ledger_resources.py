@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import numpy as np
 import pytest
 import yaml
 
@@ -172,3 +173,24 @@ def test_a_peer_has_the_cpus_of_its_new_pod_after_a_rolling_update(tmp_path: Pat
     fault = {"kind": "Operation", "action": "apply", "at": "1m", "parameters": {"file": "new.yaml"}}
     one = channel(tmp_path, limit("4"), faults=(fault,))
     assert [one.resources_of("default/peer", time_s).cpus for time_s in (30.0, 300.0)] == [4.0, 0.5]
+
+
+def test_a_delay_at_the_pods_of_the_orderers_is_on_the_way_to_them_and_back(tmp_path: Path) -> None:
+    fault = {
+        "kind": "NetworkChaos",
+        "action": "delay",
+        "at": "1m",
+        "duration": "5m",
+        "parameters": {"latency": "200ms"},
+    }
+    fault |= {"selector": {"labelSelectors": {"app": "orderer"}}, "direction": "both"}
+    one, at_s = channel(tmp_path, {}, faults=(fault,)), np.array([30.0, 120.0])
+    for way in ("submit", "deliver/default/peer"):
+        assert np.diff(one.delay_s(way, at_s)) == pytest.approx(0.2)
+
+
+def test_a_bandwidth_is_listed_as_not_modelled(tmp_path: Path) -> None:
+    fault = {"kind": "NetworkChaos", "action": "bandwidth", "at": "1m", "duration": "5m", "name": "narrow"}
+    fault |= {"selector": {"nodes": ["a"]}, "parameters": {"rate": "1mbps"}}
+    notes = answer(tmp_path, {}, faults=(fault,)).beginning.notes
+    assert [note.category for note in notes if "narrow" in note.subject] == ["not modelled"]

@@ -11,7 +11,7 @@ from gxsim.fabric.channel import Steps
 from gxsim.kernels.intervals import at
 from gxsim.kernels.uptime import Windows, windows_of
 from gxsim.model.ledger import Ledger
-from gxsim.state.degradation import OUTSIDE, change_times
+from gxsim.state.degradation import change_times
 from gxsim.state.links import links_at
 from gxsim.timeline import Timeline
 
@@ -65,15 +65,15 @@ def network_delays(
 
 
 def _orderers(history: LeaderHistory, time_s: float) -> dict[str, tuple[NDArray, NDArray]]:
-    """Nodes of the orderers that are up, and of the one that leads."""
+    """Nodes and pods of the orderers that are up, and of the one that leads."""
     members = history.members
     change = max(int(np.searchsorted(members.times_s, time_s, side="right")) - 1, 0)
     up = members.up[change] & (members.node[change] >= 0)
     nodes = members.node[change][up]
-    found = {ORDERERS: (nodes, np.full(len(nodes), OUTSIDE))} if len(nodes) else {}
+    found = {ORDERERS: (nodes, members.pod[change][up])} if len(nodes) else {}
     leader = int(at(history.times_s, history.leader, time_s, blank=-1))
     if leader >= 0 and members.node[change][leader] >= 0:
-        found[LEADER] = (members.node[change][[leader]], np.array([OUTSIDE]))
+        found[LEADER] = (members.node[change][[leader]], members.pod[change][[leader]])
     return found
 
 

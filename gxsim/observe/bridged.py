@@ -10,6 +10,7 @@ from gxsim.dependencies.graph import PATH
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
 from gxsim.kernels.uptime import worked
+from gxsim.observe.health import RETRY, WAIT
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.traffic.routes import Plan, Route
 from gxsim.traffic.tally import ANSWERED
@@ -17,7 +18,6 @@ from gxsim.traffic.tally import ANSWERED
 if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
 
-RETRY, WAIT = "retry", "wait"
 NEARLY_ALL = 0.9  # chosen: at the ends of an outage some requests are answered in any case
 BRIDGED = TableSchema(
     "bridged",

@@ -11,6 +11,7 @@ from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES, is_selector
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.units import human_duration, listed
 
+RETRY, WAIT = "retry", "wait"  # what may answer the requests of a path that fails
 LEADS_TO = " > "
 CAUSE = (
     Column("why", str, "Why, in a sentence", "Why"),

@@ -7,8 +7,7 @@ from gxsim.dependencies.first_causes import ONE_SIDE
 from gxsim.dependencies.graph import CHANNEL, DNS, GROUP, LINK, PATH, SERVICE, SLOW_DISK
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.model.model import Model
-from gxsim.observe.bridged import RETRY, WAIT
-from gxsim.observe.health import FAILING, chain_of
+from gxsim.observe.health import FAILING, RETRY, WAIT, chain_of
 from gxsim.observe.ranges import MAY_FAIL_FOR
 from gxsim.observe.table import Table
 from gxsim.report.grid import Cell, Grid, heading, headings, row

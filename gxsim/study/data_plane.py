@@ -27,12 +27,14 @@ from gxsim.fabric.tables import (
     peer_table,
 )
 from gxsim.loader.case import Case
+from gxsim.model.notes import NOT_MODELLED, Note
 from gxsim.observe.bridged import bridged_tables
 from gxsim.observe.connections import connection_table
 from gxsim.observe.consensus import leader_table, write_gaps
 from gxsim.observe.table import Table
 from gxsim.observe.traffic import tables_of
 from gxsim.rng import Streams
+from gxsim.state.degradation import BANDWIDTH, LOSS
 from gxsim.study.quorum import answers
 from gxsim.timeline import Timeline
 from gxsim.traffic.delays import node_delays
@@ -64,6 +66,7 @@ class Played:
     tables: tuple[Table, ...]
     ledgers: tuple[LedgerSeries, ...] = ()
     assumptions: tuple[str, ...] = ()
+    notes: tuple[Note, ...] = ()
 
 
 def play(case: Case, health: Health, streams: Streams) -> Played:
@@ -82,7 +85,18 @@ def play(case: Case, health: Health, streams: Streams) -> Played:
     if "ledger" in case.scenario.data_plane:
         ledgers, channel_tables = ledger_tables(case, health, histories, streams, writes_s)
         tables, assumptions = [*tables, *channel_tables], (*assumptions, *LEDGER_ASSUMPTIONS)
-    return Played(tables=tuple(tables), ledgers=ledgers, assumptions=assumptions)
+    notes = _unplayed_faults(timeline) if ledgers else ()
+    return Played(tables=tuple(tables), ledgers=ledgers, assumptions=assumptions, notes=notes)
+
+
+def _unplayed_faults(timeline: Timeline) -> tuple[Note, ...]:
+    """The faults of links that the proposals and blocks of a channel do not feel."""
+    names = [one.fault for one in timeline.degradations if one.action in (BANDWIDTH, LOSS) and not one.severs]
+    reason = "lost packets and a bandwidth slow no proposal or block of a channel"
+    return tuple(
+        Note(category=NOT_MODELLED, subject=f"Fault {name} in the ledger", reason=reason, first=True)
+        for name in dict.fromkeys(names)
+    )
 
 
 def consensus_tables(case: Case, timeline: Timeline, streams: Streams) -> tuple[list[LeaderHistory], list[Table]]:
