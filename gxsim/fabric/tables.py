@@ -62,7 +62,7 @@ LEDGER = TableSchema(
 LEDGER_PAUSES = TableSchema(
     "ledger_pauses",
     "Each time in which the event peer of a channel committed nothing for longer than usual: than poll, submission, "
-    f"endorsement, batch timeout and the commit of a full block take, plus {MARGIN_S:g} s",
+    f"endorsement, batch timeout and the commit of a full block take with their network delays, plus {MARGIN_S:g} s",
     (
         CHANNEL,
         Column("state", str, "stalled: commands waited; idle: none came for 1m, or for longer than chance explains"),
