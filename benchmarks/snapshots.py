@@ -1,0 +1,341 @@
+"""The cluster of a manifest file as ``kubectl get … -A -o json`` shows it once it runs.
+
+python benchmarks/snapshots.py cluster.yaml snapshot.json
+
+It knows Nodes, Deployments, StatefulSets, DaemonSets and what belongs to them. Pods are placed by a rule of its own, so
+that the file does not change with the scheduler that is measured. The fields that a server adds are those of
+tests/truth/snapshot/healthy.json.gz.
+"""
+
+import hashlib
+import heapq
+import json
+import sys
+import uuid
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from ipaddress import IPv4Address
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from gxsim.api.context import AdmissionContext
+from gxsim.api.defaulting import default, default_fields
+from gxsim.controllers.names import HASH_LABEL, REVISION_LABEL, suffix
+from gxsim.loader.documents import read
+from gxsim.units import cpu_milli, whole
+
+Object = dict[str, Any]
+CREATED, STARTED, TAKEN = "2026-01-01T08:00:00Z", "2026-01-01T08:00:05Z", "2026-01-01T12:00:00Z"
+ZONE, VERSION = "topology.kubernetes.io/zone", "v1.33.1"
+NODE_NETWORK, POD_NETWORK, SERVICE_NETWORK = map(IPv4Address, ("172.16.0.1", "10.0.0.0", "100.64.0.1"))
+POD_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
+NODE_CONDITIONS = {"MemoryPressure": "False", "DiskPressure": "False", "PIDPressure": "False", "Ready": "True"}
+TOKEN_MOUNT = {"mountPath": "/var/run/secrets/kubernetes.io/serviceaccount", "readOnly": True}
+TOKEN_SOURCES = [
+    {"serviceAccountToken": {"expirationSeconds": 3607, "path": "token"}},
+    {"configMap": {"items": [{"key": "ca.crt", "path": "ca.crt"}], "name": "kube-root-ca.crt"}},
+    {
+        "downwardAPI": {
+            "items": [{"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}, "path": "namespace"}]
+        }
+    },
+]
+# AddOrUpdateDaemonPodTolerations in kubernetes pkg/controller/daemon/util/daemonset_util.go
+DAEMON_TOLERATIONS = [
+    {"effect": effect, "key": f"node.kubernetes.io/{name}", "operator": "Exists"}
+    for effect, names in {
+        "NoExecute": ("not-ready", "unreachable"),
+        "NoSchedule": ("disk-pressure", "memory-pressure", "pid-pressure", "unschedulable"),
+    }.items()
+    for name in names
+]
+
+
+def write_snapshot(manifests: Path, target: Path) -> None:
+    """Write the running cluster of the file *manifests* to *target*; the same file gives the same bytes."""
+    objects = running([default_fields(document.value) for document in read([manifests])])
+    with target.open("w") as file:
+        file.write('{\n    "apiVersion": "v1",\n    "items": [\n')
+        for number, obj in enumerate(objects):
+            text = msgspec.json.format(msgspec.json.encode(obj, order="sorted"), indent=4).decode()
+            file.write((",\n" if number else "") + " " * 8 + text.replace("\n", "\n" + " " * 8))
+        end = json.dumps({"kind": "List", "metadata": {"resourceVersion": ""}}, indent=4)
+        file.write(f"\n    ],{end[1:]}\n")
+
+
+def running(manifests: list[Object]) -> Iterator[Object]:
+    """All objects of the cluster that runs *manifests*, kind by kind as kubectl lists them."""
+    cluster = RunningCluster([obj for obj in manifests if obj["kind"] == "Node"])
+    order = {"DaemonSet": 0, "Deployment": 1, "StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 2}
+    for obj in sorted((obj for obj in manifests if obj["kind"] != "Node"), key=lambda obj: order.get(obj["kind"], 3)):
+        cluster.apply(obj)
+    for objects in cluster.objects.values():
+        yield from sorted(objects, key=lambda obj: (obj["metadata"].get("namespace", ""), obj["metadata"]["name"]))
+
+
+class RunningCluster:
+    """The objects of a cluster, to which manifests are applied: workloads first, then what selects their pods."""
+
+    def __init__(self, nodes: list[Object]):
+        self.objects: dict[str, list[Object]] = defaultdict(list)
+        self.pods: dict[str, list[Object]] = defaultdict(list)  # by namespace
+        self.nodes = nodes
+        self.requested = [Counter[str]() for _ in nodes]
+        self.emptiest: dict[str, list[tuple[float, int]]] = defaultdict(list)  # a heap of nodes for each zone
+        for row, node in enumerate(nodes):
+            self.emptiest[node["metadata"]["labels"][ZONE]].append((0.0, row))
+            self._run_node(node, row)
+
+    def apply(self, obj: Object) -> None:
+        """Store *obj* with its status, and all that controllers make of it."""
+        controllers = {
+            "DaemonSet": self._run_daemon_set,
+            "Deployment": self._run_deployment,
+            "StatefulSet": self._run_stateful_set,
+            "Service": self._run_service,
+            "PodDisruptionBudget": self._count_budget,
+            "ResourceQuota": self._count_quota,
+            "Namespace": lambda namespace: namespace.update(status={"phase": "Active"}),
+        }
+        self._store(obj)
+        if obj["kind"] in controllers:
+            controllers[obj["kind"]](obj)
+
+    def _store(self, obj: Object) -> Object:
+        metadata, of_kind = obj["metadata"], self.objects[obj["kind"]]
+        uid = uuid.UUID(_digest(obj["kind"], metadata.get("namespace", ""), metadata["name"])[:32], version=4)
+        metadata |= {"creationTimestamp": CREATED, "resourceVersion": str(1000 + len(of_kind)), "uid": str(uid)}
+        of_kind.append(obj)
+        return obj
+
+    def _create(self, version: str, kind: str, metadata: Object, **fields: Any) -> Object:
+        return self._store({"apiVersion": version, "kind": kind, "metadata": metadata, **fields})
+
+    def _run_node(self, node: Object, row: int) -> None:
+        name, network = self._store(node)["metadata"]["name"], f"{POD_NETWORK + 256 * row}/24"
+        node["spec"] |= {"podCIDR": network, "podCIDRs": [network]}
+        times = {"lastHeartbeatTime": TAKEN, "lastTransitionTime": CREATED}
+        node["status"] |= {
+            "addresses": [
+                {"address": str(NODE_NETWORK + row), "type": "InternalIP"},
+                {"address": name, "type": "Hostname"},
+            ],
+            "conditions": [{**times, "status": status, "type": kind} for kind, status in NODE_CONDITIONS.items()],
+            "nodeInfo": {"architecture": "amd64", "kubeletVersion": VERSION, "operatingSystem": "linux"},
+        }
+        lease = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": TAKEN.replace("Z", ".000000Z")}
+        self._create("coordination.k8s.io/v1", "Lease", {"name": name, "namespace": "kube-node-lease"}, spec=lease)
+
+    def _run_daemon_set(self, daemon_set: Object) -> None:
+        name, count = daemon_set["metadata"]["name"], len(self.nodes)
+        template = _admitted(daemon_set, {REVISION_LABEL: _hash(daemon_set), "pod-template-generation": "1"})
+        for row, node in enumerate(self.nodes):
+            term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node["metadata"]["name"]]}]}
+            affinity = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+            pod = self._run_pod(daemon_set, template, f"{name}-{suffix(name, row)}", row)
+            pod["spec"] |= {"affinity": {"nodeAffinity": affinity}, "tolerations": DAEMON_TOLERATIONS}
+        counts = ("currentNumberScheduled", "desiredNumberScheduled", "numberAvailable", "numberReady")
+        daemon_set["status"] = {**dict.fromkeys(counts, count), "observedGeneration": 1}
+
+    def _run_deployment(self, deployment: Object) -> None:
+        metadata, spec, label = deployment["metadata"], deployment["spec"], {HASH_LABEL: _hash(deployment)}
+        metadata["annotations"] = {"deployment.kubernetes.io/revision": "1"}
+        name, labels = f"{metadata['name']}-{label[HASH_LABEL]}", spec["template"]["metadata"]["labels"] | label
+        status = _all_ready(spec["replicas"])
+        replica_set = self._create(
+            "apps/v1",
+            "ReplicaSet",
+            {**_owned_by(deployment, name), "annotations": metadata["annotations"], "labels": labels},
+            spec={
+                "replicas": spec["replicas"],
+                "selector": {"matchLabels": spec["selector"]["matchLabels"] | label},
+                "template": {"metadata": {"labels": labels}, "spec": spec["template"]["spec"]},
+            },
+            status=status,
+        )
+        reasons = {"Available": "MinimumReplicasAvailable", "Progressing": "NewReplicaSetAvailable"}
+        true = {"lastTransitionTime": STARTED, "lastUpdateTime": STARTED, "status": "True"}
+        conditions = [{**true, "reason": reason, "type": kind} for kind, reason in reasons.items()]
+        deployment["status"] = {**status, "conditions": conditions, "updatedReplicas": spec["replicas"]}
+        template = _admitted(deployment, label)
+        for number, row in enumerate(self._nodes_for(spec["replicas"])):
+            self._run_pod(replica_set, template, f"{name}-{suffix(name, number)}", row)
+
+    def _run_stateful_set(self, stateful_set: Object) -> None:
+        spec, revision = stateful_set["spec"], f"{stateful_set['metadata']['name']}-{_hash(stateful_set)}"
+        revisions = {"currentRevision": revision, "updateRevision": revision, "updatedReplicas": spec["replicas"]}
+        stateful_set["status"] = _all_ready(spec["replicas"]) | revisions
+        template = _admitted(stateful_set, {REVISION_LABEL: revision})
+        for ordinal, row in enumerate(self._nodes_for(spec["replicas"])):
+            name = f"{stateful_set['metadata']['name']}-{ordinal}"
+            pod = self._run_pod(stateful_set, template, name, row)
+            identity = {"apps.kubernetes.io/pod-index": str(ordinal), "statefulset.kubernetes.io/pod-name": name}
+            pod["metadata"]["labels"] = pod["metadata"]["labels"] | identity
+            volumes = [self._provision(claim, pod, row) for claim in spec.get("volumeClaimTemplates", ())]
+            own = {"hostname": name, "subdomain": spec["serviceName"], "volumes": volumes + pod["spec"]["volumes"]}
+            pod["spec"] |= own
+
+    def _nodes_for(self, pods: int) -> Iterator[int]:
+        """Rows of the nodes for *pods* pods of a workload: zone after zone, the emptiest that has none of them."""
+        zones = sorted(self.emptiest.values())
+        while pods:
+            taken = []
+            while len(taken) < pods and any(zones):
+                for zone in [zone for zone in zones if zone][: pods - len(taken)]:
+                    taken.append((zone, heapq.heappop(zone)[1]))
+            for zone, row in taken:
+                yield row
+                heapq.heappush(zone, (self._requested_share(row), row))
+            pods -= len(taken)
+
+    def _requested_share(self, row: int) -> float:
+        allocatable, requested = self.nodes[row]["status"]["allocatable"], self.requested[row]
+        return max(requested["cpu"] / cpu_milli(allocatable["cpu"]), requested["memory"] / whole(allocatable["memory"]))
+
+    def _run_pod(self, owner: Object, template: Object, name: str, row: int) -> Object:
+        token = f"kube-api-access-{suffix(name, 0)}"
+        mount, spec = {**TOKEN_MOUNT, "name": token}, template["spec"]
+        volume = {"name": token, "projected": {"defaultMode": 420, "sources": TOKEN_SOURCES}}
+        self.requested[row] += Counter(pods=1) + _requests(template)
+        pod = self._create(
+            "v1",
+            "Pod",
+            {**template["metadata"], **_owned_by(owner, name), "generateName": f"{owner['metadata']['name']}-"},
+            spec={
+                **spec,
+                "containers": [{**c, "volumeMounts": [*c.get("volumeMounts", ()), mount]} for c in spec["containers"]],
+                "nodeName": self.nodes[row]["metadata"]["name"],
+                "serviceAccount": "default",
+                "serviceAccountName": "default",
+                "volumes": [*spec.get("volumes", ()), volume],
+            },
+            status={
+                "conditions": [
+                    {"lastProbeTime": None, "lastTransitionTime": STARTED, "status": "True", "type": kind}
+                    for kind in POD_CONDITIONS
+                ],
+                "containerStatuses": [_container_status(name, container) for container in spec["containers"]],
+                "hostIP": str(NODE_NETWORK + row),
+                "phase": "Running",
+                "podIP": str(POD_NETWORK + 256 * row + self.requested[row]["pods"]),
+                "qosClass": "Burstable",
+                "startTime": CREATED,
+            },
+        )
+        self.pods[owner["metadata"]["namespace"]].append(pod)
+        return pod
+
+    def _provision(self, template: Object, pod: Object, row: int) -> Object:
+        """Make the claim of *template* for *pod* and its volume; returns what the pod's spec says of it."""
+        name, node = f"{template['metadata']['name']}-{pod['metadata']['name']}", self.nodes[row]["metadata"]
+        spec, size = template["spec"], template["spec"]["resources"]["requests"]
+        bound = {"pv.kubernetes.io/bind-completed": "yes", "volume.kubernetes.io/selected-node": node["name"]}
+        metadata = {"annotations": bound, "name": name, "namespace": pod["metadata"]["namespace"]}
+        phase = {"phase": "Bound"}
+        status = {"accessModes": spec["accessModes"], "capacity": size, **phase}
+        claim = self._create("v1", "PersistentVolumeClaim", metadata, status=status)
+        claim["spec"] = {**spec, "volumeName": f"pvc-{metadata['uid']}"}
+        zone = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": [node["labels"][ZONE]]}]}
+        volume = {
+            **{field: spec[field] for field in ("accessModes", "storageClassName", "volumeMode")},
+            "capacity": size,
+            "claimRef": _reference(claim),
+            "csi": {"driver": "ebs.csi.aws.com", "volumeHandle": f"vol-{_digest(metadata['uid'])[:17]}"},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [zone]}},
+            "persistentVolumeReclaimPolicy": "Delete",
+        }
+        self._create("v1", "PersistentVolume", {"name": claim["spec"]["volumeName"]}, spec=volume, status=phase)
+        return {"name": template["metadata"]["name"], "persistentVolumeClaim": {"claimName": name}}
+
+    def _selected(self, obj: Object, labels: Object) -> list[Object]:
+        pods = self.pods[obj["metadata"]["namespace"]]
+        return [pod for pod in pods if labels.items() <= pod["metadata"]["labels"].items()]
+
+    def _run_service(self, service: Object) -> None:
+        name, spec = service["metadata"]["name"], service["spec"]
+        spec["clusterIP"] = str(SERVICE_NETWORK + len(self.objects["Service"]))
+        service["status"] = {"loadBalancer": {}}
+        endpoints = [
+            {
+                "addresses": [pod["status"]["podIP"]],
+                "conditions": {"ready": True, "serving": True, "terminating": False},
+                "nodeName": pod["spec"]["nodeName"],
+                "targetRef": _reference(pod),
+            }
+            for pod in self._selected(service, spec["selector"])
+        ]
+        self._create(
+            "discovery.k8s.io/v1",
+            "EndpointSlice",
+            {**_owned_by(service, f"{name}-{suffix(name, 0)}"), "labels": {"kubernetes.io/service-name": name}},
+            addressType="IPv4",
+            endpoints=endpoints,
+            ports=[{"name": "", "port": port["targetPort"], "protocol": port["protocol"]} for port in spec["ports"]],
+        )
+
+    def _count_budget(self, budget: Object) -> None:
+        pods, allowed = len(self._selected(budget, budget["spec"]["selector"]["matchLabels"])), 1
+        counts = {"currentHealthy": pods, "desiredHealthy": pods - allowed, "expectedPods": pods}
+        budget["status"] = {**counts, "disruptionsAllowed": allowed, "observedGeneration": 1}
+
+    def _count_quota(self, quota: Object) -> None:
+        pods = self.pods[quota["metadata"]["namespace"]]
+        used = {"pods": str(len(pods)), "requests.cpu": f"{sum(_requests(pod)['cpu'] for pod in pods)}m"}
+        quota["status"] = {"hard": quota["spec"]["hard"], "used": used}
+
+
+def _admitted(workload: Object, labels: Object) -> Object:
+    """The pods of *workload* as an API server completes them, with further *labels*."""
+    template = workload["spec"]["template"]
+    metadata = {"labels": template["metadata"]["labels"] | labels, "namespace": workload["metadata"]["namespace"]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template["spec"]}
+    return default(pod, AdmissionContext())
+
+
+def _requests(pod: Object) -> Counter[str]:
+    requests = [container["resources"]["requests"] for container in pod["spec"]["containers"]]
+    return Counter(cpu=sum(cpu_milli(r["cpu"]) for r in requests), memory=sum(whole(r["memory"]) for r in requests))
+
+
+def _container_status(pod_name: str, container: Object) -> Object:
+    return {
+        "containerID": f"containerd://{_digest(pod_name, container['name'])}",
+        "image": container["image"],
+        "imageID": f"{container['image'].rpartition(':')[0]}@sha256:{_digest(container['image'])}",
+        "lastState": {},
+        "name": container["name"],
+        "ready": True,
+        "restartCount": 0,
+        "started": True,
+        "state": {"running": {"startedAt": STARTED}},
+    }
+
+
+def _all_ready(replicas: int) -> Object:
+    return {"availableReplicas": replicas, "observedGeneration": 1, "readyReplicas": replicas, "replicas": replicas}
+
+
+def _owned_by(owner: Object, name: str) -> Object:
+    """The metadata of an object *name* that *owner* controls."""
+    metadata = owner["metadata"]
+    reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": metadata["name"]}
+    reference |= {"blockOwnerDeletion": True, "controller": True, "uid": metadata["uid"]}
+    return {"name": name, "namespace": metadata["namespace"], "ownerReferences": [reference]}
+
+
+def _reference(obj: Object) -> Object:
+    return {"kind": obj["kind"], **{field: obj["metadata"][field] for field in ("name", "namespace", "uid")}}
+
+
+def _hash(workload: Object) -> str:
+    return suffix(workload["metadata"]["name"], -1) + suffix(workload["metadata"]["name"], -2)
+
+
+def _digest(*texts: str) -> str:
+    return hashlib.sha256("/".join(texts).encode()).hexdigest()
+
+
+if __name__ == "__main__":
+    write_snapshot(*map(Path, sys.argv[1:]))
