@@ -8,6 +8,7 @@ import pytest
 # As gxsim.cli.main has them for a command. With Python's own, looking for garbage is a third of the time of collecting.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 gc.set_threshold(100_000, 20, 20)
+os.environ["GXSIM_PROGRESS"] = "0"  # what a command prints must not depend on how busy the machine is
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -2,7 +2,6 @@
 
 import errno
 import importlib
-import io
 import json
 import os
 import re
@@ -17,7 +16,6 @@ import typer
 
 import gxsim
 from gxsim import cli
-from gxsim.cli import progress
 from gxsim.cli.fault_report import write_report
 from gxsim.errors import InvariantError
 
@@ -506,30 +504,6 @@ with unittest.mock.patch({place!r}, stop):
     command = [sys.executable, "-m", "stopped", "run", "gx/node-loss", "--json"]
     ended = subprocess.run(command, capture_output=True, text=True, check=False, cwd=tmp_path)
     assert (ended.returncode, ended.stdout, ended.stderr) == (143, "", "Stopped.\n")
-
-
-class Terminal(io.StringIO):
-    """A standard error that somebody watches."""
-
-    def isatty(self) -> bool:
-        return True
-
-
-def test_a_long_run_shows_its_progress_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    watched = Terminal()
-    monkeypatch.setattr(sys, "stderr", watched)
-    for patience_s, shown in ((3600.0, False), (0.0, True)):
-        monkeypatch.setattr(progress, "PATIENCE_S", patience_s)
-        with progress.progress_of("shop [/b]", 100.0) as told:
-            assert told is not None
-            told(50.0)
-        assert ("shop [/b]" in watched.getvalue()) == shown
-
-
-def test_nobody_watching_means_no_progress(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "stderr", io.StringIO())
-    with progress.progress_of("shop", 100.0) as told:
-        assert told is None
 
 
 @pytest.mark.parametrize(

@@ -29,13 +29,14 @@ from gxsim.cli.lose import lose
 from gxsim.cli.output import close_output, echo, stopped_code
 from gxsim.cli.paths import paths
 from gxsim.cli.place import place
-from gxsim.cli.progress import printed_warnings
+from gxsim.cli.progress import shown_progress
 from gxsim.cli.quorum import quorum
 from gxsim.cli.run import run
 from gxsim.cli.scenarios import scenarios
 from gxsim.cli.snapshot import snapshot
 from gxsim.cli.survive import survive
 from gxsim.cli.validate import validate
+from gxsim.cli.warnings import printed_warnings
 from gxsim.cli.whatif import whatif
 from gxsim.errors import Argument, GxsimError, InvariantError, ScenarioError
 from gxsim.loader.skipped_files import skipped_files
@@ -180,7 +181,7 @@ def main() -> None:
     skipped = list[Note]()
     try:
         try:
-            with _stopping(), printed_warnings(), skipped_files() as skipped:
+            with _stopping(), shown_progress(), printed_warnings(), skipped_files() as skipped:
                 app()
         finally:
             if sys.stdout is not None:  # which it is after >&-

@@ -6,6 +6,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import Format, Output, Verbose, echo
+from gxsim.progress import SIMULATE, step
 
 
 def bench(
@@ -41,7 +42,8 @@ def bench(
     if update and baseline is not None:
         check_replaceable(baseline)
     check_not_input(filter(None, (junit, markdown)), filter(None, (suite, baseline)), "name another file")
-    answer = measure(suite, baseline=None if update else baseline, only=only or (), speed=speed)
+    with step(SIMULATE, "cases"):
+        answer = measure(suite, baseline=None if update else baseline, only=only or (), speed=speed)
     for name, missing in answer.left_out.items():
         echo(f"Left out: {name}, as {missing} is not there.", err=True)
     if update and baseline is not None:

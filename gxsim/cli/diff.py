@@ -6,6 +6,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import Format, MoreFiles, Output, Scheduler, Shapes, Strict, Variables, Verbose
+from gxsim.progress import SIMULATE, step
 
 Side = Annotated[Path, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")]
 
@@ -34,13 +35,14 @@ def diff(
     from gxsim.report.planned import difference_grids
 
     sides = [[*(filename or ()), side] for side in (old, new)]
-    difference = compare(
-        *sides,
-        node_shapes=node_shape or (),
-        scheduler=scheduler_config,
-        variables=variables_of(set_var),
-        strict=strict,
-    )
+    with step(SIMULATE, "the change"):
+        difference = compare(
+            *sides,
+            node_shapes=node_shape or (),
+            scheduler=scheduler_config,
+            variables=variables_of(set_var),
+            strict=strict,
+        )
     document = tables_document("DiffResult", difference.tables.values())
     opening, grids = change_verdict(difference), difference_grids(difference)
     show_grids(grids, document, output, difference.beginning, opening=opening, verbose=verbose)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from gxsim.cli.output import AsJson, Files, Format, Output, Runs, Scheduler, Shapes, Strict, Variables, Verbose
-from gxsim.cli.progress import progress_of
+from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
     from gxsim.plan.drain import DrainPlan
@@ -71,14 +71,14 @@ def drain(
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
     written = Format.json if as_json else output
     if not nodes:
-        with progress_of("drain --all", 1.0) as progress:
+        with step(SIMULATE, "drains") as drains:
             whole = upgrade(
-                case, surge=surge, duration_s=duration, timeout_s=timeout, seed=seed, runs=runs, progress=progress
+                case, surge=surge, duration_s=duration, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance
             )
         _print_upgrade(whole, written, verbose=verbose)
         raise typer.Exit(_exit_code(whole, fail_on))
-    with progress_of("drain", 1.0) as progress:
-        plan = plan_drain(case, nodes, timeout_s=timeout, seed=seed, runs=runs, progress=progress)
+    with step(SIMULATE, "drains") as drains:
+        plan = plan_drain(case, nodes, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance)
     times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
     document = tables_document("DrainResult", plan.tables.values(), **times)
     show_grids(drain_grids(plan), document, written, plan.beginning, about=ABOUT_OUTAGES, verbose=verbose)

@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import Format, MoreFiles, Output, ScenarioName, Shapes, Strict, Variables, Verbose
+from gxsim.progress import SIMULATE, step
 
 
 def forecast(
@@ -45,7 +46,8 @@ def forecast(
     from gxsim.report.forecast import forecast_document, storage_grids
 
     case, first_day = case_from(scenario, filename, node_shape, set_var, strict=strict), start.date() if start else None
-    answer = ask(case, horizon_days=horizon, from_traffic=traffic, paths=paths, seed=seed)
+    with step(SIMULATE, "growth"):
+        answer = ask(case, horizon_days=horizon, from_traffic=traffic, paths=paths, seed=seed)
     if plot is not None:
         from gxsim.report.forecast_plot import draw
 

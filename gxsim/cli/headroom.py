@@ -6,6 +6,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import Files, Format, Output, Scheduler, Shapes, Strict, Variables, Verbose
+from gxsim.progress import SIMULATE, step
 
 
 def headroom(
@@ -33,18 +34,19 @@ def headroom(
     from gxsim.report.capacity import headroom_grids
     from gxsim.report.document import tables_document
 
-    answer = ask(
-        filename,
-        podspec=podspec,
-        workload=workload,
-        mix=mix or (),
-        by=by,
-        max_limit=max_limit,
-        ignore_quota=ignore_quota,
-        node_shapes=node_shape or (),
-        scheduler=scheduler_config,
-        variables=variables_of(set_var),
-        strict=strict,
-    )
+    with step(SIMULATE, "node failures"):
+        answer = ask(
+            filename,
+            podspec=podspec,
+            workload=workload,
+            mix=mix or (),
+            by=by,
+            max_limit=max_limit,
+            ignore_quota=ignore_quota,
+            node_shapes=node_shape or (),
+            scheduler=scheduler_config,
+            variables=variables_of(set_var),
+            strict=strict,
+        )
     document = tables_document("HeadroomResult", answer.tables.values(), increment=answer.name)
     show_grids(headroom_grids(answer), document, output, answer.beginning, about=(ABOUT_USAGE,), verbose=verbose)

@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import Format, MoreFiles, Output, Runs, ScenarioName, Shapes, Strict, Variables, Verbose
+from gxsim.progress import SIMULATE, step
 
 
 def ledger(
@@ -52,7 +53,6 @@ def ledger(
 ) -> None:
     """Follow every write of a scenario to its projection: capacity, stalls, latencies, peers and clients."""
     from gxsim.cli.output import case_from, show_grids
-    from gxsim.cli.progress import progress_of
     from gxsim.dependencies.graph import CHANNEL
     from gxsim.model.notes import ABOUT_SERVICES
     from gxsim.report.document import tables_document
@@ -64,7 +64,7 @@ def ledger(
     from gxsim.study.ledger import ledger as follow
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-    with progress_of(case.scenario.name, 1.0) as progress:
+    with step(SIMULATE, case.scenario.name) as all_runs:
         answer = follow(
             case,
             rates=rate or (),
@@ -76,7 +76,7 @@ def ledger(
             fit_channel=fit_channel,
             seed=seed,
             runs=runs,
-            progress=progress,
+            progress=all_runs.advance if runs > 1 else None,
         )
     ranges = request_range_grids(answer.ranges, answer.result.seed, runs)
     grids = [

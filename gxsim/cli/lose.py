@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from gxsim.cli.output import Files, Format, Output, Runs, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
     from gxsim.plan.lose import LossAnswer
@@ -53,12 +54,11 @@ def lose(
     control plane is down, in any run.
     """
     from gxsim.cli.output import variables_of
-    from gxsim.cli.progress import progress_of
     from gxsim.plan.lose import lose as play_loss
     from gxsim.study.case import case_of
 
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
-    with progress_of(" ".join(targets), runs) as progress:
+    with step(SIMULATE, "runs" if runs > 1 else "the loss") as all_runs:
         answer = play_loss(
             case,
             targets,
@@ -67,7 +67,7 @@ def lose(
             namespace=namespace,
             seed=seed,
             runs=runs,
-            progress=progress,
+            progress=lambda done: all_runs.advance(done, runs),
         )
     _print_answer(answer, output, quiet=quiet, verbose=verbose)
     if out is not None or (verbose and output is Format.table):

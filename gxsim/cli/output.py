@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from gxsim.cli.progress import without_progress
 from gxsim.errors import ScenarioError
 from gxsim.report.printable import printable, printable_line
 
@@ -114,14 +115,18 @@ def stopped_code(interrupt: KeyboardInterrupt) -> int:
 
 def echo(*lines: str, err: bool = False) -> None:
     """Print *lines*, on standard error with *err*; what names have in them does nothing to the terminal."""
-    typer.echo("\n".join(map(printable_line, lines)), err=err)
+    text = "\n".join(map(printable_line, lines))
+    with without_progress():
+        typer.echo(text, err=err)
 
 
 def echo_json(document: Any) -> None:
     """Print *document* as JSON, which says in escapes what a terminal would obey."""
     from gxsim.report.document import lines
 
-    typer.echo(lines(document))
+    text = lines(document)
+    with without_progress():
+        typer.echo(text)
 
 
 def close_output() -> None:
@@ -133,10 +138,13 @@ def close_output() -> None:
 def show(renderable: Any) -> None:
     """Print something rich can render; coloured on a terminal only, and with names as `echo` prints them."""
     from rich.console import Console
+    from rich.segment import Segments
 
     console = Console(highlight=False)
     console.on_broken_pipe = _raise_again  # type: ignore[method-assign]  # rich would end with 1, which means something else
-    console.print(_Printable(renderable), soft_wrap=False)
+    laid_out = Segments(console.render(_Printable(renderable)))  # which takes long for a large table
+    with without_progress():
+        console.print(laid_out, soft_wrap=False)
 
 
 def _raise_again() -> None:

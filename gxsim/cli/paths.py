@@ -9,6 +9,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import Format, MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
+from gxsim.progress import SIMULATE, step
 
 
 class PathsFormat(StrEnum):
@@ -51,7 +52,6 @@ def paths(
     Needs no Model: paths come from Ingresses, Services and the dependency graph.
     """
     from gxsim.cli.output import case_from, echo, show_grids
-    from gxsim.cli.progress import progress_of
     from gxsim.model.notes import ABOUT_PATHS, ABOUT_SERVICES
     from gxsim.report.assumed_times import closing_lines, shown_grids
     from gxsim.report.document import tables_document
@@ -65,7 +65,8 @@ def paths(
     if output is PathsFormat.yaml:
         echo(*model_file_lines(with_requests(case, rate)))
         return
-    with progress_of(case.scenario.name, 1.0) as progress:
+    with step(SIMULATE, case.scenario.name) as all_runs:
+        progress = all_runs.advance
         answer = follow(case, rate=rate, delays=delays, load_sweep=sweep, seed=seed, runs=runs, progress=progress)
     if plot is not None:
         from gxsim.report.paths_plot import draw

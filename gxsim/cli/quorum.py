@@ -5,6 +5,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import Format, MoreFiles, Output, ScenarioName, Shapes, Strict, Variables, Verbose
+from gxsim.progress import SIMULATE, step
 
 
 def quorum(
@@ -27,7 +28,8 @@ def quorum(
     from gxsim.report.quorum import failover_grid, groups_grid, round_trip_grid, subsets_grid
     from gxsim.study.quorum import quorum as ask
 
-    answer = ask(case_from(scenario, filename, node_shape, set_var, strict=strict), seed=seed)
+    with step(SIMULATE, "elections"):
+        answer = ask(case_from(scenario, filename, node_shape, set_var, strict=strict), seed=seed)
     tables, losses = answer.tables, ("nodes", "members") if members else ("nodes",)
     grids = [groups_grid(tables), *(subsets_grid(tables, losing) for losing in losses)]
     grids += [failover_grid(tables), round_trip_grid(tables)]

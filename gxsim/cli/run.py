@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -9,6 +10,7 @@ import typer
 
 from gxsim.cli.output import Format, MoreFiles, Output, Runs, ScenarioName, Shapes, Strict, Variables, echo
 from gxsim.errors import ScenarioError
+from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
     from gxsim.loader.case import Case
@@ -40,7 +42,6 @@ def run(
     Exits with 1 if an expectation of the scenario fails, in any run.
     """
     from gxsim.cli.output import case_from
-    from gxsim.cli.progress import progress_of
     from gxsim.report import files
     from gxsim.study.simulate import simulate
     from gxsim.whole_files import check_folder
@@ -53,7 +54,8 @@ def run(
     if folder is not None:
         check_folder(folder, folder)
         files.check_input_is_kept(case, folder)
-    with progress_of(case.scenario.name, runs * case.scenario.horizon_s) as progress:
+    with step(SIMULATE, case.scenario.name) as all_runs:
+        progress = partial(all_runs.advance, total=runs * case.scenario.horizon_s) if runs > 1 else None
         result = simulate(case, seed=seed, runs=runs, progress=progress)
     written = files.write(result, folder, page=report) if folder is not None else []
     _print_result(result, output, quiet=quiet, verbose=verbose)

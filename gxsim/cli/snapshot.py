@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from gxsim.cli.output import echo, stopped_code
+from gxsim.cli.progress import without_progress
+from gxsim.progress import LOAD, step
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -97,26 +99,21 @@ def _save(
     if path:
         write_file(objects, about, path, private=not anonymise)
     else:
-        write_stream(objects, about, sys.stdout.fileno())
+        with without_progress():
+            write_stream(objects, about, sys.stdout.fileno())
     for line in summary(objects, origin, file if path else "", anonymised=anonymise):
         echo(line, err=True)
 
 
 def _of_cluster(context: str, namespace: str) -> tuple[list[Any], Origin]:
     """The objects of a running cluster, and where they come from."""
-    from gxsim.cli.progress import progress_of
     from gxsim.export.running_cluster import listed_objects
     from gxsim.model.export_command import EXPORTED_KINDS
 
-    with progress_of("Listing", len(EXPORTED_KINDS)) as advance:
+    with step(LOAD) as kinds:
 
         def listing(listed: int, missing: Sequence[ExportedKind]) -> None:
-            if advance:
-                advance(listed, f"Listing {', '.join(kind.plural for kind in missing)}")
+            kinds.subject = ", ".join(kind.plural for kind in missing)
+            kinds.advance(listed, len(EXPORTED_KINDS))
 
-        return listed_objects(context, namespace, listing, _say)
-
-
-def _say(line: str) -> None:
-    """Write *line* above the progress bar, which echo would write into."""
-    print(line, file=sys.stderr, flush=True)
+        return listed_objects(context, namespace, listing, lambda line: echo(line, err=True))

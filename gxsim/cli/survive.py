@@ -5,6 +5,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import AsJson, Files, Format, Output, Scheduler, Shapes, Strict, Variables, Verbose, echo
+from gxsim.progress import SIMULATE, step
 
 
 def survive(
@@ -29,7 +30,6 @@ def survive(
     Exits with 1 if a consensus group loses its majority, or a Service its last endpoint, when a single node is lost.
     """
     from gxsim.cli.output import show_grids, variables_of
-    from gxsim.cli.progress import progress_of
     from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
     from gxsim.plan.survive import survive as run_all
     from gxsim.report.document import tables_document
@@ -37,7 +37,7 @@ def survive(
     from gxsim.study.case import case_of
 
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
-    with progress_of("survive", 1.0) as progress:
+    with step(SIMULATE, "losses") as losses:
         answer = run_all(
             case,
             label=region,
@@ -45,7 +45,7 @@ def survive(
             duration_s=duration or None,
             most=max_losses,
             jobs=jobs,
-            progress=None if progress is None else lambda done, total: progress(done / total),
+            progress=losses.advance,
         )
     for warning in answer.warnings:
         echo(f"warning: {warning}", err=True)

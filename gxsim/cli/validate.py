@@ -9,6 +9,7 @@ import typer
 
 from gxsim.cli.output import AsJson, Format, Output, Scheduler, Verbose, echo
 from gxsim.errors import ScenarioError
+from gxsim.progress import SIMULATE, step
 from gxsim.units import listed
 
 
@@ -57,7 +58,8 @@ def _compare(paths: list[Path], scheduler: Path | None, drained: str, output: Fo
     from gxsim.plan.compare import compare
     from gxsim.report.comparison import closing_lines, comparison_document, comparison_grids, first_lines
 
-    comparison = compare(paths[0], paths[1], scheduler=scheduler, drained=drained)
+    with step(SIMULATE, "the change"):
+        comparison = compare(paths[0], paths[1], scheduler=scheduler, drained=drained)
     if output is not Format.json:
         echo(*first_lines(comparison, full=verbose))
     grids, closing = comparison_grids(comparison, full=verbose), closing_lines(comparison, full=verbose)
@@ -71,7 +73,8 @@ def _replay(paths: list[Path], output: Format) -> None:
     from gxsim.report.agreement import agreement_grid
     from gxsim.report.document import tables_document
 
-    agreement = replay(paths)
+    with step(SIMULATE, "recordings"):
+        agreement = replay(paths)
     if not agreement.families:
         raise ScenarioError(
             listed([str(path) for path in paths], 3),

@@ -6,6 +6,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import Files, Format, Output, Scheduler, Shapes, Strict, Variables, Verbose
+from gxsim.progress import SIMULATE, step
 
 Texts = list[str] | None
 
@@ -42,18 +43,19 @@ def whatif(
     from gxsim.report.changes import change_verdict, whatif_grids
     from gxsim.report.document import tables_document
 
-    answer = ask(
-        filename,
-        node_shape or (),
-        scheduler=scheduler_config,
-        variables=variables_of(set_var),
-        strict=strict,
-        apply=apply or (),
-        sets=sets or (),
-        scale=scale or (),
-        add_node=add_node or (),
-        remove_node=remove_node or (),
-    )
+    with step(SIMULATE, "the change"):
+        answer = ask(
+            filename,
+            node_shape or (),
+            scheduler=scheduler_config,
+            variables=variables_of(set_var),
+            strict=strict,
+            apply=apply or (),
+            sets=sets or (),
+            scale=scale or (),
+            add_node=add_node or (),
+            remove_node=remove_node or (),
+        )
     document = tables_document("WhatIfResult", answer.tables.values())
     opening = change_verdict(answer.difference)
     show_grids(whatif_grids(answer), document, output, answer.beginning, opening=opening, verbose=verbose)

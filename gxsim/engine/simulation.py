@@ -19,6 +19,7 @@ from gxsim.errors import InvariantError
 from gxsim.model.cluster import Workload
 from gxsim.model.fault import Fault
 from gxsim.model.node import Taint
+from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams
 from gxsim.scheduler.queue import Framework
 from gxsim.state import ClusterState, Owner
@@ -123,7 +124,8 @@ class Simulation:
         self.faults.start()
         if progress:
             self.env.process(self._report(until_s, progress))
-        self.env.run(until=until_s if is_over is None else self.env.process(self._watch(until_s, is_over)))
+        with step(SIMULATE, "cluster", lambda: self.env.now / until_s if until_s else 1.0):
+            self.env.run(until=until_s if is_over is None else self.env.process(self._watch(until_s, is_over)))
         self.timeline.close(float(self.env.now))
         return self.timeline
 

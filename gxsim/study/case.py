@@ -10,6 +10,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.documents import STDIN
 from gxsim.loader.later_manifests import with_later_manifests
 from gxsim.loader.own_kinds import find_scenario
+from gxsim.progress import LOAD, step
 
 Input = Case | str | Path | Sequence[str | Path]
 
@@ -30,8 +31,9 @@ def case_of(
         if node_shapes or variables or scheduler or strict:
             raise ScenarioError("case", "is complete already; give its nodes, variables and scheduler to gxsim.load")
         return inputs
-    case = reading.case_of(inputs, node_shapes, variables, scheduler, strict=strict)
-    return _rolled_out(_with_notes_on_faults(with_later_manifests(case, variables or {}, strict=strict)))
+    with step(LOAD):
+        case = reading.case_of(inputs, node_shapes, variables, scheduler, strict=strict)
+        return _rolled_out(_with_notes_on_faults(with_later_manifests(case, variables or {}, strict=strict)))
 
 
 def load(

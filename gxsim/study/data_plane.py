@@ -33,6 +33,7 @@ from gxsim.observe.connections import connection_table
 from gxsim.observe.consensus import leader_table, write_gaps
 from gxsim.observe.table import Table
 from gxsim.observe.traffic import tables_of
+from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams
 from gxsim.state.degradation import BANDWIDTH, LOSS
 from gxsim.study.quorum import answers
@@ -132,6 +133,7 @@ def traffic_tables(case: Case, health: Health, streams: Streams) -> tuple[Mappin
     return traffic.writes_s, [*tables_of(traffic, timeline.state), *bridged_tables(traffic, health)]
 
 
+@step(SIMULATE, "ledger")
 def ledger_tables(
     case: Case,
     health: Health,

@@ -9,6 +9,7 @@ from gxsim.engine.start_ups import start_up_notes
 from gxsim.loader.case import Case
 from gxsim.model.placement import Placement
 from gxsim.nodes.durations import Timings
+from gxsim.progress import PLACE, step
 from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import ClusterState
@@ -19,6 +20,7 @@ def tie_breaker(case: Case, streams: Streams) -> Streams | None:
     return streams if case.scenario.ties == "random" else None
 
 
+@step(PLACE)
 def started(
     case: Case, placement: Placement | None, ties: Streams | None = None, *, absent: Sequence[int] = ()
 ) -> tuple[ClusterState, Framework]:

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 from gxsim.dependencies.health import Health
 from gxsim.errors import ScenarioError
 from gxsim.model.model import Model
+from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams
 from gxsim.timeline import Timeline
 from gxsim.traffic.arrivals import Source
@@ -106,7 +107,7 @@ def run_traffic(
     rate = sum(p.rate * max((c.factor for c in p.profile), default=1.0) for p in model.populations)
     has_waiting = any(population.users for population in model.populations)
     pieces = max(PIECES_OF_WAITING_USERS if has_waiting else 1, int(np.ceil(rate * end_s / REQUESTS_AT_ONCE)))
-    with ExitStack() as stack:
+    with ExitStack() as stack, step(SIMULATE, "requests") as requests:
         moving: Flow | Loop
         if plan.feeds_back:
             is_large = has_waiting or rate * end_s * max(len(route.stops) for route in plan.routes) > FEW_VISITS
@@ -116,6 +117,7 @@ def run_traffic(
             moving = Flow(plan, sources, streams, cut.edges_s, keep_writes=keep_writes)
         for piece_end_s in np.linspace(0.0, end_s, pieces + 1)[1:].tolist():
             moving.advance(piece_end_s)
+            requests.advance(piece_end_s, end_s)
             if progress is not None:
                 progress(piece_end_s)
         tally = moving.finish()
