@@ -39,6 +39,7 @@ from gxsim.state.columns import (
 )
 from gxsim.state.degradation import Degradation, Degradations, Ends
 from gxsim.state.invariants import check
+from gxsim.state.node_lookup import NodeLookup
 from gxsim.state.pod_addresses import ADDRESSES, UNLIMITED, pod_addresses
 from gxsim.state.records import Records
 from gxsim.state.storage import Storage
@@ -58,6 +59,7 @@ class ClusterState(PodColumns):
         self.cluster = cluster
         self.nodes: list[Node] = list(cluster.nodes)
         self.node_index = {node.name: i for i, node in enumerate(self.nodes)}
+        self.node_lookup = NodeLookup(self.nodes)
         addresses = pod_addresses(cluster)
         self.resources = (*RESOURCES, *extended_resources(cluster), *([ADDRESSES] if addresses else ()))
         self.resource_index = {name: i for i, name in enumerate(self.resources)}
@@ -402,6 +404,7 @@ class ClusterState(PodColumns):
     def relabel(self, node: int, labels: Mapping[str, str]) -> None:
         """Give *node* these labels."""
         self.nodes[node] = dataclasses.replace(self.nodes[node], labels=labels)
+        self.node_lookup = NodeLookup(self.nodes)
         self.label_revision += 1
         self.node_revision += 1
 

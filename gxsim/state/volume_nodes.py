@@ -14,7 +14,7 @@ AREAS = ("zone", "location", "region")  # last words of label keys, the smallest
 def volume_nodes(state: ClusterState, volume: Volume) -> list[int]:
     """Positions of the nodes that can reach *volume*; every node for one without node affinity."""
     affinity = volume.node_affinity
-    return [i for i, n in enumerate(state.nodes) if affinity is None or affinity.matches(n.name, n.labels)]
+    return list(range(len(state.nodes)) if affinity is None else state.node_lookup.selected(affinity))
 
 
 def disk_nodes(state: ClusterState, volume: Volume) -> list[int]:
@@ -26,11 +26,9 @@ def disk_nodes(state: ClusterState, volume: Volume) -> list[int]:
     """
     if volume.node_affinity is None:
         return []
-    nodes = volume_nodes(state, volume)
     if LOCAL_SOURCES & volume.spec.keys():
-        return nodes
-    terms = volume.node_affinity.terms
-    return [i for i in nodes if any(_names_host(term, state.nodes[i].name, state.nodes[i].labels) for term in terms)]
+        return volume_nodes(state, volume)
+    return list(state.node_lookup.selected(volume.node_affinity, _names_host))
 
 
 def area_of(volume: Volume) -> str:
