@@ -37,13 +37,14 @@ def allocation(placed: Placed | Input) -> Table:
     placed = placed if isinstance(placed, Placed) else place(placed)
     state, rows = placed.state, []
     has_usage = has_pod_usage(state, placed.case.model.usage)
+    bound = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
     for counting in resource_measures(placed.case.model):
         pods, unknown = Counter[tuple[int, str]](), Counter[tuple[int, str]]()
         taken: dict[tuple[int, str], np.ndarray] = {}
-        for node, own in counting.of_nodes(state).items():
+        for node, own in counting.of_nodes(state, range(len(state.nodes))).items():
             taken[node, THE_NODE] = state.vector(own)
-        of_pods = counting.of_pods(state)
-        for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist():
+        of_pods = counting.of_pods(state, bound)
+        for pod in bound:
             template = state.templates[state.pod_template[pod]]
             key = (int(state.pod_node[pod]), template.namespace)
             amounts = state.vector(counting.amounts(state, template, workload_of(state, pod)))

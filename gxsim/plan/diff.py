@@ -26,10 +26,12 @@ from gxsim.plan.rollouts import (
     RolledOut,
     still_waiting,
 )
+from gxsim.scheduler import DEFAULT_PROFILE
 from gxsim.study.beginning import Beginning, notes_of
 from gxsim.study.case import Input, case_of
+from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.new_volumes import notes_on_new_volumes
-from gxsim.study.node_loss_headroom import node_loss_headroom
+from gxsim.study.node_loss_headroom import lose, single_losses
 
 NOWHERE = "Pending"
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
@@ -144,16 +146,22 @@ def diff(
 
 
 def difference(
-    old: Placed, new: Placed, changes: Sequence[RolledOut] = (), refused: Sequence[RefusedUpdate] = ()
+    old: Placed,
+    new: Placed,
+    changes: Sequence[RolledOut] = (),
+    refused: Sequence[RefusedUpdate] = (),
+    *,
+    pending: tuple[Mapping[Nodes, int], Mapping[Nodes, int]] = ({}, {}),
 ) -> Difference:
     """Compare two placements, the second of which came of *changes*; some others were *refused*.
 
-    Pods of a StatefulSet and bare pods are compared by name, others by number only.
+    Pods of a StatefulSet and bare pods are compared by name, others by number only. *pending* are the pods that
+    losses leave Pending on each side, as far as that is worked out already.
     """
     return Difference(
         moves=moves_between(old, new),
         nodes=_nodes(old, new),
-        survival=_survival(old, new),
+        survival=_survival(_pending_by_node(old, pending[0]), _pending_by_node(new, pending[1])),
         refused_updates=REFUSED_UPDATES.table(
             {"object": update.subject, "why": update.why, "exists": update.exists} for update in refused
         ),
@@ -215,13 +223,18 @@ def _nodes(old: Placed, new: Placed) -> Table:
     )
 
 
-def _survival(old: Placed, new: Placed) -> Table:
-    """Pods that would be Pending if a node were lost, in both placements."""
-    pending = []
-    for side in (old, new):
-        columns = node_loss_headroom(side.state).columns
-        pending.append(dict(zip(columns["node_lost"], columns["pending"], strict=True)))
-    before, after = pending
+def _pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int]:
+    """Pods that would be Pending if a node were lost, by its name; those of some losses are *known*."""
+    state = placed.state
+    known = known if placed.framework.profile == DEFAULT_PROFILE else {}  # which is the one asked here
+    asked = single_losses(state)
+    others = [lost for lost in asked if lost not in known]
+    counts = for_each_loss(lambda lost: len(lose(state, lost).pending), others)
+    pending = {**known, **dict(zip(others, counts, strict=True))}
+    return {state.nodes[lost[0]].name: pending[lost] for lost in asked}
+
+
+def _survival(before: Mapping[str, int], after: Mapping[str, int]) -> Table:
     return SURVIVAL_BEFORE_AND_AFTER.table(
         {"node_lost": node, "old_pending": before.get(node), "new_pending": after.get(node)}
         for node in dict.fromkeys((*before, *after))

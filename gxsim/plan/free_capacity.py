@@ -1,7 +1,7 @@
 """How often an increment fits into one state of a cluster, and what stops the next one."""
 
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -12,11 +12,12 @@ from gxsim.controllers.attach_detach import VolumeHolders
 from gxsim.model.denial import Denial
 from gxsim.model.pod import PodTemplate
 from gxsim.plan.increments import Increment
-from gxsim.plan.resource_measures import REQUESTS, Recount, ResourceMeasure, free
+from gxsim.plan.resource_measures import REQUESTS, Amounts, Counted, Recount, ResourceMeasure, free
 from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile
 from gxsim.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.scheduler.registry import filters_of
 from gxsim.state import PENDING, ClusterState
+from gxsim.study.node_loss_headroom import Loss
 
 RESOURCES_FIT = "NodeResourcesFit"
 MOST = 10_000
@@ -87,7 +88,7 @@ DEFAULT_SEARCH = Search()
 class Rules:
     """Where a plain pod may go, were it for its rules alone: ``codes`` (nodes,) is −1 there, else of ``reasons``.
 
-    ``fixed`` rules depend on nothing but the nodes: they hold in every state of the same cluster.
+    ``fixed`` rules depend on nothing but the nodes: they hold after every loss of others.
     """
 
     codes: NDArray[np.int64]
@@ -102,20 +103,62 @@ def room(
     search: Search = DEFAULT_SEARCH,
     *,
     lost: Collection[int] = (),
-    rules: Rules | None = None,
     held: Mapping[str, int] | None = None,
 ) -> Room:
     """How often *increment* fits into *state*, which stays as it is.
 
     Plain pods, whose copies do not see each other, are counted node by node; others are placed one after the other.
-    Nothing goes to *lost* nodes. Quotas hold in a real counting only. *rules* are those of a plain pod where they are
-    known. *held* are the volumes that lost nodes keep, with these.
+    Nothing goes to *lost* nodes. Quotas hold in a real counting only. *held* are the volumes that lost nodes keep,
+    with these.
     """
-    single, profile = increment.single, search.profile
-    if single is None or not is_plain(single, profile):
-        return _place_copies(state, increment, counting, search, lost, held)
-    capacity = _count_by_node(state, single, increment.name, counting, rules or rules_of(state, single, profile), lost)
-    return _within_quota(state, single, capacity) if counting.real and search.quotas else capacity
+    single = plain_pod(increment, search.profile)
+    if single is None:
+        recount = Recount(counting)
+        return _place_copies(recount.state(state), increment, recount, search, lost, held)
+    amounts = counting.amounts(state, single, f"{single.namespace}/{increment.name}")
+    rules = rules_of(state, single, search.profile)
+    capacity = _count_by_node(state, single, amounts, free(state, counting), rules, lost)
+    return _Allowance(state, single).cut(capacity) if counting.real and search.quotas else capacity
+
+
+class RoomsAfterLosses:
+    """``room`` for *increment* after losses of nodes of *state*; what the losses have in common is worked out once."""
+
+    def __init__(self, state: ClusterState, increment: Increment, measures: Iterable[ResourceMeasure], search: Search):
+        self._state, self._increment, self._search = state, increment, search
+        self._counted = [Counted(state, counting) for counting in measures]
+        self._single = plain_pod(increment, search.profile)
+        self._rules = rules_of(state, self._single, search.profile) if self._single else None
+        self._allowance = _Allowance(state, self._single) if self._single else None
+
+    def after(self, loss: Loss) -> list[Room]:
+        """The room by each of the measures in the state of *loss*."""
+        single, rules, allowance, search = self._single, self._rules, self._allowance, self._search
+        if single is None or rules is None or allowance is None:
+            held = held_by(self._state, loss.nodes)
+            return [
+                _place_copies(counted.state_after(loss), self._increment, counted.recount, search, loss.nodes, held)
+                for counted in self._counted
+            ]
+        rules = rules if rules.fixed else rules_of(loss.state, single, search.profile)
+        if not np.array_equal(_template_counts(loss.state), _template_counts(self._state)):
+            allowance = _Allowance(loss.state, single)  # not all that is gone was made anew, and takes its quota
+        rooms = []
+        for counted in self._counted:
+            amounts = counted.counting.amounts(loss.state, single, f"{single.namespace}/{self._increment.name}")
+            capacity = _count_by_node(loss.state, single, amounts, counted.free_after(loss), rules, loss.nodes)
+            rooms.append(allowance.cut(capacity) if counted.counting.real and search.quotas else capacity)
+        return rooms
+
+
+def _template_counts(state: ClusterState) -> NDArray[np.intp]:
+    """How many pods each template has, and how many of them are not being deleted."""
+    return np.concatenate([np.bincount(state.pod_template[pods]) for pods in (state.pod_exists, state.pod_active)])
+
+
+def plain_pod(increment: Increment, profile: Profile) -> PodTemplate | None:
+    """The template of *increment* where each copy is the same plain pod."""
+    return increment.single if increment.single is not None and is_plain(increment.single, profile) else None
 
 
 def held_by(state: ClusterState, nodes: Collection[int]) -> dict[str, int]:
@@ -157,22 +200,32 @@ def rules_of(state: ClusterState, template: PodTemplate, profile: Profile = DEFA
     return Rules(
         codes=np.where(diagnosis.codes > 0, diagnosis.codes - 1, -1),
         reasons=tuple(refusal.reasons for refusal in diagnosis.refusals),
-        fixed=not any(other.pod_anti_affinity.required for other in state.templates),
+        fixed=not _may_be_kept_away(state, template),
+    )
+
+
+def _may_be_kept_away(state: ClusterState, template: PodTemplate) -> bool:
+    """Whether the required anti-affinity of a pod of *state* can be about pods of *template*."""
+    return any(
+        (template.namespace in term.namespaces or term.namespace_selector is not None)
+        and term.selects(other.labels, template.labels)
+        for other in state.templates
+        for term in other.pod_anti_affinity.required
     )
 
 
 def _count_by_node(
     state: ClusterState,
     template: PodTemplate,
-    name: str,
-    counting: ResourceMeasure,
+    amounts: Amounts,
+    free_amounts: NDArray[np.int64],
     rules: Rules,
     lost: Collection[int],
 ) -> Room:
-    amounts = counting.amounts(state, template, f"{template.namespace}/{name}")
+    """How many pods of *template*, which count for *amounts*, fit into *free_amounts* (nodes, resources)."""
     request = state.requests_of(template, amounts)
     asked = np.flatnonzero(request > 0)
-    times = np.maximum(free(state, counting)[:, asked] // request[asked], 0)
+    times = np.maximum(free_amounts[:, asked] // request[asked], 0)
     there = state.node_exists.copy()
     there[list(lost)] = False
     unknown = [name for name, amount in amounts.items() if amount and name not in state.resource_index]
@@ -196,19 +249,27 @@ def _reason_of(resource: str) -> str:
     return "Too many pods" if resource == "pods" else f"Insufficient {resource}"
 
 
-def _within_quota(state: ClusterState, template: PodTemplate, capacity: Room) -> Room:
-    """*capacity*, cut to what the quotas of the pod's namespace still let in."""
-    admission = Admission(state)
-    if not admission.quotas.get(template.namespace):
-        return capacity
-    trial = state.copy()
-    for number in range(capacity.fits):
-        try:
-            admission.create_pod(trial, f"copy-{number}", template, now=0.0)
-        except Refused as refusal:
-            cut = np.clip(number - np.cumsum(capacity.by_node) + capacity.by_node, 0, capacity.by_node)
-            return replace(capacity, fits=number, by_node=cut, denial=refusal.denial)
-    return capacity
+class _Allowance:
+    """How many pods of *template* the quotas of its namespace still let into *state*; each is asked for once."""
+
+    def __init__(self, state: ClusterState, template: PodTemplate):
+        self._template, self._admission = template, Admission(state)
+        self._trial = state.copy() if self._admission.quotas.get(template.namespace) else None
+        self._admitted = 0
+        self._denial: Denial | None = None
+
+    def cut(self, capacity: Room) -> Room:
+        """*capacity*, cut to what is let in."""
+        while self._trial is not None and self._denial is None and self._admitted < capacity.fits:
+            try:
+                self._admission.create_pod(self._trial, f"copy-{self._admitted}", self._template, now=0.0)
+                self._admitted += 1
+            except Refused as refusal:
+                self._denial = refusal.denial
+        if self._denial is None or capacity.fits <= self._admitted:
+            return capacity
+        cut = np.clip(self._admitted - np.cumsum(capacity.by_node) + capacity.by_node, 0, capacity.by_node)
+        return replace(capacity, fits=self._admitted, by_node=cut, denial=self._denial)
 
 
 def admitted(state: ClusterState, increment: Increment, *, most: int = MOST) -> Room | None:
@@ -231,17 +292,16 @@ def admitted(state: ClusterState, increment: Increment, *, most: int = MOST) -> 
 
 
 def _place_copies(
-    state: ClusterState,
+    trial: ClusterState,
     increment: Increment,
-    counting: ResourceMeasure,
+    recount: Recount,
     search: Search,
     lost: Collection[int],
     held: Mapping[str, int] | None,
 ) -> Room:
-    recount = Recount(counting)
-    trial = recount.state(state)
+    """Place copies in *trial*, a state whose pods request what *recount* says, until one does not fit."""
     framework, admission = Framework(trial, replace(search.profile, preemption=False)), Admission(trial)
-    if not (search.quotas and counting.real):
+    if not (search.quotas and recount.counting.real):
         admission.quotas.clear()  # quotas count requests and limits as they are written
     by_node, nothing = np.zeros(len(trial.nodes), np.int64), np.full(len(trial.nodes), -1)
     living = trial.pod_active & (trial.pod_node != PENDING) & ~np.isin(trial.pod_node, [*lost])

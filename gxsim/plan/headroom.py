@@ -1,7 +1,7 @@
 """How many more fit: of a pod, a workload or a tenant; now, at peak, and with one or two nodes less."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -17,23 +17,25 @@ from gxsim.model.model import Model
 from gxsim.observe.answer import Answer
 from gxsim.observe.nodes import has_disk_size
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.plan.free_capacity import DEFAULT_SEARCH, Room, Search, admitted, held_by, is_plain, room, rules_of
+from gxsim.plan.free_capacity import DEFAULT_SEARCH, Room, RoomsAfterLosses, Search, admitted, plain_pod, room
 from gxsim.plan.increments import Increment, Tenant
-from gxsim.plan.peak import AUTOSCALERS, peak
+from gxsim.plan.peak import AUTOSCALERS, Peak, peak
 from gxsim.plan.place import place
 from gxsim.plan.request_advice import REQUESTS_AND_USAGE, request_advice
 from gxsim.plan.requested_increment import median_pod, pod_of, replica_of, requested_objects, tenant_of
 from gxsim.plan.resource_measures import REQUESTS, USAGE, VOLUMES, Recount, ResourceMeasure, free, resource_measures
 from gxsim.plan.shapes import shape_table
-from gxsim.plan.situations import NodeLosses, Situation, node_losses, situations
+from gxsim.plan.situations import NodeLosses, node_losses
 from gxsim.plan.webhook_losses import WebhookLosses
 from gxsim.state import CPU, MEMORY, PENDING, PODS, STORAGE, ClusterState
 from gxsim.state.usage import UsageCoverage, has_pod_usage, usage_coverage
 from gxsim.study.arguments import no_label, takes_case
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, case_of
+from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.missing_kinds import with_missing_kinds
 from gxsim.study.new_volumes import notes_on_new_volumes
+from gxsim.study.node_loss_headroom import lose
 
 MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
 GIVEN_BY = ("gxsim headroom",)
@@ -115,6 +117,20 @@ class Headroom(Answer):
     usage: UsageCoverage = UsageCoverage()
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Situation:
+    """The ``rooms`` by each counting in one state: without the nodes ``lost``, where ``pending`` pods find no place.
+
+    ``let_in`` is what quotas admit, where they see the copies.
+    """
+
+    name: str
+    rooms: Sequence[Room]
+    lost: Nodes = ()
+    pending: int = 0
+    let_in: Room | None = None
+
+
 @dataclass(slots=True)
 class _Worst:
     """The worst answer by one counting in one kind of situation, and most pods pending in any such situation.
@@ -131,7 +147,7 @@ class _Worst:
     most: int = 0
     is_unknown: bool = False
 
-    def take(self, situation: Situation, answer: Room) -> None:
+    def take(self, situation: _Situation, answer: Room) -> None:
         self.asked += 1
         self.pending = max(self.pending, situation.pending)
         self.most = max(self.most, answer.fits)
@@ -205,8 +221,7 @@ def headroom_of(
     model = model or Model()
     measures, profile, at_peak = resource_measures(model), search.profile, peak(state, search.profile)
     worst: dict[tuple[str, str], _Worst] = {}
-    single = increment.single if increment.single is not None and is_plain(increment.single, profile) else None
-    rules = rules_of(state, single, profile) if single is not None else None
+    single = plain_pod(increment, profile)
     if single is not None and search.quotas and Admission(state).quotas.get(single.namespace):
         _warn_of_quota(state, increment, search)
     coverage = usage_coverage(state, model.usage)
@@ -214,23 +229,16 @@ def headroom_of(
         measures = tuple(counting for counting in measures if counting.name != USAGE)
     losses = node_losses(state, model, WebhookLosses(state, model, increment, profile))
     sizeless = ~has_disk_size(state)
-    for situation in situations(state, profile, at_peak, losses):
-        if single is not None and rules is not None and not rules.fixed:
-            rules = rules_of(situation.state, single, profile)
-        asked = increment.at_peak() if situation.name == "peak" and isinstance(increment, Tenant) else increment
-        held = held_by(state, situation.lost) if single is None and situation.lost else None
-        for counting in measures:
-            answer = room(situation.state, asked, counting, search, lost=situation.lost, rules=rules, held=held)
+    for situation in situations(state, increment, measures, search, at_peak=at_peak, losses=losses):
+        for counting, answer in zip(measures, situation.rooms, strict=True):
             at_present = worst[counting.name, "now"].room if situation.name != "now" else answer
             if at_present.is_unattached and answer.fits > at_present.fits:
                 answer = at_present  # that the scheduler happens to choose the volume's node gives no room
             worst.setdefault((counting.name, situation.name), _Worst()).take(situation, answer)
             if counting.name == VOLUMES and answer.lacks(state.resources[STORAGE], sizeless):
                 worst[VOLUMES, situation.name].is_unknown = True
-        # the same after a loss: what is made anew takes the quota of what is gone
-        let_in = admitted(situation.state, asked, most=search.most) if search.quotas and not situation.lost else None
-        if let_in is not None:
-            worst.setdefault((QUOTA, situation.name), _Worst()).take(situation, let_in)
+        if situation.let_in is not None:
+            worst.setdefault((QUOTA, situation.name), _Worst()).take(situation, situation.let_in)
     now = worst[REQUESTS.name, "now"].room
     return Headroom(
         name=increment.name,
@@ -242,6 +250,34 @@ def headroom_of(
         requests=request_advice(state, model.usage),
         usage=coverage,
     )
+
+
+def situations(
+    state: ClusterState,
+    increment: Increment,
+    measures: Sequence[ResourceMeasure],
+    search: Search,
+    *,
+    at_peak: Peak,
+    losses: Sequence[NodeLosses],
+) -> Iterator[_Situation]:
+    """The room ``now``, at ``peak``, and after each of *losses* that leaves the scheduler.
+
+    Quotas are the same after a loss: what is made anew takes the quota of what is gone.
+    """
+    grown = increment.at_peak() if isinstance(increment, Tenant) else increment
+    for name, then, asked, pending in (("now", state, increment, 0), ("peak", at_peak.state, grown, at_peak.pending)):
+        rooms = [room(then, asked, counting, search) for counting in measures]
+        let_in = admitted(then, asked, most=search.most) if search.quotas else None
+        yield _Situation(name=name, rooms=rooms, pending=pending, let_in=let_in)
+    names = {lost: of_size.name for of_size in losses for lost in of_size.scheduling}
+    after_losses = RoomsAfterLosses(state, increment, measures, search)
+
+    def without(lost: Nodes) -> _Situation:
+        loss = lose(state, lost, search.profile)
+        return _Situation(name=names[lost], rooms=after_losses.after(loss), lost=lost, pending=len(loss.pending))
+
+    yield from for_each_loss(without, list(names))
 
 
 def _warn_of_quota(state: ClusterState, increment: Increment, search: Search) -> None:

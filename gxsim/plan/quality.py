@@ -10,7 +10,7 @@ from gxsim.consensus.members import nodes_of_voters
 from gxsim.kernels.quorum import tolerated_nodes
 from gxsim.model.model import ConsensusGroup, Model
 from gxsim.model.pod import PodTemplate
-from gxsim.plan.free_capacity import Search, room
+from gxsim.plan.free_capacity import RoomsAfterLosses, Search, room
 from gxsim.plan.increments import OnePod
 from gxsim.plan.place import Placed
 from gxsim.plan.requested_increment import median_pod
@@ -18,6 +18,7 @@ from gxsim.plan.resource_measures import REQUESTS
 from gxsim.scheduler import Profile
 from gxsim.scheduler.skews import skews_of
 from gxsim.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, owner_name
+from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.node_loss_headroom import MOST_LOSSES, lose, losses
 
 LOWER, HIGHER, NEITHER = "lower", "higher", "neither"
@@ -53,10 +54,14 @@ CLOCK_FIGURES: Mapping[str, tuple[str, str]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Quality:
-    """``figures`` by the names of FIGURES; ``quorum`` by group: further nodes it may lose, whichever they are."""
+    """``figures`` by the names of FIGURES; ``quorum`` by group: further nodes it may lose, whichever they are.
+
+    ``pending`` has the pods that are Pending after each of the losses that were looked at.
+    """
 
     figures: Mapping[str, float]
     quorum: Mapping[str, int]
+    pending: Mapping[Nodes, int]
 
 
 def quality(placed: Placed, typical: OnePod | None = None, *, most_losses: int = MOST_LOSSES) -> Quality:
@@ -66,6 +71,7 @@ def quality(placed: Placed, typical: OnePod | None = None, *, most_losses: int =
     """
     state, profile = placed.state, placed.framework.profile
     typical = typical or median_pod(state)
+    survival, pending = _survival(state, typical, profile, most_losses)
     figures: dict[str, float] = {
         "nodes": int(np.count_nonzero(state.node_exists)),
         "pods": int(np.count_nonzero(state.pod_active)),
@@ -76,10 +82,10 @@ def quality(placed: Placed, typical: OnePod | None = None, *, most_losses: int =
         "spread_violations": sum(skew > most for _, skew, most in skews(state)),
         "replicas_together": _together(state),
         "guarded": sum(_is_guarded(state.templates[state.pod_template[p]]) for p in np.flatnonzero(state.pod_active)),
-        **_survival(state, typical, profile, most_losses),
+        **survival,
     }
     groups = quorum_tolerance(state, placed.case.model)
-    return Quality(figures={name: round(figures[name], 6) for name in FIGURES}, quorum=groups)
+    return Quality(figures={name: round(figures[name], 6) for name in FIGURES}, quorum=groups, pending=pending)
 
 
 def quorum_tolerance(state: ClusterState, model: Model) -> Mapping[str, int]:
@@ -150,18 +156,24 @@ def _is_guarded(template: PodTemplate) -> bool:
     return bool(template.pod_anti_affinity.required) or any(c.when_unsatisfiable == "DoNotSchedule" for c in spreads)
 
 
-def _survival(state: ClusterState, typical: OnePod, profile: Profile, most: int) -> dict[str, float]:
+def _survival(
+    state: ClusterState, typical: OnePod, profile: Profile, most: int
+) -> tuple[dict[str, float], dict[Nodes, int]]:
+    """The figures of headroom and of losses, and the pods that each loss leaves Pending."""
     search = Search(profile=profile)
-    figures: dict[str, float] = {"headroom": room(state, typical, REQUESTS, search).fits}
+    now = room(state, typical, REQUESTS, search).fits
+    rooms = RoomsAfterLosses(state, typical, [REQUESTS], search)
+
+    def without(lost: Nodes) -> tuple[int, int]:
+        loss = lose(state, lost, profile)
+        return len(loss.pending), rooms.after(loss)[0].fits if len(lost) == 1 else now
+
+    asked = [*losses(state, 1, most), *losses(state, 2, most)]
+    outcomes = for_each_loss(without, asked)
+    pending = {lost: count for lost, (count, _) in zip(asked, outcomes, strict=True)}
+    figures: dict[str, float] = {"headroom": now, "headroom_n1": min([now, *(fits for _, fits in outcomes)])}
     for size in (1, 2):
-        pending, fits = [0], [int(figures["headroom"])]
-        for lost in losses(state, size, most):
-            loss = lose(state, lost, profile)
-            pending.append(len(loss.pending))
-            if size == 1:
-                fits.append(room(loss.state, typical, REQUESTS, search, lost=lost).fits)
-        figures[f"pending_n{size}"] = max(pending)
-        figures[f"lost_n{size}"] = sum(count > 0 for count in pending)
-        if size == 1:
-            figures["headroom_n1"] = min(fits)
-    return figures
+        counts = [count for lost, count in pending.items() if len(lost) == size]
+        figures[f"pending_n{size}"] = max(counts, default=0)
+        figures[f"lost_n{size}"] = sum(count > 0 for count in counts)
+    return figures, pending

@@ -1,29 +1,18 @@
-"""The states in which room is asked for: now, at peak, and after the loss of nodes."""
+"""The losses of nodes after which room is asked for, and those after which nothing is scheduled or admitted."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import islice
 
 from gxsim.model.model import Model
-from gxsim.plan.peak import Peak
 from gxsim.plan.webhook_losses import WebhookLosses
-from gxsim.scheduler import Profile
 from gxsim.state import ClusterState
-from gxsim.study.control_plane_losses import ControlPlaneLosses, Nodes
-from gxsim.study.node_loss_headroom import MOST_LOSSES, lose, losses
+from gxsim.study.control_plane_losses import ControlPlaneLosses
+from gxsim.study.each_loss import Nodes
+from gxsim.study.node_loss_headroom import MOST_LOSSES, losses
 
 LEAST_LOSSES = 16  # looked at in the largest clusters
 POD_COPIES = 800_000  # pods copied for them all: each loss is tried out on a state of its own
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Situation:
-    """One state to ask; ``lost`` are the nodes missing in it, ``pending`` the pods that already find no place."""
-
-    name: str
-    state: ClusterState
-    lost: tuple[int, ...] = ()
-    pending: int = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,15 +60,3 @@ def _taking(needed: ControlPlaneLosses | WebhookLosses, largest: Sequence[Nodes]
     """Those of the *largest* losses that take what is *needed*; if none does, another one of their size that does."""
     others = filter(needed.cause, islice(needed.candidates(len(largest[0])), MOST_LOSSES))
     return [nodes for nodes in largest if needed.cause(nodes)] or list(islice(others, 1))
-
-
-def situations(
-    state: ClusterState, profile: Profile, peak: Peak, all_losses: Sequence[NodeLosses]
-) -> Iterator[Situation]:
-    """All states to ask, one after the other: ``now``, ``peak``, and one for each loss that leaves the scheduler."""
-    yield Situation(name="now", state=state)
-    yield Situation(name="peak", state=peak.state, pending=peak.pending)
-    for of_size in all_losses:
-        for nodes in of_size.scheduling:
-            loss = lose(state, nodes, profile)
-            yield Situation(name=of_size.name, state=loss.state, lost=nodes, pending=len(loss.pending))

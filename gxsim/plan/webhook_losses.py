@@ -16,7 +16,8 @@ from gxsim.plan.increments import Increment
 from gxsim.plan.resource_measures import REQUESTS, Recount
 from gxsim.scheduler import Profile
 from gxsim.state import PENDING, ClusterState, roots
-from gxsim.study.control_plane_losses import Nodes, needed_part
+from gxsim.study.control_plane_losses import needed_part
+from gxsim.study.each_loss import Nodes
 from gxsim.study.node_loss_headroom import lose
 
 

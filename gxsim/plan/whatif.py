@@ -33,6 +33,7 @@ from gxsim.state.usage import PodUsage, UsageCoverage, host_usage, usage_coverag
 from gxsim.study.arguments import takes_case
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, case_of
+from gxsim.study.each_loss import for_each_loss
 from gxsim.study.missing_kinds import with_missing_kinds
 from gxsim.study.new_volumes import notes_on_new_volumes
 from gxsim.study.node_loss_headroom import MOST_LOSSES, Loss, lose, may_move
@@ -163,7 +164,13 @@ def whatif(
         steps=STEPS.table(steps),
         emptying=emptying(placed[-1].state, placed[-1].case.model),
         usage=usage_coverage(placed[-1].state, placed[-1].case.model.usage),
-        difference=difference(placed[0], placed[-1], in_the_end(rolled_out), [*refused.values()]),
+        difference=difference(
+            placed[0],
+            placed[-1],
+            in_the_end(rolled_out),
+            [*refused.values()],
+            pending=(qualities[0].pending, qualities[-1].pending),
+        ),
     )
 
 
@@ -190,10 +197,9 @@ def emptying(state: ClusterState, model: Model | None = None) -> Table:
     pods = np.bincount(pod_nodes, minlength=len(state.nodes))
     there = np.flatnonzero(state.node_exists).tolist()
     refused, model = refused_replacements(state), model or Model()
-    rows = {
-        node: _emptying_row(state, node, refused, model)
-        for node in sorted(sorted(there, key=lambda n: (pods[n], n))[:MOST_LOSSES])
-    }
+    emptiest = sorted(sorted(there, key=lambda n: (pods[n], n))[:MOST_LOSSES])
+    alone = for_each_loss(lambda lost: _emptying_row(state, lost[0], refused, model), [(node,) for node in emptiest])
+    rows = dict(zip(emptiest, alone, strict=True))
     gone: list[int] = []
     for node in sorted((node for node, row in rows.items() if row["can"]), key=lambda node: (rows[node]["pods"], node)):
         loss = lose(state, (*gone, node))

@@ -10,9 +10,8 @@ from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, NODE, Graph, Vertex
 from gxsim.dependencies.states import FAILS, failing_without
 from gxsim.model.model import Model
 from gxsim.state import ClusterState
+from gxsim.study.each_loss import Nodes
 from gxsim.units import listed
-
-Nodes = tuple[int, ...]
 
 
 class ControlPlaneLosses:

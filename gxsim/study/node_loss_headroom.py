@@ -23,6 +23,7 @@ from gxsim.scheduler.registry import retry_on
 from gxsim.state import CPU, MEMORY, NO_OWNER, PODS, ClusterState
 from gxsim.state.volume_nodes import disk_nodes, volume_nodes
 from gxsim.study.control_plane_losses import ControlPlaneLosses
+from gxsim.study.each_loss import Nodes, for_each_loss
 
 MOST_LOSSES = 64  # of the many ways to lose nodes, those looked at when there are more
 UNREACHABLE = "node.kubernetes.io/unreachable"
@@ -119,8 +120,8 @@ def volume_within(state: ClusterState, pod: int, nodes: Iterable[int]) -> Volume
     for name in template.lasting_claims:
         claim = state.storage.claims.get(f"{template.namespace}/{name}")
         volume = state.storage.volumes.get(claim.volume) if claim else None
-        reached = set(volume_nodes(state, volume)) if volume else set()
-        if volume is None or reached - set(nodes):
+        reached = volume_nodes(state, volume) if volume else []
+        if volume is None or not set(nodes).issuperset(reached):
             continue
         if disk_nodes(state, volume):
             return volume
@@ -205,15 +206,20 @@ def node_loss_headroom(state: ClusterState, model: Model | None = None) -> Table
     Of very many nodes only those that cost most. Shares are the largest request over allocatable on any remaining node.
     With a *model*, no pod is placed after the loss of a node that takes its control plane.
     """
-    nodes = sorted(losses(state, 1)) or [(node,) for node in range(len(state.nodes)) if state.node_exists[node]]
-    control_plane, rows = ControlPlaneLosses(state, model) if model else None, []
-    for lost in nodes:
+    control_plane = ControlPlaneLosses(state, model) if model else None
+
+    def row_of(lost: Nodes) -> dict[str, Any]:
         loss = lose(state, lost)
         if control_plane and (cause := control_plane.cause(lost)):
-            rows.append(_row(replace(loss, state=state, moved=(), pending=())) | {"first_refusal": cause})
-        else:
-            rows.append(_row(loss))
-    return HEADROOM.table(rows)
+            return _row(replace(loss, state=state, moved=(), pending=())) | {"first_refusal": cause}
+        return _row(loss)
+
+    return HEADROOM.table(for_each_loss(row_of, single_losses(state)))
+
+
+def single_losses(state: ClusterState) -> list[Nodes]:
+    """The losses of one node that are looked at, in the order of the nodes; also that of the only one."""
+    return sorted(losses(state, 1)) or [(node,) for node in range(len(state.nodes)) if state.node_exists[node]]
 
 
 def _row(loss: Loss) -> dict[str, Any]:

@@ -1,0 +1,50 @@
+"""One question about each of many losses of nodes: in this process, and in others where that would take long."""
+
+import math
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import TypeVar
+
+from gxsim.progress import SIMULATE, step
+
+T = TypeVar("T")
+Nodes = tuple[int, ...]
+TRIED_S = 1.0  # losses are worked out here for so long, which tells how long the others take
+BATCH_S = 10.0  # of losses that a worker is given at once: it has to start, and to be sent the state
+
+
+def for_each_loss(ask: Callable[[Nodes], T], losses: Sequence[Nodes]) -> list[T]:
+    """What *ask* says of each of *losses*, in their order; it must not depend on what it was asked before."""
+    answers: list[T] = []
+    with step(SIMULATE, "losses of nodes", lambda: len(answers) / max(1, len(losses))):
+        for answer in _answers(ask, losses):
+            answers.append(answer)
+    return answers
+
+
+def _answers(ask: Callable[[Nodes], T], losses: Sequence[Nodes]) -> Iterator[T]:
+    yield from map(ask, losses[:1])  # which takes longer, with what all of them share
+    began_s = time.thread_time()
+    for timed, lost in enumerate(losses[1:], 1):
+        yield ask(lost)
+        spent_s, left = time.thread_time() - began_s, losses[timed + 1 :]
+        batches = min(len(left), int(spent_s / timed * len(left) / BATCH_S))
+        if spent_s >= TRIED_S and batches > 1:
+            yield from _in_batches(ask, left, batches)
+            return
+
+
+def _in_batches(ask: Callable[[Nodes], T], losses: Sequence[Nodes], batches: int) -> Iterator[T]:
+    from joblib import cpu_count  # most questions start sooner without it
+
+    from gxsim.study.workers import in_workers
+
+    workers = min(cpu_count(), batches)
+    size = math.ceil(len(losses) / (batches - batches % workers))
+    calls = [(ask, losses[first : first + size]) for first in range(0, len(losses), size)]
+    for answers in in_workers(_asked, calls, workers):
+        yield from answers
+
+
+def _asked(ask: Callable[[Nodes], T], losses: Sequence[Nodes]) -> list[T]:
+    return [ask(lost) for lost in losses]

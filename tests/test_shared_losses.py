@@ -1,0 +1,143 @@
+"""What losses of nodes share is worked out once, and gives what each loss would give alone."""
+
+import dataclasses
+import os
+from collections import Counter
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+import gxsim
+from gxsim.model.cluster import Cluster
+from gxsim.model.measured import Measured
+from gxsim.model.model import HostUsage, Model, Usage
+from gxsim.model.pod import PodTemplate
+from gxsim.model.selectors import NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.plan import diff as diff_module
+from gxsim.plan.free_capacity import Room, RoomsAfterLosses, Search, held_by, room
+from gxsim.plan.headroom import headroom_of
+from gxsim.plan.increments import OnePod
+from gxsim.plan.requested_increment import median_pod
+from gxsim.plan.resource_measures import resource_measures
+from gxsim.state import ClusterState
+from gxsim.state.node_lookup import NodeLookup
+from gxsim.study import each_loss
+from gxsim.study.node_loss_headroom import lose, losses
+from tests.plan_clusters import (
+    HOSTNAME,
+    LOCAL_PATH,
+    ZONE,
+    apart,
+    clusters,
+    deployment,
+    node,
+    running,
+    stateful_set,
+    template,
+    templates,
+)
+
+USAGE = Usage(namespace="default", workload="app-0", cpu_milli=300, memory_bytes=2**28, source="test")
+MODEL = Model(usage=(USAGE,), host_usage=(HostUsage(cpu_milli=200, memory_bytes=2**27, source="test"),))
+QUOTA = {"metadata": {"name": "quota", "namespace": "default"}, "spec": {"hard": {"pods": "12"}}}
+
+
+def answer(found: Room) -> tuple[object, ...]:
+    return found.fits, found.binds, found.by_node.tolist()
+
+
+def with_metrics(state: ClusterState) -> ClusterState:
+    """*state* where every other pod was measured, each with a usage of its own."""
+    rows = range(0, len(state.pod_names), 2)
+    pods = {state.pod_key(pod): dataclasses.replace(USAGE, cpu_milli=70 * pod) for pod in rows}
+    state.cluster = dataclasses.replace(state.cluster, measured=Measured(pods=pods))
+    return state
+
+
+@settings(max_examples=25, deadline=None, derandomize=True)
+@given(clusters(), templates("more") | templates("app-0"), st.booleans())
+def test_room_after_a_loss_is_that_of_its_state_alone(cluster: Cluster, pod: PodTemplate, has_quota: bool) -> None:
+    state = with_metrics(running(dataclasses.replace(cluster, quotas=(QUOTA,) * has_quota)))
+    increment, measures, search = OnePod(name="more", single=pod), resource_measures(MODEL), Search(most=8)
+    shared = RoomsAfterLosses(state, increment, measures, search)
+    for lost in (*losses(state, 1), *losses(state, 2, 2)):
+        loss, held = lose(state, lost), held_by(state, lost)
+        alone = [room(loss.state, increment, counting, search, lost=lost, held=held) for counting in measures]
+        assert [*map(answer, shared.after(loss))] == [*map(answer, alone)]
+
+
+requirements = st.builds(
+    Requirement,
+    st.sampled_from([HOSTNAME, ZONE, "absent"]),
+    st.sampled_from(["In", "In", "NotIn", "Exists"]),
+    st.lists(st.sampled_from("abc"), max_size=2).map(tuple),
+)
+names = requirements.map(lambda requirement: dataclasses.replace(requirement, key="metadata.name"))
+terms = st.builds(
+    NodeSelectorTerm, st.lists(requirements, max_size=2).map(tuple), st.lists(names, max_size=1).map(tuple)
+)
+
+
+@settings(max_examples=100, deadline=None, derandomize=True)
+@given(st.lists(terms, max_size=3).map(tuple).map(NodeSelector))
+def test_the_index_finds_the_nodes_that_a_selector_matches(selector: NodeSelector) -> None:
+    nodes = [node(name, zone=zone) for name, zone in zip("abcd", "baab", strict=True)]
+    matching = [row for row, each in enumerate(nodes) if selector.matches(each.name, each.labels)]
+    assert list(NodeLookup(nodes).selected(selector)) == matching
+
+
+def test_a_new_label_changes_what_is_selected_in_that_state_alone() -> None:
+    state = ClusterState(Cluster(nodes=(node("a"), node("b"))))
+    in_zone = NodeSelector((NodeSelectorTerm((Requirement(ZONE, "In", ("a",)),)),))
+    assert state.node_lookup.selected(in_zone) == (0, 1)
+    twin = state.copy()
+    twin.relabel(0, {ZONE: "b"})
+    assert (state.node_lookup.selected(in_zone), twin.node_lookup.selected(in_zone)) == ((0, 1), (1,))
+
+
+def calls_of_headroom(nodes: int) -> Counter[str]:
+    """How often headroom asks for the amounts of a template, and whether a node reaches a volume."""
+    workloads = [stateful_set(f"db-{i}", 1, template(f"db-{i}", 100, 64)) for i in range(nodes)]
+    workloads += [deployment("web", nodes, template("web", 100, 64, pod_anti_affinity=apart("web")))]
+    cluster = Cluster(
+        nodes=tuple(node(f"node-{i}") for i in range(nodes)), workloads=tuple(workloads), storage_classes=(LOCAL_PATH,)
+    )
+    state = running(cluster)
+    with (
+        patch.object(ClusterState, "requests_of", autospec=True, side_effect=ClusterState.requests_of) as amounts,
+        patch.object(Requirement, "matches", autospec=True, side_effect=Requirement.matches) as matches,
+        patch("gxsim.plan.headroom.shape_table"),
+        patch("gxsim.plan.situations.MOST_LOSSES", nodes),
+    ):
+        headroom_of(state, median_pod(state))
+    on_hosts = sum(call.args[0].key == HOSTNAME for call in matches.call_args_list)
+    return Counter(amounts=amounts.call_count, matches=on_hosts)
+
+
+def test_twice_the_nodes_and_losses_ask_twice_as_much() -> None:
+    small, large = calls_of_headroom(8), calls_of_headroom(16)
+    assert all(0 < large[name] < 2.3 * small[name] for name in ("amounts", "matches"))
+
+
+def test_whatif_does_not_lose_a_node_again_for_its_difference(tmp_path: Path) -> None:
+    (tmp_path / "pod.yaml").write_text(
+        "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec: {containers: [{name: a, image: a}]}\n"
+    )
+    with patch.object(diff_module, "lose") as again:
+        found = gxsim.whatif(tmp_path, node_shapes="count=3,cpu=4,memory=8Gi", add_node="cpu=4,memory=8Gi")
+    assert (len(found.difference.survival), again.call_count) == (4, 0)
+
+
+@pytest.mark.slow
+def test_workers_give_the_same_headroom_as_one_process(monkeypatch: pytest.MonkeyPatch) -> None:
+    web = deployment("web", 3, template("web", 300, 64, pod_anti_affinity=apart("web")))
+    state = running(Cluster(nodes=tuple(node(name, 1000 * i) for i, name in enumerate("abcd", 1)), workloads=(web,)))
+    alone = headroom_of(state, median_pod(state), MODEL)
+    monkeypatch.setattr(each_loss, "TRIED_S", 0.0)
+    monkeypatch.setattr(each_loss, "BATCH_S", 1e-9)
+    monkeypatch.setattr("joblib.cpu_count", lambda: 2)
+    assert each_loss.for_each_loss(lambda lost: os.getpid(), [(0,)] * 4)[-1] != os.getpid()
+    assert list(headroom_of(state, median_pod(state), MODEL).fits.rows()) == list(alone.fits.rows())
