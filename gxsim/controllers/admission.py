@@ -81,8 +81,7 @@ class Admission:
         self._counted: dict[int, int] = {}  # pod: its template while it is charged
         self._stuck_s: dict[int, float] = {}  # charged pod that terminates: when it stops to count
         self._claims: dict[str, Claim] = {}  # charged claims by key
-        self._volume_revision = -1
-        self._pods = Log()
+        self._pods, self._claim_keys = Log(), Log()
 
     def _read_policies(self, cluster: Cluster) -> None:
         self.quotas: dict[str, dict[str, Quota]] = defaultdict(dict)
@@ -130,7 +129,7 @@ class Admission:
         self._counted.clear()
         self._stuck_s.clear()
         self._claims.clear()
-        self._pods, self._volume_revision = Log(), -1  # count anew
+        self._pods, self._claim_keys = Log(), Log()  # count anew
 
     def _write_bounds(self, namespace: str, name: str, hard: Mapping[str, object]) -> None:
         bounds = quota_of({"metadata": {"name": name}, "spec": {"hard": dict(hard)}}).hard
@@ -277,17 +276,17 @@ class Admission:
             self._count(state, pod)  # also a pod that is first seen here, in its termination
         for pod in [p for p, release_s in self._stuck_s.items() if release_s <= now + TOLERANCE_S]:
             self._discount(state, pod)
-        if state.storage.revision != self._volume_revision:
-            self._volume_revision = state.storage.revision
-            self._follow_claims(state)
+        self._follow_claims(state)
 
     def _follow_claims(self, state: ClusterState) -> None:
-        for key in [key for key in self._claims if key not in state.storage.claims]:
-            claim = self._claims.pop(key)
-            self._change(claim.namespace, self._claim_demands(claim), subtract_usage)
-        for key, claim in state.storage.claims.items():
-            if key not in self._claims:
-                self._claims[key] = claim
+        keys, claims = self._claim_keys.news(state.storage.touched_claims), state.storage.claims
+        for key in keys:
+            if key in self._claims and key not in claims:
+                claim = self._claims.pop(key)
+                self._change(claim.namespace, self._claim_demands(claim), subtract_usage)
+        for key in keys:
+            if key in claims and key not in self._claims:
+                claim = self._claims[key] = claims[key]
                 self._change(claim.namespace, self._claim_demands(claim), add_usage)
 
     def _release_s(self, state: ClusterState, pod: int) -> float:

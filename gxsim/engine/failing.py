@@ -25,8 +25,11 @@ def restore_failing(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> N
     """
     owner = state.owners[row]
     live = {index: pod for index, pod in pods.items() if state.pod_phase[index] <= PHASE_RUNNING}
-    revisions = ("", revision_name(owner))  # ReplicaSets have one alone, and their pods no such label
-    same = {i: pod for i, pod in live.items() if pod.template.labels.get(REVISION_LABEL, "") in revisions}
+    labels = {index: pod.template.labels.get(REVISION_LABEL) for index, pod in live.items()}
+    # ReplicaSets have one revision alone, and their pods no such label.
+    same = {index: pod for index, pod in live.items() if not labels[index] or labels[index] == revision_name(owner)}
+    if not same:
+        return
     reasons = {BACK_OFF if is_looping(state, pod) else pod.waiting for pod in same.values()}
     if state.cluster.applied_kinds & CONFIGURING_KINDS:
         reasons = {"" if reason == UNCONFIGURED else reason for reason in reasons}

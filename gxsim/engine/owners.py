@@ -15,7 +15,7 @@ from gxsim.controllers.stateful_set import revision_label
 from gxsim.model.cluster import Workload
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.pod import OwnerReference, Pod, PodTemplate
-from gxsim.model.selectors import NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.model.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.state import NO_OWNER, ClusterState, Owner
 from gxsim.state.workloads import Rollouts
 
@@ -41,14 +41,25 @@ class Owners:
         self.workloads: dict[Key, Workload] = {}
         for workload in state.cluster.workloads:
             self.workloads.setdefault(workload.full_key, workload)
+        self.in_namespace: dict[str, list[Key]] = defaultdict(list)  # keys of the workloads
+        for key in self.workloads:
+            self.in_namespace[key[1]].append(key)
+        self.lasting_services: dict[str, list[LabelSelector]] = defaultdict(list)  # their selectors, by namespace
+        for service in state.cluster.services:
+            if service.owner is None and service.selector is not None:
+                self.lasting_services[service.namespace].append(service.selector)
         self.admission = Admission(state)
         self.rows: dict[Key, int] = {}
         self.pods: dict[Key, list[Pod]] = defaultdict(list)
         keys = [self._key(pod) for pod in state.cluster.pods]
         self._note_one_off()
-        for key, pod in zip(keys, state.cluster.pods, strict=True):
-            if key is not None:
-                self.pods[key].append(pod)
+        for owner_key, pod in zip(keys, state.cluster.pods, strict=True):
+            if owner_key is not None:
+                self.pods[owner_key].append(pod)
+        self.set_keys: dict[str, set[Key]] = defaultdict(set)  # of ReplicaSets that the input has or names
+        for key in (*self.workloads, *self.pods):
+            if key[0] == "ReplicaSet":
+                self.set_keys[key[1]].add(key)
         self.children: dict[Key, list[Workload]] = defaultdict(list)
         for workload in state.cluster.workloads:
             parent = self._parent(workload)
@@ -80,7 +91,7 @@ class Owners:
         """
         namespace, labels = replica_set.namespace, replica_set.template.labels
         named = ("Deployment", namespace, replica_set.name.removesuffix(f"-{labels.get(HASH_LABEL)}"))
-        for key in (named, *self.workloads):
+        for key in (named, *self.in_namespace[namespace]):
             selector = self.workloads[key].selector if key in self.workloads and key[:2] == named[:2] else None
             if selector is not None and selector.matches(labels):
                 return key
@@ -99,9 +110,8 @@ class Owners:
         """
         if pod.owner is None or pod.owner.kind in KNOWN or not pod.template.runs_to_completion:
             return False
-        namespace, labels = pod.template.namespace, pod.template.labels
-        services = [s for s in self.state.cluster.services if s.owner is None and s.namespace == namespace]
-        return not any(s.selector is not None and s.selector.matches(labels) for s in services)
+        selectors = self.lasting_services[pod.template.namespace]
+        return not any(selector.matches(pod.template.labels) for selector in selectors)
 
     def _note_one_off(self) -> None:
         """Say of which controllers it is only assumed that they replace no pod."""
@@ -133,8 +143,9 @@ class Owners:
         """
         namespace, labels = pod.template.namespace, pod.template.labels
         hashed = labels.get(HASH_LABEL)
-        for (kind, _, name), workload in self.workloads.items():
-            if workload.namespace != namespace or workload.selector is None or not workload.selector.matches(labels):
+        for kind, _, name in self.in_namespace[namespace]:
+            selector = self.workloads[kind, namespace, name].selector
+            if selector is None or not selector.matches(labels):
                 continue
             if kind == "Deployment" and hashed and pod.name.startswith(f"{name}-{hashed}-"):
                 return "ReplicaSet", namespace, f"{name}-{hashed}"
@@ -219,8 +230,7 @@ class Owners:
         """Whether quotas let in a new ReplicaSet beside all of the input, also those that are not taken in yet."""
         if not self.admission.quotas.get(replica_set.namespace):
             return True
-        keys = {*self.workloads, *self.pods} - self.rows.keys()
-        others = sum(key[:2] == ("ReplicaSet", replica_set.namespace) for key in keys)
+        others = sum(key not in self.rows for key in self.set_keys[replica_set.namespace])
         return admit_owner(self.state, replica_set, self.admission, self.created_s, others=others)
 
     def _unlisted_sets(self) -> dict[Key, list[Key]]:

@@ -4,6 +4,7 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import cached_property
 
 import numpy as np
 
@@ -16,7 +17,7 @@ from gxsim.model.cluster import CONFIGURING_KINDS, Claim, Volume, Workload
 from gxsim.model.job import INDEX_FAILURES
 from gxsim.model.node import Node
 from gxsim.model.notes import ABOUT_ATTACHMENTS, ABOUT_SERVICES, ASSUMED, Note
-from gxsim.model.pod import STARTING, UNCONFIGURED, Pod
+from gxsim.model.pod import STARTING, UNCONFIGURED, ClaimTemplate, Pod
 from gxsim.model.volume_drivers import HAND_MADE, UNKNOWN_DISKS, is_exclusive, is_taken_to_attach
 from gxsim.nodes.durations import StartUp, StartUps
 from gxsim.nodes.image_pulls import Images, full_name
@@ -96,45 +97,98 @@ def restore(state: ClusterState, row: int, pod: Pod) -> None:
         state.details.pod_stuck[row] = over_s < -ENDS_WITHIN_S and state.node_ready[state.pod_node[row]] == READY
 
 
-def restore_volumes(state: ClusterState, pod: Pod, node: int) -> None:
-    """Let the volumes of *pod*, which runs on *node*, be there; notes say what is assumed where none is given."""
-    classes = {storage_class.name: storage_class for storage_class in state.cluster.storage_classes}
-    for name in dict.fromkeys(pod.template.claims):
-        key = f"{pod.template.namespace}/{name}"
-        claim = state.storage.claims.get(key) or _assumed_claim(state, pod, name)
-        if claim.bound and claim.volume in state.storage.volumes:
-            continue
-        volume = next((volume for volume in state.storage.volumes.values() if volume.claim == key), None)
-        if volume is None and claim.storage_class in classes:
-            provision(state, claim, node)
-            made_by = classes[claim.storage_class]
-            likely = f"made by {made_by.provisioner}"
-            taken = likely if made_by.missing or made_by.assumed else "reachable from where the StorageClass says"
-            if is_exclusive(claim):
-                taken = {UNKNOWN_DISKS: ATTACHED, HAND_MADE: LOCAL}.get(made_by.provisioner, taken)
-        elif volume is None:
-            volume = Volume(
-                name=claim.volume or f"pvc-{claim.namespace}-{name}",
-                storage_class=claim.storage_class or "",
-                size_bytes=claim.size_bytes,
-                access_modes=claim.access_modes,
-                claim=key,
-                phase="Bound",
-                csi_driver=UNKNOWN_DISKS,
-                node_affinity=node_affinity(state, claim, UNKNOWN_DISKS, node),
-            )
-            state.storage.put_volume(volume)
-            taken = ATTACHED if is_exclusive(claim) else "reachable from every node"
-        else:
-            taken = ""
-            if key not in state.storage.claims and state.cluster.lacks("PersistentVolumeClaim", claim.namespace):
-                state.notes.append(_missing_claim(key))
-        if volume is not None:
-            state.storage.put_claim(replace(claim, volume=volume.name, bound=True))
-        if taken:
-            missing = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume", namespace=claim.namespace)
-            subject, reason = f"PersistentVolume of {key}", f"taken to be {taken}"
-            state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
+class ShownVolumes:
+    """The volumes that the running pods of the input prove to exist."""
+
+    def __init__(self, state: ClusterState):
+        self.state = state
+        self.classes = {storage_class.name: storage_class for storage_class in state.cluster.storage_classes}
+
+    def restore(self, pod: Pod, node: int) -> None:
+        """Let the volumes of *pod*, which runs on *node*, be there; notes say what is assumed where none is given."""
+        state, classes = self.state, self.classes
+        for name in dict.fromkeys(pod.template.claims):
+            key = f"{pod.template.namespace}/{name}"
+            claim = state.storage.claims.get(key) or self._assumed_claim(pod, name)
+            if claim.bound and claim.volume in state.storage.volumes:
+                continue
+            volume = state.storage.volumes.get(self._volume_names.get(key, ""))
+            if volume is None and claim.storage_class in classes:
+                provision(state, claim, node)
+                made_by = classes[claim.storage_class]
+                likely = f"made by {made_by.provisioner}"
+                taken = likely if made_by.missing or made_by.assumed else "reachable from where the StorageClass says"
+                if is_exclusive(claim):
+                    taken = {UNKNOWN_DISKS: ATTACHED, HAND_MADE: LOCAL}.get(made_by.provisioner, taken)
+            elif volume is None:
+                volume = Volume(
+                    name=claim.volume or f"pvc-{claim.namespace}-{name}",
+                    storage_class=claim.storage_class or "",
+                    size_bytes=claim.size_bytes,
+                    access_modes=claim.access_modes,
+                    claim=key,
+                    phase="Bound",
+                    csi_driver=UNKNOWN_DISKS,
+                    node_affinity=node_affinity(state, claim, UNKNOWN_DISKS, node),
+                )
+                state.storage.put_volume(volume)
+                taken = ATTACHED if is_exclusive(claim) else "reachable from every node"
+            else:
+                taken = ""
+                if key not in state.storage.claims and state.cluster.lacks("PersistentVolumeClaim", claim.namespace):
+                    state.notes.append(_missing_claim(key))
+            if volume is not None:
+                state.storage.put_claim(replace(claim, volume=volume.name, bound=True))
+            if taken:
+                missing = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume", namespace=claim.namespace)
+                subject, reason = f"PersistentVolume of {key}", f"taken to be {taken}"
+                state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
+
+    def _assumed_claim(self, pod: Pod, name: str) -> Claim:
+        """A claim that the running *pod* proves to exist, of the likeliest class.
+
+        That is the one that its StatefulSet names, else the default class, else that of most other claims, else any.
+        One node at a time can have the volume, unless pods on several nodes use it.
+        """
+        namespace, classes = pod.template.namespace, self.state.cluster.storage_classes
+        templates = self._claim_templates.get(("StatefulSet", namespace, pod.owner.name if pod.owner else ""), ())
+        likely = [
+            *(claim.storage_class for claim in templates if claim.storage_class and f"{claim.name}-{pod.name}" == name),
+            *(storage_class.name for storage_class in classes if storage_class.default),
+            *(other for other, _ in self._claims_of_classes.most_common(1)),
+            *(storage_class.name for storage_class in classes),
+        ]
+        metadata = {"namespace": namespace, "name": name}
+        return Claim(
+            namespace=namespace,
+            name=name,
+            storage_class=likely[0] if likely else None,
+            size_bytes=0,
+            access_modes=("ReadWriteMany" if len(self._nodes_of_claims[namespace, name]) > 1 else "ReadWriteOnce",),
+            manifest={"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata},
+        )
+
+    @cached_property
+    def _volume_names(self) -> dict[str, str]:
+        """The first volume that names each claim; claims of volumes that are made later are bound."""
+        return {volume.claim: volume.name for volume in reversed(self.state.storage.volumes.values())}
+
+    @cached_property
+    def _claim_templates(self) -> dict[tuple[str, str, str], tuple[ClaimTemplate, ...]]:
+        return {workload.full_key: workload.claim_templates for workload in self.state.cluster.workloads}
+
+    @cached_property
+    def _claims_of_classes(self) -> Counter[str]:
+        live = (claim for claim in self.state.cluster.claims if claim.uid or claim.bound)
+        return Counter(claim.storage_class for claim in live if claim.storage_class)
+
+    @cached_property
+    def _nodes_of_claims(self) -> dict[tuple[str, str], set[str]]:
+        nodes = defaultdict[tuple[str, str], set[str]](set)
+        for pod in self.state.cluster.pods:
+            for name in pod.template.claims if pod.node_name else ():
+                nodes[pod.template.namespace, name].add(pod.node_name)
+        return nodes
 
 
 def _missing_claim(key: str) -> Note:
@@ -212,41 +266,6 @@ def _is_mobile(state: ClusterState, volume: Volume) -> bool:
     """Whether more than one node reaches *volume*."""
     affinity = volume.node_affinity
     return affinity is None or sum(affinity.matches(node.name, node.labels) for node in state.nodes) > 1
-
-
-def _assumed_claim(state: ClusterState, pod: Pod, name: str) -> Claim:
-    """A claim that the running *pod* proves to exist, of the likeliest class.
-
-    That is the one that its StatefulSet names, else the default class, else that of most other claims, else any. One
-    node at a time can have the volume, unless pods on several nodes use it.
-    """
-    namespace, classes = pod.template.namespace, state.cluster.storage_classes
-    sharing = (p for p in state.cluster.pods if name in p.template.claims and p.template.namespace == namespace)
-    nodes = {user.node_name for user in sharing if user.node_name}
-    owner = ("StatefulSet", namespace, pod.owner.name if pod.owner else "")
-    templates = (
-        template
-        for workload in state.cluster.workloads
-        if workload.full_key == owner
-        for template in workload.claim_templates
-    )
-    live = (claim for claim in state.cluster.claims if claim.uid or claim.bound)
-    others = Counter(claim.storage_class for claim in live if claim.storage_class).most_common(1)
-    likely = [
-        *(claim.storage_class for claim in templates if claim.storage_class and f"{claim.name}-{pod.name}" == name),
-        *(storage_class.name for storage_class in classes if storage_class.default),
-        *(other for other, _ in others),
-        *(storage_class.name for storage_class in classes),
-    ]
-    manifest = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"namespace": namespace, "name": name}}
-    return Claim(
-        namespace=namespace,
-        name=name,
-        storage_class=likely[0] if likely else None,
-        size_bytes=0,
-        access_modes=("ReadWriteMany" if len(nodes) > 1 else "ReadWriteOnce",),
-        manifest=manifest,
-    )
 
 
 def restore_workload(state: ClusterState, row: int, pods: Sequence[int]) -> None:

@@ -29,6 +29,7 @@ from gxsim.engine.run_times import restore_run_times
 from gxsim.engine.snapshot import (
     LONG_AGO_S,
     STARTS_WITHIN_S,
+    ShownVolumes,
     await_volumes,
     has_no_status,
     known_s,
@@ -37,7 +38,6 @@ from gxsim.engine.snapshot import (
     note_readiness,
     restore,
     restore_nodes,
-    restore_volumes,
     restore_workload,
 )
 from gxsim.engine.start_ups import restore_start_ups
@@ -87,6 +87,7 @@ class Start:
         self.restored: set[int] = set()  # rows of pods that run, or ran, where the input says
         self.of_new_nodes: set[int] = set()  # rows of the pods that DaemonSets of a snapshot make for added nodes
         self.has_free_volumes = any(not volume.claim for volume in state.cluster.volumes)
+        self.volumes = ShownVolumes(state)
         self.shown = shown_namespaces(state.cluster)
         self.of_owner: dict[int, list[int]] = defaultdict(list)  # rows of pods of the input
         self.templates: dict[int, list[PodTemplate]] = defaultdict(list)  # that differ, of each owner's pods
@@ -161,7 +162,7 @@ class Start:
                     state.storage.put_claim(claim)
                 pod = replace(pod, template=pod.template.of_pod(pod.name))
             if pod.phase not in OVER and not has_no_status(pod):
-                restore_volumes(state, pod, state.node_index[pod.node_name])
+                self.volumes.restore(pod, state.node_index[pod.node_name])
             self._bind(row, state.node_index[pod.node_name], ORIGIN_SCHEDULER if pod.placed else ORIGIN_SNAPSHOT)
             restore(state, row, pod)
             self.restored.add(row)

@@ -14,6 +14,7 @@ import numpy as np
 TOLERANCE_S = 1e-6  # what rounding on a clock of floats may lose
 CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # processes that can end
 Record = TypeVar("Record")
+Entry = TypeVar("Entry")
 
 
 class Records:
@@ -65,7 +66,7 @@ class Log:
 
     seen: int = 0
 
-    def news(self, entries: list[int]) -> list[int]:
+    def news(self, entries: list[Entry]) -> list[Entry]:
         """Entries not seen before, each once, in order."""
         if self.seen == len(entries):
             return []
