@@ -2,43 +2,41 @@
 
 from __future__ import annotations
 
-import io
-import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from gxsim.observe.nodes import coverage_at_start
 from gxsim.report.charts import (
-    HATCH,
     LEDGER_QUANTITIES,
-    draw_ledger,
-    draw_load,
-    draw_nodes,
-    draw_places,
-    draw_quorum,
-    draw_services,
+    ledger_picture,
+    load_picture,
+    node_picture,
+    place_picture,
+    quorum_picture,
+    service_picture,
 )
 from gxsim.report.palette import LIGHT
 from gxsim.report.picture_file import drawing
 from gxsim.report.pods_over_time import node_pods, places
+from gxsim.report.shapes import FONT_SIZE, HATCH_WIDTH, Picture
+from gxsim.report.svg_picture import Room, svg_element
 from gxsim.report.time_axis import Span, spans
 from gxsim.report.unknown import usage_note
 from gxsim.study.result import Result
 
 if TYPE_CHECKING:
-    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
 MOST_NODES, MOST_SERVICES, MOST_PLACES = 10, 24, 40
 WIDTH = 480  # of a panel; one unit of the picture is one pixel of a page at its natural size
 TITLE, ABOVE, BELOW, SIDE, MARGIN = 70, 24, 32, 6, 62
-Draw = Callable[..., None]  # axes, result, span, what is shown
+Draw = Callable[..., Picture]  # result, span, what is shown
 STYLE: dict[Any, Any] = {
     "svg.fonttype": "none",
     "font.family": "sans-serif",
-    "font.size": 14,
-    "hatch.linewidth": 1.1,
+    "font.size": FONT_SIZE,
+    "hatch.linewidth": HATCH_WIDTH,
     "axes.facecolor": "none",
     "figure.facecolor": "none",
 }
@@ -46,11 +44,11 @@ STYLE: dict[Any, Any] = {
 
 @dataclass(frozen=True, slots=True)
 class Panel:
-    """One picture of a chart: ``draw`` fills axes that are ``height`` units high, ``margin`` units from the left."""
+    """One picture of a chart: ``draw`` gives it, for axes ``height`` units high, ``margin`` units from the left."""
 
     title: str
     height: int
-    draw: Callable[[Axes], None]
+    draw: Callable[[], Picture]
     margin: int = SIDE
 
 
@@ -92,6 +90,8 @@ def _draw_row(drawn: Figure, chart: Chart, top: int, size: tuple[int, int]) -> N
     """One chart with its title and legend; *top* is its upper edge, all in units of the picture."""
     from matplotlib.patches import Patch
 
+    from gxsim.report.figure_picture import HATCH, draw_picture
+
     width, height = size
     across = 2 * (WIDTH + SIDE) // len(chart.panels)
     drawn.text(SIDE / width, (top - 14) / height, chart.title, fontweight="bold", va="center")
@@ -104,38 +104,20 @@ def _draw_row(drawn: Figure, chart: Chart, top: int, size: tuple[int, int]) -> N
         left, bottom = index * across + panel.margin, top - TITLE - ABOVE - panel.height
         drawn.text(left / width, (top - TITLE + 8) / height, panel.title, color=LIGHT["faint"], va="center")
         inside = (left / width, bottom / height, (across - panel.margin - 2 * SIDE) / width, panel.height / height)
-        panel.draw(drawn.add_axes(inside))
+        draw_picture(panel.draw(), drawn.add_axes(inside))
 
 
-def svg(panel: Panel, salt: str) -> str:
-    """The picture as an SVG element whose colours are the page's variables; equal input gives equal text."""
-    from matplotlib.figure import Figure
-
-    height = panel.height + ABOVE + BELOW
-    with drawing({**STYLE, "svg.hashsalt": salt}):
-        drawn = Figure(figsize=(WIDTH / 72, height / 72), dpi=72)
-        room = (panel.margin / WIDTH, BELOW / height, 1 - (panel.margin + SIDE) / WIDTH, panel.height / height)
-        panel.draw(drawn.add_axes(room))
-        text = io.StringIO()
-        drawn.savefig(text, format="svg", metadata={"Date": None, "Creator": None, "Format": None, "Type": None})
-    return _inline(text.getvalue())
-
-
-def _inline(document: str) -> str:
-    """The svg element alone: no prologue, no ids that nothing refers to, colours by name."""
-    element = document[document.index("<svg") :]
-    element = re.sub(r' (?:width|height)="[\d.]+pt"', "", element, count=2)  # the page decides; the viewBox stays
-    element = re.sub(r' id="[\w.]+_\d+"', "", element)
-    for name, colour in LIGHT.items():
-        element = element.replace(colour, f"var(--{name})")
-    return element
+def svg(panel: Panel, name: str) -> str:
+    """The picture as an SVG element whose colours are the page's variables; no other of the page has this *name*."""
+    bottom = ABOVE + panel.height
+    return svg_element(panel.draw(), Room(WIDTH, bottom + BELOW, panel.margin, WIDTH - SIDE, ABOVE, bottom), name)
 
 
 def _over_time(result: Result, draw: Draw, shown: Sequence[Any], row_height: int) -> tuple[Panel, ...]:
     """A panel for each stretch of time, with a row for each of *shown*."""
 
     def panel(span: Span) -> Panel:
-        return Panel(span.title, row_height * len(shown), lambda axes: draw(axes, result, span, shown))
+        return Panel(span.title, row_height * len(shown), lambda: draw(result, span, shown))
 
     return tuple(panel(span) for span in spans(result))
 
@@ -151,7 +133,7 @@ def _nodes(result: Result) -> Chart:
     )
     caption = "Every pod bound to a node counts in its row, also one that is being deleted and waits for its node."
     shown = node_pods(result.timeline, MOST_NODES)
-    return Chart("node-chart", "Pods on each node", caption, legend, _over_time(result, draw_nodes, shown, 80))
+    return Chart("node-chart", "Pods on each node", caption, legend, _over_time(result, node_picture, shown, 80))
 
 
 def _services(result: Result) -> Chart:
@@ -168,7 +150,7 @@ def _services(result: Result) -> Chart:
         "Services that had fewer answering endpoints than at the start. Upper bar: what truly answers; lower bar: what "
         f"the control plane believes, so where traffic goes.{_left_out(touched, MOST_SERVICES)}"
     )
-    panels = _over_time(result, draw_services, shown, 46)
+    panels = _over_time(result, service_picture, shown, 46)
     return Chart("service-chart", "Service availability", caption, legend, panels)
 
 
@@ -181,7 +163,7 @@ def _places(result: Result) -> Chart:
     )
     lost_places = places(result.tables["pods"])
     caption = f"Each pod that stopped answering, and those that took its place.{_left_out(lost_places, MOST_PLACES)}"
-    panels = _over_time(result, draw_places, lost_places[:MOST_PLACES], 42)
+    panels = _over_time(result, place_picture, lost_places[:MOST_PLACES], 42)
     return Chart("place-chart", "Lost pods", caption, legend, panels, overview=False)
 
 
@@ -191,7 +173,7 @@ def _left_out(items: Sequence[Any], most: int) -> str:
 
 def _quorum(result: Result) -> Chart:
     legend = (("members up, with quorum", "answering", False), ("members up, no quorum", "bad", False))
-    panels = _over_time(result, draw_quorum, result.quorum, 80)
+    panels = _over_time(result, quorum_picture, result.quorum, 80)
     return Chart("quorum-chart", "Members of consensus groups", "The dashed line is the majority.", legend, panels)
 
 
@@ -199,7 +181,7 @@ def _ledger(result: Result) -> Chart:
     legend = (("committed", "answering", False), ("piled up", "warn", False))
     shown = [(series, quantity) for series in result.ledgers for quantity in LEDGER_QUANTITIES]
     caption = "Each row against its own highest value."
-    return Chart("ledger-chart", "Ledger over time", caption, legend, _over_time(result, draw_ledger, shown, 80))
+    return Chart("ledger-chart", "Ledger over time", caption, legend, _over_time(result, ledger_picture, shown, 80))
 
 
 def _load(result: Result) -> Chart:
@@ -210,7 +192,7 @@ def _load(result: Result) -> Chart:
     shown = list(dict.fromkeys(result.tables["nodes"].columns["node"]))[:MOST_NODES]
 
     def panel(title: str, resource: str) -> Panel:
-        return Panel(title, 84 * len(shown), lambda axes: draw_load(axes, result, resource, shown), MARGIN)
+        return Panel(title, 84 * len(shown), lambda: load_picture(result, resource, shown), MARGIN)
 
     panels = (panel("CPU", "cpu"), panel("Memory", "memory"))
     return Chart("load-chart", "Requests, limits and usage against what nodes offer", caption.strip(), legend, panels)
