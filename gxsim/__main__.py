@@ -1,5 +1,6 @@
 """The entry point of ``gxsim`` and of ``python -m gxsim``."""
 
+import gc
 import os
 import signal
 
@@ -12,7 +13,10 @@ def main() -> None:
     from gxsim import cli  # start-up time: the handler stands before it
 
     signal.signal(signal.SIGINT, handler)
-    cli.main()
+    try:
+        cli.main()
+    finally:
+        gc.freeze()  # Python would search all that is left for garbage several times before it ends
 
 
 def _stop(number: int, _: object) -> None:

@@ -3,9 +3,12 @@
 import io
 import json
 import re
+import subprocess
+import sys
 from dataclasses import replace
 from html.parser import HTMLParser
 from pathlib import Path
+from xml.etree import ElementTree
 
 import numpy as np
 import pandas as pd
@@ -34,7 +37,9 @@ from gxsim.report.palette import LIGHT
 from gxsim.report.plots import charts, figure, svg
 from gxsim.report.pods_over_time import ANSWERING, ARRIVED, DEAD, DOWN, STARTING, WAITING, node_pods
 from gxsim.report.sections import sections
+from gxsim.report.shapes import Area, Picture, Text, rectangle
 from gxsim.report.story import headline, verdict, what_goes_wrong
+from gxsim.report.svg_picture import Room, svg_element
 from gxsim.report.terminal import story
 from gxsim.report.time_axis import Span, marks, spans, ticks
 from gxsim.report.words import counted, listed, percent, time_of_day
@@ -648,3 +653,34 @@ def test_a_run_does_not_write_through_a_link_in_its_folder(result: Result, tmp_p
     with pytest.raises(ScenarioError, match="is a symbolic link"):
         files.write(result, tmp_path / "out", page=False)
     assert (tmp_path / "own").read_text() == "mine"
+
+
+def test_a_run_without_requests_and_ledger_loads_neither_nor_matplotlib(tmp_path: Path) -> None:
+    program = f"""
+import sys
+from gxsim import cli
+sys.argv = ["gxsim", "run", "gx/node-loss-srv1117946", "--out", {str(tmp_path)!r}]
+try:
+    cli.main()
+except SystemExit:
+    pass
+heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", "gxsim.traffic.routes", "gxsim.fabric", "gxsim.plan")
+print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
+"""
+    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert ended.stderr.splitlines()[-1] == "[]"
+    assert (tmp_path / "report.html").exists()
+
+
+def test_a_shape_is_where_its_axes_put_it_and_a_text_is_no_markup() -> None:
+    picture = Picture(
+        x_limits=(10, 20),
+        y_limits=(0, 2),
+        ticks=[],
+        areas=[Area([rectangle(10, 15, 0, 1)], "bad")],
+        lines=[],
+        texts=[Text((10, 1), "<b> & c")],
+    )
+    element = ElementTree.fromstring(svg_element(picture, Room(120, 60, 10, 110, 10, 50), "name"))
+    assert element[0].attrib == {"d": "M10,50 10,30 60,30 60,50Z", "style": "fill:var(--bad)"}
+    assert element[-1].text == "<b> & c"

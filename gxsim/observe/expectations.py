@@ -17,7 +17,6 @@ from gxsim.model.notes import UNKNOWN
 from gxsim.observe.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.observe.nodes import GIVE_DISK_SIZE
 from gxsim.observe.table import Table
-from gxsim.observe.traffic import is_endless
 from gxsim.units import human_duration, listed
 
 Tables = Mapping[str, Table]
@@ -225,6 +224,8 @@ def _detected(tables: Tables, expectation: Expectation) -> float:
 
 
 def _p99(tables: Tables, expectation: Expectation) -> float:
+    from gxsim.observe.traffic import is_endless  # start-up time: most runs follow no request
+
     path, _, population = expectation.argument.partition("/")
     paths = list(_played(tables, "paths", "traffic").rows())
     rows = [r for r in paths if r["path"] == path and fnmatchcase(r["population"], population or "*")]

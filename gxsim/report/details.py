@@ -1,7 +1,7 @@
 """Sections of the page only: every pod, the starting placement, documented load, and a list of all tables."""
 
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from gxsim.observe.causes import text_of_cause
@@ -9,7 +9,7 @@ from gxsim.observe.events import EVENTS
 from gxsim.observe.placement import PLACEMENT
 from gxsim.observe.pods import PODS
 from gxsim.observe.services import SERVICES
-from gxsim.report import paths, quorum
+from gxsim.report import quorum
 from gxsim.report.grid import Cell, Grid, Heading, heading, row
 from gxsim.report.sections import OUTCOME_TONES
 from gxsim.report.unknown import UNKNOWN_CELL
@@ -19,8 +19,15 @@ from gxsim.study.result import Result
 
 def details(result: Result) -> list[Grid]:
     """The details that have rows; their names end in ``-detail`` where a section has the table's name."""
-    grids = [build(result) for build in DETAILS]
+    grids = [build(result) for build in (*FIRST_DETAILS, *_request_details(result), *LAST_DETAILS)]
     return [grid for grid in grids if grid.rows]
+
+
+def _request_details(result: Result) -> Iterator[Callable[[Result], Grid]]:
+    if "paths" in result.tables:
+        from gxsim.report import paths  # start-up time: most runs follow no request
+
+        yield from paths.DETAILS
 
 
 def _pod_details(result: Result) -> Grid:
@@ -136,14 +143,15 @@ def _catalogue(result: Result) -> Grid:
     return Grid(name="tables", title="All tables", note=note, columns=columns, rows=tuple(rows))
 
 
-DETAILS: tuple[Callable[[Result], Grid], ...] = (
+FIRST_DETAILS: tuple[Callable[[Result], Grid], ...] = (
     _pod_details,
     _service_details,
     _events,
     lambda result: quorum.round_trip_grid(result.tables),
     lambda result: quorum.subsets_grid(result.tables, "nodes"),
     lambda result: quorum.subsets_grid(result.tables, "members"),
-    *paths.DETAILS,
+)
+LAST_DETAILS: tuple[Callable[[Result], Grid], ...] = (
     _placement,
     _documented,
     _catalogue,

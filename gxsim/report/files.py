@@ -1,24 +1,27 @@
 """A result as files: the page, the document, and a tidy CSV file per table."""
 
+from __future__ import annotations
+
 import csv
 import io
 import re
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.observe.table import Table
-from gxsim.plan.lose import loss_case
-from gxsim.plan.loss_answer import LossAnswer
 from gxsim.report import document
 from gxsim.report.printable import printable
 from gxsim.study.result import Result
 from gxsim.study.simulate import simulate
 from gxsim.whole_files import check_not_input, write_files
+
+if TYPE_CHECKING:
+    from gxsim.plan.loss_answer import LossAnswer
 
 # A text that a spreadsheet would run: https://owasp.org/www-community/attacks/CSV_Injection
 FORMULA = re.compile(r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20]")
@@ -34,6 +37,8 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
     would be lost.
     """
     if not isinstance(result, Result):
+        from gxsim.plan.lose import loss_case  # start-up time: a run needs nothing of lose
+
         result = simulate(loss_case(result))
     folder = Path(folder)
     texts = {DOCUMENT: document.text(result)}

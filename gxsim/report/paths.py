@@ -333,7 +333,7 @@ def _optional_latency(seconds: float | None) -> Cell:
     return Cell(FEW, "quiet") if seconds is None else Cell(_ms(seconds))
 
 
-SECTIONS = (_section_of(connections_grid, "connections"), _users_section, _section_of(saturation_grid, "saturation"))
+SECTIONS = (_users_section, _section_of(saturation_grid, "saturation"))
 DETAILS = (
     _section_of(_latency, "paths"),
     _section_of(_paths, "paths"),

@@ -1,7 +1,7 @@
 """The sections of a run's report: each a Grid made from one or two of the result's tables."""
 
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from gxsim.observe.causes import text_of_cause
@@ -12,7 +12,8 @@ from gxsim.observe.ranges import EXPECTATION, NOT_RECOVERED, by_figure
 from gxsim.observe.services import SERVICES
 from gxsim.observe.volumes import VOLUMES
 from gxsim.observe.workloads import NODE_LOSSES, WORKLOADS
-from gxsim.report import consensus, jobs, ledger, paths, quorum, risk
+from gxsim.report import consensus, jobs, quorum, risk
+from gxsim.report.connections import connections_grid
 from gxsim.report.degradations import degradations
 from gxsim.report.failing import dependents_grid
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
@@ -37,8 +38,22 @@ OUTCOME_TONES: dict[str, Tone] = {"stuck": "bad", "Pending": "bad", "not ready y
 
 def sections(result: Result) -> list[Grid]:
     """The sections that have rows, in the order in which an operator asks."""
-    grids = [build(result) for build in SECTIONS]
+    grids = [build(result) for build in (*FIRST_SECTIONS, *_data_plane_sections(result), *LAST_SECTIONS)]
     return [grid if grid.name in OF_ALL_RUNS else of_first_run(grid, result.runs) for grid in grids if grid.rows]
+
+
+def _data_plane_sections(result: Result) -> Iterator[Callable[[Result], Grid]]:
+    """Those of ledgers and requests. Imported for a result that has any, for start-up time."""
+    if result.ledgers:
+        from gxsim.report import ledger
+
+        yield from ledger.SECTIONS
+    if "connections" in result.tables:
+        yield lambda result: connections_grid(result.tables["connections"])
+    if "paths" in result.tables:
+        from gxsim.report import paths
+
+        yield from paths.SECTIONS
 
 
 def _losses(result: Result) -> Grid:
@@ -355,7 +370,7 @@ def _expectations(result: Result) -> Grid:
     return Grid(name="expectations", title="Expectations", note=note, columns=columns, rows=tuple(rows))
 
 
-SECTIONS: tuple[Callable[[Result], Grid], ...] = (
+FIRST_SECTIONS: tuple[Callable[[Result], Grid], ...] = (
     range_grid,
     _losses,
     degradations,
@@ -370,8 +385,8 @@ SECTIONS: tuple[Callable[[Result], Grid], ...] = (
     lambda result: quorum.groups_grid(result.tables),
     consensus.leaders,
     consensus.write_gaps,
-    *ledger.SECTIONS,
-    *paths.SECTIONS,
+)
+LAST_SECTIONS: tuple[Callable[[Result], Grid], ...] = (
     lambda result: jobs.cron_jobs_grid(result.tables),
     lambda result: jobs.jobs_grid(result.tables, result.case.scenario.clock_s),
     _pods,

@@ -19,16 +19,13 @@ from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_fi
 from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
 from gxsim.observe.table import Table
 from gxsim.report.connections import refused_connections
-from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
-from gxsim.report.saturation import capacity_sentences
 from gxsim.report.scalings import scaling_sentences
-from gxsim.report.stopping_pods import caller_sentences
 from gxsim.report.words import counted, duration, listed, time_of_day
 from gxsim.state import workload_of
 from gxsim.study.result import Result
@@ -61,6 +58,7 @@ def headline(result: Result) -> str:
     else:
         meant = [_quorum(tables), _services(result), _dependents(tables), _pods(tables), _short(tables)]
         lost = _lost(tables, start_s)
+    of_load, of_callers = _request_sentences(tables, start_s)
     return " ".join(
         [
             *outside(result.case),
@@ -80,9 +78,7 @@ def headline(result: Result) -> str:
             *leases_and_voters(result.timeline, start_s),
             *refused_faults(result.state, start_s),
             *refused_connections(tables, start_s),
-            *cold_caches(tables),
-            *multiplied_calls(tables),
-            *capacity_sentences(tables, only_warnings=True, clock_s=start_s),
+            *of_load,
             *_stalled_rollouts(result),
             *_bounded_scales(result),
             *scaling_sentences(tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}"),
@@ -91,10 +87,22 @@ def headline(result: Result) -> str:
             *_rollouts(replaced),
             lost,
             *_sentence([part for part in meant if part]),
-            *caller_sentences(tables),
+            *of_callers,
             *filter(None, [only_in_other_runs(tables.get("ranges"))]),
         ]
     )
+
+
+def _request_sentences(tables: Tables, start_s: float) -> tuple[list[str], list[str]]:
+    """What there is to say about the load of requests, and about their callers."""
+    if "paths" not in tables:
+        return [], []
+    from gxsim.report.extra_load import cold_caches, multiplied_calls  # start-up time: most runs follow no request
+    from gxsim.report.saturation import capacity_sentences
+    from gxsim.report.stopping_pods import caller_sentences
+
+    warnings = capacity_sentences(tables, only_warnings=True, clock_s=start_s)
+    return [*cold_caches(tables), *multiplied_calls(tables), *warnings], caller_sentences(tables)
 
 
 def _without_rollouts(result: Result) -> tuple[Counter[str], Tables]:

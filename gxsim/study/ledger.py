@@ -21,7 +21,8 @@ from gxsim.observe.request_ranges import channel_figures
 from gxsim.observe.table import Table
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, load
-from gxsim.study.data_plane import channels, consensus_tables
+from gxsim.study.channels import channels
+from gxsim.study.data_plane import consensus_tables
 from gxsim.study.play import Loss, play
 from gxsim.study.result import Result
 from gxsim.study.seeds import first_with_ranges

@@ -5,7 +5,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
-import networkx as nx
 import numpy as np
 from numpy.typing import NDArray
 
@@ -409,6 +408,8 @@ def _sees_clients(health: Health, path: Path, call: Call) -> bool:
 
 
 def _order(routes: Sequence[Route], stops: int) -> tuple[int, ...] | None:
+    import networkx as nx  # start-up time: it takes as long as numpy, and runs without requests need none
+
     graph = nx.DiGraph()
     graph.add_nodes_from(range(stops))
     for route in routes:
