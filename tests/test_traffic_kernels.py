@@ -9,12 +9,14 @@ from gxsim.kernels.disruption import FINISHED, LOST, RESTARTED, RESUMED, Disrupt
 from gxsim.kernels.queueing import (
     bounded_any_order,
     fifo,
+    fifo_any_order,
     fifo_lanes,
     fifo_rows,
     idle_servers,
 )
 from gxsim.kernels.service_times import service_times
 from gxsim.kernels.sharing import Sharing
+from gxsim.traffic.compiled_queue import compiled_loop
 from tests.reference import stations
 
 
@@ -32,6 +34,18 @@ def test_a_station_is_bit_identical_to_simpy(servers: int, load: float) -> None:
     assert np.array_equal(np.cumsum(gaps), told["arrivals"])
     assert np.array_equal(starts, told["starts"])
     assert np.array_equal(state, np.sort(told["departures"])[-servers:])
+
+
+@settings(max_examples=60, deadline=None)
+@given(st.integers(0, 10_000), st.sampled_from([1, 2, 3, 8, 40]), st.floats(0.05, 1.3), st.sampled_from([0, 1, 7]))
+def test_the_compiled_loop_gives_the_bits_of_the_arrays(seed: int, servers: int, load: float, queue: int) -> None:
+    gaps, services = draws(seed, 3000, servers, load)
+    arrivals = np.round(np.cumsum(gaps) + services[::-1], 1)  # out of order, some at the same time
+    free, last = np.sort(services[:servers]), np.sort(services[: servers + queue])
+    for station, state in ((fifo_any_order, (free,)), (bounded_any_order, (last, servers))):
+        compiled = station(arrivals, services, *state, compiled_loop)
+        for own, expected in zip(compiled, station(arrivals, services, *state), strict=True):
+            assert np.array_equal(own, expected, equal_nan=True)
 
 
 @settings(max_examples=30, deadline=None)

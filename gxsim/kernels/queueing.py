@@ -5,7 +5,9 @@ are the very additions an event loop makes. The state of a station is the sorted
 (Kiefer and Wolfowitz 1955); idle servers have times in the past, ``-inf`` for one that never served.
 """
 
-from typing import Any
+from bisect import insort
+from collections.abc import Callable
+from functools import partial
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,6 +16,10 @@ IDLE = -np.inf
 SEGMENTS = 8  # parts of a chunk after which a repeated pass looks whether it has coupled with the pass before
 MOST_PASSES = 24  # near saturation the queue never forgets: then the plain loop is faster
 FEWEST_LANES, SHORTEST = 16, 64  # below that a numpy call costs more than it does
+FEW_SERVERS = 32  # up to which a compiled loop is quicker than a look whether any customer waits
+FIRST_CUSTOMERS = 1024  # most stations that queue at all do so among these
+
+Loop = Callable[[NDArray, NDArray, NDArray, int, bool], tuple[NDArray, NDArray]]  # as `plain_loop`
 
 
 def idle_servers(servers: int) -> NDArray[np.float64]:
@@ -45,86 +51,93 @@ def _replace_earliest(free: NDArray, departure: NDArray) -> None:
     free[-1] = departure
 
 
-def fifo(arrivals: NDArray, services: NDArray, free: NDArray) -> tuple[NDArray, NDArray]:
+def fifo(arrivals: NDArray, services: NDArray, free: NDArray, compiled: Loop | None = None) -> tuple[NDArray, NDArray]:
     """(customers,) starts of one station in order of arrival, and its state afterwards; *free* (servers,) before.
 
-    Three ways to the same bits: no customer waits (a sort tells), chunks side by side that hand their state on until
-    nothing changes (time-parallel simulation), or the plain loop.
+    Several ways to the same bits: no customer waits (a sort tells), the *compiled* loop where the caller has loaded
+    one, chunks side by side that hand their state on until nothing changes (time-parallel simulation), the plain loop.
     """
     if len(arrivals) == 0:
         return np.empty(0), free
-    departures = arrivals + services
-    if _none_waits(arrivals, departures, free):
-        return arrivals.copy(), after(free, departures)
-    starts = _time_parallel(arrivals, services, free)
-    if starts is None:
-        starts = _loop(arrivals, services, free)
-    return starts, after(free, starts + services)
+    if compiled is None or len(free) > FEW_SERVERS:
+        departures = arrivals + services
+        if _none_waits(arrivals, departures, free):
+            return arrivals.copy(), after(free, departures)
+    if compiled is None and (starts := _time_parallel(arrivals, services, free)) is not None:
+        return starts, after(free, starts + services)
+    return (compiled or plain_loop)(arrivals, services, free, len(free), False)
 
 
 def after(free: NDArray, departures: NDArray) -> NDArray:
     """The state after these *departures*: servers are taken earliest first, so the latest times remain."""
     servers = len(free)
-    pool = np.concatenate([free, departures])
-    if len(pool) > 2 * servers:
-        pool = np.partition(pool, len(pool) - servers)[len(pool) - servers :]
-    return np.sort(pool)[len(pool) - servers :]
+    if len(departures) > servers:
+        departures = departures[departures >= departures[-servers:].min()]
+    return np.sort(np.concatenate([free, departures]))[len(departures) :]
 
 
-def fifo_any_order(arrivals: NDArray, services: NDArray, free: NDArray) -> tuple[NDArray, NDArray]:
-    """Like ``fifo`` for customers listed in any order; ordering them is spared where none waits."""
-    departures = arrivals + services
-    if (departures > arrivals).all():
-        ends = np.sort(np.concatenate([free, departures]))
-        if (ends[: len(arrivals)] <= np.sort(arrivals)).all():
-            return arrivals, ends[len(arrivals) :]
-    order = np.argsort(arrivals, kind="stable")
-    starts = np.empty(len(arrivals))
-    starts[order], free = fifo(arrivals[order], services[order], free)
-    return starts, free
+def fifo_any_order(
+    arrivals: NDArray, services: NDArray, free: NDArray, compiled: Loop | None = None
+) -> tuple[NDArray, NDArray]:
+    """Like ``fifo`` for customers listed in any order."""
+    return _by_arrival(partial(fifo, free=free, compiled=compiled), arrivals, services)
 
 
 def bounded_any_order(
-    arrivals: NDArray, services: NDArray, last: NDArray, servers: int
+    arrivals: NDArray, services: NDArray, last: NDArray, servers: int, compiled: Loop | None = None
 ) -> tuple[NDArray, NDArray, NDArray]:
     """Starts and departures of customers in any order at a station with as many places as *last* has entries.
 
     NaN for those refused because all places were taken. ``last`` are its latest departures, and is returned as they are
     afterwards. The plain loop runs only where one is refused.
     """
-    starts, _ = fifo_any_order(arrivals, services, last[len(last) - servers :])
-    departures = starts + services
-    if (departures > arrivals).all():
-        ends = np.sort(np.concatenate([last, departures]))
-        if (ends[: len(arrivals)] <= np.sort(arrivals)).all():  # a place was free at every arrival
-            return starts, departures, ends[len(arrivals) :]
-    order = np.argsort(arrivals, kind="stable")
-    times = last.tolist()
-    starts, departures = np.full(len(arrivals), np.nan), np.full(len(arrivals), np.nan)
-    for customer in order.tolist():
-        arrival = arrivals[customer]
-        if times[0] <= arrival:
-            starts[customer] = start = max(arrival, times[-servers])
-            departures[customer] = departure = start + services[customer]
-            times.pop(0)
-            insert(times, departure)
-    return starts, departures, np.array(times)
+
+    def bounded(arrivals: NDArray, services: NDArray) -> tuple[NDArray, NDArray]:
+        if compiled is None or servers > FEW_SERVERS:
+            starts, _ = fifo(arrivals, services, last[len(last) - servers :], compiled)
+            departures = starts + services
+            if _none_waits(arrivals, departures, last):  # for a place
+                return starts, after(last, departures)
+        return (compiled or plain_loop)(arrivals, services, last, servers, True)
+
+    starts, latest = _by_arrival(bounded, arrivals, services)
+    return starts, starts + services, latest
 
 
-def fifo_lanes(arrivals: NDArray, services: NDArray, lane: NDArray, free: list[NDArray]) -> NDArray:
+def _by_arrival(
+    station: Callable[[NDArray, NDArray], tuple[NDArray, NDArray]], arrivals: NDArray, services: NDArray
+) -> tuple[NDArray, NDArray]:
+    """Starts and state that *station* gives for the customers in order of arrival, the starts in the listed order."""
+    if (arrivals[:-1] <= arrivals[1:]).all():
+        return station(arrivals, services)
+    order = np.argsort(arrivals, kind="stable")  # merges runs; customers come nearly in order
+    starts = np.empty(len(arrivals))
+    starts[order], state = station(arrivals.take(order), services.take(order))
+    return starts, state
+
+
+def fifo_lanes(
+    arrivals: NDArray, services: NDArray, lane: NDArray, free: list[NDArray], compiled: Loop | None = None
+) -> NDArray:
     """(customers,) starts where each customer, in any order, goes to the station *lane*.
 
     ``free[lane]`` is brought up to date.
     """
-    present = np.flatnonzero(np.bincount(lane, minlength=len(free)))
-    if len(present) == 1:
-        starts, free[present[0]] = fifo_any_order(arrivals, services, free[present[0]])
-        return starts
     starts = np.empty(len(arrivals))
-    for number in present.tolist():
-        customers = np.flatnonzero(lane == number)
-        starts[customers], free[number] = fifo_any_order(arrivals[customers], services[customers], free[number])
+    for number, customers in by_lane(lane, len(free)):
+        starts[customers], free[number] = fifo_any_order(
+            arrivals[customers], services[customers], free[number], compiled
+        )
     return starts
+
+
+def by_lane(lane: NDArray, lanes: int) -> list[tuple[int, NDArray | slice]]:
+    """Each of the *lanes* that has customers, with their positions in *lane* (customers,), in the listed order."""
+    if len(lane) and lane.min() == lane.max():
+        return [(int(lane[0]), slice(None))]
+    order = np.argsort(lane.astype(np.min_scalar_type(lanes)), kind="stable")  # up to 16 bits are sorted by radix
+    parts = np.split(order, np.cumsum(np.bincount(lane, minlength=lanes))[:-1])
+    return [(number, customers) for number, customers in enumerate(parts) if len(customers)]
 
 
 def _none_waits(arrivals: NDArray, departures: NDArray, free: NDArray) -> bool:
@@ -135,13 +148,11 @@ def _none_waits(arrivals: NDArray, departures: NDArray, free: NDArray) -> bool:
     """
     if not (departures > arrivals).all():
         return False
-    count, servers = len(arrivals), len(free)
-    reach = 4 * servers  # most stations that queue at all do so soon
-    first = np.sort(np.concatenate([free, departures[:reach]]))[: min(count, reach)]
-    if (first > arrivals[: len(first)]).any():
-        return False
-    ends = np.sort(np.concatenate([free, departures]))
-    return not (ends[:count] > arrivals).any()
+    for count in sorted({min(FIRST_CUSTOMERS + 4 * len(free), len(arrivals)), len(arrivals)}):
+        ends = np.sort(np.concatenate([free, departures[:count]]), kind="stable")
+        if (ends[:count] > arrivals[:count]).any():
+            return False
+    return True
 
 
 def _time_parallel(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray | None:
@@ -210,28 +221,22 @@ def _pass(
             states[segment] = state
 
 
-def _loop(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray:
-    """The plain loop over customers, with a sorted list of free times."""
-    times = free.tolist()
-    starts = np.empty(len(arrivals))
-    for number, (arrival, service) in enumerate(zip(arrivals.tolist(), services.tolist(), strict=True)):
-        earliest = times.pop(0)
+def plain_loop(
+    arrivals: NDArray, services: NDArray, last: NDArray, servers: int, is_bounded: bool
+) -> tuple[NDArray, NDArray]:
+    """(customers,) starts in order of arrival, and the latest departures afterwards, as many as *last* has before.
+
+    The last *servers* of them are when the servers get free. With *is_bounded* each holds a place, and a customer
+    who finds all places taken has the start NaN.
+    """
+    times, starts = last.tolist(), []
+    for arrival, service in zip(arrivals.tolist(), services.tolist(), strict=True):
+        if is_bounded and times[0] > arrival:
+            starts.append(np.nan)
+            continue
+        earliest = times[-servers]
         start = arrival if arrival > earliest else earliest
-        starts[number] = start
-        insert(times, start + service)
-    return starts
-
-
-def insert(times: list[Any], value: Any) -> None:
-    """Put *value* into sorted *times*, after its equals."""
-    if not times or times[-1] <= value:
-        times.append(value)
-        return
-    low, high = 0, len(times) - 1
-    while low < high:
-        middle = (low + high) // 2
-        if times[middle] <= value:
-            low = middle + 1
-        else:
-            high = middle
-    times.insert(low, value)
+        starts.append(start)
+        del times[0]
+        insort(times, start + service)
+    return np.array(starts, float), np.array(times)

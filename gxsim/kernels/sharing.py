@@ -1,11 +1,10 @@
 """Processor sharing: all customers of a station are served at once, each at an equal share of its servers."""
 
+from bisect import insort
 from dataclasses import dataclass, field
 
 import numpy as np
 from numpy.typing import NDArray
-
-from gxsim.kernels.queueing import insert
 
 
 @dataclass(slots=True)
@@ -39,7 +38,7 @@ class Sharing:
         for arrival, service, ticket in zip(arrivals.tolist(), services.tolist(), tickets.tolist(), strict=True):
             departures += self._departures(arrival)
             self._move(arrival)
-            insert(self.ends, (self.virtual_s + service, ticket))
+            insort(self.ends, (self.virtual_s + service, ticket))
         departures += self._departures(until_s)
         leaving = np.array([ticket for ticket, _ in departures], np.int64)
         return leaving, np.array([time_s for _, time_s in departures], float)

@@ -56,12 +56,18 @@ class Flow:
         slot_edges_s: NDArray,
         *,
         keep_writes: bool = False,
+        compiled: bool = False,
     ):
         self.plan = plan
         self.sources = sources
         self.slots = len(slot_edges_s) - 1
         self.tally = Tally(plan, len(sources), slot_edges_s)
         self.stages = [stage_of(plan, number, streams, slot_edges_s) for number in range(len(plan.stops))]
+        if compiled:
+            from gxsim.traffic.compiled_queue import compiled_loop  # start-up time: numba takes half a second
+
+            for stage in self.stages:
+                stage.compiled = compiled_loop
         self.joins: list[Join] = []
         self.written_s: dict[str, list[NDArray]] | None = {} if keep_writes else None
         self.ways = Ways(plan, Hops(plan.degradations, salt_of(streams.take("traffic/links"))), self.slots)

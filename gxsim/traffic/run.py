@@ -23,6 +23,7 @@ from gxsim.traffic.tally import Tally
 
 REQUESTS_AT_ONCE = 800_000  # fewer, and each call does too little; more, and the arrays leave the cache
 FEW_VISITS = 10_000  # Python plays them in the time that it takes to load the compiled loop
+MANY_VISITS = 5_000_000  # from which on compiled queues save more than it takes to load them
 PIECES_OF_WAITING_USERS = 50  # for the progress; how many requests they send is not known before
 
 ASSUMPTIONS = (
@@ -107,14 +108,15 @@ def run_traffic(
     rate = sum(p.rate * max((c.factor for c in p.profile), default=1.0) for p in model.populations)
     has_waiting = any(population.users for population in model.populations)
     pieces = max(PIECES_OF_WAITING_USERS if has_waiting else 1, int(np.ceil(rate * end_s / REQUESTS_AT_ONCE)))
+    visits = rate * end_s * max(len(route.stops) for route in plan.routes)
     with ExitStack() as stack, step(SIMULATE, "requests") as requests:
         moving: Flow | Loop
         if plan.feeds_back:
-            is_large = has_waiting or rate * end_s * max(len(route.stops) for route in plan.routes) > FEW_VISITS
+            is_large = has_waiting or visits > FEW_VISITS
             loop = Loop(plan, sources, streams, cut.edges_s, keep_writes=keep_writes, compiled=is_large)
             moving = stack.enter_context(loop)
         else:
-            moving = Flow(plan, sources, streams, cut.edges_s, keep_writes=keep_writes)
+            moving = Flow(plan, sources, streams, cut.edges_s, keep_writes=keep_writes, compiled=visits > MANY_VISITS)
         for piece_end_s in np.linspace(0.0, end_s, pieces + 1)[1:].tolist():
             moving.advance(piece_end_s)
             requests.advance(piece_end_s, end_s)

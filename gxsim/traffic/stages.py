@@ -8,9 +8,8 @@ from numpy.typing import NDArray
 from gxsim.kernels.balancing import chain_pick, turn_pick
 from gxsim.kernels.disruption import Disrupted, customers
 from gxsim.kernels.keyed import salt_of, service_times_of, uniforms
-from gxsim.kernels.queueing import bounded_any_order, fifo_lanes, idle_servers
+from gxsim.kernels.queueing import Loop, bounded_any_order, by_lane, fifo_lanes, idle_servers
 from gxsim.kernels.sharing import Sharing
-from gxsim.model.paths import Station
 from gxsim.rng import Streams
 from gxsim.traffic.batches import Batch
 from gxsim.traffic.changes import disrupted_pod
@@ -57,6 +56,7 @@ class Stage:
     salts: Salts
     pinned: dict[bool, Pinned]  # by whether callers are external
     now: Queues
+    compiled: Loop | None = None  # serves its queues in a large run
 
     def services(self, ident: NDArray) -> NDArray:
         """(visits,) what each needs of a server."""
@@ -157,13 +157,16 @@ def served(stage: Stage, batches: list[Batch], until_s: float) -> Served:
         return _through_changes(stage, batches, until_s)
     at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
     services = stage.services(ident)
-    starts, departures = _queued(stage.stop.station, at_s, services, replica, stage.now.free)
+    starts, departures = _queued(stage, at_s, services, replica)
     return Served(
         batches=batches, services=services, starts=starts, departures=departures, lost=np.zeros(len(at_s), bool)
     )
 
 
 def joined(batches: list[Batch], name: str) -> NDArray:
+    """(visits,) the column *name* of all *batches*; not to be written to, as that of a single one is not copied."""
+    if len(batches) == 1:
+        return getattr(batches[0], name)
     kind = float if name == "at_s" else np.int64
     return np.concatenate([np.empty(0, kind), *(getattr(batch, name) for batch in batches)])
 
@@ -245,17 +248,15 @@ def leaving(stage: Stage, who: NDArray) -> tuple[list[Batch], NDArray]:
     return going, np.concatenate(places)
 
 
-def _queued(
-    station: Station, at_s: NDArray, services: NDArray, replica: NDArray, free: list[NDArray]
-) -> tuple[NDArray, NDArray]:
+def _queued(stage: Stage, at_s: NDArray, services: NDArray, replica: NDArray) -> tuple[NDArray, NDArray]:
     """Starts and departures of visits at the replicas of a station; NaN for those that find all places taken."""
+    station, free = stage.stop.station, stage.now.free
     if station.places is None:
-        starts = fifo_lanes(at_s, services, replica, free)
+        starts = fifo_lanes(at_s, services, replica, free, stage.compiled)
         return starts, starts + services
     starts, departures = np.empty(len(at_s)), np.empty(len(at_s))
-    for number in np.unique(replica).tolist():
-        mine = np.flatnonzero(replica == number)
-        starts[mine], departures[mine], free[number] = bounded_any_order(
-            at_s[mine], services[mine], free[number], station.servers
+    for number, visits in by_lane(replica, len(free)):
+        starts[visits], departures[visits], free[number] = bounded_any_order(
+            at_s[visits], services[visits], free[number], station.servers, stage.compiled
         )
     return starts, departures

@@ -107,12 +107,14 @@ class Tally:
         busy += np.bincount(replica, done_s, len(busy))
         np.maximum.at(self.last_s[stop], replica, departures_s)
 
-    def move(self, stop: int, cell: NDArray, begin_s: NDArray, end_s: NDArray, work_s: NDArray) -> None:
-        """Count work for when it is done, evenly from *begin_s* to *end_s*; *cell* is ``replica * keys + key``."""
-        late = np.flatnonzero(end_s > self.key_ends_s[cell % self.keys])
+    def move(
+        self, stop: int, replica: NDArray, key: NDArray, begin_s: NDArray, end_s: NDArray, work_s: NDArray
+    ) -> None:
+        """Count work for when it is done, evenly from *begin_s* to *end_s*."""
+        late = np.flatnonzero(end_s > self.key_ends_s.take(key))
         if len(late) == 0:
             return
-        begin_s, end_s, work_s, (replica, key) = begin_s[late], end_s[late], work_s[late], divmod(cell[late], self.keys)
+        begin_s, end_s, work_s, replica, key = (column[late] for column in (begin_s, end_s, work_s, replica, key))
         edges_s, slots = self.edges_s, len(self.edges_s) - 1
         rate = work_s / np.maximum(end_s - begin_s, np.finfo(float).tiny)
         first, last = (np.searchsorted(edges_s, when_s, side="right") - 1 for when_s in (begin_s, end_s))

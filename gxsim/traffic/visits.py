@@ -63,7 +63,7 @@ def _departures(stage: Stage, ended: Served, tally: Tally) -> list[Departures]:
         cell = batch.replica * tally.keys + batch.key
         tally.visit(batch.route, batch.step, stage.number, cell, sums)
         if stage.now.sharing is None:
-            tally.move(stage.number, cell, starts[part], departures[part], services[part])
+            tally.move(stage.number, batch.replica, batch.key, starts[part], departures[part], services[part])
         over.append(Departures(batch, departures[part], {LOST: lost[part], FULL: refused[part]}))
     return over
 

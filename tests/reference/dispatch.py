@@ -5,11 +5,12 @@ Each worker process of a caller has its own balancer; pods are first-come first-
 
 import heapq
 import math
+from bisect import insort
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple, Protocol
 
-from gxsim.kernels.queueing import IDLE, insert
+from gxsim.kernels.queueing import IDLE
 from tests.reference.upstream import ERROR, HTTP_503, NON_IDEMPOTENT, TIMEOUT, Balancer
 
 SERVED, REFUSED, SILENT, NO_PEER, FULL, LOST, TIMED_OUT, HANGING = range(8)
@@ -177,8 +178,8 @@ class Dispatch:
         free = self.free.setdefault(replica, [IDLE] * self.servers)
         start_s = max(now_s, free.pop(0))
         left_s = start_s + request.call.service_s
-        insert(free, left_s)
-        insert(inside, left_s)
+        insort(free, left_s)
+        insort(inside, left_s)
         gives_up_s = request.sent_s + self.rules.read_timeout_s
         if left_s + back_s > gives_up_s and min(left_s, dies_s) + back_s > gives_up_s:
             visits.append(_cut(ident, replica, now_s, start_s, left_s, dies_s, TIMED_OUT))
