@@ -320,7 +320,7 @@ class Start:
         A new node has the pods of its DaemonSets first, as they are created while it joins.
         """
         state = self.state
-        pending = [p for p in range(len(state.pod_names)) if state.pod_node[p] == PENDING and state.pod_active[p]]
+        pending = np.flatnonzero((state.pod_node == PENDING) & state.pod_active).tolist()
         pending.sort(key=lambda p: (p not in self.of_new_nodes, -state.templates[state.pod_template[p]].priority, p))
         for pod in pending:
             if state.templates[state.pod_template[pod]].scheduling_gates:

@@ -79,7 +79,7 @@ class ActivePlugins:
             mask &= verdict.passes
         names = self._affinity.names(template) if self._affinity.name in self.filters else None
         if names is not None:
-            mask &= np.array([name in names for name in self.nodes.names], bool)
+            mask &= self.nodes.named(names)
         scores: dict[str, NDArray[np.int64] | int] = {}
         unnormalised: dict[str, NDArray[np.int64]] = {}
         for plugin in self._template_scores:
@@ -141,8 +141,7 @@ class ActivePlugins:
             return Diagnosis(codes, (), demand.rejection)
         refusals: list[Refusal] = []
         if demand.constraints.names is not None:
-            outside = np.array([name not in demand.constraints.names for name in self.nodes.names], bool)
-            codes[outside & (codes == 0)] = 1
+            codes[~self.nodes.named(demand.constraints.names) & (codes == 0)] = 1
             refusals.append(_PRUNED)
         for verdict in self.verdicts(demand, ALL, situation):
             first = (codes == 0) & (verdict.codes > 0)

@@ -1,23 +1,28 @@
 """The nodes as plugins read them: topology keys as integer codes, name order as integers."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.model.node import Node
 from gxsim.model.selectors import NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.state import ClusterState
 
+NAME_FIELD = "metadata.name"
+
 
 class Topology(NamedTuple):
-    """A label key over the nodes: ``codes`` (nodes,) point into ``values``; −1 where the node lacks the key.
+    """A label key over the nodes: ``codes`` (nodes,) are those that ``values`` has; −1 where the node lacks the key.
 
-    ``complete`` says that no node lacks it, ``own`` that node i has value i, as with host names.
+    ``complete`` says that no node lacks it, ``own`` that node i has code i, as with host names.
     """
 
     codes: NDArray[np.intp]
-    values: tuple[str, ...]
+    values: Mapping[str, int]
     complete: bool
     own: bool
 
@@ -25,44 +30,92 @@ class Topology(NamedTuple):
     def size(self) -> int:
         return len(self.values)
 
-    def spread_out(self, per_domain: NDArray[np.int64]) -> NDArray[np.int64]:
+    def spread_out(self, per_domain: NDArray) -> NDArray:
         """(nodes,) the value of each node's domain, from (domains + 1,) values; nodes without the key get the last."""
-        return per_domain[:-1] if self.own else per_domain.take(self.codes)
+        return per_domain[:-1] if self.own else per_domain[self.codes]
+
+
+class HeldImage(NamedTuple):
+    """An image on nodes: its size as the first of them reports it, and their rows."""
+
+    size_bytes: int
+    nodes: list[int]
+
+
+class NodeIndex:
+    """Names, labels and images of *nodes*, each read once."""
+
+    def __init__(self, nodes: Sequence[Node]):
+        self.nodes = list(nodes)
+        self.names = [node.name for node in nodes]
+        by_name = sorted(range(len(nodes)), key=lambda i: self.names[i].encode())
+        self.rank = np.empty(len(nodes), np.int64)  # (nodes,) place in byte-wise name order
+        self.rank[by_name] = np.arange(len(nodes))
+        self._topologies: dict[str, Topology] = {}
+
+    def topology(self, key: str) -> Topology:
+        """The codes of label *key*."""
+        if key not in self._topologies:
+            values: dict[str, int] = {}
+            labels = (node.labels for node in self.nodes)
+            codes = np.array(
+                [values.setdefault(own[key], len(values)) if key in own else -1 for own in labels], np.intp
+            )
+            self._topologies[key] = Topology(codes, values, bool((codes >= 0).all()), len(values) == len(codes))
+        return self._topologies[key]
+
+    @cached_property
+    def images(self) -> dict[str, HeldImage]:
+        """The images on nodes by each of their names."""
+        images: dict[str, HeldImage] = {}
+        for row, node in enumerate(self.nodes):
+            for image in node.images:
+                for name in image.names:
+                    if name not in images:
+                        images[name] = HeldImage(image.size_bytes, [row])
+                    elif images[name].nodes[-1] != row:
+                        images[name].nodes.append(row)
+        return images
+
+
+@dataclass(slots=True)
+class KnownNodes:
+    """A record of the state; its copies share the index until one of them gives a node other labels."""
+
+    index: NodeIndex | None = None
 
 
 class NodeTable:
     """What never changes about the nodes of a state, with the label lookups plugins share."""
 
     def __init__(self, state: ClusterState):
-        self.state = state
+        known = state.records.take(KnownNodes)
+        if known.index is None or known.index.nodes != state.nodes:
+            known.index = NodeIndex(state.nodes)
+        self.state, self.index = state, known.index
         self.count = len(state.nodes)
-        self.names = [node.name for node in state.nodes]
-        by_name = sorted(range(self.count), key=lambda i: self.names[i].encode())
-        self.rank = np.empty(self.count, np.int64)  # (nodes,) place in byte-wise name order
-        self.rank[by_name] = np.arange(self.count)
-        self._topologies: dict[str, Topology] = {}
+        self.names, self.rank, self.topology = self.index.names, self.index.rank, self.index.topology
+        self.rows = np.arange(self.count)
         self._matching: dict[Requirement, NDArray[np.bool_]] = {}
 
-    def topology(self, key: str) -> Topology:
-        """The codes of label *key*."""
-        if key not in self._topologies:
-            values: dict[str, int] = {}
-            codes = np.full(self.count, -1, np.intp)
-            for i, node in enumerate(self.state.nodes):
-                if key in node.labels:
-                    codes[i] = values.setdefault(node.labels[key], len(values))
-            own = len(values) == self.count
-            self._topologies[key] = Topology(codes, tuple(values), bool((codes >= 0).all()), own)
-        return self._topologies[key]
+    def named(self, names: Iterable[str]) -> NDArray[np.bool_]:
+        """(nodes,) True for the nodes with these *names*."""
+        mask, rows = np.zeros(self.count, bool), self.state.node_index
+        mask[[rows[name] for name in names if name in rows]] = True
+        return mask
 
     def matching(self, requirement: Requirement) -> NDArray[np.bool_]:
-        """(nodes,) True where the node's labels meet *requirement*; every distinct value is asked once."""
+        """(nodes,) True where the node's labels meet *requirement*; no value is asked twice."""
         matching = self._matching.get(requirement)
         if matching is None:
             topology = self.topology(requirement.key)
-            answers = [requirement.matches({requirement.key: value}) for value in topology.values]
-            matching = np.array([*answers, requirement.matches({})], bool)[topology.codes]
-            self._matching[requirement] = matching
+            if requirement.operator == "In":
+                answers = np.zeros(topology.size + 1, bool)
+                answers[[topology.values[value] for value in requirement.values if value in topology.values]] = True
+            else:
+                labels = [*({requirement.key: value} for value in topology.values), {}]
+                answers = np.array([requirement.matches(own) for own in labels], bool)
+            matching = self._matching[requirement] = topology.spread_out(answers)
         return matching
 
     def labelled(self, labels: Mapping[str, str]) -> NDArray[np.bool_]:
@@ -85,5 +138,8 @@ class NodeTable:
         for expression in term.expressions:
             mask &= self.matching(expression)
         for field in term.fields:
-            mask &= np.array([field.matches({"metadata.name": name}) for name in self.names], bool)
+            if field.key == NAME_FIELD and field.operator == "In":
+                mask &= self.named(field.values)
+            else:
+                mask &= np.array([field.matches({NAME_FIELD: name}) for name in self.names], bool)
         return mask

@@ -62,7 +62,7 @@ class VolumeFinder:
         choices = []
         for claim in sorted(claims, key=lambda c: c.size_bytes):
             choice = self._match(claim, taken)
-            for number in np.unique(choice.chosen[choice.chosen >= 0]).tolist():
+            for number in np.unique(choice.chosen[choice.chosen >= 0]).tolist() if choice.volumes else ():
                 name = choice.volumes[number].name
                 used = choice.chosen == number
                 taken[name] = taken[name] | used if name in taken else used
@@ -71,7 +71,8 @@ class VolumeFinder:
 
     def _match(self, claim: Claim, taken: dict[str, NDArray[np.bool_]]) -> Choice:
         chosen = np.full(self._nodes.count, -1, np.intp)
-        fitting = [v for v in self._state.storage.volumes.values() if could_serve(v, claim)]
+        storage = self._state.storage
+        fitting = [v for v in (*storage.volumes_of(claim.key), *storage.unclaimed.values()) if could_serve(v, claim)]
         fitting.sort(key=lambda v: (v.size_bytes, v.name))
         for number, volume in enumerate(fitting):
             free = self.reaches(volume)
@@ -94,7 +95,7 @@ class VolumeFinder:
         topologies = storage_class.allowed_topologies
         allowed = everywhere if topologies is None else self._nodes.selected_by(topologies)
         if without := self._state.cluster.nodes_without_driver(storage_class.provisioner):
-            allowed = allowed & ~np.isin(self._nodes.names, without)  # not the scheduler's rule: see the loader's note
+            allowed = allowed & ~self._nodes.named(without)  # not the scheduler's rule: see the loader's note
         if storage_class.provisioner not in self._tracking:
             return allowed, everywhere
         return allowed, self.capacity_bytes(claim) >= 0

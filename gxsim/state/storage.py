@@ -17,7 +17,11 @@ class Storage:
 
     def __init__(self, claims: Iterable[Claim], volumes: Iterable[Volume]):
         self.claims = {claim.key: claim for claim in claims}
-        self.volumes = {volume.name: volume for volume in volumes}
+        self.volumes: dict[str, Volume] = {}
+        self.unclaimed: dict[str, Volume] = {}  # the volumes that name no claim
+        self._claimed: dict[str, tuple[Volume, ...]] = {}  # the others, by the key of their claim
+        for volume in volumes:
+            self._file(volume)
         self.deletions: Counter[str] = Counter()  # how often the claim of each key has been deleted
         self.revision = 0
         self.touched_claims = list(self.claims)
@@ -28,8 +32,12 @@ class Storage:
         self.revision += 1
 
     def put_volume(self, volume: Volume) -> None:
-        self.volumes[volume.name] = volume
+        self._file(volume)
         self.revision += 1
+
+    def volumes_of(self, key: str) -> tuple[Volume, ...]:
+        """The volumes that name the claim *key*, whether it is bound to them or not."""
+        return self._claimed.get(key, ())
 
     def delete_claim(self, key: str) -> None:
         del self.claims[key]
@@ -39,17 +47,34 @@ class Storage:
 
     def release_claim(self, key: str) -> None:
         """Delete the claim *key*; its volume is Released: bound to an object that is gone, not to one of its name."""
-        for volume in [v for v in self.volumes.values() if v.claim == key]:
+        for volume in self.volumes_of(key):
             self.put_volume(replace(volume, phase=RELEASED, claim_uid=RELEASED))
         self.delete_claim(key)
 
     def delete_volume(self, name: str) -> None:
-        del self.volumes[name]
+        self._unfile(self.volumes.pop(name))
         self.revision += 1
+
+    def _file(self, volume: Volume) -> None:
+        if volume.name in self.volumes:
+            self._unfile(self.volumes[volume.name])
+        self.volumes[volume.name] = volume
+        if volume.claim:
+            self._claimed[volume.claim] = (*self.volumes_of(volume.claim), volume)
+        else:
+            self.unclaimed[volume.name] = volume
+
+    def _unfile(self, volume: Volume) -> None:
+        if volume.claim:
+            self._claimed[volume.claim] = tuple(other for other in self._claimed[volume.claim] if other is not volume)
+        else:
+            del self.unclaimed[volume.name]
 
     def copy(self) -> "Storage":
         """Independent mappings of the same nouns."""
-        twin = Storage(self.claims.values(), self.volumes.values())
+        twin = Storage((), ())
+        twin.claims, twin.volumes = self.claims.copy(), self.volumes.copy()
+        twin.unclaimed, twin._claimed = self.unclaimed.copy(), self._claimed.copy()
         twin.revision, twin.deletions = self.revision, self.deletions.copy()
         twin.touched_claims = self.touched_claims.copy()
         return twin

@@ -1,7 +1,12 @@
 """Which pods belong together when a pod names no spread constraints of its own."""
 
+from dataclasses import dataclass, field
+from itertools import chain
+
+from gxsim.model.cluster import Service
 from gxsim.model.pod import PodTemplate
 from gxsim.model.selectors import LabelSelector, Requirement
+from gxsim.scheduler.signatures import LabelIndex, headings_of_pod
 from gxsim.state import NO_OWNER, ClusterState, Owner
 
 _HASH = "pod-template-hash"
@@ -9,13 +14,30 @@ _SELECTING = ("ReplicationController", "ReplicaSet", "StatefulSet")
 _OF_EACH_POD = ("controller-revision-hash", "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index")
 
 
+@dataclass(slots=True)
+class KnownServices:
+    """The places in ``services`` by what they select; a record of the state, whose copies share the index."""
+
+    services: tuple[Service, ...] = ()
+    index: LabelIndex = field(default_factory=LabelIndex)
+
+    def selectors(self, state: ClusterState, template: PodTemplate) -> list[LabelSelector]:
+        """The selectors of the Services of *state* that select pods of *template*."""
+        if self.services is not state.cluster.services:
+            self.services, self.index = state.cluster.services, LabelIndex()
+            for place, service in enumerate(self.services):
+                if service.selector is not None:
+                    self.index.file(place, self.index.headings_of_selector(service.namespace, service.selector))
+        lists = self.index.under(headings_of_pod(template.namespace, template.labels))
+        selectors = [self.services[place].selector for place in sorted(chain(*lists))]
+        return [selector for selector in selectors if selector is not None and selector.matches(template.labels)]
+
+
 def default_selector(state: ClusterState, template: PodTemplate, owner: int) -> LabelSelector | None:
     """All Services that select the pod and its controller, as one selector; None when nothing selects it."""
     requirements: list[Requirement] = []
-    for service in state.cluster.services:
-        selector = service.selector
-        if service.namespace == template.namespace and selector is not None and selector.matches(template.labels):
-            requirements += selector.requirements
+    for selector in state.records.take(KnownServices).selectors(state, template):
+        requirements += selector.requirements
     if owner != NO_OWNER:
         requirements += _of_controller(state.owners[owner], template)
     return LabelSelector(tuple(dict.fromkeys(requirements))) if requirements else None

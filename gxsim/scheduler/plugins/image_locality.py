@@ -18,33 +18,33 @@ class ImageLocality(TemplateScore):
 
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
-        self._size_bytes: dict[str, int] = {}  # as the first node reports it
-        self._holders: dict[str, set[int]] = {}
-        for i, node in enumerate(self._nodes.state.nodes):
-            for image in node.images:
-                for name in image.names:
-                    self._size_bytes.setdefault(name, image.size_bytes)
-                    self._holders.setdefault(name, set()).add(i)
+        self._images = handle.nodes.index.images
 
     def key(self, template: PodTemplate) -> Hashable:
-        return tuple([container.image for container in (*template.init_containers, *template.containers)])
+        """The images; the same for all templates of which no node holds any."""
+        if not self._images:
+            return None
+        names = _names(template)
+        return None if self._images.keys().isdisjoint(names) else names
 
     def score(self, template: PodTemplate) -> NDArray[np.int64]:
         """(nodes,) 0..100 as they are."""
-        state = self._nodes.state
+        exists, names = self._nodes.state.node_exists, _names(template)
         total_bytes = np.zeros(self._nodes.count, np.int64)
-        containers = (*template.init_containers, *template.containers)
-        if not self._holders:
+        images = [self._images[name] for name in names if name in self._images]
+        if not images:
             return total_bytes
-        node_count = int(np.count_nonzero(state.node_exists))
-        for container in containers:
-            name = normalised(container.image)
-            holders = [i for i in self._holders.get(name, ()) if state.node_exists[i]]
-            if holders:
-                total_bytes[holders] += int(self._size_bytes[name] * (len(holders) / node_count))
-        most = MAX_BYTES_PER_CONTAINER * len(containers)
+        for image in images:
+            holders = np.compress(exists[image.nodes], image.nodes)
+            if len(holders):
+                total_bytes[holders] += int(image.size_bytes * (len(holders) / int(np.count_nonzero(exists))))
+        most = MAX_BYTES_PER_CONTAINER * len(names)
         clamped = np.clip(total_bytes, MIN_BYTES, most)
         return 100 * (clamped - MIN_BYTES) // (most - MIN_BYTES)
+
+
+def _names(template: PodTemplate) -> tuple[str, ...]:
+    return tuple([normalised(container.image) for container in (*template.init_containers, *template.containers)])
 
 
 def normalised(image: str) -> str:

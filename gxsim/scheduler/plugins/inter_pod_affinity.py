@@ -1,12 +1,13 @@
 """InterPodAffinity: terms for and against other pods in a topology domain, required and preferred."""
 
 from collections.abc import Iterator, Mapping
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kernels.normalise import by_range
-from gxsim.model.pod import PodAffinity, PodAffinityTerm, PodTemplate
+from gxsim.model.pod import PodAffinityTerm, PodTemplate
 from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugin import NODE_CHANGED, POD_ADDED, POD_REMOVED, Handle, PodFilter, PodScore
@@ -14,6 +15,13 @@ from gxsim.scheduler.requested_resources import Addend, RequestedResources, Tall
 from gxsim.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict, first_of
 
 _MAX_PREPARED = 512
+
+
+class Codes(NamedTuple):
+    """(nodes,) where a pod counts for one topology key: in the domain of its node, and in slot 0 if there is one."""
+
+    domains: NDArray[np.intp]
+    keyed: NDArray[np.intp]
 
 
 class Neighbours(Tally):
@@ -39,16 +47,13 @@ class Neighbours(Tally):
         self.existing_anti_affinity: dict[str, NDArray[np.int64]] = {}
         self.preference: dict[str, NDArray[np.int64]] = {}
         self._touched = np.zeros(2, np.int64)
-        without_terms = template.pod_affinity == template.pod_anti_affinity == PodAffinity()
-        super().__init__(
-            requested_resources, self._meets, among=requested_resources.with_terms if without_terms else None
-        )
+        super().__init__(requested_resources, requested_resources.signatures.for_affinity(template))
 
     @property
     def touched(self) -> bool:
         return bool(self._touched[0])
 
-    def _meets(self, other: PodTemplate) -> Iterator[Addend]:
+    def addends(self, other: PodTemplate) -> Iterator[Addend]:
         """What one pod of *other* adds."""
         template, matches = self._template, self._plugin.matches
         required = template.pod_affinity.required
@@ -63,14 +68,13 @@ class Neighbours(Tally):
                 yield self._add(self.existing_anti_affinity, term.topology_key, 1)
         for key, weight in self._plugin.preferences(template, other):
             yield self._add(self.preference, key, weight)
-            codes = self._nodes.topology(key).codes
-            yield Addend(self._touched, np.where(self._plugin.present & (codes >= 0), 0, -1), 1)
+            yield Addend(self._touched, self._plugin.codes(key).keyed, 1)
 
     def _add(self, counts: dict[str, NDArray[np.int64]], key: str, weight: int) -> Addend:
         topology = self._nodes.topology(key)
         if key not in counts:
             counts[key] = np.zeros(topology.size + 1, np.int64)
-        return Addend(counts[key], np.where(self._plugin.present, topology.codes, -1), weight)
+        return Addend(counts[key], self._plugin.codes(key).domains, weight)
 
 
 class InterPodAffinity(PodFilter, PodScore):
@@ -83,12 +87,19 @@ class InterPodAffinity(PodFilter, PodScore):
         self._requested_resources = handle.requested_resources
         self._profile = handle.profile
         self._neighbours: dict[int, Neighbours] = {}
-        self.present = self._nodes.state.node_exists.copy()
+        self._codes: dict[str, Codes] = {}
 
     def forget(self) -> None:
         """Drop what was counted: the nodes changed."""
         self._neighbours.clear()
-        self.present = self._nodes.state.node_exists.copy()
+        self._codes.clear()
+
+    def codes(self, key: str) -> Codes:
+        """Where pods count for *key*; those on deleted nodes count nowhere."""
+        if key not in self._codes:
+            domains = np.where(self._nodes.state.node_exists, self._nodes.topology(key).codes, -1)
+            self._codes[key] = Codes(domains, np.minimum(domains, 0))
+        return self._codes[key]
 
     def prepare(self, demand: Demand) -> Neighbours:
         if demand.signature not in self._neighbours:

@@ -8,11 +8,9 @@ from numpy.typing import NDArray
 from gxsim.kernels.normalise import by_maximum
 from gxsim.model.pod import PodTemplate
 from gxsim.model.selectors import NodeSelector
-from gxsim.scheduler.nodes import NodeTable
+from gxsim.scheduler.nodes import NAME_FIELD, NodeTable
 from gxsim.scheduler.plugin import NODE_CHANGED, Handle, NormalisedTemplateScore, PreFilter, TemplateFilter
 from gxsim.scheduler.status import UNRESOLVABLE, Refusal, Verdict, first_of
-
-_FIELD = "metadata.name"
 
 
 class NodeAffinity(PreFilter, TemplateFilter, NormalisedTemplateScore):
@@ -36,7 +34,7 @@ class NodeAffinity(PreFilter, TemplateFilter, NormalisedTemplateScore):
             return None
         union: frozenset[str] = frozenset()
         for term in template.node_affinity.terms:
-            named = [frozenset(f.values) for f in term.fields if f.key == _FIELD and f.operator == "In"]
+            named = [frozenset(f.values) for f in term.fields if f.key == NAME_FIELD and f.operator == "In"]
             if not named:
                 return None
             union |= frozenset.intersection(*named)

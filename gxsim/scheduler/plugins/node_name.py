@@ -2,8 +2,6 @@
 
 from collections.abc import Hashable
 
-import numpy as np
-
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler.plugin import NODE_CHANGED, Handle, TemplateFilter
 from gxsim.scheduler.status import UNRESOLVABLE, Verdict, refuse_where
@@ -24,5 +22,5 @@ class NodeName(TemplateFilter):
     def refuse(self, template: PodTemplate) -> Verdict | None:
         if not template.node_name:
             return None
-        others = np.array([name != template.node_name for name in self._nodes.names], bool)
+        others = ~self._nodes.named([template.node_name])
         return refuse_where(others, self.name, UNRESOLVABLE, "node(s) didn't match the requested node name")

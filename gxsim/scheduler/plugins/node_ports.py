@@ -38,10 +38,10 @@ class Collisions(Tally):
         self._template = template
         self._all = np.zeros(nodes.count + 1, np.int64)
         self.counts = self._all[:-1]  # (nodes,)
-        self._codes = np.arange(nodes.count)
-        super().__init__(requested_resources, self._collides)
+        self._codes = nodes.rows
+        super().__init__(requested_resources, [requested_resources.signatures.with_ports])
 
-    def _collides(self, other: PodTemplate) -> tuple[Addend, ...]:
+    def addends(self, other: PodTemplate) -> tuple[Addend, ...]:
         if any(collide(port, taken) for port in self._template.host_ports for taken in other.host_ports):
             return (Addend(self._all, self._codes, 1),)
         return ()

@@ -1,17 +1,32 @@
 """NodeVolumeLimits: a CSI driver attaches only so many volumes to a node."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from functools import cached_property
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.plugin import NODE_CHANGED, POD_REMOVED, VOLUME_CHANGED, Handle, PodFilter
+from gxsim.scheduler.requested_resources import Addend, Tally
 from gxsim.scheduler.status import UNSCHEDULABLE, Rows, Verdict, refuse_where
 from gxsim.state import PHASE_RUNNING
 
 Attachment = tuple[str, str]  # driver, volume
+
+
+class Claims(Tally):
+    """Per node, how many claims its pods have: no more volumes are attached."""
+
+    def __init__(self, handle: Handle):
+        self.counts = np.zeros(handle.nodes.count + 1, np.int64)
+        self._codes = handle.nodes.rows
+        super().__init__(handle.requested_resources, [handle.requested_resources.signatures.with_claims])
+
+    def addends(self, other: PodTemplate) -> tuple[Addend, ...]:
+        return (Addend(self.counts, self._codes, len(other.claims)),)
 
 
 class NodeVolumeLimits(PodFilter):
@@ -20,32 +35,41 @@ class NodeVolumeLimits(PodFilter):
 
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
-        state = handle.nodes.state
-        self._limits = {
-            state.node_index[csi.name]: csi.limits
-            for csi in state.cluster.csi_nodes
-            if csi.limits and csi.name in state.node_index
-        }
-        self._provisioners = {c.name: c.provisioner for c in state.cluster.storage_classes}
+        self._cluster = handle.nodes.state.cluster
+        self._claims = Claims(handle)
+        self._provisioners = {c.name: c.provisioner for c in self._cluster.storage_classes}
+
+    @cached_property
+    def _limits(self) -> dict[int, Mapping[str, int]]:
+        rows = self._nodes.state.node_index
+        return {rows[csi.name]: csi.limits for csi in self._cluster.csi_nodes if csi.limits and csi.name in rows}
+
+    @cached_property
+    def _lowest_limits(self) -> NDArray[np.float64]:
+        """(nodes,) the lowest limit of any driver."""
+        lowest = np.full(self._nodes.count, np.inf)
+        lowest[list(self._limits)] = [min(limits.values()) for limits in self._limits.values()]
+        return lowest
 
     def prepare(self, demand: Demand) -> frozenset[Attachment] | None:
         """The pod's own attachable volumes, if any node limits them."""
-        if not self._limits or not demand.template.claims:
+        if not demand.template.claims or not self._limits:
             return None
         return frozenset(self._attachments(demand.template)) or None
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
-        """Count each volume once per node, however many pods there use it."""
+        """Count each volume once per node, however many pods there use it; only nodes near a limit are counted."""
         new: frozenset[Attachment] = demand.prepared[self.name]
-        numbers = np.arange(self._nodes.count)[rows]
-        refused = np.zeros(len(numbers), bool)
-        for row, node in enumerate(numbers):
-            limits = self._limits.get(int(node))
-            if limits:
-                attached = self._attached(int(node), situation)
-                there = Counter(driver for driver, _ in attached)
-                coming = Counter(driver for driver, _ in new - attached)
-                refused[row] = any(there[d] + count > limits[d] for d, count in coming.items() if d in limits)
+        state, nodes = self._nodes.state, self._nodes.rows[rows]
+        self._claims.catch_up()
+        further = len(new) + sum(len(state.templates[state.pod_template[pod]].claims) for pod in situation.nominated)
+        refused = self._claims.counts[nodes] + further > self._lowest_limits[nodes]
+        for row in np.flatnonzero(refused).tolist():
+            node = int(nodes[row])
+            limits, attached = self._limits[node], self._attached(node, situation)
+            there = Counter(driver for driver, _ in attached)
+            coming = Counter(driver for driver, _ in new - attached)
+            refused[row] = any(there[d] + count > limits[d] for d, count in coming.items() if d in limits)
         return refuse_where(refused, self.name, UNSCHEDULABLE, "node(s) exceed max volume count")
 
     def _attached(self, node: int, situation: Situation) -> set[Attachment]:

@@ -37,15 +37,14 @@ class MatchingPods(Tally):
         size: int,
     ):
         self._codes = codes
+        self._selector = selector or LabelSelector()
         self.counts = np.zeros(size + 1, np.int64)  # (domains + 1,) last: the spare slot
         # The real one counts nothing for an empty selector, although it matches the pod itself.
-        counted = (
-            requested_resources.selected(namespace, selector) if selector is not None and selector.requirements else []
-        )
-        super().__init__(requested_resources, self._adds, among=counted, staying=True)
+        among = requested_resources.signatures.for_selector(namespace, self._selector)
+        super().__init__(requested_resources, among if self._selector.requirements else (), staying=True)
 
-    def _adds(self, template: PodTemplate) -> tuple[Addend, ...]:
-        return (Addend(self.counts, self._codes, 1),)
+    def addends(self, other: PodTemplate) -> tuple[Addend, ...]:
+        return (Addend(self.counts, self._codes, 1),) if self._selector.matches(other.labels) else ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

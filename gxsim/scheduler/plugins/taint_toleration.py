@@ -1,6 +1,7 @@
 """TaintToleration: taints that forbid are a filter, taints that only discourage a score."""
 
 from collections.abc import Hashable, Iterable, Sequence
+from itertools import compress
 
 import numpy as np
 from numpy.typing import NDArray
@@ -31,24 +32,27 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
         refusals: dict[Refusal, int] = {}
         codes = np.zeros(len(self._state.taints), np.int32)
         seen: dict[tuple[Taint, ...], int] = {}
-        for i, taints in enumerate(self._state.taints):
-            if taints:
-                if taints not in seen:
-                    seen[taints] = self._code(taints, template.tolerations, refusals)
-                codes[i] = seen[taints]
+        for i, taints in self._tainted():
+            if taints not in seen:
+                seen[taints] = self._code(taints, template.tolerations, refusals)
+            codes[i] = seen[taints]
         return Verdict(codes, tuple(refusals)) if refusals else None
 
     def score(self, template: PodTemplate) -> NDArray[np.int64]:
         """(nodes,) how many discouraging taints the pod does not tolerate."""
         tolerations = [t for t in template.tolerations if t.effect in ("", _DISCOURAGING)]
         counts = np.zeros(len(self._state.taints), np.int64)
-        for i, taints in enumerate(self._state.taints):
-            if taints:
-                counts[i] = sum(t.effect == _DISCOURAGING and not tolerates(tolerations, t) for t in taints)
+        for i, taints in self._tainted():
+            counts[i] = sum(t.effect == _DISCOURAGING and not tolerates(tolerations, t) for t in taints)
         return counts
 
     def normalise(self, scores: NDArray[np.int64], feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         return by_maximum(scores, feasible, reverse=True)
+
+    def _tainted(self) -> Iterable[tuple[int, tuple[Taint, ...]]]:
+        """Row and taints of the nodes that have any."""
+        taints = self._state.taints
+        return [(row, taints[row]) for row in compress(range(len(taints)), taints)]
 
     def _code(self, taints: Iterable[Taint], tolerations: Sequence[Toleration], refusals: dict[Refusal, int]) -> int:
         taint = first_untolerated(taints, tolerations)

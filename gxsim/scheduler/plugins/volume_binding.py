@@ -67,10 +67,10 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
 
     def refuse(self, template: PodTemplate) -> Verdict | None:
         problems = self._plan(template).problems
+        if not np.count_nonzero(problems):
+            return None
         patterns, codes = np.unique(problems, return_inverse=True)
         refusals = tuple(self._refusal(int(pattern)) for pattern in patterns if pattern)
-        if not refusals:
-            return None
         return Verdict(codes if patterns[0] == 0 else codes + 1, refusals)
 
     def skips(self, demand: Demand) -> bool:
@@ -124,7 +124,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         selected = tuple(c for c in waiting if c.selected_node)
         elsewhere = np.zeros(self._nodes.count, bool)
         for claim in selected:
-            elsewhere |= np.array([name != claim.selected_node for name in self._nodes.names], bool)
+            elsewhere |= ~self._nodes.named([claim.selected_node])
         choices = tuple(self._finder.match([c for c in waiting if not c.selected_node]))
         problems |= np.where(elsewhere, _UNMATCHED, self._provisioning(selected, choices)).astype(np.int8)
         return Binding(problems, choices, selected)

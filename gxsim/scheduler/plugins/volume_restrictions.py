@@ -7,14 +7,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.pod import PodTemplate
+from gxsim.model.selectors import LabelSelector
 from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugin import NODE_CHANGED, POD_REMOVED, VOLUME_CHANGED, Handle, PodFilter, PreFilter
 from gxsim.scheduler.requested_resources import Addend, RequestedResources, Tally
+from gxsim.scheduler.signatures import DISKS
 from gxsim.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict, first_of
 
 Source = Mapping[str, Any]
-_DISKS = ("gcePersistentDisk", "awsElasticBlockStore", "iscsi", "rbd")
 _EXCLUSIVE = "ReadWriteOncePod"
 
 
@@ -28,20 +29,24 @@ class Conflicts(Tally):
         template: PodTemplate,
         exclusive: frozenset[str],
     ):
-        self._disks = [v for v in template.volumes if any(kind in v for kind in _DISKS)]
+        self._disks = [v for v in template.volumes if not DISKS.isdisjoint(v)]
         self._namespace = template.namespace
         self._exclusive = exclusive
         self._on_node = np.zeros(nodes.count + 1, np.int64)
         self.disks = self._on_node[:-1]  # (nodes,)
-        self._nodes = np.arange(nodes.count)
+        self._nodes = nodes.rows
         self._in_use = np.zeros(2, np.int64)
-        super().__init__(requested_resources, self._collides)
+        signatures = requested_resources.signatures
+        among = [signatures.with_disks] if self._disks else []
+        if exclusive:
+            among += signatures.for_selector(template.namespace, LabelSelector())
+        super().__init__(requested_resources, among)
 
     @property
     def claims_in_use(self) -> bool:
         return bool(self._in_use[0])
 
-    def _collides(self, other: PodTemplate) -> Iterator[Addend]:
+    def addends(self, other: PodTemplate) -> Iterator[Addend]:
         if any(same_disk(disk, volume) for disk in self._disks for volume in other.volumes):
             yield Addend(self._on_node, self._nodes, 1)
         if other.namespace == self._namespace:
@@ -67,12 +72,14 @@ class VolumeRestrictions(PreFilter, PodFilter):
 
     def prepare(self, demand: Demand) -> Conflicts | None:
         template, claims = demand.template, self._nodes.state.storage.claims
+        if not template.claims and not template.volumes:
+            return None
         exclusive = frozenset(
             name
             for name in template.claims
             if (claim := claims.get(f"{template.namespace}/{name}")) and _EXCLUSIVE in claim.access_modes
         )
-        if not exclusive and not any(kind in volume for volume in template.volumes for kind in _DISKS):
+        if not exclusive and all(map(DISKS.isdisjoint, template.volumes)):
             return None
         return Conflicts(self._nodes, self._requested_resources, template, exclusive)
 
@@ -93,7 +100,7 @@ class VolumeRestrictions(PreFilter, PodFilter):
 
 def same_disk(left: Source, right: Source) -> bool:
     """Whether two volume sources are one disk that both may not mount; two read-only mounts may, except of EBS."""
-    return any(kind in left and kind in right and _SAME[kind](left[kind], right[kind]) for kind in _DISKS)
+    return any(kind in left and kind in right and _SAME[kind](left[kind], right[kind]) for kind in DISKS)
 
 
 def _both_read(left: Source, right: Source) -> bool:

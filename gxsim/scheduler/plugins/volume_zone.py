@@ -21,9 +21,6 @@ class VolumeZone(PreFilter, ClaimFilter):
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
         self._state = handle.nodes.state
-        self._zoned = np.zeros(self._nodes.count, bool)  # nodes with any zone or region label
-        for key in _KEYS:
-            self._zoned |= self._nodes.topology(key).codes >= 0
 
     def reject(self, template: PodTemplate) -> Refusal | None:
         """Refuse a pod whose claim is bound to a volume that is not there."""
@@ -34,11 +31,12 @@ class VolumeZone(PreFilter, ClaimFilter):
         return None
 
     def refuse(self, template: PodTemplate) -> Verdict | None:
-        refused = np.zeros(self._nodes.count, bool)
-        for name in template.claims:
-            claim = self._state.storage.claims.get(f"{template.namespace}/{name}")
-            if claim is not None and claim.volume in self._state.storage.volumes:
-                refused |= self._elsewhere(self._state.storage.volumes[claim.volume])
+        storage = self._state.storage
+        claims = [storage.claims.get(f"{template.namespace}/{name}") for name in template.claims]
+        volumes = [storage.volumes[claim.volume] for claim in claims if claim and claim.volume in storage.volumes]
+        if not any(key in volume.labels for volume in volumes for key in _KEYS):
+            return None
+        refused = np.any([self._elsewhere(volume) for volume in volumes], axis=0)
         if not refused.any():
             return None
         return refuse_where(refused, self.name, UNRESOLVABLE, "node(s) had no available volume zone")
@@ -51,7 +49,7 @@ class VolumeZone(PreFilter, ClaimFilter):
                 allowed = [part.strip() for part in volume.labels[key].split("__")]
                 if all(allowed):
                     refused |= ~np.isin(self._values(key), allowed)
-        return refused & self._zoned
+        return refused & np.any([self._nodes.topology(key).codes >= 0 for key in _KEYS], axis=0)
 
     def _values(self, key: str) -> np.ndarray:
         """(nodes,) the node's value of *key*, or of the stable key that took its place; empty where it has neither."""
