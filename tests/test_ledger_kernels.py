@@ -9,7 +9,8 @@ from hypothesis import strategies as st
 
 from gxsim.kernels.batching import Cutter, Cutting, cut_blocks, polled
 from gxsim.kernels.mvcc import unconflicted
-from gxsim.kernels.uptime import ALWAYS, both, clock, either, in_turn, windows_of, within, worked
+from gxsim.kernels.uptime import ALWAYS, UpTime, both, either, in_turn, windows_of, within
+from gxsim.traffic.servers import Servers
 
 
 def cut_by_events(arrivals: list[float], sizes: list[int], rules: Cutting, until: float) -> list[tuple[float, int]]:
@@ -150,17 +151,22 @@ WINDOWS = np.array([[-np.inf, 2.0], [5.0, 6.0], [9.0, np.inf]])
 
 def test_work_goes_on_where_it_was_interrupted() -> None:
     """Two units begun at 1 s: one is done by 2 s, when the server goes; the other from 5 to 6 s."""
-    begun = worked(np.array([1.0]), WINDOWS)
-    np.testing.assert_allclose(clock(begun + 1.5, WINDOWS), [5.5])
-    np.testing.assert_allclose(
-        clock(worked(np.array([0.5, 3.0, 5.5, 7.0, 10.0]), WINDOWS), WINDOWS), [0.5, 5.0, 5.5, 9.0, 10.0]
-    )
+    up_time = UpTime(WINDOWS)
+    np.testing.assert_allclose(up_time.clock(up_time.worked(np.array([1.0])) + 1.5), [5.5])
+    worked_s = up_time.worked(np.array([0.5, 3.0, 5.5, 7.0, 10.0]))
+    np.testing.assert_allclose(up_time.clock(worked_s), [0.5, 5.0, 5.5, 9.0, 10.0])
 
 
 def test_a_server_that_never_returns_finishes_nothing_more() -> None:
-    windows = np.array([[-np.inf, 2.0]])
-    assert clock(worked(np.array([1.5]), windows) + 1.0, windows) == np.inf
-    assert clock(worked(np.array([1.0]), np.empty((0, 2))), np.empty((0, 2))) == np.inf
+    for up_time in (UpTime(np.array([[-np.inf, 2.0]])), UpTime(np.empty((0, 2)))):
+        assert up_time.clock(up_time.worked(np.array([1.5])) + 1.0) == np.inf
+
+
+def test_times_in_one_window_give_what_they_give_among_others() -> None:
+    up_time = UpTime(WINDOWS)
+    times_s = np.sort(np.concatenate([np.random.default_rng(1).uniform(0, 12, 50), np.arange(12.0), [np.inf]]))
+    for convert in (up_time.worked, up_time.clock, up_time.next_up):
+        assert [convert(np.array([time_s]))[0] for time_s in times_s] == convert(times_s).tolist()
 
 
 @given(st.lists(st.tuples(st.floats(0, 10), st.floats(0.1, 3)), max_size=5), st.lists(st.floats(0, 15), min_size=1))
@@ -195,3 +201,18 @@ def test_a_transaction_is_void_if_its_key_was_written_since_it_was_endorsed(
     ]
     assert np.concatenate(parts).tolist() == expected
     assert written.tolist() == [last[0], last[1], last[2]]
+
+
+@pytest.mark.parametrize("windows", [ALWAYS, WINDOWS, np.array([[-np.inf, 7.0]]), np.empty((0, 2))])
+def test_a_few_arrivals_leave_at_the_very_times_that_the_arrays_give(
+    windows: np.ndarray, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def departures() -> list[list[float]]:
+        rng, server = np.random.default_rng(2), Servers(windows)
+        batches = np.split(np.sort(rng.uniform(-1, 12, 300)), np.sort(rng.integers(0, 300, 90)))
+        services = [rng.exponential(0.02, len(batch)) if len(batch) % 2 else 0.01 for batch in batches]
+        return [server.pass_through(*work).tolist() for work in zip(batches, services, strict=True)]
+
+    one_by_one = departures()
+    monkeypatch.setattr("gxsim.traffic.servers.FEW", 0)
+    assert departures() == one_by_one

@@ -23,10 +23,9 @@ def taken_s(sent_s: NDArray, leader_terms: LeaderTerms, patience: LedgerPatience
     A follower that still believes in a lost leader forwards to it and answers after its time-out; one that knows better
     refuses at once, and the client tries again until there is a leader.
     """
-    answer = answers(sent_s, leader_terms)
-    if (answer == TAKEN).all():
+    if leader_terms.reached(sent_s).all():
         return sent_s
-    following = leader_terms.following(sent_s)
+    answer, following = answers(sent_s, leader_terms), leader_terms.following(sent_s)
     again_s = sent_s + np.where(answer == FORWARDED, patience.forward_timeout_s, 0.0)
     with np.errstate(invalid="ignore"):
         tries = np.maximum(np.ceil((following - again_s) / patience.retry_s), 0)

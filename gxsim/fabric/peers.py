@@ -86,7 +86,7 @@ class Peers:
         """Arrivals with the new blocks that peers pass on within an organisation, or keep in memory for a while."""
         organisation, arrival_s = self.ledger.peers, dict(streamed_s)
         for peer, source in permutations(streamed_s, 2):
-            if organisation[peer] == organisation[source]:
+            if organisation[peer] == organisation[source] and (streamed_s[source] < streamed_s[peer]).any():
                 pushed_s = passed_on([streamed_s[source]], [self.up[source]], self.up[peer], self.gossip_s)
                 if np.isinf(pushed_s).any():
                     pulled_s = pulled(streamed_s[source], self.up[source], self.up[peer], self.ledger)

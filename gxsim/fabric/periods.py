@@ -31,7 +31,7 @@ def periods_of(times_s: NDArray, speeds: Sequence[Speed]) -> Periods[Speed]:
 
 def through_periods(station: Station[Speed], periods: Periods[Speed], arrival_s: NDArray, amounts: NDArray) -> NDArray:
     """(pieces,) when *station* is done with each; they arrive in order."""
-    (ends_s, speeds), parts = periods, [np.empty(0)]
+    (ends_s, speeds), parts = periods, []
     while len(amounts):
         period = min(bisect_right(ends_s, max(arrival_s[0], station.done_s)), len(speeds) - 1)
         speed, end_s, count = speeds[period], ends_s[period], len(amounts)
@@ -41,4 +41,4 @@ def through_periods(station: Station[Speed], periods: Periods[Speed], arrival_s:
             count = min(count, int(np.searchsorted(trial_s, end_s)) + 1)
         parts.append(station.work(speed, arrival_s[:count], amounts[:count]))
         arrival_s, amounts = arrival_s[count:], amounts[count:]
-    return np.concatenate(parts)
+    return parts[0] if len(parts) == 1 else np.concatenate([np.empty(0), *parts])

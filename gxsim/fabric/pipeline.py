@@ -18,7 +18,7 @@ from gxsim.fabric.peers import Peers
 from gxsim.fabric.silence import Callees
 from gxsim.fabric.slots import Slots
 from gxsim.fabric.submitters import Submitters
-from gxsim.fabric.waiting import Waiting, joined
+from gxsim.fabric.waiting import NONE, Waiting, joined
 from gxsim.kernels.batching import Blocks, Cutter, cut_blocks
 from gxsim.kernels.intervals import at
 from gxsim.kernels.mvcc import unconflicted
@@ -54,7 +54,11 @@ class Stages:
         self.now_s = 0.0
         self.submitters = Submitters(channel)
         self.slots, self.has_slots, self.is_full = Slots(channel.most_under_way), channel.most_under_way > 0, False
-        self.retries = Servers(ALWAYS)
+        self.retries, self.gateway_fills, self.gateway_limit = (
+            Servers(ALWAYS),
+            channel.gateway_fills,
+            channel.gateway_limit,
+        )
         self.endorsers = Endorsers(channel, self.peers.paces, rng)
         streams = PersistentStreams(costs.submitters, channel.leader_terms, ledger.patience)
         self.streams = streams if ledger.broadcast == PERSISTENT else None
@@ -62,9 +66,9 @@ class Stages:
         orderers = [(one.up, one.vanished_s) for one in channel.orderers]
         self.orderers = Callees(orderers, ledger.patience.call_timeout_s, at_a_time)
         self.stream_draws = np.empty(0)  # (streams,) decide which orderer each persistent stream is open to
-        self.travelling = Waiting.fresh(np.empty(0))  # sent, not yet at a leader
+        self.travelling = NONE  # sent, not yet at a leader
         self.orderer = Servers(ALWAYS)
-        self.waiting = Waiting.fresh(np.empty(0))  # at a leader, in no block
+        self.waiting = NONE  # at a leader, in no block
         self.rules = channel.cutting
         self.term, self.cutter = 0, Cutter()
         self.lost = 0  # acknowledged, and gone with a leader, in this span
@@ -120,9 +124,9 @@ class Stages:
         """Submitters have no more commands at hand than the gateway takes, so a backlog leaves at their own rate."""
         costs = self.channel.ledger.costs
         each_s = costs.submit_s / costs.submitters
-        if not (each_s and self.channel.gateway_fills):
+        if not (each_s and self.gateway_fills):
             return free_s
-        return np.maximum(free_s, retries.pass_through(free_s, each_s) - each_s * (self.channel.gateway_limit + 1))
+        return np.maximum(free_s, retries.pass_through(free_s, each_s) - each_s * (self.gateway_limit + 1))
 
     @property
     def _pending(self) -> int:
@@ -228,7 +232,7 @@ class Stages:
             end_s = min(until_s, float(leader_terms.to_s[self.term]))
             done, blocks = self._under_one_leader(end_s)
             taken.append(done)
-            parts.append(replace(blocks, first=blocks.first + offset, end=blocks.end + offset))
+            parts.append(replace(blocks, first=blocks.first + offset, end=blocks.end + offset) if offset else blocks)
             offset += len(done)
             if until_s < leader_terms.to_s[self.term] or self.term + 1 == len(leader_terms.to_s):
                 break
@@ -252,12 +256,11 @@ class Stages:
             committed_s = np.where(blocks.committed_s > lost_s, following, blocks.committed_s)
             kept = {f: getattr(blocks, f)[survives] for f in Blocks.__slots__}
             blocks = Blocks(**(kept | {"committed_s": committed_s[survives]}))
-        count = int(blocks.end[-1]) if len(blocks.end) else 0
-        rest = here.pick(slice(count, None))
+        done, rest = here.parted(int(blocks.end[-1]) if len(blocks.end) else 0)
         if over:
             self._lose(rest)
         self.waiting = later if over else joined([rest, later])
-        return here.pick(slice(0, count)), blocks
+        return done, blocks
 
     def _lose(self, rows: Waiting) -> None:
         """Commands that were acknowledged are gone; their clients submit them again when they have waited in vain."""
@@ -307,7 +310,7 @@ class Stages:
             block_transactions=sizes,
             peer_s=peer_s,
             lost=self.lost,
-            refused=self.held_up if self.channel.gateway_fills else 0,
+            refused=self.held_up if self.gateway_fills else 0,
             until_s=self.now_s,
             left_outbox_s=np.concatenate(self.left_outbox_s),
         )

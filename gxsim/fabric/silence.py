@@ -32,9 +32,10 @@ class Callees:
 
     def may_hang(self, sent_s: NDArray) -> bool:
         """Whether a connection hangs at some time between the first and the last of *sent_s*."""
-        if not len(sent_s):
+        if not len(sent_s) or not len(self.hanging):
             return False
-        return bool(((self.hanging[:, 0] <= sent_s.max()) & (self.hanging[:, 1] > sent_s.min())).any())
+        first_s, last_s = float(sent_s.min()), float(sent_s.max())
+        return any(from_s <= last_s and to_s > first_s for from_s, to_s in self.hanging.tolist())
 
     def passed_s(self, sent_s: NDArray, draws: NDArray) -> NDArray:
         """(calls,) when each call, in order, is past the servers that vanished; *draws* are uniform from 0 to 1."""

@@ -20,7 +20,7 @@ class Slots:
 
     def release(self, times_s: NDArray) -> None:
         if len(times_s):
-            self.free_s = np.sort(np.concatenate([self.free_s, times_s]))
+            self.free_s = np.sort(np.concatenate([self.free_s, times_s]), kind="stable")  # merges sorted runs
 
     def were_enough(self, begun_s: NDArray) -> bool:
         """Whether commands that have begun without asking, and whose ends are released by now, had a slot each."""

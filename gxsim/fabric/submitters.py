@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.waiting import Waiting, joined
+from gxsim.fabric.waiting import NONE, Waiting, joined
 from gxsim.kernels.batching import polled
 from gxsim.kernels.uptime import within
 from gxsim.traffic.servers import Servers
@@ -21,7 +21,7 @@ class Submitters:
     def __init__(self, channel: Channel):
         self.channel = channel
         self.outbox_s = np.empty(0)  # when each is created, also in the future
-        self.again = self.queued = self.ready = Waiting.fresh(np.empty(0))
+        self.again = self.queued = self.ready = NONE
         self.came_back = False
         self.looks = 0  # at the outbox so far
         self.servers = Servers(channel.submitting, channel.ledger.costs.submitters)
@@ -67,7 +67,7 @@ class Submitters:
 
     def take(self, count: int) -> Waiting:
         """Remove and return the first that are ready."""
-        rows, self.ready = self.ready.pick(slice(0, count)), self.ready.pick(slice(count, None))
+        rows, self.ready = self.ready.parted(count)
         return rows
 
     def _looks_by(self, until_s: float) -> int:
@@ -101,6 +101,6 @@ class Submitters:
             self.servers = trial
         else:
             proposed_s = self.servers.pass_through(taken_s[:count], submit_s)
-        self.ready = joined([self.ready, replace(self.queued.pick(slice(0, count)), proposed_s=proposed_s)])
-        self.queued = self.queued.pick(slice(count, None))
+        rows, self.queued = self.queued.parted(count)
+        self.ready = joined([self.ready, replace(rows, proposed_s=proposed_s)])
         return count

@@ -42,8 +42,13 @@ class Waiting:
 
     def split(self, by: str, until_s: float) -> tuple["Waiting", "Waiting"]:
         """What has its time *by* up to *until_s*, and the rest; sorted by it."""
-        upto = int(np.searchsorted(getattr(self, by), until_s, side="right"))
-        return self.pick(slice(0, upto)), self.pick(slice(upto, None))
+        return self.parted(int(getattr(self, by).searchsorted(until_s, "right")))
+
+    def parted(self, count: int) -> tuple["Waiting", "Waiting"]:
+        """The first *count*, and the rest."""
+        if count >= len(self):
+            return self, NONE
+        return (self.pick(slice(0, count)), self.pick(slice(count, None))) if count else (NONE, self)
 
     def merged(self, other: "Waiting") -> "Waiting":
         """Both, by arrival."""
@@ -53,6 +58,9 @@ class Waiting:
         return (
             both if self.arrival_s[-1] <= other.arrival_s[0] else both.pick(np.argsort(both.arrival_s, kind="stable"))
         )
+
+
+NONE = Waiting.fresh(np.empty(0))
 
 
 def joined(parts: list[Waiting]) -> Waiting:

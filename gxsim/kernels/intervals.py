@@ -52,9 +52,7 @@ def count(times_s: NDArray, step: NDArray) -> tuple[NDArray, NDArray]:
 
 def at(times_s: NDArray, levels: NDArray, when_s: NDArray | float, blank: float = 0) -> NDArray:
     """The level that holds at each of *when_s*; *blank* before the first change."""
-    position = np.searchsorted(times_s, when_s, side="right") - 1
-    padded = np.concatenate((levels, [blank]))  # index -1
-    return padded[position]
+    return np.concatenate(([blank], levels))[np.searchsorted(times_s, when_s, side="right")]
 
 
 def durations(times_s: NDArray, end_s: float) -> NDArray:

@@ -1,11 +1,14 @@
 """Servers that are away now and then: work counted in the time they are there."""
 
+from bisect import bisect_right
+
 import numpy as np
 from numpy.typing import NDArray
 
 Windows = NDArray  # (windows, 2) from and to of each stretch of up time, sorted and apart; no rows: never
 
 ALWAYS = np.array([[-np.inf, np.inf]])
+_FIRST, _LAST = ALWAYS.T
 
 
 def windows_of(times_s: NDArray, up: NDArray) -> Windows:
@@ -35,26 +38,54 @@ def _combined(several: list[Windows], least: int) -> Windows:
     return windows_of(times_s, level >= least)
 
 
-def worked(times_s: NDArray, windows: Windows) -> NDArray:
-    """Up time from 0 until each of *times_s*."""
-    if _always(windows) or len(windows) == 0:
+class UpTime:
+    """Converts sorted times into the up time that has passed since 0, and back."""
+
+    def __init__(self, windows: Windows):
+        self.windows, self.always = windows, _always(windows)
+        self.starts_s, self.ends_s = windows[:, 0].clip(min=0.0), windows[:, 1]
+        self.before_s = np.concatenate([[0.0], np.cumsum(self.ends_s - self.starts_s)])  # each window, and the end
+        self._later_starts_s, self._later_before_s = self.starts_s[1:].tolist(), self.before_s[1:-1].tolist()
+        self._ends_s, self._next_starts_s = self.ends_s.tolist(), np.append(windows[:, 0], np.inf)
+
+    def window_at(self, time_s: float) -> tuple[float, float, float, float]:
+        """Start and end of the last window that has begun at *time_s*, else of the first, and the up time by each."""
+        if len(self.windows) == 0:
+            return np.inf, np.inf, 0.0, 0.0
+        window = bisect_right(self._later_starts_s, time_s)
+        before_s = self.before_s
+        return self.starts_s.item(window), self._ends_s[window], before_s.item(window), before_s.item(window + 1)
+
+    def worked(self, times_s: NDArray) -> NDArray:
+        """Up time from 0 until each of *times_s*."""
+        if self.always or len(self.windows) == 0:
+            return times_s
+        window = _passed(self._later_starts_s, times_s)
+        start_s = self.starts_s[window]
+        return self.before_s[window] + np.minimum(np.maximum(times_s, start_s), self.ends_s[window]) - start_s
+
+    def clock(self, worked_s: NDArray) -> NDArray:
+        """The latest time at which so much up time has passed; inf when it never has."""
+        if self.always:
+            return worked_s
+        if len(self.windows) == 0:
+            return np.full(worked_s.shape, np.inf)
+        window = _passed(self._later_before_s, worked_s)
+        times_s = self.starts_s[window] + worked_s - self.before_s[window]
+        if len(worked_s) and worked_s[-1] > self.before_s[-1]:
+            times_s[worked_s > self.before_s[-1]] = np.inf
         return times_s
-    starts, ends = windows[:, 0].clip(min=0.0), windows[:, 1]
-    before = np.concatenate([[0.0], np.cumsum(ends - starts)])[:-1]
-    window = np.maximum(np.searchsorted(starts, times_s, side="right") - 1, 0)
-    return before[window] + np.clip(times_s, starts[window], ends[window]) - starts[window]
+
+    def next_up(self, times_s: NDArray) -> NDArray:
+        """As the function ``next_up``."""
+        return np.maximum(times_s, self._next_starts_s[_passed(self._ends_s, times_s)])
 
 
-def clock(worked_s: NDArray, windows: Windows) -> NDArray:
-    """The latest time at which so much up time has passed; inf when it never has."""
-    if _always(windows):
-        return worked_s
-    if len(windows) == 0:
-        return np.full(worked_s.shape, np.inf)
-    starts, ends = windows[:, 0].clip(min=0.0), windows[:, 1]
-    before = np.concatenate([[0.0], np.cumsum(ends - starts)])
-    window = np.clip(np.searchsorted(before[:-1], worked_s, side="right") - 1, 0, len(starts) - 1)
-    return np.where(worked_s > before[-1], np.inf, starts[window] + worked_s - before[window])
+def _passed(edges: list[float], values: NDArray) -> NDArray | int:
+    """How many *edges* are at or before each of the sorted *values*; one number if it is the same for all."""
+    if len(values) and (first := bisect_right(edges, values.item(0))) == bisect_right(edges, values.item(-1)):
+        return first
+    return np.searchsorted(edges, values, side="right")
 
 
 def in_turn(
@@ -70,15 +101,16 @@ def in_turn(
     if count == 0:
         return np.empty(0)
     width, service_s = min(servers, count), np.full(count, service_s)
-    if count % width:  # those that fill the last turn come last and take no time
-        missing = width - count % width
-        arrival_s, service_s = np.append(arrival_s, np.full(missing, -np.inf)), np.append(service_s, np.zeros(missing))
-    service_s = service_s.reshape(-1, width)  # (turns, servers)
-    busy_s, ready_s = service_s.cumsum(axis=0), np.maximum(arrival_s.reshape(-1, width), free_s[:width])
-    departure_s = np.maximum.accumulate(ready_s - busy_s + service_s) + busy_s
+    if missing := -count % width:  # those that fill the last turn come last and take no time
+        arrival_s = np.concatenate((arrival_s, np.full(missing, -np.inf)))
+        service_s = np.concatenate((service_s, np.zeros(missing)))
+    if width > 1:
+        arrival_s, service_s = arrival_s.reshape(-1, width), service_s.reshape(-1, width)  # (turns, servers)
+    busy_s = np.add.accumulate(service_s)
+    departure_s = np.maximum.accumulate(np.maximum(arrival_s, free_s[:width]) - busy_s + service_s) + busy_s
     free_s[:width] = departure_s[-1]
-    if count % servers:  # the next arrival meets the server whose turn it is
-        free_s[:] = np.roll(free_s, -count)
+    if turn := count % servers:  # the next arrival meets the server whose turn it is
+        free_s[:] = np.concatenate((free_s[turn:], free_s[:turn]))
     return departure_s.ravel()[:count]
 
 
@@ -86,22 +118,24 @@ def next_up(times_s: NDArray, windows: Windows) -> NDArray:
     """The first moment at or after each time that lies in a window; inf when none follows."""
     if _always(windows):
         return np.maximum(times_s, -np.inf)
-    window = np.searchsorted(windows[:, 1], times_s, side="right")
-    return np.maximum(times_s, np.append(windows[:, 0], np.inf)[window])
+    return np.maximum(times_s, np.concatenate((windows[:, 0], _LAST))[windows[:, 1].searchsorted(times_s, "right")])
 
 
 def window_end(times_s: NDArray, windows: Windows) -> NDArray:
     """The end of the window that holds at each time; the time itself where none does."""
-    ends_s = np.append(windows[:, 1], np.inf)[np.searchsorted(windows[:, 1], times_s, side="right")]
-    return np.where(within(times_s, windows), ends_s, times_s)
+    return np.maximum(times_s, _latest_end(times_s, windows))
 
 
 def within(times_s: NDArray, windows: Windows) -> NDArray:
     """Whether each time lies in a window."""
+    return np.less(times_s, _latest_end(times_s, windows))
+
+
+def _latest_end(times_s: NDArray, windows: Windows) -> NDArray | float:
+    """The end of the last window that has begun at each time; -inf where none has."""
     if _always(windows):
-        return np.less(times_s, np.inf)
-    window = np.searchsorted(windows[:, 0], times_s, side="right") - 1
-    return (window >= 0) & (times_s < np.append(windows[:, 1], -np.inf)[window])
+        return np.inf
+    return np.concatenate((_FIRST, windows[:, 1]))[windows[:, 0].searchsorted(times_s, "right")]
 
 
 def _always(windows: Windows) -> bool:

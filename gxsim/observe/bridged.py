@@ -9,7 +9,7 @@ import numpy as np
 from gxsim.dependencies.graph import PATH
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
-from gxsim.kernels.uptime import worked
+from gxsim.kernels.uptime import UpTime
 from gxsim.observe.health import RETRY, WAIT
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.traffic.routes import Plan, Route
@@ -41,7 +41,7 @@ def bridged_tables(traffic: Traffic, health: Health) -> list[Table]:
         intervals = health.intervals(paths[route.path.name]) if route.path.name in paths else ()
         if not (outages := [(one.from_s, one.to_s) for one in intervals if one.state == FAILS]):
             continue
-        part = np.diff(worked(slots.edges_s, np.array(outages))) / slots.lengths_s
+        part = np.diff(UpTime(np.array(outages)).worked(slots.edges_s)) / slots.lengths_s
         during = sent.reshape(-1, len(part)) * part
         failed = round(np.minimum((sent - answered).reshape(during.shape), during).sum())
         if not failed or failed < NEARLY_ALL * round(during.sum()):
