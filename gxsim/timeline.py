@@ -9,6 +9,7 @@ from numpy.typing import NDArray
 from gxsim.kernels.intervals import combine
 from gxsim.model.fault import Effect
 from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, ClusterState, Event
+from gxsim.state.columns import differ
 from gxsim.state.degradation import Degradation
 
 NODE_QUANTITIES = ("node_exists", "node_ready", "node_down", "node_kubelet_down", "unschedulable")
@@ -105,10 +106,14 @@ class Timeline:
         Only pods that verbs touched since then are looked at, and those of nodes that went away or came back.
         """
         state = self.state
-        everything = "node_down" not in self._last or not np.array_equal(self._last["node_down"], state.node_down)
+        everything = "node_down" not in self._last or differ(self._last["node_down"], state.node_down)
         touched, self._touched = state.touched[self._touched :], len(state.touched)
         published, self._published = state.published[self._published :], len(state.published)
-        changed = [self._record(now, quantity, getattr(state, quantity), None) for quantity in NODE_QUANTITIES]
+        changed = [
+            self._record(now, quantity, getattr(state, quantity), None)
+            for quantity in NODE_QUANTITIES
+            if everything or differ(self._last[quantity], getattr(state, quantity))
+        ]
         if everything or touched or published:
             pods = None if everything else np.array(sorted({*touched, *published}), np.intp)
             changed += [self._record(now, quantity, getattr(state, quantity), pods) for quantity in POD_QUANTITIES]

@@ -15,7 +15,7 @@ from gxsim.model.cluster import Cluster
 from gxsim.model.control_plane import ControlPlane, Kubelet
 from gxsim.model.fault import DIRECTIONS, Fault, FaultSelector
 from gxsim.model.model import Usage
-from gxsim.nodes.memory import NodeMemory
+from gxsim.nodes.memory import MemoryUse, NodeMemory
 from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import NO_OWNER, PENDING, READY, ClusterState
@@ -287,7 +287,7 @@ def check(seed: int, size: Size) -> None:
     assert not (lasting & state.pod_terminating).any()
     settled = lasting & state.pod_active & (state.pod_node != PENDING) & ~state.pod_ready  # evicted ones stay as Failed
     assert not settled.any(), [state.pod_key(int(pod)) for pod in np.flatnonzero(settled)]
-    anew = NodeMemory(state, USAGE)
+    anew = NodeMemory(state, MemoryUse.of_hosts(state), USAGE)
     anew.follow(state)
     for node in range(len(nodes)):
         kept = simulation.components.memory.available_bytes(state, node, end_s)

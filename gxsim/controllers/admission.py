@@ -36,6 +36,7 @@ from gxsim.state.applied_objects import AppliedObjects
 from gxsim.state.control_plane import QuotaBounds
 
 Demands = Mapping[str, Quantities]  # by quota
+Combine = Callable[[Demands, Demands], dict[str, Quantities]]  # adds to what is used, or subtracts from it
 
 MOST_IN_LABEL = 63  # LabelValueMaxLength in apimachinery pkg/util/validation
 
@@ -82,6 +83,8 @@ class Admission:
         self._stuck_s: dict[int, float] = {}  # charged pod that terminates: when it stops to count
         self._claims: dict[str, Claim] = {}  # charged claims by key
         self._pods, self._claim_keys = Log(), Log()
+        self._new_pods: dict[str, dict[int, None]] = defaultdict(dict)  # by namespace: changed, and not yet looked at
+        self._new_claims: dict[str, list[tuple[Claim, Combine]]] = defaultdict(list)  # the same, come or gone
 
     def _read_policies(self, cluster: Cluster) -> None:
         self.quotas: dict[str, dict[str, Quota]] = defaultdict(dict)
@@ -129,6 +132,7 @@ class Admission:
         self._counted.clear()
         self._stuck_s.clear()
         self._claims.clear()
+        self._new_claims.clear()
         self._pods, self._claim_keys = Log(), Log()  # count anew
 
     def _write_bounds(self, namespace: str, name: str, hard: Mapping[str, object]) -> None:
@@ -203,7 +207,7 @@ class Admission:
 
     def charged_pods(self, state: ClusterState, owner: int, now: float) -> int:
         """How many pods of *owner* count against quotas."""
-        self._follow(state, now)
+        self._follow(state, state.owners[owner].namespace, now)
         return sum(int(state.pod_owner[pod]) == owner for pod in self._counted)
 
     def refusal(self, template: PodTemplate) -> Denial | None:
@@ -222,7 +226,7 @@ class Admission:
     ) -> None:
         denial = judgement.refusal
         if denial is None and any(judgement.demands.values()):
-            self._follow(state, now)
+            self._follow(state, namespace, now)
             denial = exceeded(self.quotas[namespace].values(), self.used[namespace], judgement.demands)
         if denial is not None:
             raise Refused(replace(denial, plural=plural, name=name))
@@ -265,9 +269,12 @@ class Admission:
 
     # ---- what is used -------------------------------------------------------------------------------------------
 
-    def _follow(self, state: ClusterState, now: float) -> None:
-        """Charge pods that are new, and no longer those that are over, gone, or stuck in their termination."""
-        for pod in self._pods.news(state.touched):
+    def _follow(self, state: ClusterState, namespace: str, now: float) -> None:
+        """Charge new pods of *namespace*, and no longer those that are over, gone, or stuck in their termination."""
+        pods, templates = self._pods.news(state.touched), state.templates
+        for pod, template in zip(pods, state.pod_template[pods].tolist(), strict=True):
+            self._new_pods[templates[template].namespace][pod] = None
+        for pod in self._new_pods.pop(namespace, ()):
             if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
                 self._discount(state, pod)
                 continue
@@ -277,17 +284,19 @@ class Admission:
         for pod in [p for p, release_s in self._stuck_s.items() if release_s <= now + TOLERANCE_S]:
             self._discount(state, pod)
         self._follow_claims(state)
+        for claim, combine in self._new_claims.pop(namespace, ()):
+            self._change(namespace, self._claim_demands(claim), combine)
 
     def _follow_claims(self, state: ClusterState) -> None:
         keys, claims = self._claim_keys.news(state.storage.touched_claims), state.storage.claims
         for key in keys:
             if key in self._claims and key not in claims:
                 claim = self._claims.pop(key)
-                self._change(claim.namespace, self._claim_demands(claim), subtract_usage)
+                self._new_claims[claim.namespace].append((claim, subtract_usage))
         for key in keys:
             if key in claims and key not in self._claims:
                 claim = self._claims[key] = claims[key]
-                self._change(claim.namespace, self._claim_demands(claim), add_usage)
+                self._new_claims[claim.namespace].append((claim, add_usage))
 
     def _release_s(self, state: ClusterState, pod: int) -> float:
         """When a pod that never ends stops to count: the first sync after its grace period has passed twice.
@@ -312,12 +321,7 @@ class Admission:
             template = state.templates[index]
             self._change(template.namespace, self._judge(template).demands, subtract_usage)
 
-    def _change(
-        self,
-        namespace: str,
-        amounts: Demands,
-        combine: Callable[[Demands, Demands], dict[str, Quantities]],
-    ) -> None:
+    def _change(self, namespace: str, amounts: Demands, combine: Combine) -> None:
         if any(amounts.values()):
             self.used[namespace] = combine(self.used[namespace], amounts)
 

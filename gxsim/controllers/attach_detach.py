@@ -88,6 +88,7 @@ class AttachDetach:
         self.leases, self.status_s, self.status_period_s = leases, phases.status_s, status_period_s
         self._pods, self._wants = work.pods, work.wants
         self._unwanted_s, self._under_way = work.unwanted_s, work.under_way
+        self._compared: tuple[int, int] | None = None  # revisions of attachments and storage; None: pods have changed
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for pod in self._pods.news(state.touched):
@@ -95,11 +96,18 @@ class AttachDetach:
         if not self._wants and not self.attachments.since_s:
             return False
         changed = self._finish(now)
-        self._detach(state, now)
+        revisions = self.attachments.revision, state.storage.revision
+        if revisions == self._compared:
+            self._detach(state, list(self._unwanted_s), now)
+            return changed
+        self._compared = revisions
+        self._detach(state, self._find_unwanted(), now)
         self._attach(state, now)
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
+        if not (self._under_way or self._unwanted_s):
+            return math.inf
         finished_s = min((time_s for time_s, _ in self._under_way.values()), default=math.inf)
         waiting = [item for item in self._unwanted_s.items() if item[0] not in self._under_way]
         timeout_s = min((since_s for _, since_s in waiting), default=math.inf) + self.control_plane.detach_timeout_s
@@ -109,6 +117,8 @@ class AttachDetach:
     def _see(self, state: ClusterState, pod: int, now: float) -> None:
         template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
         self._wants.pop(pod, None)
+        if template.claims:
+            self._compared = None
         if not template.claims or node == PENDING or not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
             return
         volumes = self.attachments.volumes_of(state, template)
@@ -132,12 +142,17 @@ class AttachDetach:
                 self.attachments.remove(volume, node)
         return bool(over)
 
-    def _detach(self, state: ClusterState, now: float) -> None:
+    def _find_unwanted(self) -> list[tuple[str, int]]:
+        """The attachments that no pod needs; the others are not unwanted any more."""
         needed = {(volume, node) for node, volumes in self._wants.values() for volume in volumes}
-        for attachment in [(volume, node) for volume, nodes in self.attachments.since_s.items() for node in nodes]:
-            if attachment in needed:
-                self._unwanted_s.pop(attachment, None)
-            elif attachment not in self._under_way:
+        for attachment in self._unwanted_s.keys() & needed:
+            del self._unwanted_s[attachment]
+        attached = ((volume, node) for volume, nodes in self.attachments.since_s.items() for node in nodes)
+        return [attachment for attachment in attached if attachment not in needed]
+
+    def _detach(self, state: ClusterState, unwanted: list[tuple[str, int]], now: float) -> None:
+        for attachment in unwanted:
+            if attachment not in self._under_way:
                 since_s = self._unwanted_s.setdefault(attachment, now)
                 if self._may_detach(state, attachment[1], since_s, now):
                     del self._unwanted_s[attachment]

@@ -14,7 +14,7 @@ from gxsim.controllers.informer import TOLERANCE_S, Informer, WorkQueue
 from gxsim.controllers.named_node import selects_node
 from gxsim.controllers.names import REVISION_LABEL, revision_name
 from gxsim.controllers.new_pods import NewPod, create
-from gxsim.controllers.replica_set import is_available, next_pod_name
+from gxsim.controllers.replica_set import is_active, is_available, next_pod_name
 from gxsim.controllers.taint_eviction import tolerates, toleration_s
 from gxsim.model.control_plane import ControlPlane
 from gxsim.model.node import Taint
@@ -52,42 +52,56 @@ class DaemonSet:
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
-        owners = self.queue.take(state, now)
+        record = state.records.take(DaemonNodes)
+        owners, nodes = self.queue.take(state, now), self._changed_nodes(state, record)
+        if not (owners or nodes):
+            return False
+        self._open(state, record, nodes)
         changed = False
         for owner in owners:
-            changed |= self._sync(state, owner, range(len(state.nodes)), now)
-        nodes = self._changed_nodes(state)
-        if nodes:
-            for owner in [
-                i for i, controller in enumerate(state.owners) if controller.kind == "DaemonSet" and i not in owners
-            ]:
-                changed |= self._sync(state, owner, nodes, now)
+            changed |= self._sync(state, owner, sorted(record.open_nodes.get(owner, range(len(state.nodes)))), now)
+        for owner in record.daemon_sets if nodes else ():
+            changed |= owner not in owners and self._sync(state, owner, nodes, now)
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
         return self.queue.due_s
 
-    def _changed_nodes(self, state: ClusterState) -> list[int]:
+    def _changed_nodes(self, state: ClusterState, record: DaemonNodes) -> list[int]:
         """Nodes whose labels, taints or existence changed since the last look."""
-        revisions, record = (state.node_revision, state.label_revision), state.records.take(DaemonNodes)
-        if revisions == record.revisions:
+        revised = record.nodes.news(state.revised_nodes, len(state.nodes))
+        if not revised:
             return []
-        relabelled = revisions[1] != record.revisions[1]
-        before = list(zip(record.taints, record.exists.tolist(), strict=True))
-        present = list(zip(state.taints, state.node_exists.tolist(), strict=True))
-        record.revisions, record.taints, record.exists = revisions, state.taints.copy(), state.node_exists.copy()
-        if not before:
-            return []  # a new process has all its owners to sync anyway
-        return [i for i, node in enumerate(present) if relabelled or node != before[i]]
+        present = {node: (state.taints[node], bool(state.node_exists[node])) for node in revised}
+        changed = [node for node in revised if record.seen.get(node, present[node]) != present[node]]
+        if record.seen and state.label_revision != record.label_revision:  # a new process syncs all owners anyway
+            changed = list(range(len(state.nodes)))
+        record.seen |= present
+        record.label_revision = state.label_revision
+        return changed
 
-    def _sync(self, state: ClusterState, owner: int, nodes: Iterable[int], now: float) -> bool:
+    def _open(self, state: ClusterState, record: DaemonNodes, nodes: list[int]) -> None:
+        """Take note of where syncs have to look: at *nodes*, where pods changed, and everywhere for a changed owner."""
+        for owner in record.owners.news(state.revised):
+            record.open_nodes.pop(owner, None)
+            if state.owners[owner].kind == "DaemonSet" and owner not in record.daemon_sets:
+                record.daemon_sets.append(owner)
+        for pod in record.pods.news(state.touched):
+            if (own := record.open_nodes.get(int(state.pod_owner[pod]))) is not None:
+                own.update({int(state.pod_ordinal[pod])} - {PENDING})
+        for own in record.open_nodes.values():
+            own.update(nodes)
+
+    def _sync(self, state: ClusterState, owner: int, nodes: Sequence[int], now: float) -> bool:
         """Put one node after another right; when nothing is left to do there, go on with a rolling update.
 
         A pod that is refused ends the sync before that (updateDaemonSet).
         """
-        by_node: dict[int, list[int]] = {}
-        for pod in self.informer.pods_of(owner):  # the ordinal of a daemon pod is its node
-            by_node.setdefault(int(state.pod_ordinal[pod]), []).append(pod)
+        open_nodes = state.records.take(DaemonNodes).open_nodes
+        by_node = _pods_by_node(state, owner, nodes if owner in open_nodes else None)
+        if owner not in open_nodes and not self._outdated(state, by_node, revision_name(state.owners[owner])):
+            open_nodes[owner] = set(range(len(state.nodes)))
+        own = open_nodes.get(owner, set())
         tolerations = daemon_tolerations(state.owners[owner].template)
         changed, refused, surging = False, False, _surges(state, owner)
         for node in nodes:
@@ -95,6 +109,7 @@ class DaemonSet:
                 for pod in [pod for pod in by_node.get(node, ()) if state.pod_node[pod] == PENDING]:
                     delete_pod(state, pod, now)
                     changed = True
+                own.discard(node)
                 continue
             should_run, should_stay = wants(state, owner, node, tolerations)
             for pod in self._pods_to_delete(state, owner, node, by_node.get(node, ()), now, should_stay=should_stay):
@@ -106,6 +121,8 @@ class DaemonSet:
             if should_run and not has_pod and not refused:
                 refused = not self._create(state, owner, node, now)
                 changed |= not refused
+            elif all(is_active(state, pod) for pod in present) and len(present) in (should_run, 1):
+                own.discard(node)
         return changed or (not refused and self._roll(state, owner, by_node, now))
 
     def _pods_to_delete(
@@ -230,6 +247,19 @@ class DaemonSet:
             return False
         self.queue.forget(owner)
         return True
+
+
+def _pods_by_node(state: ClusterState, owner: int, nodes: Sequence[int] | None) -> dict[int, list[int]]:
+    """The pods of a DaemonSet for *nodes*, None for all; the ordinal of a daemon pod is its node."""
+    pods = (state.pod_exists & (state.pod_owner == owner)).nonzero()[0]
+    if nodes is not None:
+        is_asked = np.zeros(len(state.nodes) + 1, bool)  # index -1: for no node
+        is_asked[nodes] = True
+        pods = pods[is_asked[state.pod_ordinal[pods]]]
+    by_node: dict[int, list[int]] = {}
+    for pod, node in zip(pods.tolist(), state.pod_ordinal[pods].tolist(), strict=True):
+        by_node.setdefault(node, []).append(pod)
+    return by_node
 
 
 def missing_daemons(

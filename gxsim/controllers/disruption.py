@@ -5,11 +5,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.controllers.deployment import resolve
 from gxsim.model.cluster import PodDisruptionBudget
-from gxsim.model.selectors import LabelSelector
 from gxsim.state import NO_OWNER, ClusterState, root_of
 
 # Kinds that own pods and have no scale subresource, with their resources; a static pod belongs to its Node.
@@ -70,19 +68,6 @@ class Budgets:
         self._old = None
 
 
-class Coverage:
-    """Which pod templates of one state each budget selects; each is asked once, as preemption looks at all budgets."""
-
-    def __init__(self) -> None:
-        self._known: dict[tuple[str, LabelSelector | None], list[bool]] = {}
-
-    def of(self, state: ClusterState, budget: PodDisruptionBudget) -> NDArray[np.bool_]:
-        """(templates,) True for those whose pods *budget* covers."""
-        covered = self._known.setdefault((budget.namespace, budget.selector), [])
-        covered += [_covers(budget, t.namespace, t.labels) for t in state.templates[len(covered) :]]
-        return np.array(covered, bool)
-
-
 def covering(state: ClusterState, pod: int) -> list[PodDisruptionBudget]:
     """The disruption budgets whose selector matches *pod*."""
     template = state.templates[state.pod_template[pod]]
@@ -94,16 +79,17 @@ def selecting(state: ClusterState, namespace: str, labels: Mapping[str, str]) ->
     return [budget for budget in state.cluster.disruption_budgets if _covers(budget, namespace, labels)]
 
 
-def live_budgets(state: ClusterState, coverage: Coverage | None = None) -> list[PodDisruptionBudget]:
-    """The disruption budgets with what they allow now, for preemption; *coverage* spares asking selectors again."""
-    coverage = coverage or Coverage()
+def live_budgets(state: ClusterState) -> list[PodDisruptionBudget]:
+    """The disruption budgets with what they allow now, for preemption."""
     budgets = state.cluster.disruption_budgets
-    return [replace(b, disruptions_allowed=budget_status(state, b, coverage).disruptions_allowed) for b in budgets]
+    return [replace(b, disruptions_allowed=budget_status(state, b).disruptions_allowed) for b in budgets]
 
 
-def budget_status(state: ClusterState, budget: PodDisruptionBudget, coverage: Coverage | None = None) -> Budget:
+def budget_status(state: ClusterState, budget: PodDisruptionBudget) -> Budget:
     """What the disruption controller computes for *budget* now."""
-    covered = (coverage or Coverage()).of(state, budget)
+    covered = np.zeros(len(state.templates), bool)
+    for row in state.templates_in(budget.namespace):
+        covered[row] = _covers(budget, budget.namespace, state.templates[row].labels)
     rows = np.flatnonzero(state.pod_exists & covered[state.pod_template]).tolist()
     healthy = sum(bool(state.pod_ready[pod] and not state.pod_terminating[pod]) for pod in rows)
     if budget.max_unavailable is None and not isinstance(budget.min_available, str):

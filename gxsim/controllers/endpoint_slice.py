@@ -1,6 +1,8 @@
 """EndpointSlices: what Services know of their pods (pkg/controller/endpointslice)."""
 
 import math
+from dataclasses import dataclass
+from typing import ClassVar
 
 from gxsim.controllers.informer import Log
 from gxsim.state import (
@@ -14,36 +16,41 @@ from gxsim.state import (
     ClusterState,
 )
 from gxsim.state.applied_objects import AppliedObjects
+from gxsim.state.records import CONTROLLERS
+from gxsim.state.selection import service_index
+
+
+@dataclass(slots=True)
+class PublishedPods(Log):
+    """How far the controller has read the log of pods; a record of the state."""
+
+    process: ClassVar[str] = CONTROLLERS
 
 
 class EndpointSlice:
     """Publishes readiness of each pod that a Service reaches; pods without an address or that are over are left out."""
 
-    def __init__(self) -> None:
-        self._pods = Log()
-        self._reached: dict[int, bool] = {}  # template: whether a Service reaches its pods, or did in the run
+    def __init__(self, state: ClusterState) -> None:
+        self._pods, self._applied = state.records.take(PublishedPods), state.records.take(AppliedObjects)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        for change in state.records.take(AppliedObjects).services:
+        for change in self._applied.services:
             if math.isinf(change.seen_s):
-                change.seen_s = now
-                self._pods, self._reached = Log(), {}  # look at all pods again
+                change.seen_s, self._pods.seen = now, 0  # look at all pods again
         for pod in self._pods.news(state.touched):
-            if self._is_reached(state, int(state.pod_template[pod])):
-                endpoint = _endpoint(state, pod)
-                if endpoint != state.pod_endpoint[pod]:
-                    state.publish(pod, endpoint)
+            endpoint = _endpoint(state, pod)
+            if endpoint != state.pod_endpoint[pod] and self._is_reached(state, int(state.pod_template[pod])):
+                state.publish(pod, endpoint)
         return False  # nothing waits for an endpoint
 
     def due(self, state: ClusterState, now: float) -> float:
         return math.inf
 
-    def _is_reached(self, state: ClusterState, index: int) -> bool:
-        if index not in self._reached:
-            template = state.templates[index]
-            earlier = (change.before for change in state.records.take(AppliedObjects).services if change.before)
-            self._reached[index] = any(service.reaches(template) for service in (*state.cluster.services, *earlier))
-        return self._reached[index]
+    def _is_reached(self, state: ClusterState, template: int) -> bool:
+        """Whether a Service reaches the pods of *template*, or did in the run."""
+        earlier = (change.before for change in self._applied.services if change.before)
+        is_reached = bool(service_index(state).services_of[template])
+        return is_reached or any(service.reaches(state.templates[template]) for service in earlier)
 
 
 def _endpoint(state: ClusterState, pod: int) -> int:

@@ -21,12 +21,19 @@ def tick_s(phase_s: NDArray | float, period_s: float, now: NDArray | float) -> N
 
 
 class Informer:
-    """Rows of the pods that exist, by owner and by node, in their order."""
+    """Rows of the pods that exist, by owner and by node, in their order; a record of the state."""
 
     def __init__(self) -> None:
         self.of_owner: dict[int, dict[int, None]] = defaultdict(dict)
         self.on_node: dict[int, dict[int, tuple[str, str]]] = defaultdict(dict)  # with the names of the pods
         self._pods = Log()
+
+    def copy(self) -> "Informer":
+        twin = Informer()
+        twin.of_owner.update((owner, pods.copy()) for owner, pods in self.of_owner.items())
+        twin.on_node.update((node, pods.copy()) for node, pods in self.on_node.items())
+        twin._pods.seen = self._pods.seen
+        return twin
 
     def follow(self, state: ClusterState) -> None:
         """Catch up with *state*."""

@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.controllers.informer import TOLERANCE_S
+from gxsim.state.columns import differ
 
 
 @dataclass
@@ -28,6 +29,7 @@ class Leases:
     since_s: NDArray[np.float64] = field(init=False)  # (nodes,) when the kubelet last went away or came back
     seen_s: NDArray[np.float64] | None = None  # (nodes,) what a blind controller goes by
     blind_until_s: float = -math.inf
+    served: tuple[bool, bool] = (True, True)  # whether the API server took renewals, and listed pods
     starting_s: float = math.inf  # since when an API server takes connections without answering
 
     def __post_init__(self) -> None:
@@ -40,6 +42,9 @@ class Leases:
 
         With *reads* the API server lists their pods, though it takes no renewal.
         """
+        if (api_up, reads) == self.served and not differ(alive, self.alive):
+            return
+        self.served = api_up, reads
         self.since_s[alive != self.alive] = now
         self.alive = alive.copy()
         online = alive & api_up

@@ -12,6 +12,7 @@ from gxsim.controllers.phases import Phases
 from gxsim.model.control_plane import ControlPlane
 from gxsim.model.node import Node, Taint
 from gxsim.state import NOT_READY, READY, UNKNOWN, ClusterState, Event
+from gxsim.state.columns import differ
 from gxsim.state.control_plane import HeldLease, MonitoredNodes, Zone
 
 NOT_READY_KEY = "node.kubernetes.io/not-ready"
@@ -73,6 +74,8 @@ class NodeLifecycle:
     # ---- NoSchedule: at once, without a limit -------------------------------------------------------------------
 
     def _schedule_taints(self, state: ClusterState, now: float) -> bool:
+        if not (differ(state.node_ready, self.seen.tainted) or differ(state.unschedulable, self.seen.unschedulable)):
+            return False
         changed = False
         for node in np.flatnonzero((state.node_ready != self.seen.tainted) & state.node_exists):
             condition = int(state.node_ready[node])
@@ -155,9 +158,10 @@ class NodeLifecycle:
     def _overdue_s(self, state: ClusterState, now: float) -> NDArray[np.float64]:
         """Times after which silent nodes that do not count as Unknown yet will."""
         silent = self.leases.silent(now)
-        silent[self._stale(now)] = True
+        for node in self._stale(now):
+            silent[node] = True
         silent &= (state.node_ready != UNKNOWN) & state.node_exists
-        if not silent.any():
+        if not np.count_nonzero(silent):
             return np.empty(0)
         silent &= ~self._changed_unseen(now)
         return (self._probed_s(now) + self.control_plane.node_monitor_grace_period_s)[silent]
@@ -167,7 +171,7 @@ class NodeLifecycle:
 
     def _has_news(self, state: ClusterState) -> bool:
         """Whether a condition changed since the last pass, or a node came or went."""
-        return bool((state.node_ready != self.seen.passed).any() or (state.node_exists != self.seen.exists).any())
+        return differ(state.node_ready, self.seen.passed) or differ(state.node_exists, self.seen.exists)
 
     def _monitor(self, state: ClusterState, now: float) -> bool:
         """One pass over all nodes (monitorNodeHealth)."""
@@ -179,13 +183,19 @@ class NodeLifecycle:
         for node in lost:
             self._mark_unknown(state, node, now)
             changed = True
-        for node in self.order[state.node_exists[self.order]].tolist():
+        for node in self._suspects(state):
             changed |= self._sync_execute_taint(state, node, now)
         changed |= self._handle_disruption(state, now)
         self.seen.passed = state.node_ready.copy()
         if lost and self.control_plane.node_monitor_marking_s:
             self._put_off_passes(now, self.seen.next_pass_s + self.control_plane.node_monitor_marking_s)
         return changed
+
+    def _suspects(self, state: ClusterState) -> list[int]:
+        """The nodes for which a pass may have something to do, in its order."""
+        nodes, ready = self.order[state.node_exists[self.order]].tolist(), (state.node_ready == READY).tolist()
+        waiting = {node for zone in self.seen.zones.values() for node in zone.waiting}
+        return [node for node in nodes if not ready[node] or state.taints[node] or node in waiting]
 
     def _put_off_passes(self, now: float, next_pass_s: float) -> None:
         """Let passes follow from *next_pass_s*; renewals that have been seen keep the time of the pass that did."""
@@ -196,7 +206,9 @@ class NodeLifecycle:
         """(nodes,) True where the Node changed since a blind controller saw it: its write conflicts, it looks again."""
         if not self.leases.is_blind(now):
             self.seen.marked_blind.clear()
-        return np.isin(np.arange(len(self.seen.passed)), sorted(self.seen.marked_blind))
+        changed = np.zeros(len(self.seen.passed), bool)
+        changed[list(self.seen.marked_blind)] = True
+        return changed
 
     def _take_added(self, state: ClusterState, now: float) -> bool:
         """Nodes new to this process count as reachable, so a NoExecute taint they carry goes first."""
@@ -288,9 +300,10 @@ class NodeLifecycle:
     def _zone_states(self, state: ClusterState) -> dict[str, tuple[str, int]]:
         """Each zone's state and number of nodes (ComputeZoneState)."""
         members: dict[str, list[bool]] = {}
-        for node in np.flatnonzero(state.node_exists):
+        is_ready = (state.node_ready == READY).tolist()
+        for node in np.flatnonzero(state.node_exists).tolist():
             if EXCLUDED_LABEL not in state.nodes[node].labels:
-                members.setdefault(self.zone_of[node], []).append(state.node_ready[node] == READY)
+                members.setdefault(self.zone_of[node], []).append(is_ready[node])
         result = {}
         for name, ready in members.items():
             bad = len(ready) - sum(ready)
@@ -311,7 +324,7 @@ class NodeLifecycle:
         states = self._zone_states(state)
         for name in states:
             self.seen.zones.setdefault(name, Zone(rate=self.control_plane.node_eviction_rate))
-        present = {self.zone_of[node] for node in np.flatnonzero(state.node_exists)}
+        present = {self.zone_of[node] for node in np.flatnonzero(state.node_exists).tolist()}
         for name in self.seen.zones.keys() - present:
             del self.seen.zones[name]
         all_full = all(mode == FULL for mode, _ in states.values())

@@ -9,6 +9,7 @@ from gxsim.controllers.informer import TOLERANCE_S, Informer
 from gxsim.model.control_plane import ControlPlane
 from gxsim.state import PHASE_FAILED, PHASE_RUNNING, READY, ClusterState, Event
 from gxsim.state.control_plane import CollectedPods
+from gxsim.state.records import NodeLog
 
 OUT_OF_SERVICE_KEY = "node.kubernetes.io/out-of-service"
 
@@ -34,7 +35,7 @@ class PodGC:
             CollectedPods, lambda: CollectedPods(first_pass_s=first_pass_s, next_pass_s=max(now, first_pass_s))
         )
         self._lead_s = TOLERANCE_S if quarantine_first else -TOLERANCE_S
-        self._revision = -1
+        self._nodes = NodeLog()
         self._off: list[int] = []  # nodes declared out of service
         self._gone: list[int] = []  # nodes without a Node object
 
@@ -55,9 +56,9 @@ class PodGC:
 
     def _has_work(self, state: ClusterState) -> bool:
         """Whether a pass could find something now or later."""
-        if state.node_revision != self._revision:
-            self._revision = state.node_revision
-            self._off = [node for node in range(len(state.nodes)) if is_out_of_service(state, node)]
+        if revised := self._nodes.news(state.revised_nodes, len(state.nodes)):
+            tainted = sorted(node for node in {*self._off, *revised} if state.taints[node])
+            self._off = [node for node in tainted if is_out_of_service(state, node)]
             self._gone = np.flatnonzero(~state.node_exists).tolist()
         if self._surplus(state) > 0:
             return True

@@ -46,7 +46,6 @@ class TaintEviction:
             SeenTaints, lambda: SeenTaints(taints=[()] * len(state.nodes), was_there=not restarted)
         )
         self.taints = self._seen.taints
-        self.revision = -1
         running = np.flatnonzero(np.isfinite(state.pod_evicted_s))
         due_s = state.details.pod_evicted_s[running].tolist()
         self._heap = [(time_s, self._order(pod), pod) for time_s, pod in zip(due_s, running.tolist(), strict=True)]
@@ -54,10 +53,8 @@ class TaintEviction:
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
-        if state.node_revision != self.revision:
-            self.revision = state.node_revision
-            for node in range(len(state.nodes)):
-                self._see_node(state, node, now)
+        for node in self._seen.nodes.news(state.revised_nodes, len(state.nodes)):
+            self._see_node(state, node, now)
         for pod in self._seen.pods.news(state.touched):
             self._see_pod(state, pod, now)
         self._seen.was_there = False

@@ -9,9 +9,9 @@ from numpy.typing import NDArray
 from gxsim.kernels.intervals import at, combine, count, steps
 from gxsim.model.cluster import Service
 from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, roots
-from gxsim.state.applied_objects import versions_of
+from gxsim.state.applied_objects import AppliedObjects, versions_of
 from gxsim.state.autoscaling import Autoscaled, Scaling
-from gxsim.state.selection import Members, lasting_services, members_of
+from gxsim.state.selection import Periods, ever, lasting_services, member_rows
 from gxsim.timeline import Changes, Timeline
 
 STATES = ("whole", "degraded", "none")
@@ -59,32 +59,34 @@ class ServiceSeries:
 def service_series(timeline: Timeline) -> list[ServiceSeries]:
     """The endpoint counts of every Service that has a pod of the run, in the order of the input."""
     state = timeline.state
-    services = {f"{service.namespace}/{service.name}": service for service in state.cluster.services}
+    services = {service.key: service for service in state.cluster.services}
     members = lasting_services(state)
-    written = {name: mask for name, mask in members.items() if services[name].selector is None and mask.any()}
+    written = {name: ever(periods) for name, periods in members.items() if services[name].selector is None}
+    written = {name: pods for name, pods in written.items() if pods}
     endpoints = timeline.changes("pod_endpoint")
     series: list[ServiceSeries] = []
     for unready_too, listed in ((False, endpoints.values == ENDPOINT_READY), (True, endpoints.values != NO_ENDPOINT)):
         pods_of = {
-            name: members_of(state, services[name])
-            for name in members
+            name: periods
+            for name, periods in members.items()
             if name not in written and services[name].publish_not_ready_addresses == unready_too
         }
         if pods_of:
             series += _series(timeline, pods_of, (endpoints.times_s, endpoints.rows, listed))
     if written:
-        pods = np.any([*written.values()], axis=0)
+        pods = np.isin(np.arange(len(state.pod_names)), [pod for own in written.values() for pod in own])
         ready, started_up = _ready(timeline.written_endpoints(pods)), _started_up(timeline, pods)
         for service in _series(timeline, _always(written), ready, started_up):
             series.append(_with_outside(service, len(services[service.name].outside_endpoints)))
     order = {name: place for place, name in enumerate(services)}
-    added = {name for name, service in services.items() if versions_of(state, service)[0][1] is None}
+    changed = {change.after.key for change in state.records.take(AppliedObjects).services}
+    added = {name for name in changed if versions_of(state, services[name])[0][1] is None}
     series = [replace(service, added=True) if service.name in added else service for service in series]
     return sorted(series, key=lambda service: order[service.name])
 
 
-def _always(masks: Mapping[str, NDArray[np.bool_]]) -> dict[str, Members]:
-    return {name: Members.always(mask) for name, mask in masks.items()}
+def _always(members: Mapping[str, list[int]]) -> dict[str, Periods]:
+    return {name: [(0.0, pods)] for name, pods in members.items()}
 
 
 def _with_outside(service: ServiceSeries, count: int) -> ServiceSeries:
@@ -97,8 +99,8 @@ def _with_outside(service: ServiceSeries, count: int) -> ServiceSeries:
     )
 
 
-def ready_series(timeline: Timeline, members: Mapping[str, NDArray[np.bool_]]) -> list[ServiceSeries]:
-    """The same for sets of pods without a Service, each a mask over the pods.
+def ready_series(timeline: Timeline, members: Mapping[str, list[int]]) -> list[ServiceSeries]:
+    """The same for sets of pods without a Service, each the rows of its pods.
 
     Believed are those that are Ready and not being deleted, as a Service would have it.
     """
@@ -111,7 +113,7 @@ def running_series(timeline: Timeline, services: Sequence[Service]) -> list[Serv
     """The same for *services*, where all pods are believed that have started up and still run, endpoints or not."""
     changes = [timeline.changes(quantity) for quantity in ("pod_running", "pod_answering")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
-    members = {service.key: members_of(timeline.state, service) for service in services}
+    members = member_rows(timeline.state, services)
     return _series(timeline, members, (times, rows, (values[:, 0] > 0) & (values[:, 1] > 0)))
 
 
@@ -137,7 +139,7 @@ def _started_up(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
 
 
 def _series(
-    timeline: Timeline, members: Mapping[str, Members], believed: Points, serving: Points | None = None
+    timeline: Timeline, members: Mapping[str, Periods], believed: Points, serving: Points | None = None
 ) -> list[ServiceSeries]:
     """One series for each set that has a pod; *believed* says when which pod is taken for ready or not.
 
@@ -148,15 +150,13 @@ def _series(
         serving = column.times_s, column.rows, column.values
     times, rows, values = combine([believed, serving], [0, 0])
     ready = values[:, 0] > 0
-    believed_steps = steps(times, rows, ready)
-    answering_steps = steps(times, rows, ready & (values[:, 1] > 0))
-    series = [
-        _counted(name, pods, believed_steps, answering_steps) for name, pods in members.items() if pods.ever.any()
-    ]
+    pods = len(timeline.state.pod_names)
+    counted = [Counted(steps(times, rows, holds), pods) for holds in (ready, ready & (values[:, 1] > 0))]
+    series = [_counted(name, periods, *counted) for name, periods in members.items() if ever(periods)]
     if not (scalings := timeline.state.records.take(Autoscaled).scalings):
         return series
     root = roots(timeline.state)
-    owners = {one.name: set(root[members[one.name].ever].tolist()) for one in series}
+    owners = {one.name: set(root[ever(members[one.name])].tolist()) for one in series}
     return [_with_scalings(one, [each for each in scalings if each.owner in owners[one.name]]) for one in series]
 
 
@@ -173,22 +173,37 @@ def _with_scalings(service: ServiceSeries, scalings: Sequence[Scaling]) -> Servi
     return replace(service, times_s=times_s, believed=believed, answering=answering, autoscaled=autoscaled)
 
 
-def _counted(
-    name: str,
-    members: Members,
-    believed_steps: tuple[NDArray, NDArray, NDArray],
-    answering_steps: tuple[NDArray, NDArray, NDArray],
-) -> ServiceSeries:
-    counts = [
-        [count(times[is_member], step[is_member]) for is_member in members.pods[:, rows]]
-        for times, rows, step in (believed_steps, answering_steps)
-    ]
-    changes = (times for periods in counts for times, _ in periods)
-    grid = np.unique(np.concatenate([members.from_s[np.isfinite(members.from_s)], *changes]))
-    holding = members.period(grid), np.arange(len(grid))
-    believed, answering = (
-        np.array([at(times, levels, grid) for times, levels in periods], np.int64)[holding] for periods in counts
-    )
+class Counted:
+    """The steps of pods into a condition and out of it, sorted by pod, as counts of any set of pods."""
+
+    def __init__(self, points: Points, pods: int):
+        self._times_s, rows, self._step = points
+        self._first = np.searchsorted(rows, np.arange(pods + 1)).tolist()
+        self.at_start = frozenset(rows[self._times_s == 0].tolist())
+        self.changing = frozenset(rows[self._times_s != 0].tolist())
+
+    def of(self, pods: Sequence[int]) -> tuple[NDArray, NDArray]:
+        """The times at which the count of *pods* changes, and the count from each on."""
+        points = [point for pod in pods for point in range(self._first[pod], self._first[pod + 1])]
+        return count(self._times_s[points], self._step[points])
+
+
+def _counted(name: str, periods: Periods, believed_pods: Counted, answering_pods: Counted) -> ServiceSeries:
+    from_s, pods = periods[0]
+    if len(periods) == 1 and believed_pods.changing.isdisjoint(pods) and answering_pods.changing.isdisjoint(pods):
+        grid = np.array([from_s])
+        believed = np.array([len(believed_pods.at_start.intersection(pods))])
+        answering = np.array([len(answering_pods.at_start.intersection(pods))])
+    else:
+        counts = [[counted.of(pods) for _, pods in periods] for counted in (believed_pods, answering_pods)]
+        begins_s = np.array([from_s for from_s, _ in periods])
+        changes = (times for of_periods in counts for times, _ in of_periods)
+        grid = np.unique(np.concatenate([begins_s[np.isfinite(begins_s)], *changes]))
+        holding = np.searchsorted(begins_s, grid, side="right") - 1, np.arange(len(grid))
+        believed, answering = (
+            np.array([at(times, levels, grid) for times, levels in of_periods], np.int64)[holding]
+            for of_periods in counts
+        )
     return ServiceSeries(
         name=name, answering_at_start=int(answering[0]), times_s=grid, believed=believed, answering=answering
     )
@@ -196,6 +211,8 @@ def _counted(
 
 def since(service: ServiceSeries, time_s: float) -> ServiceSeries:
     """The series from *time_s* on; its start is just before."""
+    if len(service.times_s) == 1 and service.times_s[0] < time_s and service.autoscaled is None:
+        return replace(service, answering_at_start=int(service.answering[0]), times_s=np.array([time_s]))
     before = int(at(service.times_s, service.answering, np.nextafter(time_s, 0.0)))
     times = np.append(time_s, service.times_s[service.times_s > time_s])
     believed, answering = (

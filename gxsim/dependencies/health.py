@@ -56,7 +56,9 @@ class Health:
 
     def intervals(self, vertex: Vertex, from_s: float = 0.0) -> Iterator[Interval]:
         """The times in which *vertex* does not work, of those that begin at *from_s* or later."""
-        times_s, states = self.states.of(vertex)
+        times_s, states = steps = self.states.of(vertex)
+        if steps is WORKING:
+            return
         ends_s = [*times_s[1:].tolist(), self.timeline.horizon_s]
         for interval in map(Interval, times_s.tolist(), ends_s, states.tolist()):
             if interval.state != WORKS and from_s <= interval.from_s < interval.to_s:
@@ -65,7 +67,7 @@ class Health:
     def failing_s(self, vertex: Vertex, from_s: float = 0.0) -> float:
         """For how long from *from_s* on *vertex* fails for want of what it needs, and would work by itself."""
         by_needs = self.states.by_needs(vertex)
-        if by_needs.states.max() != FAILS:
+        if by_needs is WORKING or by_needs.states.max() != FAILS:
             return 0.0
         times_s, (needs, own) = on_one_grid([by_needs, self.own(vertex)])
         lasts_s = durations(np.maximum(times_s, from_s), self.timeline.horizon_s)

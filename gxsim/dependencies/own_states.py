@@ -75,7 +75,7 @@ class OwnStates:
         if vertex not in self._known:
             of_kind = OF_KIND.get(vertex.kind, OwnStates._of_workload if vertex in self.graph.workloads else None)
             steps = of_kind(self, vertex) if of_kind else WORKING
-            self._known[vertex] = steps if steps.states.any() else WORKING
+            self._known[vertex] = steps if steps is not WORKING and steps.states.any() else WORKING
         return self._known[vertex]
 
     # ---- pods ---------------------------------------------------------------------------------------------------
@@ -148,6 +148,8 @@ class OwnStates:
 
     def _of_service(self, service: Vertex) -> Steps:
         series = self.series.get(service.key)
+        if series is not None and len(series.times_s) == 1 and series.answering[0]:
+            return WORKING
         if series is not None:
             is_new = series.added & (np.maximum.accumulate(series.answering) == 0)  # it fails only once it has worked
             return _by_count(series.times_s, np.where(is_new, 1, series.answering), 1)
@@ -171,8 +173,7 @@ class OwnStates:
         if group in self.groups:
             voters = self.members(group)
             return Votes(len(voters.names), voters.times_s, voters.up.sum(axis=1))
-        pods = np.isin(np.arange(len(self.state.pod_names)), self.pods(group))
-        series = ready_series(self.timeline, {group.key: pods})
+        series = ready_series(self.timeline, {group.key: self.pods(group)})
         times_s, up = (series[0].times_s, series[0].answering) if series else (np.zeros(1), np.zeros(1, np.int64))
         return Votes(member_count(self.state, self.stores[group]), times_s, up)
 

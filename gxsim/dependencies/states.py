@@ -63,10 +63,10 @@ def on_one_grid(several: Sequence[Steps]) -> tuple[NDArray, NDArray]:
 
 def worst(*several: Steps) -> Steps:
     """The worst of the states of *several* at each time."""
-    several = tuple(steps for steps in several if steps is not WORKING)
-    if len(several) < 2:
-        return several[0] if several else WORKING
-    times_s, states = on_one_grid(several)
+    troubled = [steps for steps in several if steps is not WORKING]
+    if len(troubled) < 2:
+        return troubled[0] if troubled else WORKING
+    times_s, states = on_one_grid(troubled)
     return Steps.of(times_s, states.max(axis=0))
 
 
@@ -119,7 +119,7 @@ class States:
         if is_selector(group[0]):
             return self._of_backends([dependency.target for dependency in group])
         targets = [self.of_target(dependency) for dependency in group]
-        if all(steps.states.max() < MAY_FAIL for steps in targets):
+        if all(steps is WORKING or steps.states.max() < MAY_FAIL for steps in targets):
             return WORKING
         times_s, states = on_one_grid(targets)
         for row, dependency in enumerate(group):

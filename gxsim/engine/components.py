@@ -41,12 +41,12 @@ from gxsim.engine.outage import exited_s, leads_s, reconnected_s, through_s
 from gxsim.engine.partition import sides
 from gxsim.engine.setup import Setup
 from gxsim.errors import InvariantError
-from gxsim.nodes.applications import Applications
+from gxsim.nodes.applications import Applications, StartingPods
 from gxsim.nodes.durations import Timings
 from gxsim.nodes.image_pulls import Images
-from gxsim.nodes.kubelet import Kubelet
-from gxsim.nodes.memory import NodeMemory
-from gxsim.nodes.memory_pressure import MemoryPressure
+from gxsim.nodes.kubelet import Kubelet, Plans
+from gxsim.nodes.memory import MemoryUse, NodeMemory
+from gxsim.nodes.memory_pressure import MemoryLooks, MemoryPressure
 from gxsim.nodes.pressure import MEMORY_PRESSURE
 from gxsim.rng import Streams
 from gxsim.scheduler.queue import Framework, Scheduler
@@ -109,7 +109,7 @@ class Components:
         control_plane, kubelet = setup.control_plane, setup.kubelet
         self.state, self.framework, self.control_plane, self.phases = state, framework, control_plane, phases
         take = state.records.take
-        self.leases, self.informer = leases, Informer()
+        self.leases, self.informer = leases, take(Informer)
         self.attachments, self.images = AttachedVolumes(take(Attachments)), take(Images)
         self.admission = Admission(
             state, sync_phase_s=phases.quota_s, sync_period_s=control_plane.quota_sync_s, binds_named=True
@@ -124,7 +124,7 @@ class Components:
         timings = Timings(
             kubelet, setup.pod_timings, setup.recoveries_s, draw=streams.draw_one, start_spread_s=setup.start_spread_s
         )
-        self.applications, self.needs = Applications(timings), NeedsOfPods(state, setup.model)
+        self.applications, self.needs = Applications(timings, take(StartingPods)), NeedsOfPods(state, setup.model)
         self.kubelets = Kubelet(
             kubelet,
             timings,
@@ -133,13 +133,16 @@ class Components:
             attachments=self.attachments,
             images=self.images,
             phases=phases,
+            plans=take(Plans),
             processes=self.status,
             counts_restarts_early=setup.counts_restarts_early,
         )
         self.storage = NodeStorage(
             state, setup, leases=leases, informer=self.informer, phases=phases, servers=self.etcd
         )
-        self.memory = NodeMemory(state, setup.usage, setup.host_usage)
+        self.memory = NodeMemory(
+            state, take(MemoryUse, lambda: MemoryUse.of_hosts(state, setup.host_usage)), setup.usage
+        )
         self.memory_pressure = MemoryPressure(
             self.memory,
             kubelet,
@@ -147,6 +150,7 @@ class Components:
             informer=self.informer,
             phases=phases,
             pressures=take(Pressures, lambda: Pressures.none(len(state.nodes)), name=MEMORY_PRESSURE.condition),
+            looks=take(MemoryLooks, lambda: MemoryLooks(np.full(len(state.nodes), np.inf))),
         )
         self.watches_memory = kubelet.memory_available_bytes > 0
         self.began_unix_s, self.budgets = setup.began_unix_s, take(Budgets)
@@ -154,6 +158,7 @@ class Components:
         has_load = setup.follows_load and setup.model.populations
         self.load = StatedLoad(setup.model, setup.began_unix_s) if has_load else None
         self.processes: dict[str, list[Controller]] = {}
+        self._live: dict[tuple[bool, bool, bool], list[Controller]] = {}  # until a process ends or starts
         for name in (CONTROLLERS, SCHEDULER):
             if name in self.status.running:
                 self.processes[name] = self._controllers_of(name, 0.0, restarted=False)
@@ -176,6 +181,12 @@ class Components:
 
         Without an API server kubelets keep the containers they know of running.
         """
+        condition = self.status.api_up, self.leases.is_blind(now), self.storage.watched
+        if condition not in self._live:
+            self._live[condition] = self._acting(now)
+        return self._live[condition]
+
+    def _acting(self, now: float) -> list[Controller]:
         storage = self.storage
         physics: list[Controller] = [self.applications, self.memory, self.lost_voters]
         physics += storage.physics if storage.watched else []
@@ -440,6 +451,7 @@ class Components:
             self.budgets.stop(self.state)
         self.state.records.forget(name)
         self.status.running.discard(name)
+        self._live.clear()
         return self.processes.pop(name, None) is not None
 
     def _start(self, name: str, now: float) -> None:
@@ -447,6 +459,7 @@ class Components:
             self.leases.regain_watches(now)
             self.budgets.start()
         self.status.running.add(name)
+        self._live.clear()
         self.processes[name] = self._controllers_of(name, now, restarted=True)
 
     def _controllers_of(self, name: str, now: float, *, restarted: bool) -> list[Controller]:
@@ -514,5 +527,5 @@ class Components:
                 phases=self.phases,
                 status_period_s=self.kubelets.parameters.status_period_s,
             ),
-            EndpointSlice(),
+            EndpointSlice(state),
         ]

@@ -48,19 +48,18 @@ class Heartbeats:
         self._servers = sorted(servers) or [OUTSIDE]
         self._renewals = state.records.take(Renewals, lambda: Renewals.sure(len(state.nodes)))
         self._chance, self._turn_s = self._renewals.chance, self._renewals.turn_s
-
-    @property
-    def due_s(self) -> float:
-        """The first time at which a node falls silent or is heard again."""
-        return float(self._turn_s.min(initial=math.inf))
+        self.due_s = float(self._turn_s.min(initial=math.inf))  # when the next node falls silent or is heard again
 
     def follow(self, now: float) -> None:
         """Take note of links that have changed, and of nodes whose turn it is."""
         if self._state.degradations.revision != self._renewals.revision:
             self._renewals.revision = self._state.degradations.revision
             self._look(now)
+        elif now < self.due_s:
+            return
         for node in np.flatnonzero(self._turn_s <= now).tolist():
             self._turn(node, now)
+        self.due_s = float(self._turn_s.min(initial=math.inf))
 
     def _look(self, now: float) -> None:
         """Begin anew where renewals fail more often, or less often, than before."""

@@ -24,6 +24,7 @@ from gxsim.rng import Streams
 from gxsim.scheduler.queue import Framework
 from gxsim.state import ClusterState, Owner
 from gxsim.state.invariants import Checker
+from gxsim.state.records import NodeLog
 from gxsim.timeline import LevelKey, Timeline
 
 LOOK_S = 60.0  # how often a run that may end early looks whether it is over
@@ -69,8 +70,8 @@ class Simulation:
         )
         self._checker = Checker(state)
         self._wake = self.env.event()
-        self._taints: dict[tuple[int, Taint], float] = {}
-        self._node_revision = -1
+        self._taints: dict[int, set[Taint]] = {}  # by node, all that it has had
+        self._nodes = NodeLog()
 
     # ---- what an operator or a test does ------------------------------------------------------------------------
 
@@ -126,6 +127,7 @@ class Simulation:
             self.env.process(self._report(until_s, progress))
         with step(SIMULATE, "cluster", lambda: self.env.now / until_s if until_s else 1.0):
             self.env.run(until=until_s if is_over is None else self.env.process(self._watch(until_s, is_over)))
+        self._checker.check()
         self.timeline.close(float(self.env.now))
         return self.timeline
 
@@ -144,7 +146,7 @@ class Simulation:
                 break
         else:
             raise InvariantError(f"the controllers do not come to rest at {now} s")
-        self._checker.check()
+        self._checker.step()
         self.timeline.record(now)
         for key, value in {**self.components.levels(now), **self._taint_levels()}.items():
             self.timeline.level(key, now, value)
@@ -153,13 +155,15 @@ class Simulation:
 
     def _taint_levels(self) -> dict[LevelKey, float]:
         """``("taint", node, key, effect)``, 1 while the node carries it, as far as taints changed."""
-        if self.state.node_revision == self._node_revision:
-            return {}
-        self._node_revision = self.state.node_revision
-        controller = {(node, taint) for node, taints in enumerate(self.state.taints) for taint in taints}
-        self._taints = {key: float(key in controller) for key in sorted({*self._taints, *controller})}
-        names = [node.name for node in self.state.nodes]
-        return {("taint", names[node], taint.key, taint.effect): on for (node, taint), on in self._taints.items()}
+        state, levels = self.state, dict[LevelKey, float]()
+        for node in self._nodes.news(state.revised_nodes, len(state.nodes)):
+            if state.taints[node] or node in self._taints:
+                ever = self._taints[node] = {*self._taints.get(node, ()), *state.taints[node]}
+                for taint in sorted(ever):
+                    levels["taint", state.nodes[node].name, taint.key, taint.effect] = float(
+                        taint in state.taints[node]
+                    )
+        return levels
 
     def _heart(self) -> Generator[Any, Any, None]:
         """Sleep until a controller has something to do (process)."""

@@ -2,25 +2,32 @@
 
 import heapq
 import math
+from dataclasses import dataclass, field
 
 from gxsim.controllers.informer import TOLERANCE_S, Log
 from gxsim.nodes.durations import Timings
 from gxsim.state import ClusterState
 
 
+@dataclass(slots=True)
+class StartingPods:
+    """The pods whose applications are starting up; a record of the state."""
+
+    pods: Log = field(default_factory=Log)
+    answers: list[tuple[float, int, float]] = field(default_factory=list)  # a heap: when, which pod, of which start
+
+
 class Applications:
     """Lets the applications of all pods answer as long after each start as their Timing says."""
 
-    def __init__(self, timings: Timings):
-        self.timings = timings
-        self._pods = Log()
-        self._answers: list[tuple[float, int, float]] = []  # when, which pod, of which start
+    def __init__(self, timings: Timings, starting: StartingPods):
+        self.timings, self._pods, self._answers = timings, starting.pods, starting.answers
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for pod in self._pods.news(state.touched):
-            started_s, ready_s = float(state.pod_started_s[pod]), self.timings.of(state, pod).ready_s
             waits = state.pod_running[pod] and not state.pod_answering[pod] and not state.details.pod_stuck[pod]
-            if waits and not math.isinf(ready_s):
+            if waits and not math.isinf(ready_s := self.timings.of(state, pod).ready_s):
+                started_s = float(state.pod_started_s[pod])
                 heapq.heappush(self._answers, (started_s + ready_s, pod, started_s))
         changed = False
         while self._answers and self._answers[0][0] <= now + TOLERANCE_S:

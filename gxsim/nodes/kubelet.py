@@ -23,7 +23,7 @@ from gxsim.nodes.exit_codes import own_exit_code, stop_exit_code
 from gxsim.nodes.image_pulls import ImagePulls, Images
 from gxsim.nodes.probes import Failure, Run, begun_s, hanging, passing_s, starting, unready_s
 from gxsim.state import NOT_READY, PENDING, PHASE_FAILED, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, Event
-from gxsim.state.columns import EXIT_ERROR, EXIT_KILLED, IN_INIT_CONTAINER, NO_WAIT
+from gxsim.state.columns import EXIT_ERROR, EXIT_KILLED, IN_INIT_CONTAINER, NO_WAIT, differ
 from gxsim.state.control_plane import Processes
 
 Plan = tuple[float, str]  # when, and which method of Kubelet carries it out
@@ -34,6 +34,17 @@ class StoppedKubelets:
     """Nodes whose kubelet was stopped and has not reported its pods since; a record of the state."""
 
     nodes: set[int] = field(default_factory=set)
+
+
+@dataclass(slots=True)
+class Plans:
+    """What the kubelets have seen, and what they do next; a record of the state."""
+
+    pods: Log = field(default_factory=Log)
+    of_pod: dict[int, Plan] = field(default_factory=dict)
+    heap: list[tuple[float, int]] = field(default_factory=list)  # when, and which pod
+    counted: set[int] = field(default_factory=set)  # pods whose next start has been counted
+    unmounted: set[int] = field(default_factory=set)  # pods that wait for a volume to be attached
 
 
 class Kubelet:
@@ -49,6 +60,7 @@ class Kubelet:
         attachments: AttachedVolumes,
         images: Images,
         phases: Phases,
+        plans: Plans,
         processes: Processes | None = None,
         counts_restarts_early: bool = False,
     ):
@@ -57,7 +69,6 @@ class Kubelet:
         With *counts_restarts_early* a restart counts when the end before it is reported, else at the new start.
         """
         self._counts_early = counts_restarts_early
-        self._counted: set[int] = set()  # pods whose next start has been counted
         self.parameters, self.timings = parameters, timings
         self.leases, self.informer = leases, informer
         self.status_s, self.reconcile_s, self.probe_share = phases.status_s, phases.reconcile_s, phases.probe_share
@@ -65,12 +76,10 @@ class Kubelet:
         self.attachments, self.processes = attachments, processes or Processes()
         self._attachments_seen = 0
         self.images = ImagePulls(parameters, images)
-        self._unmounted: set[int] = set()  # pods that wait for a volume to be attached
         self._posts: dict[int, float] = {}  # node the API does not hold for ready: when its kubelet says that it is
         self.online, self.alive = leases.online.copy(), leases.alive.copy()
-        self._pods = Log()
-        self._plans: dict[int, Plan] = {}
-        self._heap: list[tuple[float, int]] = []
+        self._pods, self._plans, self._heap = plans.pods, plans.of_pod, plans.heap
+        self._counted, self._unmounted = plans.counted, plans.unmounted
 
     # ---- what it does -------------------------------------------------------------------------------------------
 
@@ -78,7 +87,7 @@ class Kubelet:
         self.informer.follow(state)
         changed = False
         online, alive = self.leases.online, self.leases.alive
-        if not (np.array_equal(self.online, online) and np.array_equal(self.alive, alive)):
+        if differ(self.online, online) or differ(self.alive, alive):
             back = np.flatnonzero((online & ~self.online) | (alive & ~self.alive))
             self.online, self.alive = online.copy(), alive.copy()
             changed |= self._follow_restarts(state, now)
@@ -125,7 +134,9 @@ class Kubelet:
 
     def _post(self, state: ClusterState, now: float) -> bool:
         """Node status: at once after a return, else at the next comparison."""
-        wrong = np.flatnonzero(self.online & (state.node_ready != state.node_reports) & state.node_exists).tolist()
+        if not self._posts and not differ(state.node_ready, state.node_reports):
+            return False
+        wrong = (self.online & (state.node_ready != state.node_reports) & state.node_exists).nonzero()[0].tolist()
         self._posts = {node: self._posts.get(node, self._post_s(node, now)) for node in wrong}
         ready = [node for node, time_s in self._posts.items() if time_s <= now + TOLERANCE_S]
         for node in ready:

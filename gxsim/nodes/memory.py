@@ -65,24 +65,58 @@ class Share:
     service: int  # quality of service class by which the kernel spares it
 
 
+@dataclass(slots=True, kw_only=True)
+class MemoryUse:
+    """Which pods take the memory of each node, and when that runs out; a record of the state. Arrays are (nodes,)."""
+
+    capacity_bytes: NDArray[np.float64]
+    still_bytes: NDArray[np.float64]  # what does not grow
+    kills_s: NDArray[np.float64]  # when the kernel next kills
+    running: list[dict[int, Share]]  # by node, its running pods
+    growing: list[dict[int, Share]]  # by node, those whose use changes with time
+    node_of: dict[int, int] = field(default_factory=dict)  # of running pods
+    revised: list[int] = field(default_factory=list)  # nodes whose use took another course
+    pods: Log = field(default_factory=Log)
+    nodes: Log = field(default_factory=Log)  # of ``revised``
+
+    @classmethod
+    def of_hosts(cls, state: ClusterState, hosts: Sequence[HostUsage] = ()) -> "MemoryUse":
+        """The memory of the nodes before any pod is counted."""
+        amounts = (node.capacity.get("memory", node.allocatable.get("memory", 0)) for node in state.nodes)
+        return cls(
+            capacity_bytes=np.array([amount or math.inf for amount in amounts], float),
+            still_bytes=host_usage(state, hosts)[:, 1].astype(float),
+            kills_s=np.full(len(state.nodes), np.inf),
+            running=[{} for _ in state.nodes],
+            growing=[{} for _ in state.nodes],
+        )
+
+    def copy(self) -> "MemoryUse":
+        return replace(
+            self,
+            still_bytes=self.still_bytes.copy(),
+            kills_s=self.kills_s.copy(),
+            running=[shares.copy() for shares in self.running],
+            growing=[shares.copy() for shares in self.growing],
+            node_of=self.node_of.copy(),
+            revised=self.revised.copy(),
+            pods=Log(self.pods.seen),
+            nodes=Log(self.nodes.seen),
+        )
+
+
 class NodeMemory:
     """The memory of all nodes; ``revised`` lists nodes whose use took another course."""
 
-    def __init__(self, state: ClusterState, usage: Sequence[Usage] = (), hosts: Sequence[HostUsage] = ()):
+    def __init__(self, state: ClusterState, use: MemoryUse, usage: Sequence[Usage] = ()):
         self.usage = PodUsage(usage)
-        amounts = ({**node.allocatable, **node.capacity}.get("memory", 0) for node in state.nodes)
-        self.capacity_bytes = np.array([amount or math.inf for amount in amounts], float)  # (nodes,)
-        self._still_bytes = host_usage(state, hosts)[:, 1].astype(float)  # what does not grow
-        self.running: dict[int, dict[int, Share]] = defaultdict(dict)  # by node, its running pods
-        self._growing: dict[int, dict[int, Share]] = defaultdict(dict)  # by node, those whose use changes with time
-        self._node_of: dict[int, int] = {}  # of running pods
+        self.capacity_bytes, self._still_bytes, self._kills_s = use.capacity_bytes, use.still_bytes, use.kills_s
+        self.running, self._growing, self._node_of = use.running, use.growing, use.node_of
+        self.revised, self._pods, self._nodes = use.revised, use.pods, use.nodes
+        self._due_s = float(self._kills_s.min(initial=math.inf))
         stresses = state.records.take(Stresses)
         self._stress, self._hogs = stresses.pods, stresses.hosts
         self._shares: dict[tuple[int, Usage | None], Share] = {}  # by template and usage
-        self._pods = Log()
-        self._kills_s = np.full(len(state.nodes), np.inf)  # (nodes,) when the kernel next kills
-        self.revised: list[int] = list(self._hogs)
-        self._nodes = Log()
 
     # ---- what faults do -----------------------------------------------------------------------------------------
 
@@ -116,7 +150,8 @@ class NodeMemory:
     def falls_to_s(self, state: ClusterState, node: int, available_bytes: float, now: float) -> float:
         """When no more than so much is left on *node*: now if that is so already, inf if never."""
         bound = float(self.capacity_bytes[node] - self._still_bytes[node] - available_bytes)
-        return reaches_s(self._ramps(state, node), bound, now) if math.isfinite(bound) else math.inf
+        has_room = bound > 0 and not self._growing[node] and not self._hogs.get(node)
+        return reaches_s(self._ramps(state, node), bound, now) if math.isfinite(bound) and not has_room else math.inf
 
     def pods_bytes(self, state: ClusterState, node: int, now: float) -> dict[int, float]:
         """What each running pod of *node* uses."""
@@ -180,16 +215,20 @@ class NodeMemory:
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Kill what is over a limit now, and on nodes without memory the process with the most points."""
         self.follow(state)
-        for node in self._nodes.news(self.revised):
+        revised = self._nodes.news(self.revised)
+        if not revised and self._due_s > now + TOLERANCE_S:
+            return False
+        for node in revised:
             self._kills_s[node] = self._next_s(state, node, now)
         changed = False
         for node in np.flatnonzero(self._kills_s <= now + TOLERANCE_S).tolist():
             changed |= self._kill(state, node, now)
             self._kills_s[node] = self._next_s(state, node, now)
+        self._due_s = float(self._kills_s.min(initial=math.inf))
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        return float(self._kills_s.min(initial=math.inf))
+        return self._due_s
 
     def _next_s(self, state: ClusterState, node: int, now: float) -> float:
         """When the first container passes its limit, or the node its memory."""

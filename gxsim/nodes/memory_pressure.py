@@ -6,8 +6,10 @@ next status. What fills faster than that is the kernel's (``node_memory``).
 """
 
 import math
+from dataclasses import dataclass, field
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.controllers.deletion import remove_pod
 from gxsim.controllers.informer import TOLERANCE_S, Informer, Log, tick_s
@@ -24,6 +26,14 @@ from gxsim.state import PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
 from gxsim.state.node_resources import Pressures
 
 
+@dataclass(slots=True)
+class MemoryLooks:
+    """When each kubelet next finds something in its node's memory, (nodes,); a record of the state."""
+
+    next_s: NDArray[np.float64]
+    nodes: Log = field(default_factory=Log)  # of those whose use took another course
+
+
 class MemoryPressure:
     """The eviction managers of all kubelets; *leases* says which of them live and reach the API server."""
 
@@ -36,14 +46,14 @@ class MemoryPressure:
         informer: Informer,
         phases: Phases,
         pressures: Pressures,
+        looks: MemoryLooks,
     ):
         """*pressures* is what the state knows of earlier pressure."""
         self.memory, self.parameters, self.leases, self.informer = memory, parameters, leases, informer
         self.pressure = NodePressure(MEMORY_PRESSURE, parameters, phases.status_s, pressures)
         self.eviction_s = np.broadcast_to(phases.eviction_s, phases.status_s.shape)
         self._earliest_s = pressures.next_s
-        self._next_s = np.full(len(phases.status_s), np.inf)  # the next look that finds something
-        self._nodes = Log()
+        self._next_s, self._nodes = looks.next_s, looks.nodes
 
     # ---- what it does -------------------------------------------------------------------------------------------
 
@@ -53,7 +63,7 @@ class MemoryPressure:
         for node in self._nodes.news(self.memory.revised):
             self._expect(state, node, now)
         changed = False
-        for node in np.flatnonzero((self._next_s <= now + TOLERANCE_S) & self.leases.online).tolist():
+        for node in ((self._next_s <= now + TOLERANCE_S) & self.leases.online).nonzero()[0].tolist():
             changed |= self._look(state, node, now)
         changed |= self.pressure.refuse(state, now, _turned_away)
         return self.pressure.tell(state, now, self.leases.online) or changed

@@ -13,6 +13,7 @@ from gxsim.model.control_plane import Kubelet as Parameters
 from gxsim.model.node import Taint
 from gxsim.model.pod import PodTemplate
 from gxsim.state import PENDING, PHASE_FAILED, PHASE_PENDING, ClusterState, Event
+from gxsim.state.columns import differ
 from gxsim.state.node_resources import Pressures
 
 
@@ -70,7 +71,7 @@ class NodePressure:
     def tell(self, state: ClusterState, now: float, online: NDArray[np.bool_]) -> bool:
         """Post the statuses that are due, and put or remove the taints; whether anything changed."""
         changed = False
-        for node in np.flatnonzero((self.says != self.reported) & online).tolist():
+        for node in self._unreported(online):
             if self._post_s(node) <= now + TOLERANCE_S:
                 self.reported[node] = self.says[node]
                 self._taint(state, node, now)
@@ -98,8 +99,13 @@ class NodePressure:
 
     def due_s(self, online: NDArray[np.bool_]) -> float:
         """When the next status is posted or the next pod turned away; inf if none is."""
-        posts_s = (self._post_s(node) for node in np.flatnonzero((self.says != self.reported) & online).tolist())
+        posts_s = (self._post_s(node) for node in self._unreported(online))
         return min([*posts_s, *self.arrived.values()], default=math.inf)
+
+    def _unreported(self, online: NDArray[np.bool_]) -> list[int]:
+        if not differ(self.says, self.reported):
+            return []
+        return np.flatnonzero((self.says != self.reported) & online).tolist()
 
     def _post_s(self, node: int) -> float:
         return float(tick_s(self.status_s[node], self.parameters.status_period_s, self._said_s[node]))

@@ -1,7 +1,8 @@
 """Nodes over time: what is requested, limited and really used, against what there is."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from itertools import pairwise
 from typing import Any
 
@@ -71,7 +72,7 @@ class NodeLoad:
 
     times_s: NDArray
     loads: Mapping[str, NDArray]
-    most_requests: NDArray  # (moments, nodes, 2) cpu and memory, each at its highest until the moment
+    most_requests: Callable[[], NDArray]  # (moments, nodes, 2) cpu and memory, each at its highest until the moment
     pods: NDArray  # (moments, nodes) pods bound
     running: NDArray  # (moments, nodes) pods that run
     with_usage: NDArray  # (moments, nodes) those of them whose usage is known
@@ -113,7 +114,7 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
     return NodeLoad(
         times_s=np.asarray(times_s, float),
         loads=loads,
-        most_requests=_most_requests(timeline, requests, times_s),
+        most_requests=partial(_most_requests, timeline, requests, times_s),
         pods=pods,
         running=running,
         with_usage=with_usage,
@@ -161,7 +162,7 @@ def has_disk_size(state: ClusterState) -> NDArray[np.bool_]:
 
 def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) -> Table:
     """One row per node and moment: amounts, and shares of what the node can give."""
-    offered, has_size = capacity(state), has_disk_size(state)
+    offered, has_size, most_requests = capacity(state), has_disk_size(state), load.most_requests()
     rows = []
     for node, noun in enumerate(state.nodes):
         for moment, label in enumerate(moments):
@@ -172,9 +173,7 @@ def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) ->
             row["usage_cpu_milli"], row["usage_memory_bytes"] = load.usage(moment, node)
             for kind in ("requests", "limits"):
                 row[f"{kind}_cpu_milli"], row[f"{kind}_memory_bytes"], _ = load.loads[kind][moment, node].tolist()
-            row["most_requests_cpu_milli"], row["most_requests_memory_bytes"] = load.most_requests[
-                moment, node
-            ].tolist()
+            row["most_requests_cpu_milli"], row["most_requests_memory_bytes"] = most_requests[moment, node].tolist()
             row["volumes_bytes"] = int(load.loads["requests"][moment, node, 2])
             row["allocatable_cpu_milli"], row["allocatable_memory_bytes"], disk_bytes = offered[node].tolist()
             row["allocatable_disk_bytes"] = disk_bytes if has_size[node] else None

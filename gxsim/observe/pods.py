@@ -15,6 +15,7 @@ from gxsim.observe.jobs import job_ends
 from gxsim.observe.scalings import scaled_pods
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import NO_OWNER, PENDING, PHASE_SUCCEEDED, ClusterState, kind_of, roots, workload_of
+from gxsim.state.names import pods_by_root
 from gxsim.timeline import Changes, Timeline
 
 FOLLOWS_WITHIN_S = 600.0  # of the deletion of a pod: the default progressDeadlineSeconds of a Deployment
@@ -68,7 +69,7 @@ def pod_fates(timeline: Timeline, causes: Causes) -> Table:
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
     # A pod is lost when its deletion begins, not when its containers end: its successor may be older than that.
     times, rows, step = steps(times, rows, (values[:, 0] > 0) & (values[:, 1] == 0))
-    losses = [(float(t), int(r)) for t, r, s in zip(times, rows, step, strict=True) if s < 0]
+    losses = list(zip(times[step < 0].tolist(), rows[step < 0].tolist(), strict=True))
     undisturbed = JobPods(timeline).undisturbed()
     losses = [(lost_s, pod) for lost_s, pod in losses if not undisturbed[pod] and not _has_ended(timeline, pod, lost_s)]
     successors, ends = Successors(timeline.state), job_ends(timeline)
@@ -174,10 +175,15 @@ class Successors:
 
     def __init__(self, state: ClusterState):
         self.state, self.root = state, roots(state)
-        self.rows: dict[tuple[int, int], list[int]] = defaultdict(list)
         self.taken: set[int] = set()
-        for pod in range(len(state.pod_names)):
-            self.rows[self._place(pod)].append(pod)
+        self._of_root = pods_by_root(state)
+        self._places: dict[tuple[int, int], list[int]] = defaultdict(list)
+
+    def _rows(self, pod: int) -> list[int]:
+        """All pods of the place of *pod*; those of a workload are sorted into their places when it is first asked."""
+        for row in self._of_root.pop(int(self.root[pod]), ()):
+            self._places[self._place(row)].append(row)
+        return self._places[self._place(pod)]
 
     def _place(self, pod: int) -> tuple[int, int]:
         """Pods of any ReplicaSet of a Deployment follow each other, else those of one owner and ordinal."""
@@ -193,7 +199,7 @@ class Successors:
         """
         if self.root[pod] == NO_OWNER:
             return PENDING
-        rows = self.rows[self._place(pod)]
+        rows = self._rows(pod)
         created_s, taken = self.state.pod_created_s, self.taken
         later = [row for row in rows[bisect_right(rows, pod) :] if created_s[row] >= lost_s and row not in taken]
         surge = self._surge(pod, lost_s, rows)
@@ -213,7 +219,7 @@ class Successors:
         state = self.state
         if state.pod_active[successor]:
             return PENDING
-        rows, latest_s = self.rows[self._place(successor)], math.inf
+        rows, latest_s = self._rows(successor), math.inf
         if state.pod_ordinal[successor] < 0 and kind_of(state, successor) not in ("Job", "CronJob"):
             latest_s = float(np.nan_to_num(state.pod_deleted_s[successor], nan=math.inf)) + FOLLOWS_WITHIN_S
         later = (row for row in rows[bisect_right(rows, successor) :] if row not in self.taken)

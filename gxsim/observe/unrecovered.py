@@ -9,6 +9,7 @@ from gxsim.kernels.intervals import at, runs
 from gxsim.observe.causes import REMEDIES, Cause, Causes
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, kind_of, roots, workload_of
+from gxsim.state.names import pods_by_root
 from gxsim.state.selection import one_off_pods
 from gxsim.timeline import Timeline
 
@@ -77,10 +78,11 @@ def _places(timeline: Timeline, causes: Causes) -> Iterator[Place]:
     for pod in np.flatnonzero(state.pod_active & ~answering & ~ends).tolist():
         if kind_of(state, pod) not in TO_AN_END:
             yield _place(timeline, pod, causes)
+    of_root, is_active = pods_by_root(state), state.pod_active.tolist()
     for index, owner in enumerate(state.owners):
         if owner.parent != NO_OWNER or owner.deleted or owner.kind in (*TO_AN_END, "DaemonSet"):
             continue
-        active = np.flatnonzero(state.pod_active & (root == index))
+        active = [pod for pod in of_root[index] if is_active[pod]]
         if owner.kind == "StatefulSet":
             yield from _absent(timeline, index, set(state.pod_ordinal[active].tolist()), causes)
         elif owner.replicas > len(active):
@@ -94,11 +96,13 @@ def _places(timeline: Timeline, causes: Causes) -> Iterator[Place]:
 def _absent(timeline: Timeline, owner: int, present: set[int], causes: Causes) -> Iterator[Place]:
     """Ordinals without an active pod: one that terminates stands for its place, the others are counted."""
     state = timeline.state
-    controller, is_own = state.owners[owner], state.pod_exists & (state.pod_owner == owner)
+    absent = [ordinal for ordinal in state.owners[owner].ordinals if ordinal not in present]
+    if not absent:
+        return
+    is_own = state.pod_exists & (state.pod_owner == owner)
     ending = {
         int(state.pod_ordinal[pod]): int(pod) for pod in np.flatnonzero(is_own & (state.pod_phase <= PHASE_RUNNING))
     }
-    absent = [ordinal for ordinal in controller.ordinals if ordinal not in present]
     for ordinal in absent:
         if ordinal in ending:
             yield _place(timeline, ending[ordinal], causes)

@@ -3,9 +3,10 @@
 from collections import Counter, defaultdict
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, UNKNOWN, roots
+from gxsim.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, roots
 from gxsim.timeline import Timeline
 
 COUNTED = ("DaemonSet", "Job", "CronJob")  # without a number of replicas: what they have is what they want
@@ -52,35 +53,43 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
         key = row["workload"], row["kind"]
         causes[key] += [(row["cause"], row["why"])] * row["pods"]
         unmade[key] += 0 if row["pod"] else row["pods"]
-    last = timeline.horizon_s
-    moments = {"start": 0.0, "end": last}
-    serving = {name: timeline.at("pod_serving", t) & timeline.at("pod_ready", t) for name, t in moments.items()}
-    active = state.pod_exists & ~state.pod_terminating & (state.pod_phase <= PHASE_RUNNING)
-    root = roots(state)
+    at_start, at_end = answering_by_owner(timeline)
+    active, pending = _by_owner(state, state.pod_active, state.pod_active & (state.pod_node == PENDING))
     rows = []
     for index, owner in enumerate(state.owners):
         if owner.parent != NO_OWNER or owner.deleted:
             continue
-        is_own = root == index
         key = f"{owner.namespace}/{owner.name}", owner.kind
         workload, kind = key
         cause, why = _most(causes[key])
-        desired = int((active & is_own).sum()) if kind in COUNTED else owner.replicas
+        desired = active[index] if kind in COUNTED else owner.replicas
         rows.append(
             {
                 "workload": workload,
                 "kind": kind,
                 "desired": desired,
                 "wanted": desired,
-                "answering_start": int((serving["start"] & is_own).sum()),
-                "answering_end": int((serving["end"] & is_own).sum()),
-                "pending": int((active & is_own & (state.pod_node == PENDING)).sum()),
+                "answering_start": at_start[index],
+                "answering_end": at_end[index],
+                "pending": pending[index],
                 "missing": unmade[key],
                 "cause": cause,
                 "why": why,
             }
         )
     return WORKLOADS.table(rows)
+
+
+def answering_by_owner(timeline: Timeline) -> list[list[int]]:
+    """(2, owners) how many pods of each topmost owner answer at the start, and at the end."""
+    moments_s = (0.0, timeline.horizon_s)
+    return _by_owner(timeline.state, *(timeline.at("pod_serving", t) & timeline.at("pod_ready", t) for t in moments_s))
+
+
+def _by_owner(state: ClusterState, *masks: NDArray[np.bool_]) -> list[list[int]]:
+    """(masks, owners) how many pods of each mask each topmost owner has."""
+    root = roots(state)
+    return [np.bincount(root[mask & (root != NO_OWNER)], minlength=len(state.owners)).tolist() for mask in masks]
 
 
 def _most(causes: list[tuple[str, str]]) -> tuple[str, str]:
@@ -93,7 +102,7 @@ def node_losses(timeline: Timeline) -> Table:
     """One row per time a node was lost: when, when the control plane noticed, when it was back in both senses."""
     state = timeline.state
     rows = []
-    for index, node in enumerate(state.nodes):
+    for index in sorted(set(timeline.changes("node_down").rows.tolist())):
         times, values = timeline.changes("node_down").of(index)
         believed_s, believed = timeline.changes("node_ready").of(index)
         down = values > 0
@@ -108,7 +117,7 @@ def node_losses(timeline: Timeline) -> Table:
             believed_back_s = float(ready_again_s[0]) if len(ready_again_s) and noticed_s is not None else back_s
             rows.append(
                 {
-                    "node": node.name,
+                    "node": state.nodes[index].name,
                     "lost_s": float(lost_s),
                     "noticed_s": noticed_s,
                     "back_s": back_s,

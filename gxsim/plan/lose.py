@@ -8,7 +8,6 @@ from functools import cached_property, partial
 from pathlib import Path
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series, since
 from gxsim.dependencies.first_causes import FirstCauses
@@ -61,8 +60,8 @@ from gxsim.plan.roles import back_earlier
 from gxsim.plan.starting import expected
 from gxsim.plan.webhook_refusals import refused_by_webhooks
 from gxsim.state import NO_OWNER, ClusterState, kind_of, roots
-from gxsim.state.names import is_in_namespace
-from gxsim.state.selection import lasting_services, one_off_pods, pods_on_unknown_nodes
+from gxsim.state.names import is_in_namespace, pods_by_root
+from gxsim.state.selection import ever, lasting_services, one_off_pods, pods_on_unknown_nodes, services_of_pods
 from gxsim.study.arguments import seconds
 from gxsim.study.beginning import Beginning, OneRun, beginning
 from gxsim.study.case import case_of
@@ -293,7 +292,7 @@ class _Answer:
             starting=frozenset(starting),
         )
 
-    def _afterwards(self, failing: Table, workloads: Table, alone: Mapping[str, NDArray[np.bool_]]) -> dict[str, str]:
+    def _afterwards(self, failing: Table, workloads: Table, alone: Mapping[str, list[int]]) -> dict[str, str]:
         """What holds *workloads* without a Service, and what is *failing* with others, once the loss is over."""
         reasons = {
             row["object"]: self.reasons.lacks_afterwards(Vertex(row["kind"], *row["object"].split("/", 1)), row)
@@ -323,12 +322,7 @@ class _Answer:
 
     def _failing_objects(self, anyway: Collection[str]) -> Table:
         """What the loss lets fail, without what follows from Services that fail *anyway* or run on unknown nodes."""
-        hidden = self.loss.hidden
-        unsure = (
-            {*anyway, *(name for name, pods in lasting_services(self.state).items() if (pods & hidden).any())}
-            if hidden.any()
-            else anyway
-        )
+        unsure = {*anyway, *services_of_pods(self.state, self.loss.hidden)}
         written = {service_vertex(name).written for name in unsure}
         return FAILING.table(
             row
@@ -341,7 +335,8 @@ class _Answer:
         """Those of *services* that the loss leaves without a side function, each with what it lacks."""
         health, degraded = self.loss.health, dict[str, str]()
         causes = FirstCauses(health)
-        for name in (name for name in services if name not in failing.columns["object"]):
+        fail = set(failing.columns["object"])
+        for name in (name for name in services if name not in fail):
             times_s, states = health.states.by_needs(service_vertex(name))
             for time_s in times_s[(states == DEGRADED) & (times_s >= self.loss.lost_s)][:1]:
                 needs = (r.dependency for r in causes.chain(service_vertex(name), time_s))
@@ -388,24 +383,24 @@ class _Answer:
                     reason = f"its image is taken to run on {new} as it does on {old}"
                     yield Note(category=ASSUMED, subject=state.owners[root[pod]].subject, reason=reason)
 
-    def _members(self, state: ClusterState) -> tuple[dict[str, NDArray[np.bool_]], dict[str, NDArray[np.bool_]]]:
-        """Masks over the pods of each Service and of each workload that no Service selects, by name.
+    def _members(self, state: ClusterState) -> tuple[dict[str, list[int]], dict[str, list[int]]]:
+        """Rows of the pods of each Service and of each workload that no Service selects, by name.
 
         What runs to an end, and DaemonSets, have no need of a ready pod where no Service selects them. What a loss of
         nodes does to pods is not known where their nodes are not.
         """
-        services = lasting_services(state)
-        root, served = roots(state), np.any([np.zeros(len(state.pod_names), bool), *services.values()], axis=0)
-        alone = {}
+        services = {name: ever(periods) for name, periods in lasting_services(state).items()}
+        served, of_root, alone = set[int]().union(*services.values()), pods_by_root(state), {}
         for index, owner in enumerate(state.owners):
-            own_pods = root == index
-            if owner.parent == NO_OWNER and owner.kind not in KEPT_READY and not (served & own_pods).any():
-                alone[f"{owner.namespace}/{owner.name}"] = own_pods
-        for pod in np.flatnonzero((root == NO_OWNER) & ~served & ~state.pod_static & ~one_off_pods(state)).tolist():
-            alone[state.pod_key(pod)] = np.arange(len(state.pod_names)) == pod
+            if owner.parent == NO_OWNER and owner.kind not in KEPT_READY and served.isdisjoint(of_root[index]):
+                alone[f"{owner.namespace}/{owner.name}"] = of_root[index]
+        one_off = one_off_pods(state)
+        for pod in of_root[NO_OWNER]:
+            if not (pod in served or state.pod_static[pod] or one_off[pod]):
+                alone[state.pod_key(pod)] = [pod]
         if self.loss.nodes and (unknown := pods_on_unknown_nodes(state)).any():
             services, alone = (
-                {name: mask for name, mask in members.items() if not (mask & unknown).any()}
+                {name: pods for name, pods in members.items() if not unknown[pods].any()}
                 for members in (services, alone)
             )
         return self.loss.of_namespace(services), self.loss.of_namespace(alone)
@@ -441,27 +436,25 @@ class _Answer:
         if not names:
             return {}
         members, alone = self._members(self.loss.quiet.state)
-        members = {name: mask for name, mask in {**alone, **members}.items() if name in names}
+        members = {name: pods for name, pods in {**alone, **members}.items() if name in names}
         return {series.name: series for series in ready_series(self.loss.quiet.timeline, members)}
 
-    def _on_new_nodes(self, table: Table, members: Mapping[str, NDArray[np.bool_]]) -> frozenset[str]:
+    def _on_new_nodes(self, table: Table, members: Mapping[str, list[int]]) -> frozenset[str]:
         """Names in *table* of what is without a ready pod until new nodes have started."""
         column = next(iter(table.columns))
         lasting = (
             row[column] for row in table.rows() if row["none_s"] and (row["none_to_s"] or np.inf) >= self.loss.ends_s
         )
         return frozenset(
-            name
-            for name in lasting
-            if self.loss.get_own_nodes(np.flatnonzero(members[name] & self.loss.ready).tolist())
+            name for name in lasting if self.loss.get_own_nodes([pod for pod in members[name] if self.loss.ready[pod]])
         )
 
-    def _workloads(self, after_loss: Sequence[ServiceSeries], members: Mapping[str, NDArray[np.bool_]]) -> Table:
+    def _workloads(self, after_loss: Sequence[ServiceSeries], members: Mapping[str, list[int]]) -> Table:
         """One row for each workload that no Service selects, from the series of its ready pods."""
         rows = []
         outages = service_table(list(after_loss), self.timeline.horizon_s).rows()
         for series, row in zip(after_loss, outages, strict=True):
-            kind = kind_of(self.state, int(np.flatnonzero(members[series.name])[0]))
+            kind = kind_of(self.state, members[series.name][0])
             rows.append(
                 {
                     "workload": series.name,

@@ -71,9 +71,9 @@ class PlayedLoss:
         answering = ready & serving & ~ending
         return answering, running & ~ending & ~answering
 
-    def of_namespace(self, members: Mapping[str, NDArray[np.bool_]]) -> dict[str, NDArray[np.bool_]]:
+    def of_namespace(self, members: Mapping[str, list[int]]) -> dict[str, list[int]]:
         """Those of the namespace that was asked for."""
-        return {name: mask for name, mask in members.items() if is_in_namespace(name, self.namespace)}
+        return {name: pods for name, pods in members.items() if is_in_namespace(name, self.namespace)}
 
     def is_asked_for(self, pod: int) -> bool:
         """Whether *pod* is in the namespace that the answer is about, and known to be where it is."""

@@ -8,7 +8,6 @@ from itertools import chain
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.dependencies.first_causes import FirstCauses
 from gxsim.dependencies.first_causes import why as first_reason
@@ -35,17 +34,17 @@ class Reasons:
     def __init__(self, loss: PlayedLoss, data: LostData):
         self.loss, self.data, self.state, self.timeline = loss, data, loss.state, loss.timeline
 
-    def why(self, members: NDArray[np.bool_], row: Mapping[str, Any]) -> str:
+    def why(self, members: Sequence[int], row: Mapping[str, Any]) -> str:
         """Why the pods *members* of a Service or workload have no ready one; empty where they have."""
         return "; ".join(filter(None, [self._at_first(members, row), self.afterwards(members, row)]))
 
-    def afterwards(self, members: NDArray[np.bool_], row: Mapping[str, Any]) -> str:
+    def afterwards(self, members: Sequence[int], row: Mapping[str, Any]) -> str:
         """What keeps the pods *members* from answering well after the end of the loss; empty where nothing does."""
         after_s = self._after_s(row["none_to_s"]) if row["none_s"] else None
         if after_s is None:
             return ""
-        workloads = {workload_of(self.state, pod) for pod in np.flatnonzero(members).tolist()}
-        names = {self.state.pod_names[pod] for pod in np.flatnonzero(members).tolist()}
+        workloads = {workload_of(self.state, pod) for pod in members}
+        names = {self.state.pod_names[pod] for pod in members}
         rows = [own for own in self.loss.unrecovered_after(after_s) if own["workload"] in workloads]
         rows = [own for own in rows if own["pod"] in names or not own["pod"]] or rows
         if row["none_to_s"] is not None and all(own["cause"] == "starting" for own in rows):
@@ -81,17 +80,15 @@ class Reasons:
     def _causes(self) -> FirstCauses:
         return FirstCauses(self.loss.health)
 
-    def _at_first(self, members: NDArray[np.bool_], row: Mapping[str, Any]) -> str:
+    def _at_first(self, members: Sequence[int], row: Mapping[str, Any]) -> str:
         """Why the pods *members* have no ready one while the loss lasts."""
         if not row["none_s"]:
             return ""
-        if by_probe := self._causes.by_needs_of_pods(np.flatnonzero(members).tolist(), row["none_from_s"]):
+        if by_probe := self._causes.by_needs_of_pods(members, row["none_from_s"]):
             return by_probe
         if row["none_from_s"] > self.loss.lost_s + AT_ONCE_S:
             return self._stopped_later(members)
-        pods = (
-            np.flatnonzero(members & self.loss.ready).tolist() or np.flatnonzero(members & self.loss.unready).tolist()
-        )
+        pods = [pod for pod in members if self.loss.ready[pod]] or [pod for pod in members if self.loss.unready[pod]]
         if not pods:
             return "its last pod was not Ready any more"
         if self.loss.failed.issuperset(pods):
@@ -111,9 +108,9 @@ class Reasons:
             why = f"{why}{link}{reason}" if link and reason else reason or why
         return "; ".join([why, *self._slow_return(pods, row["none_s"])])
 
-    def _stopped_later(self, members: NDArray[np.bool_]) -> str:
+    def _stopped_later(self, members: Sequence[int]) -> str:
         """Why the last of the pods *members* stops although it runs on none of the lost nodes."""
-        names = {self.state.pod_key(pod) for pod in np.flatnonzero(members & self.loss.ready).tolist()}
+        names = {self.state.pod_key(pod) for pod in members if self.loss.ready[pod]}
         for event in self.timeline.events:
             if event.reason == "Preempted" and event.name in names and event.time_s >= self.loss.lost_s:
                 rows = [pod for pod in range(len(self.state.pod_names)) if self.state.pod_key(pod) == event.related]
@@ -123,10 +120,10 @@ class Reasons:
                 return "its node runs out of memory with the pods that move there"
         return "its last pod stops later because of the loss"
 
-    def _where(self, pods: Sequence[int], members: NDArray[np.bool_]) -> str:
+    def _where(self, pods: Sequence[int], members: Sequence[int]) -> str:
         """On which nodes all of *pods* run."""
         state, before = self.state, self.loss.start.state
-        at_start = members[: len(before.pod_names)] & before.pod_active
+        at_start = np.isin(np.arange(len(before.pod_names)), members) & before.pod_active
         others = before.pod_active & np.isin(roots(before), roots(state)[list(pods)]) & ~at_start  # of another role
         replicas = {kind_of(state, pod) for pod in pods} <= {"Deployment", "StatefulSet", "ReplicaSet"}
         noun = "replica" if replicas and not others.any() else "pod"

@@ -1,18 +1,17 @@
 """What survives: every single and double loss of nodes, and of each region, played through on the clock."""
 
 import math
-import os
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.endpoints import since
 from gxsim.dependencies.graph import SERVICE
-from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.dependencies.stores import store_names
 from gxsim.errors import Argument, ScenarioError
@@ -21,8 +20,10 @@ from gxsim.loader.inputs import items_of
 from gxsim.loader.node_shape import EXAMPLE
 from gxsim.observe.answer import Answer
 from gxsim.observe.health import FAILING, failing_table
+from gxsim.observe.nodes import KINDS_OF_LOAD, capacity
 from gxsim.observe.services import service_table
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.observe.workloads import answering_by_owner
 from gxsim.plan.majorities import without_majority_at_end
 from gxsim.plan.quality import quorum_tolerance
 from gxsim.plan.roles import back_earlier
@@ -33,7 +34,8 @@ from gxsim.study.case import Input, case_of
 from gxsim.study.missing_kinds import has_preempted, with_missing_kinds
 from gxsim.study.node_loss_headroom import MOST_LOSSES, losses
 from gxsim.study.play import Loss, Start, node_stop, play
-from gxsim.study.workers import in_workers
+from gxsim.study.tables import RunTables
+from gxsim.study.workers import cpu_count, in_workers
 from gxsim.units import counted
 
 AT_S, HORIZON_S = 60.0, 3600.0
@@ -75,7 +77,6 @@ FAILING_BY_LOSS = replace(
     columns=(SURVIVAL["lost"], *FAILING.columns),
     given_by=("gxsim survive",),
 )
-TABLE_NAMES = ("unrecovered", "workloads", "nodes")
 KEPT_UP = ("Deployment", "ReplicaSet", "StatefulSet")  # whose lost pods are to be made anew elsewhere
 REGION = "topology.kubernetes.io/region"
 POD_RUNS = 1_000_000  # pods of all losses of one size together that are played unless asked for
@@ -156,10 +157,11 @@ def survive(
         warnings = (*warnings, "there is one node only: its loss is the loss of everything")
     runs = [(kind, name, nodes) for kind, named in sets.items() for name, nodes in named]
     rows, failing, preempts, graph = [], [], False, graph_of(state, case.model)
-    for row, failing_rows, has_victims in _play_losses(start, runs, until_s, lasting_s, jobs):
-        rows.append(row)
-        failing += failing_rows
-        preempts |= has_victims
+    outcomes = _play_losses(start, [nodes for *_, nodes in runs], until_s, lasting_s, jobs)
+    for (kind, name, _), outcome in zip(runs, outcomes, strict=True):
+        rows.append({"loss": kind, "lost": name, **outcome.row})
+        failing += [{"lost": name, **row} for row in outcome.failing]
+        preempts |= outcome.preempts
         if progress is not None:
             progress(len(rows), len(runs))
     one_run = OneRun(start.seed, "lose NODE") if failing else None
@@ -182,15 +184,18 @@ def survive(
 
 
 def _play_losses(
-    start: Start,
-    runs: Sequence[tuple[str, str, tuple[str, ...]]],
-    horizon_s: float,
-    duration_s: float | None,
-    jobs: int,
+    start: Start, node_sets: Sequence[tuple[str, ...]], horizon_s: float, duration_s: float | None, jobs: int
 ) -> Iterator[Outcome]:
-    """What comes of *runs*, in their order, whichever worker plays them."""
-    workers = jobs or max(1, min(len(runs) // RUNS_PER_WORKER, os.cpu_count() or 1))
-    return in_workers(_row, [(start, *run, horizon_s, duration_s) for run in runs], workers)
+    """What comes of losing each of *node_sets*, in their order, whichever worker plays it; each is played once."""
+    distinct = dict.fromkeys(node_sets)
+    workers = jobs or max(1, min(len(distinct) // RUNS_PER_WORKER, cpu_count()))
+    played = in_workers(_outcome, [(nodes, horizon_s, duration_s) for nodes in distinct], workers, shared=(start,))
+    outcomes: dict[tuple[str, ...], Outcome] = {}
+    for nodes in node_sets:
+        if nodes not in outcomes:
+            outcomes[nodes] = next(played)
+        yield outcomes[nodes]
+    next(played, None)  # so that the workers know that all was asked for
 
 
 def _regions(case: Case, label: str) -> tuple[dict[str, tuple[str, ...]], tuple[str, ...]]:
@@ -212,57 +217,57 @@ def _regions(case: Case, label: str) -> tuple[dict[str, tuple[str, ...]], tuple[
     return dict(sorted(regions.items())), notes
 
 
-def _row(
-    start: Start, kind: str, name: str, nodes: tuple[str, ...], horizon_s: float, duration_s: float | None
-) -> Outcome:
+def _outcome(start: Start, nodes: tuple[str, ...], horizon_s: float, duration_s: float | None) -> Outcome:
+    """What comes of the loss of *nodes*; of all tables of its run only what the columns need is worked out."""
     loss = Loss(faults=(node_stop(nodes, AT_S, duration_s),), horizon_s=horizon_s)
-    future, state = next(play(start, (), [loss], TABLE_NAMES)), start.state
+    timeline, state = next(play(start, (), [loss])).timeline, start.state
+    run = RunTables(start.case, timeline)
     # A Service that only gets ready in the first seconds counts as well.
-    health = Health(future.timeline, start.case.model)
-    services, failing = (
-        service_table([since(series, AT_S) for series in health.services], horizon_s),
-        failing_table(health, AT_S),
-    )
-    out = [row["service"] for row in services.rows() if row["none_s"] > 0]
-    lost = np.isin(state.pod_node, [state.node_index[node] for node in nodes])
-    earlier = back_earlier(state, out, state.pod_active & state.pod_ready & ~lost)
-    quorum_lost = ", ".join(without_majority_at_end(health, AT_S))
+    touched = [since(series, AT_S) for series in run.services if len(series.times_s) > 1 or series.undetected[0]]
+    services, failing = list(service_table(touched, horizon_s).rows()), list(failing_table(run.health, AT_S).rows())
+    out = [row["service"] for row in services if row["none_s"] > 0]
+    lost = [state.node_index[node] for node in nodes]
     row = {
-        "loss": kind,
-        "lost": name,
-        "quorum_lost": quorum_lost,
-        **_figures({**future.tables, "services": services, "failing": failing}, nodes, tuple(earlier)),
+        "quorum_lost": ", ".join(without_majority_at_end(run.health, AT_S)),
+        **_service_figures(failing),
+        "back_earlier": tuple(
+            back_earlier(state, out, state.pod_active & state.pod_ready & ~np.isin(state.pod_node, lost))
+        ),
         "lost_webhooks": tuple(dict.fromkeys(webhook.name for webhook in state.cluster.webhooks_of(out))),
+        "undetected_s": max((row["undetected_s"] for row in services), default=0.0),
+        **_pod_figures(run),
+        **_node_figures(run, np.delete(np.arange(len(state.nodes)), lost)),
     }
-    return Outcome(row, [{"lost": name, **one} for one in failing.rows()], has_preempted(future.timeline))
+    return Outcome(row, failing, has_preempted(timeline))
 
 
-def _figures(tables: Mapping[str, Table], nodes: Sequence[str], earlier: tuple[str, ...]) -> dict[str, Any]:
-    """The figures of a loss of *nodes*: what its run has left, under the names of their columns."""
-    services = list(tables["services"].rows())
-    failing = [row for row in tables["failing"].rows() if row["kind"] == SERVICE]
-    out = [row for row in failing if row["state"] == STATES[FAILS]]
+def _service_figures(failing: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """The columns that count Services among the rows of what is *failing*."""
+    services = [row for row in failing if row["kind"] == SERVICE]
+    out = [row for row in services if row["state"] == STATES[FAILS]]
     worst = max(out, key=lambda row: (row["failing_s"], row["by_itself"]), default=None)
-    lasting = _by_cause(tables["unrecovered"])
-    rest = [row for row in tables["nodes"].rows() if row["moment"] == "after" and row["node"] not in nodes]
-    workloads = [row for row in tables["workloads"].rows() if row["kind"] in KEPT_UP]
     return {
         "services_lost": sum(row["to_s"] is None for row in out),
         "services_interrupted": len(out),
-        "services_may_fail": len(failing) - len(out),
+        "services_may_fail": len(services) - len(out),
         "longest_outage_s": worst["failing_s"] if worst else 0.0,
         "longest_outage_service": worst["object"] if worst else "",
-        "back_earlier": earlier,
-        "undetected_s": max((row["undetected_s"] for row in services), default=0.0),
-        "pods_short": sum(max(0, row["answering_start"] - row["answering_end"]) for row in workloads),
+    }
+
+
+def _pod_figures(run: RunTables) -> dict[str, Any]:
+    """The columns that count the pods that the loss took for good."""
+    lasting = _by_cause(run["unrecovered"])
+    workloads = zip(run.state.owners, *answering_by_owner(run.timeline), strict=True)
+    return {
+        "pods_short": sum(
+            at_start - at_end
+            for owner, at_start, at_end in workloads
+            if at_start > at_end and owner.kind in KEPT_UP and not owner.deleted
+        ),
         "pods_pending": lasting["nothing fits"],
         "pods_waiting": lasting["volume"] + lasting["volume zone"],
         "causes": ", ".join(f"{count} {cause}" for cause, count in lasting.most_common()),
-        **{f"{load}_percent": max((_share(row, load) for row in rest), default=0.0) for load in ("requests", "limits")},
-        "usage_percent": max(
-            (_share(row, "usage") for row in rest if row["usage_cpu_milli"] is not None), default=None
-        ),
-        "over": _overloads(rest),
     }
 
 
@@ -275,27 +280,19 @@ def _by_cause(missing: Table) -> Counter[str]:
     return lasting
 
 
-def _overloads(rest: Sequence[Mapping[str, Any]]) -> str:
-    """What is more than a node that is left can give: ``limits of cpu on srv1 (119%)``, the worst node for each."""
-    loads = []
-    for load in ("requests", "limits", "usage"):
-        for resource, amount in (("cpu", "cpu_milli"), ("memory", "memory_bytes")):
-            offered = f"allocatable_{amount}"
-            full = [
-                (_percent(row, f"{load}_{amount}", offered), row["node"])
-                for row in rest
-                if row[f"{load}_{amount}"] is not None
-            ]
-            worst, node = max(full, default=(0.0, ""))
-            loads += [f"{load} of {resource} on {node} ({worst:.0f}%)"] if worst > FULL_PERCENT else []
-    return ", ".join(loads)
+def _node_figures(run: RunTables, rest: NDArray[np.intp]) -> dict[str, Any]:
+    """The largest shares of the nodes in the rows *rest* at the end, and what is more than one of them can give.
 
-
-def _percent(row: Mapping[str, Any], amount: str, offered: str) -> float:
-    return 100.0 * row[amount] / row[offered] if row[offered] else 0.0
-
-
-def _share(row: Mapping[str, Any], load: str) -> float:
-    """The larger of a node's shares of cpu and memory, in percent."""
-    amounts = ("cpu_milli", "memory_bytes")
-    return max(_percent(row, f"{load}_{amount}", f"allocatable_{amount}") for amount in amounts)
+    That is ``limits of cpu on srv1 (119%)``, the worst node for each.
+    """
+    figures, over = dict[str, Any](), []
+    for load in KINDS_OF_LOAD:
+        nodes = rest[run.load.has_usage[-1, rest]] if load == "usage" else rest
+        amounts, offered = run.load.loads[load][-1, nodes, :2], capacity(run.state)[nodes, :2]
+        percent = np.divide(100.0 * amounts, offered, out=np.zeros(amounts.shape), where=offered != 0)
+        figures[f"{load}_percent"] = float(percent.max()) if len(nodes) else None if load == "usage" else 0.0
+        for resource, shares in zip(("cpu", "memory"), percent.T, strict=True):
+            if (worst := shares.max(initial=0.0)) > FULL_PERCENT:
+                name = max(run.state.nodes[node].name for node in nodes[shares == worst])
+                over.append(f"{load} of {resource} on {name} ({worst:.0f}%)")
+    return figures | {"over": ", ".join(over)}

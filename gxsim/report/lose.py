@@ -35,7 +35,7 @@ from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.words import time_of_day
 from gxsim.state.names import is_in_namespace
-from gxsim.state.selection import lasting_services, pods_on_unknown_nodes, with_unknown_pods
+from gxsim.state.selection import pods_on_unknown_nodes, services_of_pods, with_unknown_pods
 from gxsim.units import counted, human_duration, listed
 
 ABOUT_LOSSES = (*ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS)  # what the notes that are listed decide
@@ -155,8 +155,7 @@ def _has_unknown(answer: LossAnswer) -> bool:
     """Whether the answer is about a Service of which the input does not say which pods it has, or where they run."""
     unknown = {*with_unknown_pods(answer.state)}
     if any(target.nodes for target in answer.targets):
-        hidden = pods_on_unknown_nodes(answer.state)
-        unknown |= {name for name, pods in lasting_services(answer.state).items() if (pods & hidden).any()}
+        unknown |= services_of_pods(answer.state, pods_on_unknown_nodes(answer.state))
     return any(is_in_namespace(name, answer.namespace) for name in unknown)
 
 

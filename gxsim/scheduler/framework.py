@@ -204,7 +204,7 @@ class Framework:
         if self.profile.preemption:
             trial = Trial(self._plugins, self._requested_resources, demand, self._promised(pod))
             nominated = self.nominated.get(pod, PENDING)
-            decision.nomination = self._preemption.nominate(trial, diagnosis, nominated, self._budgets())
+            decision.nomination = self._preemption.nominate(trial, diagnosis, nominated, self._budgets)
         return decision
 
     def _diagnose(self, pod: int, demand: Demand) -> Diagnosis:

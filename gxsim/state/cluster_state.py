@@ -6,7 +6,7 @@ What is true and what the control plane believes are different columns. True: ``
 
 import copy
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 from numpy.typing import NDArray
@@ -99,6 +99,7 @@ class ClusterState(PodColumns):
         self.journal: list[Binding] = []
         self.touched: list[int] = []  # rows of pods and
         self.revised: list[int] = []  # of owners as verbs changed them, for those who follow along
+        self.revised_nodes: list[int] = []  # of nodes, one for each ``node_revision``
         self.published: list[int] = []  # rows of pods whose endpoint changed
         self.events: list[Event] = []
         self.notes: list[Note] = []  # what was assumed, left out or is unknown about this state
@@ -125,6 +126,10 @@ class ClusterState(PodColumns):
     def templates(self) -> list[PodTemplate]:
         """Every pod template of the run; a pod's is ``templates[pod_template[pod]]``."""
         return self._templates.nouns
+
+    def templates_in(self, namespace: str) -> Sequence[int]:
+        """Rows of the templates of *namespace*."""
+        return self._templates.in_namespace.get(namespace, ())
 
     @property
     def template_requests(self) -> NDArray[np.int64]:
@@ -376,18 +381,18 @@ class ClusterState(PodColumns):
 
     def cordon(self, node: int) -> None:
         self.unschedulable[node] = True
-        self.node_revision += 1
+        self._revise_node(node)
 
     def uncordon(self, node: int) -> None:
         self.unschedulable[node] = False
-        self.node_revision += 1
+        self._revise_node(node)
 
     def taint(self, node: int, taint: Taint, now: float = 0.0) -> None:
         """Put *taint* on *node*, since *now*, in place of one with the same key and effect."""
         self.untaint(node, taint.key, taint.effect)
         self.taint_times_s[node, taint.key, taint.effect] = now
         self.taints[node] = (*self.taints[node], taint)
-        self.node_revision += 1
+        self._revise_node(node)
 
     def untaint(self, node: int, key: str, effect: str) -> None:
         """Remove the taint with this key and effect, if it is there."""
@@ -395,7 +400,7 @@ class ClusterState(PodColumns):
         if len(taints) != len(self.taints[node]):
             self.taint_times_s.pop((node, key, effect), None)
             self.taints[node] = taints
-            self.node_revision += 1
+            self._revise_node(node)
 
     def tainted_s(self, node: int, taint: Taint) -> float:
         """Since when *node* has *taint*; 0 for one of the input without a time."""
@@ -406,19 +411,19 @@ class ClusterState(PodColumns):
         self.nodes[node] = dataclasses.replace(self.nodes[node], labels=labels)
         self.node_lookup = NodeLookup(self.nodes)
         self.label_revision += 1
-        self.node_revision += 1
+        self._revise_node(node)
 
     def remove_node(self, node: int) -> None:
         """Delete the Node object; its pods stay until pod GC finds them."""
         self.node_exists[node] = False
-        self.node_revision += 1
+        self._revise_node(node)
 
     def restore_node(self, node: int) -> None:
         """Register a deleted Node object again, with the taints it was given in the input and without a cordon."""
         self.uncordon(node)
         self.node_exists[node] = True
         self.taints[node] = self.nodes[node].taints
-        self.node_revision += 1
+        self._revise_node(node)
 
     # ---- links, disks, processors, clocks
 
@@ -483,7 +488,7 @@ class ClusterState(PodColumns):
         for name, value in vars(self).items():
             if isinstance(value, (np.ndarray, list, dict)) and name not in self._columns:
                 setattr(twin, name, value.copy())
-        twin.owners = [dataclasses.replace(owner) for owner in self.owners]
+        twin.owners = [owner.copy() for owner in self.owners]
         twin._templates = self._templates.copy()
         twin.storage, twin.degradations = self.storage.copy(), self.degradations.copy()
         twin.records = self.records.copy()
@@ -507,6 +512,10 @@ class ClusterState(PodColumns):
         if not allowed:
             raise InvariantError(f"pod {self.pod_key(pod)} {problem}")
         self.touched.append(pod)
+
+    def _revise_node(self, node: int) -> None:
+        self.node_revision += 1
+        self.revised_nodes.append(node)
 
     def _release(self, pod: int) -> None:
         node = int(self.pod_node[pod])

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.node import Taint
-from gxsim.state.records import CONTROLLERS, SCHEDULER, TOLERANCE_S, Log
+from gxsim.state.records import CONTROLLERS, SCHEDULER, TOLERANCE_S, Log, NodeLog
 
 Attachment = tuple[str, int]  # a volume, and the row of a node
 Cut = tuple[frozenset[int], frozenset[int]]  # two sides, rows of nodes, that do not reach one another
@@ -126,6 +126,7 @@ class SeenTaints:
     process: ClassVar[str] = CONTROLLERS
     taints: list[tuple[Taint, ...]]
     pods: Log = field(default_factory=Log)
+    nodes: NodeLog = field(default_factory=NodeLog)
     was_there: bool  # until its first look: it has seen each taint when it was put, those of a snapshot too
 
 

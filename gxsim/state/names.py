@@ -1,5 +1,7 @@
 """Names of what the rows of the state stand for."""
 
+from collections import defaultdict
+
 import numpy as np
 from numpy.typing import NDArray
 
@@ -21,11 +23,18 @@ def top_owner(state: ClusterState, owner: int) -> int:
 
 def roots(state: ClusterState) -> NDArray[np.int64]:
     """(pods,) the topmost owner of each pod, or NO_OWNER."""
-    top = np.arange(len(state.owners) + 1)
+    top: list[int] = []
     for index, owner in enumerate(state.owners):
-        top[index] = index if owner.parent == NO_OWNER else top[owner.parent]
-    top[-1] = NO_OWNER
-    return top[state.pod_owner]
+        top.append(index if owner.parent == NO_OWNER else top[owner.parent] if owner.parent < index else owner.parent)
+    return np.array([*top, NO_OWNER], np.int64)[state.pod_owner]
+
+
+def pods_by_root(state: ClusterState) -> defaultdict[int, list[int]]:
+    """Rows of all pods by their topmost owner, or NO_OWNER."""
+    pods = defaultdict[int, list[int]](list)
+    for pod, root in enumerate(roots(state).tolist()):
+        pods[root].append(pod)
+    return pods
 
 
 def owner_name(state: ClusterState, pod: int) -> str:

@@ -1,20 +1,20 @@
 """What components of a cluster remember beside the columns: one typed record each, copied with the state.
 
 A record is a dataclass that holds no component. A component takes its own from the state when it is made, so that it
-goes on where its predecessor stopped. What dies with a process names it in the class variable ``process``.
+goes on where its predecessor stopped. What dies with a process names it in the class variable ``process``. One
+with an entry for each pod has a method ``copy`` that shares the entries.
 """
 
 import copy
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass
 from typing import Any, ClassVar, TypeVar
-
-import numpy as np
 
 TOLERANCE_S = 1e-6  # what rounding on a clock of floats may lose
 CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # processes that can end
 Record = TypeVar("Record")
 Entry = TypeVar("Entry")
+UNCHANGING = frozenset({int, float, bool, str, tuple, type(None)})
 
 
 class Records:
@@ -25,9 +25,10 @@ class Records:
 
     def take(self, kind: type[Record], make: Callable[[], Record] | None = None, *, name: str = "") -> Record:
         """The record of *kind*; the first time *make* makes it, or *kind* itself."""
-        if (kind, name) not in self._records:
-            self._records[kind, name] = (make or kind)()
-        return self._records[kind, name]
+        record = self._records.get((kind, name))
+        if record is None:
+            record = self._records[kind, name] = (make or kind)()
+        return record
 
     def forget(self, process: str) -> None:
         """Drop what *process* remembers, which has ended."""
@@ -43,15 +44,16 @@ class Records:
 
 def copied(value: Any) -> Any:
     """An independent copy of a record, or of what is in one; what cannot change is shared."""
-    if isinstance(value, (np.ndarray, set)):
-        return value.copy()
     if isinstance(value, list):
-        return [copied(item) for item in value]
+        return [item if type(item) in UNCHANGING else copied(item) for item in value]
     if isinstance(value, dict):
         twin = copy.copy(value)  # of its own class
         for key, item in value.items():
-            twin[key] = copied(item)
+            if type(item) not in UNCHANGING:
+                twin[key] = copied(item)
         return twin
+    if hasattr(value, "copy"):  # arrays and sets, too
+        return value.copy()
     if is_dataclass(value) and not isinstance(value, type) and value.__hash__ is None:  # one that can change
         record = copy.copy(value)
         for attribute in fields(value):
@@ -73,6 +75,20 @@ class Log:
         fresh = list(dict.fromkeys(entries[self.seen :]))
         self.seen = len(entries)
         return fresh
+
+
+@dataclass(slots=True)
+class NodeLog:
+    """How far the state's log of revised nodes is read; at the first look all nodes are news."""
+
+    seen: int = -1
+
+    def news(self, entries: list[int], nodes: int) -> Sequence[int]:
+        """Which of so many *nodes* are among the entries not seen before, lowest first."""
+        seen, self.seen = self.seen, len(entries)
+        if seen == len(entries):
+            return ()
+        return range(nodes) if seen < 0 else sorted(set(entries[seen:]))
 
 
 @dataclass(slots=True)

@@ -1,28 +1,63 @@
 """Which pods of a state an object of the API selects."""
 
 from collections import defaultdict
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.cluster import Cluster, Service
-from gxsim.state.applied_objects import versions_of
+from gxsim.state.applied_objects import AppliedObjects, versions_of
 from gxsim.state.cluster_state import ClusterState
 from gxsim.state.columns import NO_OWNER, ORIGIN_SCHEDULER
 from gxsim.state.names import roots
 
 NO_ENDPOINTS = "it has no selector, so that its pods are unknown"  # a Service whose endpoints nothing gives
+Periods = list[tuple[float, list[int]]]  # from when on which pods belong to a set
+
+
+@dataclass(slots=True)
+class ServiceIndex:
+    """Which of the *services* of a cluster reach which templates; a record of the state."""
+
+    services: tuple[Service, ...] = ()
+    in_namespace: Mapping[str, Mapping[str, Service]] = field(default_factory=dict)  # by their keys
+    services_of: list[tuple[str, ...]] = field(default_factory=list)  # by template: the keys of its Services
+    templates_of: dict[str, tuple[int, ...]] = field(default_factory=dict)  # by the key of the Service
+
+    def copy(self) -> "ServiceIndex":
+        return replace(self, services_of=self.services_of.copy(), templates_of=self.templates_of.copy())
+
+
+def service_index(state: ClusterState) -> ServiceIndex:
+    """The index of all Services and templates that *state* has now."""
+    index = state.records.take(ServiceIndex)
+    if index.services is not state.cluster.services:
+        in_namespace = defaultdict[str, dict[str, Service]](dict)
+        for service in state.cluster.services:
+            in_namespace[service.namespace][service.key] = service
+        index.services, index.in_namespace = state.cluster.services, in_namespace
+        index.services_of, index.templates_of = [], {}
+    for row in range(len(index.services_of), len(state.templates)):
+        template = state.templates[row]
+        near = index.in_namespace.get(template.namespace, {})
+        index.services_of.append(tuple(key for key, service in near.items() if service.reaches(template)))
+        for key in index.services_of[row]:
+            index.templates_of[key] = (*index.templates_of.get(key, ()), row)
+    return index
 
 
 def selected(state: ClusterState, service: Service) -> NDArray[np.bool_]:
     """(pods,) True for pods that the Service's selector reaches; without one, for those that its endpoints name."""
     if service.selector is None:
         return _pods_named(state, set(service.endpoints or ()))
-    # Most templates are of other namespaces: they are passed over without a call.
-    reached = [template.namespace == service.namespace and service.reaches(template) for template in state.templates]
-    return np.array(reached, bool)[state.pod_template]
+    index = service_index(state)
+    if index.in_namespace.get(service.namespace, {}).get(service.key) is not service:  # as it was, or would be
+        return np.array([service.reaches(template) for template in state.templates], bool)[state.pod_template]
+    reached = np.zeros(len(state.templates), bool)
+    reached[list(index.templates_of.get(service.key, ()))] = True
+    return reached[state.pod_template]
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,11 +66,6 @@ class Members:
 
     from_s: NDArray[np.float64]
     pods: NDArray[np.bool_]
-
-    @classmethod
-    def always(cls, pods: NDArray[np.bool_]) -> "Members":
-        """The same *pods*, a mask, from the start on."""
-        return cls(np.zeros(1), pods[None])
 
     @property
     def ever(self) -> NDArray[np.bool_]:
@@ -54,14 +84,38 @@ def members_of(state: ClusterState, service: Service) -> Members:
     return Members(np.array(times_s), np.array(masks))
 
 
+def member_rows(state: ClusterState, services: Iterable[Service]) -> dict[str, Periods]:
+    """The same for many *services* at once, by their keys, with rows in place of masks."""
+    index, selected_rows = service_index(state), defaultdict[str, list[int]](list)
+    for pod, template in enumerate(state.pod_template.tolist()):
+        for key in index.services_of[template]:
+            selected_rows[key].append(pod)
+    changed = {change.after.key for change in state.records.take(AppliedObjects).services}
+    rows = {}
+    for service in services:
+        key = service.key
+        if service.selector is None or key in changed:
+            members = members_of(state, service)
+            masks = zip(members.from_s.tolist(), members.pods, strict=True)
+            rows[key] = [(from_s, np.flatnonzero(mask).tolist()) for from_s, mask in masks]
+        else:
+            rows[key] = [(0.0, selected_rows[key])]
+    return rows
+
+
+def ever(periods: Periods) -> list[int]:
+    """The pods of any of the *periods*, lowest first."""
+    return periods[0][1] if len(periods) == 1 else sorted({pod for _, pods in periods for pod in pods})
+
+
 def one_off_pods(state: ClusterState) -> NDArray[np.bool_]:
     """(pods,) True for pods that run to completion, that nothing replaces and no Service selects, as a build's.
 
     Like the pods of Jobs they are missing nowhere once they are over. A Service that has a controller itself, as that
     of a Spark driver, comes and goes with such work.
     """
-    ends = np.array([template.runs_to_completion for template in state.templates], bool)[state.pod_template]
-    one_off = ends & (state.pod_owner == NO_OWNER) & ~state.pod_static
+    one_off = (state.pod_owner == NO_OWNER) & ~state.pod_static
+    one_off[one_off] = [state.templates[template].runs_to_completion for template in state.pod_template[one_off]]
     for service in state.cluster.services if one_off.any() else ():
         if service.owner is None:
             one_off &= ~selected(state, service)
@@ -101,13 +155,19 @@ def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
     return np.isin(roots(state), unknown)
 
 
-def lasting_services(state: ClusterState) -> dict[str, NDArray[np.bool_]]:
+def lasting_services(state: ClusterState) -> dict[str, Periods]:
     """The pods that each Service has had, by ``namespace/name``, without Services that are part of one-off work."""
-    members = {service.key: members_of(state, service).ever for service in state.cluster.services}
-    owned = [f"{service.namespace}/{service.name}" for service in state.cluster.services if service.owner is not None]
-    one_off = one_off_pods(state) if owned else np.zeros(len(state.pod_names), bool)
-    passing = {name for name in owned if members[name].any() and one_off[members[name]].all()}
-    return {name: mask for name, mask in members.items() if name not in passing}
+    members = member_rows(state, state.cluster.services)
+    owned = [service.key for service in state.cluster.services if service.owner is not None]
+    one_off = one_off_pods(state) if owned else np.zeros(0, bool)
+    passing = {name for name in owned if (pods := ever(members[name])) and one_off[pods].all()}
+    return {name: periods for name, periods in members.items() if name not in passing}
+
+
+def services_of_pods(state: ClusterState, pods: NDArray[np.bool_]) -> set[str]:
+    """The lasting Services that have had one of *pods*, a mask."""
+    members = lasting_services(state) if pods.any() else {}
+    return {name for name, periods in members.items() if pods[ever(periods)].any()}
 
 
 def _pods_named(state: ClusterState, names: Collection[str]) -> NDArray[np.bool_]:

@@ -18,6 +18,7 @@ class Templates:
         self.nouns: list[PodTemplate] = []
         self.requests = np.zeros((64, resources), np.int64)
         self.scored = np.zeros((64, 2), np.int64)
+        self.in_namespace: dict[str, list[int]] = {}
         self._index: dict[PodTemplate, int] = {}
 
     def index(self, template: PodTemplate, requests_of: Callable[[PodTemplate], NDArray[np.int64]]) -> int:
@@ -27,6 +28,7 @@ class Templates:
             return known
         row = self._index[template] = len(self.nouns)
         self.nouns.append(template)
+        self.in_namespace.setdefault(template.namespace, []).append(row)
         if row >= len(self.requests):
             self.requests, self.scored = _doubled(self.requests), _doubled(self.scored)
         self.requests[row] = requests_of(template)
@@ -37,6 +39,7 @@ class Templates:
         """An independent registry of the same templates."""
         twin = Templates(self.requests.shape[1])
         twin.nouns, twin._index = self.nouns.copy(), self._index.copy()
+        twin.in_namespace = {namespace: rows.copy() for namespace, rows in self.in_namespace.items()}
         twin.requests, twin.scored = self.requests.copy(), self.scored.copy()
         return twin
 

@@ -64,6 +64,8 @@ class PodUsage:
 
 def pod_usage(state: ClusterState, stated: Sequence[Usage]) -> NDArray[np.int64]:
     """(pods, 2) cpu and memory each pod uses while it runs; 0 where that is unknown."""
+    if not (stated or state.cluster.measured.pods or state.cluster.measured.workloads):
+        return np.zeros((len(state.pod_names), 2), np.int64)
     usage = PodUsage(stated)
     return _columns([usage.of_pod(state, pod) for pod in range(len(state.pod_names))])
 

@@ -4,13 +4,10 @@ import math
 from dataclasses import dataclass, field
 from typing import ClassVar
 
-import numpy as np
-from numpy.typing import NDArray
-
 from gxsim.model.job import JobEnd
 from gxsim.model.node import Taint
 from gxsim.model.pod import PodTemplate
-from gxsim.state.records import CONTROLLERS
+from gxsim.state.records import CONTROLLERS, Log, NodeLog
 
 Progress = tuple[int, int, int, int]  # revision, old replicas, new ones, and how many of those are available
 
@@ -96,10 +93,17 @@ class Jobs:
 
 @dataclass(slots=True)
 class DaemonNodes:
-    """Nodes as last seen, and for each DaemonSet and node the pause after failed pods, and since when it lasts."""
+    """Nodes as last seen, and for each DaemonSet and node the pause after failed pods, and since when it lasts.
+
+    ``open_nodes`` has the DaemonSets whose pods are all up to date, each with the nodes where a sync may find work.
+    """
 
     process: ClassVar[str] = CONTROLLERS
     pauses: dict[tuple[int, int], tuple[float, float]] = field(default_factory=dict)
-    revisions: tuple[int, int] = (-1, -1)
-    taints: list[tuple[Taint, ...]] = field(default_factory=list)
-    exists: NDArray[np.bool_] = field(default_factory=lambda: np.empty(0, bool))
+    seen: dict[int, tuple[tuple[Taint, ...], bool]] = field(default_factory=dict)  # taints, and whether it exists
+    label_revision: int = 0
+    open_nodes: dict[int, set[int]] = field(default_factory=dict)
+    daemon_sets: list[int] = field(default_factory=list)  # rows of owners
+    nodes: NodeLog = field(default_factory=NodeLog)
+    owners: Log = field(default_factory=Log)
+    pods: Log = field(default_factory=Log)

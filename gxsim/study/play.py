@@ -8,7 +8,7 @@ from functools import cached_property
 
 from gxsim.consensus.members import member_nodes
 from gxsim.consensus.profiles import PROFILES, Profile, profile_of
-from gxsim.controllers.disruption import Coverage, live_budgets
+from gxsim.controllers.disruption import live_budgets
 from gxsim.dependencies.build import graph_of
 from gxsim.engine.setup import Setup
 from gxsim.engine.simulation import Simulation
@@ -20,6 +20,7 @@ from gxsim.loader.fields import unknown_name
 from gxsim.model.control_plane import ControlPlane
 from gxsim.model.fault import Fault, FaultSelector
 from gxsim.model.model import ConsensusGroup, Model
+from gxsim.nodes.disks import Contents
 from gxsim.nodes.durations import START_SPREAD_S
 from gxsim.observe.table import Table
 from gxsim.rng import Streams
@@ -69,21 +70,45 @@ class Start:
 
     def framework(self, state: ClusterState) -> Framework:
         """The scheduler that goes on with a copy of the state, with the same draws in every future."""
-        coverage = Coverage()
-        return Framework(state, self.case.profile, ties=self._ties, budgets=lambda: live_budgets(state, coverage))
+        return Framework(state, self.case.profile, ties=self._ties, budgets=lambda: live_budgets(state))
 
     def with_endless_jobs(self) -> "Start":
         """The same start where Jobs go on for ever if nothing shows how long they run."""
-        model, twin = self.case.model, copy(self)
+        model, twin = self.case.model, self._twin()
         twin.case = replace(self.case, model=replace(model, kubelet=replace(model.kubelet, run_s=math.inf)))
         return twin
 
     def with_seed(self, seed: int) -> "Start":
         """The same start with other draws from then on."""
-        twin = copy(self)
+        twin = self._twin()
         twin.case, twin.seed = self.case.with_seed(seed), seed
         twin._ties = tie_breaker(twin.case, Streams(seed))
         return twin
+
+    def _twin(self) -> "Start":
+        twin = copy(self)
+        vars(twin).pop("settled", None)
+        return twin
+
+    @cached_property
+    def settled(self) -> ClusterState:
+        """The state once all components have had their first look at it, which no future has to repeat.
+
+        It is ``state`` itself where they change pods or owners at once: faults name their targets before that.
+        """
+        state = self.state.copy()
+        simulation(self, state, Streams(self.seed), ()).settle()
+        is_at_rest = (len(state.touched), len(state.revised)) == (len(self.state.touched), len(self.state.revised))
+        return state if is_at_rest else self.state
+
+    @cached_property
+    def contents(self) -> Contents | None:
+        """What is on the disks, where the Model lets something grow."""
+        if not (self.case.model.growth or self.case.model.host_growth):
+            return None
+        from gxsim.storage import contents  # the growth model takes longer to import than most runs
+
+        return contents.contents(self.state, self.case.model)
 
     @cached_property
     def etcd(self) -> list[str]:
@@ -149,7 +174,7 @@ def play(
     graph_of(start.state, start.case.model)  # once for all futures
     for loss in losses:
         warn_of_crash_loops(loss.faults, loss.horizon_s)
-        state, streams = start.state.copy(), Streams(start.seed)
+        state, streams = start.settled.copy(), Streams(start.seed)
         run = simulation(start, state, streams, (*changes, *loss.faults, *_etcd_alarm(start, loss.horizon_s)))
         timeline = run.run(loss.horizon_s, progress)
         _play_elections(start, timeline)
@@ -186,7 +211,7 @@ def _etcd_alarm(start: Start, horizon_s: float) -> tuple[Fault, ...]:
     """What the growth of etcd's database comes to within the run."""
     if not (start.case.model.host_growth and start.etcd):
         return ()
-    from gxsim.storage import etcd_quota  # as in ``simulation``
+    from gxsim.storage import etcd_quota  # as in ``Start.contents``
 
     return etcd_quota.etcd_alarm(start.case.model, horizon_s)
 
@@ -195,11 +220,7 @@ def simulation(
     start: Start, state: ClusterState, streams: Streams, faults: Sequence[Fault], *, follows_load: bool = True
 ) -> Simulation:
     """The clock over *state*, a copy of the start's, with *faults* before it; *follows_load* is that of ``Setup``."""
-    case, contents = start.case, None
-    if case.model.growth or case.model.host_growth:
-        from gxsim.storage import contents as disks  # the growth model takes longer to import than most runs
-
-        contents = disks.contents(state, case.model)
+    case = start.case
     return Simulation(
         state,
         framework=start.framework(state),
@@ -213,7 +234,7 @@ def simulation(
             etcd_profile=start.etcd_profile,
             usage=case.model.usage,
             host_usage=case.model.host_usage,
-            contents=contents,
+            contents=start.contents,
             recoveries_s=played_recoveries_s(state, case.model),
             start_spread_s=START_SPREAD_S,
             began_unix_s=case.began_unix_s,

@@ -2,6 +2,7 @@
 
 import functools
 import os
+import pickle
 import signal
 import threading
 import time
@@ -10,21 +11,27 @@ from contextlib import contextmanager
 from multiprocessing import resource_tracker
 from typing import Any, TypeVar
 
-from joblib import Parallel, delayed
+from joblib import Parallel, cpu_count, delayed
 from joblib.externals.loky.backend import resource_tracker as joblib_tracker
+from joblib.externals.loky.backend.reduction import dumps
+
+__all__ = ["cpu_count", "in_workers"]
 
 T = TypeVar("T")
 
 
-def in_workers(function: Callable[..., T], calls: Sequence[tuple[Any, ...]], workers: int) -> Generator[T, None, None]:
+def in_workers(
+    function: Callable[..., T], calls: Sequence[tuple[Any, ...]], workers: int, *, shared: tuple[Any, ...] = ()
+) -> Generator[T, None, None]:
     """What *function* returns for the arguments of each of *calls*, in their order.
 
+    The *shared* arguments come first in every call. A worker unpacks them once, and so keeps what they work out.
     Several *workers* begin at once; a single one is this process, which makes each call when its result is asked for.
     """
     if workers == 1:
-        return (function(*arguments) for arguments in calls)
-    parent = os.getpid()
-    asked = (delayed(_called)(parent, function, *arguments) for arguments in calls)
+        return (function(*shared, *arguments) for arguments in calls)
+    parent, packed = os.getpid(), bytes(dumps(shared))
+    asked = (delayed(_called)(parent, function, packed, *arguments) for arguments in calls)
     with _without_ctrl_c():
         return Parallel(n_jobs=workers, return_as="generator")(asked)
 
@@ -47,10 +54,15 @@ def _without_ctrl_c() -> Iterator[None]:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
-def _called(parent: int, function: Callable[..., T], *arguments: Any) -> T:
+def _called(parent: int, function: Callable[..., T], packed: bytes, *arguments: Any) -> T:
     """What *function* returns, in a worker of the process *parent*."""
     _end_with(parent)
-    return function(*arguments)
+    return function(*_unpacked(packed), *arguments)
+
+
+@functools.lru_cache(maxsize=1)
+def _unpacked(packed: bytes) -> Any:
+    return pickle.loads(packed)
 
 
 @functools.cache

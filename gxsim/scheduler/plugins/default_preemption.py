@@ -1,7 +1,7 @@
 """DefaultPreemption: which pods of lower priority would have to go, and from which node."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 import numpy as np
 
@@ -23,7 +23,11 @@ class DefaultPreemption:
         self._priorities = np.zeros(0, np.int64)  # (templates,) as far as seen
 
     def nominate(
-        self, trial: Trial, diagnosis: Diagnosis, nominated: int, budgets: Sequence[PodDisruptionBudget]
+        self,
+        trial: Trial,
+        diagnosis: Diagnosis,
+        nominated: int,
+        budgets_now: Callable[[], Sequence[PodDisruptionBudget]],
     ) -> Nomination:
         """The node whose victims cost least, for the demand of *trial*; *nominated* is an earlier one, or PENDING.
 
@@ -40,6 +44,7 @@ class DefaultPreemption:
         refused[NOT_HELPFUL] = diagnosis.node_count - len(resolvable)
         promising = [node for node in resolvable if node in lower]
         refused[NO_VICTIMS] = len(resolvable) - len(promising)
+        budgets = budgets_now() if promising else ()
         for node in promising:
             selected = self._select_victims(trial, node, lower[node], budgets)
             trial.undo()
