@@ -7,7 +7,7 @@ SHARED ?= ../shared
 TABLE ?= $(SHARED)/truth/fabric_performance/results.csv
 PYTEST := $(BIN)/python -m pytest -n auto --dist worksteal
 
-.PHONY: demo test test-slow test-all check bench docs validate fit swarm fuzz clean
+.PHONY: demo test test-slow test-all check bench bench-parts docs validate fit swarm fuzz clean
 
 demo: $(READY)  ## a recorded cluster is saved by kubectl and loses a node; exit code 1 says that Services are down
 	$(BIN)/python tests/demo.py || test $$? = 1
@@ -25,7 +25,10 @@ check: $(READY)  ## lint, format, types
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy gxsim
 
-bench: $(READY)  ## benchmarks, as ratios within one run
+bench: $(READY)  ## the table of docs/speed.md; or NODES=10,100, or ONLY=place
+	@$(BIN)/python -m benchmarks.table $(if $(NODES),--nodes $(NODES)) $(if $(ONLY),--only '$(ONLY)')
+
+bench-parts: $(READY)  ## single kernels and mechanisms, for tuning
 	$(BIN)/python -m pytest benchmarks --benchmark-only --benchmark-columns=min,median,rounds -p no:xdist
 
 validate: $(READY)  ## replay every recording of the real components

@@ -1,4 +1,4 @@
-"""Requests through whole paths: five stations in a row beside SimPy, and an hour with and without what feeds back.
+"""Requests through whole paths: an hour with and without what feeds back, and the five stations of ``make bench``.
 
 Process CPU, the best of three in turn; the ratios stand in the extra information.
 """
@@ -15,7 +15,6 @@ from pytest_benchmark.fixture import BenchmarkFixture
 from gxsim.rng import Streams
 from gxsim.study.simulate import simulate
 from gxsim.traffic.run import Traffic, run_traffic
-from tests.reference import stations
 from tests.small_world import EAST, path, small_world
 from tests.test_dependencies import application, node, own
 from tests.test_horizontal_autoscalers import saved
@@ -38,23 +37,16 @@ def player(case: Any) -> Callable[[], Traffic]:
     return lambda: run_traffic(result.case.model, result.timeline, Streams(1))
 
 
-@pytest.mark.parametrize("feeds_back", [False, True])
-@pytest.mark.parametrize("servers", [1, 3])
-def test_five_stations(benchmark: BenchmarkFixture, tmp_path: Path, servers: int, feeds_back: bool) -> None:
+def five_stations(folder: Path, servers: int, *, feeds_back: bool) -> Any:
     """1.2 million requests through five M/M/c stations at 80 %; users who would retry choose the event loop."""
     hops, retries = list("abcde"), {"retries": {"attempts": 1, **CHOSEN}} if feeds_back else {}
-    case = small_world(
-        tmp_path,
+    return small_world(
+        folder,
         edges=[{"name": name, "nodes": ["one"], **CHOSEN} for name in hops],
         paths=[path("row", hops)],
         stations=[{"step": "*", "serviceTime": f"{400 * servers}us", "servers": servers, **CHOSEN}],
         populations=[{"name": "all", **EAST, "edge": "one", "rate": 2000, **retries, **CHOSEN}],
     )
-    play, rng, few = player(case), np.random.default_rng(1), 8000
-    gaps, services = rng.standard_exponential(few) / (0.8 * servers), rng.standard_exponential((5, few))
-    sent = benchmark.pedantic(play, rounds=1, warmup_rounds=1).tally.sent.sum()
-    own_s, simpy_s = best_s(play, lambda: stations.tandem(gaps, services, servers))
-    benchmark.extra_info["times_simpy"] = round(sent / own_s / (few / simpy_s), 1)
 
 
 def hour(folder: Path, *, troubled: bool) -> list[Path]:

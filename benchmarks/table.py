@@ -1,0 +1,176 @@
+"""How fast gxsim is, as one table in markdown; ``docs/speed.md`` says what its columns mean.
+
+python -m benchmarks.table [--nodes 10,100] [--only TEXT]
+
+Every measurement is a process of its own. This one imports nothing large, as a child's peak memory begins at its own.
+"""
+
+import argparse
+import json
+import math
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).parent.parent
+# On the reference machine: the SimPy M/M/1 loop, and the scheduling framework of Kubernetes v1.34.1, in process, with
+# plain pods and all nodes scored.
+SIMPY_REQUESTS_PER_S = 137_000
+SCHEDULER_PODS_PER_S = {100: 4_400, 1_000: 660, 5_000: 160}
+SIZES = (10, 100, 1_000, 5_000)
+MOST_ROUNDS, ENOUGH_S = 5, 4.0
+COLUMNS = {"work": -37, "nodes": 5, "CPU s": 6, "ref. s": 6, "MiB": 5, "growth": 6, "× peer": 6, "goal": -19}
+
+
+@dataclass(frozen=True)
+class Work:
+    """A row of the table: a *command* of gxsim, or one of `parts.py` with ``part`` before it, and its goals."""
+
+    name: str
+    command: str
+    nodes: int = 0
+    most_s: float | None = None
+    most_mib: int | None = None
+    least_times: int | None = None
+
+
+REALISTIC = {
+    "`place`": "place -f cluster.yaml",
+    "placing alone": "part placing cluster.yaml",
+    "snapshot: load": "part load snapshot.json",
+    "snapshot: load and start": "part load_and_start snapshot.json",
+    "`lose` a node of the snapshot": "lose node-00005 -f snapshot.json --for 1h",
+    "`headroom`": "headroom -f cluster.yaml",
+    "`whatif` without a node": "whatif -f cluster.yaml --remove-node node-00005",
+    "`forecast`": "forecast -f cluster.yaml -f model.yaml",
+    "`run` of a node loss, with page": "run run.yaml --out out",
+    "`survive`, all losses": "survive -f cluster.yaml",
+}
+MOST_NODES = {"`survive`, all losses": 100}  # pairs of nodes: beyond this it plays the worst only
+GOALS: dict[tuple[str, int], dict] = {
+    ("`place`", 1_000): {"most_s": 2},
+    ("placing alone", 1_000): {"least_times": 30},
+    ("snapshot: load", 5_000): {"most_s": 2.5},
+    ("snapshot: load and start", 5_000): {"most_s": 20, "most_mib": 2048},
+    ("`lose` a node of the snapshot", 10): {"most_s": 0.5},
+    ("`headroom`", 1_000): {"most_s": 8},
+    ("`survive`, all losses", 100): {"most_s": 30},
+}
+OTHERS = (
+    Work("5 000 pods of 35 templates in turn", "part templates 1000 5000 1", 1_000),
+    Work("5 000 pods of 35 templates in turn", "part templates 5000 5000 1", 5_000, least_times=200),
+    Work("20 000 pods in runs of 500 equal ones", "part templates 5000 20000 500", 5_000, least_times=1_000),
+    Work("`--help`", "--help", most_s=0.1),
+    Work("`run gx/node-loss --no-report`", "run gx/node-loss --no-report --out out", most_s=0.5),
+    Work("`run gx/node-loss`", "run gx/node-loss --out out", most_s=1.0),
+    Work("`run gx/two-node-loss --no-report`", "run gx/two-node-loss --no-report --out out"),
+    Work("kernel: M/M/1", "part kernel 1 1", least_times=2_000),
+    Work("kernel: five M/M/1", "part kernel 5 1", least_times=1_500),
+    Work("kernel: five M/M/3", "part kernel 5 3", least_times=400),
+    Work("whole path: five M/M/3, in arrays", "part path 3 arrays"),
+    Work("whole path: five M/M/3, event loop", "part path 3 loop"),
+)
+
+
+def works(sizes: list[int]) -> Iterator[Work]:
+    """The rows of the table, for clusters of these *sizes*."""
+    for name, command in REALISTIC.items():
+        for nodes in sizes:
+            if nodes <= MOST_NODES.get(name, nodes):
+                yield Work(name, command, nodes, **GOALS.get((name, nodes), {}))
+    yield from (work for work in OTHERS if work.nodes in (0, *sizes))
+
+
+def measure(command: str, folder: Path) -> dict[str, float]:
+    """Run *command* in *folder*: ``cpu_s`` of it and its workers, ``mib`` of the largest, and what a part prints."""
+    words = command.split()
+    is_part = words[0] == "part"
+    arguments = [sys.executable, "-m", *(["benchmarks.parts", *words[1:]] if is_part else ["gxsim", *words])]
+    environment = os.environ | {"PYTHONPATH": str(ROOT), "OPENBLAS_NUM_THREADS": "1", "GXSIM_PROGRESS": "0"}
+    environment.pop("PYTHONDONTWRITEBYTECODE", None)
+    with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
+        process = subprocess.Popen(arguments, cwd=folder, env=environment, stdout=output, stderr=errors)
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+        output.seek(0), errors.seek(0)
+        if process.returncode not in ((0,) if is_part else (0, 1)):  # 1 is an answer: a Service fails
+            sys.exit(f"{command} ends with {process.returncode}:\n{errors.read().decode()}")
+        mib = usage.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10)
+        return {"cpu_s": usage.ru_utime + usage.ru_stime, "mib": mib} | (json.load(output) if is_part else {})
+
+
+def fastest(command: str, folder: Path) -> dict[str, float]:
+    """The figures of the fastest of several rounds; what takes long has one."""
+    rounds, began_s = [], os.times().elapsed
+    while len(rounds) < MOST_ROUNDS and os.times().elapsed - began_s < ENOUGH_S:
+        rounds.append(measure(command, folder))
+    return min(rounds, key=lambda figures: figures["cpu_s"])
+
+
+def cells(work: Work, figures: dict[str, float], speed: float, smaller: tuple[Work, float] | None) -> list[str]:
+    """The row of *work* on a machine that is *speed* times the reference; *smaller* is the row above with its time."""
+    reference_s, growth, times = figures["cpu_s"] * speed, "", 0.0
+    if smaller is not None and smaller[0].name == work.name and work.name in REALISTIC:
+        growth = f"{math.log(reference_s / smaller[1], work.nodes / smaller[0].nodes):.2f}"
+    if "peer_per_s" in figures:
+        times = figures["count"] / figures["cpu_s"] / figures["peer_per_s"]
+    elif "count" in figures and work.nodes in SCHEDULER_PODS_PER_S:
+        times = figures["count"] / reference_s / SCHEDULER_PODS_PER_S[work.nodes]
+    sizes = (work.nodes, figures["cpu_s"], reference_s, round(figures["mib"]))
+    goal = verdict(work, reference_s=reference_s, mib=figures["mib"], times=times)
+    return [work.name, *(number(size) if size else "" for size in sizes), growth, number(times) if times else "", goal]
+
+
+def verdict(work: Work, *, reference_s: float, mib: float, times: float) -> str:
+    """The goals of *work*, and whether all are met."""
+    goals = {}
+    if work.most_s:
+        goals[f"{work.most_s:g} s"] = reference_s <= work.most_s
+    if work.most_mib:
+        goals[f"{work.most_mib / 1024:g} GiB"] = mib <= work.most_mib
+    if work.least_times:
+        goals[f"{number(work.least_times)} ×"] = times >= work.least_times
+    return f"{', '.join(goals)}: {'met' if all(goals.values()) else 'missed'}" if goals else ""
+
+
+def number(value: float) -> str:
+    """*value* with two digits or all before the point, thousands apart."""
+    return f"{value:,.0f}".replace(",", " ") if value >= 9.95 else f"{value:#.2g}"
+
+
+def line(texts: list[str]) -> str:
+    """A line of the table; a column whose width is negative stands at the left."""
+    padded = (text.ljust(-width).rjust(width) for text, width in zip(texts, COLUMNS.values(), strict=True))
+    return f"| {' | '.join(padded)} |"
+
+
+def main() -> None:
+    """Print the table, each row once it is measured."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--nodes", default=",".join(map(str, SIZES)), help="sizes of the clusters, 10 or more")
+    parser.add_argument("--only", default="", help="measure the rows whose name holds this text")
+    options = parser.parse_args()
+    chosen = [work for work in works(sorted(map(int, options.nodes.split(",")))) if options.only in work.name]
+    print(line(list(COLUMNS)))
+    print(line(["-" * -width or "-" * (width - 1) + ":" for width in COLUMNS.values()]), flush=True)
+    with tempfile.TemporaryDirectory() as temporary:
+        rates, smaller = [measure("part calibration", ROOT)["peer_per_s"]], None
+        for work in chosen:
+            folder = Path(temporary, str(work.nodes))
+            folder.mkdir(exist_ok=True)
+            if work.name in REALISTIC and not (folder / "cluster.yaml").exists():
+                measure(f"part inputs . {work.nodes}", folder)
+            figures = fastest(work.command, folder)
+            rates.append(measure("part calibration", ROOT)["peer_per_s"])
+            speed = max(rates[-2:]) / SIMPY_REQUESTS_PER_S
+            print(line(cells(work, figures, speed, smaller)), flush=True)
+            smaller = work, figures["cpu_s"] * speed
+    print(f"\nThe SimPy loop served {number(min(rates))} to {number(max(rates))} requests a second between the rows.")
+
+
+if __name__ == "__main__":
+    main()
