@@ -6,16 +6,16 @@ from pytest_benchmark.fixture import BenchmarkFixture
 
 from gxsim.rng import Streams
 from gxsim.storage.drivers import Source
-from gxsim.storage.forecast import forecast, walk
+from gxsim.storage.forecast import forecast, forecast_of
 from gxsim.storage.plan import Plan, Row
 from gxsim.study.case import load
 from gxsim.study.start import started
 
-DAYS, PATHS, DRIVERS, SHOWN = 1096, 10_000, 12, np.arange(0, 1097, 30)
+DAYS, PATHS, DRIVERS = 1096, 10_000, 12
 
 
 def plan_of(volumes: int) -> Plan:
-    """Volumes of two drivers each; every fourth driver has a trend, every second a retention."""
+    """Volumes of two drivers each, all of other sizes; every fourth driver has a trend, every second a retention."""
     rng = np.random.default_rng(1)
     sources = tuple(
         Source(
@@ -30,15 +30,18 @@ def plan_of(volumes: int) -> Plan:
     weights = np.zeros((volumes, DRIVERS))
     for row in weights:
         row[rng.choice(DRIVERS, 2, replace=False)] = 1.0
-    rows = tuple(Row(name=f"volume {i}", kind="volume", node="", workload="", size_bytes=3e11) for i in range(volumes))
+    rows = tuple(
+        Row(name=f"volume {i}", kind="volume", node="", workload="", size_bytes=3e11 + i, holds=("data",))
+        for i in range(volumes)
+    )
     return Plan(rows=rows, drivers=sources, weights=weights)
 
 
 @pytest.mark.parametrize("volumes", [6, 60, 600])
 def test_ten_thousand_paths_over_three_years(benchmark: BenchmarkFixture, volumes: int) -> None:
     planned = plan_of(volumes)
-    found = benchmark.pedantic(walk, (planned, DAYS, PATHS, SHOWN), rounds=2 if volumes > 60 else 4, warmup_rounds=1)
-    assert found.first.shape == (2, volumes, PATHS)
+    found = benchmark.pedantic(forecast_of, (planned, DAYS, PATHS), rounds=2 if volumes > 60 else 4, warmup_rounds=1)
+    assert found.reached.shape == (2, volumes)
 
 
 def test_the_documented_cluster(benchmark: BenchmarkFixture) -> None:

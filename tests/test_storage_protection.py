@@ -133,7 +133,7 @@ def test_variants_meet_the_same_moments(state: ClusterState) -> None:
     model = Model(stores=(plain, other), backups=(DUMPS,))
     found = exposures(state, model, Draws(Streams(1), 500))
     assert np.array_equal(found[0].lost_s, found[len(LOSSES) - 1].lost_s)
-    assert in_force(found, "backend-mainnet", "postgres", "pod crash") is found[0]
+    assert in_force(found)["backend-mainnet", "postgres", "pod crash"] is found[0]
 
 
 def test_the_ends_of_the_ranges_are_the_best_and_the_worst_case(state: ClusterState) -> None:

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.model.needs import ALIVE, ANSWER, READY, START
@@ -189,6 +190,32 @@ class Graph:
             reached |= new
             waiting += new
         return waiting
+
+    def above(self, vertices: Iterable[Vertex]) -> list[Vertex]:
+        """Those of *vertices* that the graph has and all that needs them, itself or through others, in its order."""
+        reached = {vertex for vertex in vertices if vertex in self.vertices}
+        waiting = list(reached)
+        for target in waiting:
+            new = set(self.needed_by(target)) - reached
+            reached |= new
+            waiting += new
+        return sorted(reached, key=self._positions.__getitem__)
+
+    def selecting(self, workload: Vertex) -> list[Vertex]:
+        """The Services that select *workload*."""
+        return self._selecting.get(workload, [])
+
+    @cached_property
+    def _positions(self) -> dict[Vertex, int]:
+        return {vertex: position for position, vertex in enumerate(self.vertices)}
+
+    @cached_property
+    def _selecting(self) -> dict[Vertex, list[Vertex]]:
+        services = defaultdict[Vertex, list[Vertex]](list)
+        for service, workloads in self.backends.items():
+            for workload in workloads:
+                services[workload].append(service)
+        return services
 
     def of_kind(self, kind: str) -> list[Vertex]:
         """The vertices of one *kind*."""

@@ -177,8 +177,9 @@ def failing_without(graph: Graph, vertices: Collection[Vertex]) -> dict[Vertex, 
     know where pods are: name the workloads, too.
     """
     lost = set(vertices)
-    lost |= {service for service, workloads in graph.backends.items() if workloads and lost.issuperset(workloads)}
+    lost |= {service for vertex in lost for service in graph.selecting(vertex) if lost >= {*graph.backends[service]}}
+    concerned = graph.above(lost)
     begins = Steps(np.array([0.0, 1.0]), np.array([WORKS, FAILS]))
-    lasting = [dependency.as_need_to_answer() for dependency in graph.dependencies]
+    lasting = [dependency.as_need_to_answer() for vertex in concerned for dependency in graph.needs(vertex)]
     states = States(graph, lambda vertex: begins if vertex in lost else WORKING, lasting)
-    return {vertex: state for vertex in graph.vertices if (state := int(states.of(vertex).states[-1])) != WORKS}
+    return {vertex: state for vertex in concerned if (state := int(states.of(vertex).states[-1])) != WORKS}

@@ -87,20 +87,26 @@ def copied(levels: NDArray, days: NDArray, *, every: float, keep: int) -> NDArra
 def passages(drivers: NDArray, weights: NDArray, limits: NDArray, shown: NDArray[np.intp]) -> Passages:
     """First days at *limits* (limits, rows), and the levels on the days *shown*, of weighted sums of drivers.
 
-    *drivers* (drivers, paths, days), *weights* (rows, drivers). Levels are never stored as a whole: 60 rows over three
-    years of 10 000 paths are 657 million (benchmarks/test_growth.py).
+    *drivers* (drivers, paths, days), *weights* (rows, drivers), none below 0. Levels are never stored as a whole: 60
+    rows over three years of 10 000 paths are 657 million (benchmarks/test_growth.py). The days of a row are searched
+    only where the highest levels of its drivers add up to a limit.
     """
     _, paths, days = drivers.shape
     rows = len(weights)
     first = np.full((len(limits), rows, paths), days, np.int32)
     seen = np.empty((rows, len(shown), paths))
     level, scratch, met = np.empty((paths, days)), np.empty((paths, days)), np.empty((paths, days), bool)
+    marks = np.concatenate([drivers[:, :, shown], drivers.max(axis=2, keepdims=True)], axis=2)
+    marked, marked_scratch = np.empty((2, *marks.shape[1:]))
     path = np.arange(paths)
     for row in range(rows):
-        _weighted_sum(drivers, weights[row], level, scratch)
-        seen[row] = level[:, shown].T
-        for number, limit in enumerate(limits[:, row]):
-            np.greater_equal(level, limit, out=met)
+        _weighted_sum(marks, weights[row], marked, marked_scratch)
+        seen[row] = marked[:, :-1].T
+        within_reach = np.flatnonzero(~(marked[:, -1].max() < limits[:, row]))
+        if len(within_reach):
+            _weighted_sum(drivers, weights[row], level, scratch)
+        for number in within_reach:
+            np.greater_equal(level, limits[number, row], out=met)
             day = met.argmax(axis=1)
             first[number, row] = np.where(met[path, day], day, days)
     return Passages(first, seen)

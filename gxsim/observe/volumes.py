@@ -49,13 +49,13 @@ def volume_table(timeline: Timeline, model: Model) -> Table:
     state = timeline.state
     unreachable = _unreachable_s(timeline)
     lost = {event.name for event in timeline.events if event.reason == "DiskLost"}
-    all_exposures = exposures(state, model, Ends())
+    today = in_force(exposures(state, model, Ends()))
     rows = []
     for place in places(state):
         backup = next(iter(place.backups(model.backups)), None)
-        crash = in_force(all_exposures, place.namespace, place.workload, "pod crash")
-        node = in_force(all_exposures, place.namespace, place.workload, "node lost, disk kept")
-        disk = in_force(all_exposures, place.namespace, place.workload, "disk lost")
+        crash = today.get((place.namespace, place.workload, "pod crash"))
+        node = today.get((place.namespace, place.workload, "node lost, disk kept"))
+        disk = today.get((place.namespace, place.workload, "disk lost"))
         store = disk.store if disk else None
         replicated = bool(store and store.replicas) or bool(backup and backup.replicated)
         rows.append(

@@ -82,21 +82,24 @@ def levels(drivers: Sequence[Source | Copies], days: NDArray, paths: slice) -> N
 
 
 class Draws:
-    """Uniform numbers by name, one per path: entries of one name get the same ones."""
+    """Uniform numbers by name, one per path: entries of one name get the same ones, and of one range the same array."""
 
     def __init__(self, streams: Streams, paths: int):
         self._streams = streams
         self.paths = paths
         self._drawn: dict[str, NDArray] = {}
+        self._spread: dict[tuple[str, tuple[float, float], str], NDArray] = {}
 
     def between(self, name: str, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
-        """(paths,) draws of a range, distributed as ``kernels.growth.spread`` says."""
+        """(paths,) draws of a range, distributed as ``kernels.growth.spread`` says; they must not be changed."""
         low, high = ends
         if low == high:
-            return np.full(self.paths, float(low))
+            return np.broadcast_to(float(low), self.paths)
         if name not in self._drawn:
             self._drawn[name] = self._streams.take(f"storage/{name}").random(self.paths)
-        return spread(self._drawn[name], ends, distribution)
+        if (name, ends, distribution) not in self._spread:
+            self._spread[name, ends, distribution] = spread(self._drawn[name], ends, distribution)
+        return self._spread[name, ends, distribution]
 
 
 class Ends:

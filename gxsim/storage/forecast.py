@@ -1,6 +1,6 @@
 """When volumes and disks are full: levels over months, dates of limits with their spread, what to buy and when."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 
 from gxsim.kernels.growth import Passages, passages
 from gxsim.model.model import Model
+from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams
 from gxsim.state import ClusterState
 from gxsim.storage.drivers import MONTH_DAYS, Draws, levels
@@ -18,6 +19,8 @@ from gxsim.storage.standbys import slotted_stores
 QUANTILES = (0.1, 0.5, 0.9)
 ALERT_SHARE, FULL_SHARE = 0.85, 1.0  # of a size: where a disk alert usually stands, and where nothing can be written
 PATHS_AT_ONCE = 128  # fits the second-level cache; benchmarks/test_growth.py
+BLOCK_BYTES = 64 << 20  # of the levels of rows in all paths that are held at once, and the same of those of drivers
+SPARE_LEVELS = 8  # arrays as large as the levels of a driver that working them out takes besides
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,19 +104,39 @@ def forecast(
     horizon_days: int = 1096,
     paths: int = 10_000,
     from_traffic: bool = False,
+    only: Collection[str] | None = None,
 ) -> Forecast:
-    """Levels and dates of every volume, node disk and of the cluster over *paths* draws of the model's ranges."""
+    """Levels and dates of every volume, node disk and of the cluster over *paths* draws of the model's ranges.
+
+    With *only*, of the rows with these names.
+    """
     planned = plan(state, model, Draws(streams, paths), from_traffic=from_traffic)
+    if only is not None:
+        planned = planned.of_rows([i for i, row in enumerate(planned.rows) if row.name in only])
+    return forecast_of(planned, horizon_days, paths)
+
+
+def forecast_of(planned: Plan, horizon_days: int, paths: int) -> Forecast:
+    """Quantiles of the rows of *planned*, block by block; rows that fill alike are worked out once."""
     months = np.arange(0, horizon_days / MONTH_DAYS + 1e-9)
     shown = np.unique(np.append(np.round(months * MONTH_DAYS), horizon_days)).astype(int)
-    result = walk(planned, horizon_days, paths, shown)
-    shown_levels = np.moveaxis(np.quantile(result.shown, QUANTILES, axis=2), 0, 2)
-    first = np.where(result.first > horizon_days, np.inf, result.first)
-    dates = np.moveaxis(np.quantile(first, QUANTILES, axis=2, method="inverted_cdf"), 0, 2)
-    reached = np.isfinite(first).mean(axis=2)
-    shown_levels[[row.is_growth_unknown for row in planned.rows]] = np.nan
-    unknown = [row.is_growth_unknown or np.isnan(row.size_bytes) for row in planned.rows]
-    dates[:, unknown], reached[:, unknown] = np.nan, np.nan
+    count = len(planned.rows)
+    shown_levels = np.full((count, len(shown), len(QUANTILES)), np.nan)
+    dates, reached = np.full((2, count, len(QUANTILES)), np.nan), np.full((2, count), np.nan)
+    alike = _alike(planned)
+    size = max(1, BLOCK_BYTES // (8 * (len(shown) + 1) * paths))  # two dates take as much as a level
+    with step(SIMULATE, "disks and volumes") as walking:
+        for start in range(0, len(alike), size):
+            block = alike[start : start + size]
+            result = walk(planned.of_rows([rows[0] for rows in block]), horizon_days, paths, shown)
+            for i, rows in enumerate(block):
+                shown_levels[rows] = np.quantile(result.shown[i], QUANTILES, axis=1).T
+                if not np.isnan(planned.rows[rows[0]].size_bytes):
+                    first = np.where(result.first[:, i] > horizon_days, np.inf, result.first[:, i])
+                    dates[:, rows] = np.quantile(first, QUANTILES, axis=1, method="inverted_cdf").T[:, None]
+                    reached[:, rows] = np.isfinite(first).mean(axis=1, keepdims=True)
+            del result  # before the next block is made
+            walking.advance(start + len(block), len(alike))
     return Forecast(
         rows=planned.rows,
         horizon_days=horizon_days,
@@ -123,6 +146,16 @@ def forecast(
         dates=dates,
         reached=reached,
     )
+
+
+def _alike(planned: Plan) -> list[list[int]]:
+    """The rows whose growth is known, those of the same size and drivers together, and near those that share some."""
+    groups: dict[tuple[tuple[int, ...], bytes, str], list[int]] = {}
+    for i, (row, weights) in enumerate(zip(planned.rows, planned.weights, strict=True)):
+        if not row.is_growth_unknown:
+            drivers = np.flatnonzero(weights)
+            groups.setdefault((tuple(drivers.tolist()), weights[drivers].tobytes(), str(row.size_bytes)), []).append(i)
+    return [groups[key] for key in sorted(groups)]
 
 
 def lost_standbys(
@@ -136,9 +169,15 @@ def lost_standbys(
         if slotted.wal:
             keeping = replace(model, growth=(*model.growth, slotted.kept_wal()))
             ahead = forecast(
-                state, keeping, Streams(seed), horizon_days=horizon_days, paths=paths, from_traffic=from_traffic
+                state,
+                keeping,
+                Streams(seed),
+                horizon_days=horizon_days,
+                paths=paths,
+                from_traffic=from_traffic,
+                only=(claim, node),
             )
-            days |= {row.kind: ahead.dates[1, i] for i, row in enumerate(ahead.rows) if row.name in (claim, node)}
+            days |= {row.kind: ahead.dates[1, i] for i, row in enumerate(ahead.rows)}
         result.append(
             LostStandby(
                 workload=slotted.name,
@@ -159,10 +198,10 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Passag
     sizes = np.nan_to_num([row.size_bytes for row in planned.rows], nan=np.inf, posinf=np.inf)
     limits = np.stack([ALERT_SHARE * sizes, FULL_SHARE * sizes])
     result = Passages(np.empty((len(limits), len(sizes), paths), np.int32), np.empty((len(sizes), len(shown), paths)))
-    for start in range(0, paths, PATHS_AT_ONCE):
-        at = slice(start, min(start + PATHS_AT_ONCE, paths))
-        drivers = levels(planned.drivers, days, at)
-        part = passages(drivers[:, :, lead:], planned.weights, limits, shown)
+    at_once = min(PATHS_AT_ONCE, max(1, BLOCK_BYTES // (8 * len(days) * (len(planned.drivers) + SPARE_LEVELS))))
+    for start in range(0, paths, at_once):
+        at = slice(start, min(start + at_once, paths))
+        part = passages(levels(planned.drivers, days, at)[:, :, lead:], planned.weights, limits, shown)
         result.first[:, :, at], result.shown[:, :, at] = part
     return result
 

@@ -1,7 +1,8 @@
 """Which data fills which volume and disk: from the cluster and the model to rows of weights over drivers."""
 
 import dataclasses
-from collections.abc import Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -59,17 +60,32 @@ class Row:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """Rows, drivers and which fills which: ``weights`` is (rows, drivers)."""
+    """Rows, drivers and which fills which: ``weights`` is (rows, drivers).
+
+    ``lead_days`` are the days before day 0 that copies on the nodes reach back to; those elsewhere begin with them.
+    """
 
     rows: tuple[Row, ...]
     drivers: tuple[Source | Copies, ...]
     weights: NDArray
+    lead_days: int = 0
 
-    @property
-    def lead_days(self) -> int:
-        """Days before day 0 that copies on the nodes reach back to; those elsewhere begin with these days."""
-        local = [copies for copies in self.drivers if isinstance(copies, Copies) and not copies.away]
-        return int(np.ceil(max((copies.every_days * (copies.keep + 1) for copies in local), default=0.0)))
+    def of_rows(self, rows: Sequence[int]) -> "Plan":
+        """Some of the *rows*, with the drivers that these need."""
+        weights = self.weights[list(rows)]
+        needed = set(np.flatnonzero(weights.any(axis=0)).tolist())
+        copies = [driver for number in needed if isinstance(driver := self.drivers[number], Copies)]
+        numbers = sorted(needed.union(source for driver in copies for source, _ in driver.of))
+        places = {number: place for place, number in enumerate(numbers)}
+        drivers = tuple(
+            dataclasses.replace(driver, of=tuple((places[source], times) for source, times in driver.of))
+            if isinstance(driver := self.drivers[number], Copies)
+            else driver
+            for number in numbers
+        )
+        return dataclasses.replace(
+            self, rows=tuple(self.rows[row] for row in rows), drivers=drivers, weights=weights[:, numbers]
+        )
 
 
 def plan(state: ClusterState, model: Model, draws: Draws | Middles, *, from_traffic: bool = False) -> Plan:
@@ -99,9 +115,13 @@ class _Builder:
     def __init__(self, state: ClusterState, draws: Draws | Middles, etcd_quota_bytes: int | None):
         self.state, self.draws, self.etcd_quota_bytes = state, draws, etcd_quota_bytes
         self.places = places(state, network=True)
+        self._in_namespace = defaultdict[str, list[int]](list)
+        for number, place in enumerate(self.places):
+            self._in_namespace[place.namespace].append(number)
         self.containers = container_counts(state)
         self.counts = {"container": self.containers, "emptyDir": empty_dir_counts(state)}
         self._drivers: list[Source | Copies] = []
+        self._sources = defaultdict[str, list[tuple[int, Source]]](list)  # those of the drivers, by their name
         self._reserved: list[Row] = []
         self._away: dict[str, tuple[Backup, dict[int, float]]] = {}  # what copies off the nodes hold, by their name
         self._filled: dict[Filled, dict[int, float]] = {}  # drivers and times, by what they fill
@@ -127,8 +147,8 @@ class _Builder:
             )
         )
         times = float(self.containers.sum()) if growth.each == "container" else 1.0
-        for number, place in enumerate(self.places):
-            if place.grows(growth):
+        for number in self._in_namespace[growth.namespace]:
+            if self.places[number].grows(growth):
                 self.fill(("place", number), driver, times)
 
     def grow_hosts(self, host: HostGrowth) -> None:
@@ -191,9 +211,10 @@ class _Builder:
 
     def _source(self, source: Source) -> int:
         """The driver of *source*, which is taken in when none is like it."""
-        for number, known in enumerate(self._drivers):
-            if isinstance(known, Source) and known.is_like(source):
+        for number, known in self._sources[source.name]:
+            if known.is_like(source):
                 return number
+        self._sources[source.name].append((len(self._drivers), source))
         self._drivers.append(source)
         return len(self._drivers) - 1
 
@@ -246,15 +267,19 @@ class _Builder:
             rows.append(_sum_row("etcd's database", "etcd", float(self.etcd_quota_bytes)))
             table.append(self._weights(ETCD))
         names = [driver.name for driver in self._drivers]
+        local = [copies for copies in self._drivers if isinstance(copies, Copies) and not copies.away]
         return Plan(
             rows=tuple(_holding(row, names, row_weights) for row, row_weights in zip(rows, table, strict=True)),
             drivers=tuple(self._drivers),
             weights=np.array(table),
+            lead_days=int(np.ceil(max((copies.every_days * (copies.keep + 1) for copies in local), default=0.0))),
         )
 
     def _weights(self, what: Filled) -> NDArray:
         drivers = self._filled.get(what, {})
-        return np.array([drivers.get(driver, 0.0) for driver in range(len(self._drivers))])
+        weights = np.zeros(len(self._drivers))
+        weights[list(drivers)] = list(drivers.values())
+        return weights
 
     def _row(self, place: Place, kind: str, name: str, size_bytes: int) -> Row:
         return Row(
@@ -283,6 +308,6 @@ def _sum_row(name: str, kind: str, size_bytes: float, promised_bytes: float = 0.
     )
 
 
-def _holding(row: Row, names: Iterable[str], filled: NDArray) -> Row:
-    drivers = dict.fromkeys(name for name, times in zip(names, filled, strict=True) if times)
+def _holding(row: Row, names: Sequence[str], filled: NDArray) -> Row:
+    drivers = dict.fromkeys(names[driver] for driver in np.flatnonzero(filled).tolist())
     return dataclasses.replace(row, holds=tuple(drivers))

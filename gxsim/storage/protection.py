@@ -1,15 +1,17 @@
 """What a loss costs: how much data (RPO) and how long (RTO), over the moment at which it strikes."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import reduce
 from itertools import combinations
-from typing import Literal
+from typing import Literal, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.consensus.members import member_nodes
-from gxsim.kernels.quorum import has_quorum
+from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.storage import Backup, Store
@@ -20,6 +22,7 @@ from gxsim.storage.places import Place, places
 from gxsim.storage.recovery import StartTimes, recovery_within_s, start_times
 from gxsim.units import human_duration
 
+Namespaced = TypeVar("Namespaced", Store, Place)
 Loss = Literal["pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost"]
 LOSSES: tuple[Loss, ...] = ("pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost")
 NO_BACKUPS = "unknown: the Model has no backups; give them, or noBackup"
@@ -84,26 +87,37 @@ def exposures(
     *sizes_bytes* is the data of a claim, by which a restore takes longer; without it restores take what is documented.
     """
     result, claims, starts = [], places(state), start_times(state, model)
+    stores, in_namespace = _by_namespace(model.stores), _by_namespace(claims)
+    known: dict[tuple[object, ...], list[Exposure]] = {}  # workloads that are alike share their arrays
     for (namespace, workload), members in _workloads(claims).items():
-        for store in model.stores:
+        for store in stores[namespace]:
             if store.is_about(namespace, workload):
                 size = max((sizes_bytes or {}).get(place.claim, 0.0) for place in members)
                 start = starts.get((namespace, workload), StartTimes())
-                case = _Case(model, draws, store, members[0], size, start=start, elsewhere=_elsewhere(claims, store))
-                losses = LOSSES if store.replicas else LOSSES[:-1]  # the last is of all members of a group
-                result += [case.exposure(namespace, workload, loss) for loss in losses]
+                elsewhere = _elsewhere(in_namespace[namespace], store)
+                case = _Case(model, draws, store, members[0], size, start=start, elsewhere=elsewhere)
+                if case.inputs not in known:
+                    losses = LOSSES if store.replicas else LOSSES[:-1]  # the last is of all members of a group
+                    known[case.inputs] = [case.exposure(namespace, workload, loss) for loss in losses]
+                result += [
+                    replace(alike, namespace=namespace, workload=workload, store=store) for alike in known[case.inputs]
+                ]
     return result
 
 
-def in_force(exposures: Sequence[Exposure], namespace: str, workload: str, loss: Loss) -> Exposure | None:
-    """The exposure of a workload as it is run today."""
-    matching = (
-        exposure
-        for exposure in exposures
-        if (exposure.namespace, exposure.workload, exposure.loss) == (namespace, workload, loss)
-        and exposure.store.in_force
-    )
-    return next(matching, None)
+def _by_namespace(objects: Iterable[Namespaced]) -> dict[str, list[Namespaced]]:
+    grouped = defaultdict[str, list[Namespaced]](list)
+    for each in objects:
+        grouped[each.namespace].append(each)
+    return grouped
+
+
+def in_force(exposures: Iterable[Exposure]) -> dict[tuple[str, str, Loss], Exposure]:
+    """The exposures of workloads as they are run today, by namespace, workload and loss."""
+    today: dict[tuple[str, str, Loss], Exposure] = {}
+    for exposure in (exposure for exposure in exposures if exposure.store.in_force):
+        today.setdefault((exposure.namespace, exposure.workload, exposure.loss), exposure)
+    return today
 
 
 def repair_notes(model: Model) -> list[Note]:
@@ -147,6 +161,12 @@ class _Case:
         self.backup: Backup | None = next(iter(place.backups(model.backups)), None)
         self.reclaim_policy, self.elsewhere, self.start = place.reclaim_policy, elsewhere, start
         self.saves_on_sigterm = place.saves_on_sigterm
+        self.inputs = (  # all that its exposures depend on
+            replace(store, name="", namespace="", workload=""),
+            self.backup and replace(self.backup, namespace="", workload=""),
+            size_bytes if store.restore_rate_bytes else 0.0,
+            (self.reclaim_policy, elsewhere, start, self.saves_on_sigterm),
+        )
 
     def exposure(self, namespace: str, workload: str, loss: Loss) -> Exposure:
         lost, outage, exposed, how = {
@@ -319,25 +339,28 @@ def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposur
         return []
     sets = _data_sets(places(state), exposures)
     voters = _voters(state, model)
+    on_node = defaultdict[int, dict[str, DataSet]](dict)
+    for name, data_set in sets.items():
+        for node in data_set.nodes:
+            on_node[node][name] = data_set
+    restored_s = {node: np.max([data_set.exposed_s for data_set in there.values()]) for node, there in on_node.items()}
+    order = {name: position for position, name in enumerate(sets)}
     losses = []
-    for pair in combinations(sorted({node for data_set in sets.values() for node in data_set.nodes}), 2):
-        met = [data_set for data_set in sets.values() if data_set.nodes & set(pair)]
-        exposed = float(np.max([np.quantile(data_set.exposed_s, 0.9) for data_set in met]))
+    for first, second in combinations(sorted(on_node), 2):
+        pair, met = {first, second}, on_node[first] | on_node[second]
+        exposed = float(np.maximum(restored_s[first], restored_s[second]))
+        perhaps = [name for name, data_set in met.items() if data_set.nodes <= pair and data_set.elsewhere is None]
         losses.append(
             SecondLoss(
-                first=state.nodes[pair[0]].name,
-                second=state.nodes[pair[1]].name,
+                first=state.nodes[first].name,
+                second=state.nodes[second].name,
                 probability=float(-np.expm1(-exposed / mtbf_s)),
                 exposed_s=exposed,
-                gone_together=_lost_data(sets, set(pair)),
-                gone_with_first=_lost_data(sets, {pair[0]}),
-                gone_with_second=_lost_data(sets, {pair[1]}),
-                quorums=tuple(name for name, at in voters.items() if not _goes_on(at, set(pair))),
-                perhaps_gone=tuple(
-                    name
-                    for name, data_set in sets.items()
-                    if data_set.nodes <= set(pair) and data_set.elsewhere is None
-                ),
+                gone_together=_lost_data(on_node[first], pair),
+                gone_with_first=_lost_data(on_node[first], {first}),
+                gone_with_second=_lost_data(on_node[second], {second}),
+                quorums=tuple(name for name, at in voters.items() if not _goes_on(at, pair)),
+                perhaps_gone=tuple(sorted(perhaps, key=order.__getitem__)),
             )
         )
     return losses
@@ -371,32 +394,35 @@ def _selects(selector: Mapping[str, str], labels: Mapping[str, str]) -> bool:
 
 def _goes_on(voters: Sequence[int], lost: set[int]) -> bool:
     """Whether a majority has its data still; a group without voters here has nothing to lose."""
-    survivors = np.array([node not in lost for node in voters], bool)
-    return not len(survivors) or bool(has_quorum(survivors))
+    return not voters or bool(sum(node not in lost for node in voters) >= majority(len(voters)))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DataSet:
-    """Data that several volumes may hold: their nodes, how long one is missing, and whether another copy exists."""
+    """Data that several volumes may hold: their nodes, how long one is missing (P90), and whether there is a copy."""
 
     nodes: frozenset[int]
-    exposed_s: NDArray
+    exposed_s: float
     elsewhere: bool | None  # None: unknown
 
 
 def _data_sets(claims: Sequence[Place], exposures: Sequence[Exposure]) -> dict[str, DataSet]:
     """Data by name: all members of a replicated store hold one set, every volume of the others is its own."""
-    sets: dict[str, DataSet] = {}
+    today, members = in_force(exposures), defaultdict[str, list[tuple[Place, Exposure]]](list)
     for place in claims:
-        exposure = in_force(exposures, place.namespace, place.workload, "disk lost")
-        if exposure is None:
-            continue
-        last = in_force(exposures, place.namespace, place.workload, "every disk lost") or exposure
-        name = f"{exposure.store.namespace}/{exposure.store.workload}" if exposure.store.replicas else place.claim
-        elsewhere = None if last.is_unknown else not last.everything
-        known = sets.get(name, DataSet(nodes=frozenset(), exposed_s=exposure.exposed_s, elsewhere=elsewhere))
-        exposed_s = np.maximum(known.exposed_s, exposure.exposed_s)
-        sets[name] = DataSet(nodes=known.nodes | {place.node}, exposed_s=exposed_s, elsewhere=known.elsewhere)
+        if exposure := today.get((place.namespace, place.workload, "disk lost")):
+            name = f"{exposure.store.namespace}/{exposure.store.workload}" if exposure.store.replicas else place.claim
+            members[name].append((place, exposure))
+    sets = {}
+    for name, there in members.items():
+        first = there[0][1]
+        last = today.get((first.namespace, first.workload, "every disk lost"), first)
+        exposed_s = reduce(np.maximum, (exposure.exposed_s for _, exposure in there))
+        sets[name] = DataSet(
+            nodes=frozenset(place.node for place, _ in there),
+            exposed_s=float(np.quantile(exposed_s, 0.9)),
+            elsewhere=None if last.is_unknown else not last.everything,
+        )
     return sets
 
 
