@@ -2,7 +2,9 @@
 
 import dataclasses
 import json
+import tracemalloc
 from pathlib import Path
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -19,11 +21,11 @@ from gxsim.report.coupling import coupling_grid
 from gxsim.rng import Streams
 from gxsim.state import ClusterState
 from gxsim.storage.amounts import decimal, span
-from gxsim.storage.drivers import Draws, couplings, levels, series_of
-from gxsim.storage.forecast import Forecast, forecast, moves, purchases
+from gxsim.storage.drivers import Copies, Draws, Source, couplings, levels, series_of
+from gxsim.storage.forecast import Forecast, forecast, forecast_of, moves, purchases, walk
 from gxsim.storage.moves import restarts_s
 from gxsim.storage.places import places
-from gxsim.storage.plan import plan
+from gxsim.storage.plan import Plan, Row, plan
 from gxsim.storage.statements import judge
 from gxsim.study.case import load
 from gxsim.study.start import started
@@ -386,3 +388,48 @@ def test_the_verb_writes_a_document_and_a_picture(tmp_path: Path) -> None:
 def test_a_horizon_that_is_no_duration_is_refused() -> None:
     done = CliRunner().invoke(app, ["forecast", "gx/node-loss", "--horizon", "soon"])
     assert str(done.exception) == "--horizon: expected a duration such as 90d, 52w or 3y, got 'soon'"
+
+
+def many_volumes(count: int, paths: int) -> Plan:
+    """Volumes that each grow and are copied by drivers of their own, and the sum of them all."""
+    draws, none = Draws(Streams(1), paths), np.zeros(paths)
+    sources = [
+        Source(name=f"rows {i}", per_day=draws.between(f"rows {i}", (1e6, 9e6)), trend=none, level=none)
+        for i in range(count)
+    ]
+    copies = [
+        Copies(name="dump", of=((i, 1.0),), every_days=1, keep=2, ratio=none + 1, away=False) for i in range(count)
+    ]
+    volumes = [
+        Row(name=f"{i}", kind="volume", node="", workload="", size_bytes=4e8, holds=("rows",)) for i in range(count)
+    ]
+    weights = np.hstack([np.eye(count), np.eye(count)])
+    return Plan(
+        rows=(*volumes, dataclasses.replace(volumes[0], name="all", size_bytes=count * 4e8)),
+        drivers=(*sources, *copies),
+        weights=np.vstack([weights, weights.sum(axis=0)]),
+        lead_days=3,
+    )
+
+
+def test_a_forecast_holds_no_more_than_its_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
+    planned, block_bytes = many_volumes(16, 1000), 2**17  # the whole takes three blocks, its drivers 70
+    whole = forecast_of(planned, 30, 1000)
+    monkeypatch.setattr("gxsim.storage.forecast.BLOCK_BYTES", block_bytes)
+    tracemalloc.start()
+    try:
+        in_blocks = forecast_of(planned, 30, 1000)
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak_bytes < 2.5 * block_bytes
+    for name in ("levels_bytes", "dates", "reached"):
+        assert np.array_equal(getattr(in_blocks, name), getattr(whole, name))
+
+
+def test_rows_that_fill_alike_are_worked_out_once() -> None:
+    planned = many_volumes(2, 100)
+    with patch("gxsim.storage.forecast.walk", side_effect=walk) as walked:
+        found = forecast_of(planned.of_rows([0, 1] * 50), 30, 100)
+    assert [len(call.args[0].rows) for call in walked.call_args_list] == [2]
+    assert np.array_equal(found.dates[:, -2:], forecast_of(planned, 30, 100).dates[:, :2])

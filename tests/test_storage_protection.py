@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from gxsim.loader.case import Case
+from gxsim.model.cluster import Cluster
 from gxsim.model.model import Model
 from gxsim.model.storage import Backup, Store
 from gxsim.rng import Streams
@@ -14,6 +15,7 @@ from gxsim.storage.drivers import Draws, Ends
 from gxsim.storage.protection import LOSSES, Exposure, exposures, in_force, second_losses
 from gxsim.study.case import load
 from gxsim.study.start import started
+from tests.plan_clusters import LOCAL_PATH, node, running, stateful_set, template
 
 HOUR_S = 3600.0
 OWNER = {"namespace": "backend-mainnet", "workload": "postgres", "source": "test"}
@@ -182,3 +184,13 @@ def test_every_redis_of_the_documented_environments_keeps_a_file_that_a_crash_le
     crashes = {one.namespace: one.lost_s.max() for one in found if one.loss == "pod crash" and one.store.in_force}
     assert crashes["backend-mainnet"] <= 6 * HOUR_S + 30  # --save 21600 1, and the time of the copy
     assert max(crashes["backend-testnet"], crashes["backend-devnet"]) <= HOUR_S + 30  # Redis' own save points
+
+
+def test_workloads_that_are_alike_share_their_draws() -> None:
+    workloads = tuple(stateful_set(name, 1, template(name, 100, 64)) for name in "ab")
+    state = running(Cluster(nodes=(node("one"),), workloads=workloads, storage_classes=(LOCAL_PATH,)))
+    stores = tuple(store(namespace="default", workload=name) for name in "ab")
+    today = in_force(exposures(state, Model(stores=stores), Draws(Streams(1), 100)))
+    first, second = (today["default", name, "disk lost"] for name in "ab")
+    assert first.exposed_s is second.exposed_s
+    assert (first.store, second.store) == stores

@@ -71,9 +71,9 @@ class Copies:
         return copied(data, days, every=self.every_days, keep=self.keep) * self.ratio[paths, None]
 
 
-def levels(drivers: Sequence[Source | Copies], days: NDArray, paths: slice) -> NDArray:
-    """(drivers, paths, days) the level of every driver on consecutive whole *days*."""
-    result = np.empty((len(drivers), paths.stop - paths.start, len(days)))
+def levels(drivers: Sequence[Source | Copies], days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
+    """(drivers, paths, days) the level of every driver on consecutive whole *days*, in *out* if that is given."""
+    result = np.empty((len(drivers), paths.stop - paths.start, len(days))) if out is None else out
     for number, driver in enumerate(drivers):
         result[number] = (
             driver.levels(days, paths) if isinstance(driver, Source) else driver.levels(days, paths, result)

@@ -199,9 +199,11 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Passag
     limits = np.stack([ALERT_SHARE * sizes, FULL_SHARE * sizes])
     result = Passages(np.empty((len(limits), len(sizes), paths), np.int32), np.empty((len(sizes), len(shown), paths)))
     at_once = min(PATHS_AT_ONCE, max(1, BLOCK_BYTES // (8 * len(days) * (len(planned.drivers) + SPARE_LEVELS))))
+    room = np.empty((len(planned.drivers), min(at_once, paths), len(days)))  # new memory would cost a third more
     for start in range(0, paths, at_once):
         at = slice(start, min(start + at_once, paths))
-        part = passages(levels(planned.drivers, days, at)[:, :, lead:], planned.weights, limits, shown)
+        drivers = levels(planned.drivers, days, at, room[:, : at.stop - start])
+        part = passages(drivers[:, :, lead:], planned.weights, limits, shown)
         result.first[:, :, at], result.shown[:, :, at] = part
     return result
 
