@@ -38,6 +38,11 @@ def templates(*, constrained: bool, sizes: Sequence[tuple[int, int]] = SIZES) ->
     return [_template(cpu, memory, constrained=constrained) for cpu, memory in sizes]
 
 
+def in_runs(shapes: Sequence[PodTemplate], pods: int) -> list[PodTemplate]:
+    """The template of each of *pods* pods: an equal share for each of *shapes*, one after the other."""
+    return [shapes[number * len(shapes) // pods] for number in range(pods)]
+
+
 def different_sizes(count: int) -> list[tuple[int, int]]:
     """*count* sizes, no two alike."""
     return [(100 + i % 301, (128 + i % 257) * MEBIBYTE + i) for i in range(count)]

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from benchmarks.clusters import cluster, different_sizes, templates
+from benchmarks.clusters import cluster, different_sizes, in_runs, templates
 from benchmarks.simpy_loop import simpy_requests_per_s
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler import place
@@ -47,6 +47,14 @@ def test_35_sizes(benchmark: Any, nodes: int, pods: int, constrained: bool) -> N
 def test_every_pod_a_different_size(benchmark: Any, nodes: int, pods: int, constrained: bool) -> None:
     shapes = templates(constrained=constrained, sizes=different_sizes(pods))
     measure(benchmark, nodes, pods, shapes, constrained=constrained, rounds=ROUNDS)
+
+
+@pytest.mark.parametrize("constrained", [False, True], ids=["plain", "spread-and-anti-affinity"])
+@pytest.mark.parametrize(("nodes", "pods"), [*SIZES[1:], (5_000, 20_000), LIMIT], ids=lambda n: str(n))
+def test_runs_of_equal_pods(benchmark: Any, nodes: int, pods: int, constrained: bool) -> None:
+    """The 35 sizes again, with all pods of one size in a row, as Deployments make them."""
+    shapes = in_runs(templates(constrained=constrained), pods)
+    measure(benchmark, nodes, pods, shapes, constrained=constrained, rounds=1 if (nodes, pods) == LIMIT else ROUNDS)
 
 
 def measure(

@@ -6,6 +6,7 @@ by the scheduler, running and Ready since long.
 
 from collections import defaultdict
 from dataclasses import replace
+from itertools import chain, groupby
 
 import numpy as np
 
@@ -51,6 +52,7 @@ from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.placement import Placement
 from gxsim.model.pod import Pod, PodTemplate
 from gxsim.rng import object_key
+from gxsim.scheduler.decision import Decision
 from gxsim.scheduler.queue import Framework
 from gxsim.scheduler.refused_before import refuse_as_before
 from gxsim.scheduler.volumes import PodVolumes, bind_volumes
@@ -322,14 +324,17 @@ class Start:
         state = self.state
         pending = np.flatnonzero((state.pod_node == PENDING) & state.pod_active).tolist()
         pending.sort(key=lambda p: (p not in self.of_new_nodes, -state.templates[state.pod_template[p]].priority, p))
-        for pod in pending:
-            if state.templates[state.pod_template[pod]].scheduling_gates:
-                continue
-            if self._was_refused(pod):
-                self._keep_refused(pod)
-            decision = self.framework.decide(pod)
-            if decision.node != PENDING:
-                self._bind(pod, decision.node, ORIGIN_SCHEDULER)
+        pending = [pod for pod in pending if not state.templates[state.pod_template[pod]].scheduling_gates]
+        for was_refused, group in groupby(pending, self._was_refused):
+            pods = list(group)
+            runs = map(self._decide_refused, pods) if was_refused else self.framework.decide_runs(pods)
+            for decision in chain.from_iterable(runs):
+                if decision.node != PENDING:
+                    self._bind(decision.pod, decision.node, ORIGIN_SCHEDULER)
+
+    def _decide_refused(self, pod: int) -> list[Decision]:
+        self._keep_refused(pod)
+        return [self.framework.decide(pod)]
 
     def _was_refused(self, pod: int) -> bool:
         """Whether the cluster's own scheduler has long refused *pod*; by then it has tried all that changed.

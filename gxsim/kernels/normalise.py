@@ -13,32 +13,29 @@ def by_maximum(raw: NDArray[np.int64], feasible: NDArray[np.bool_], *, reverse: 
     return MAX_SCORE - scaled if reverse else scaled
 
 
-def by_range(raw: NDArray[np.int64], feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
-    """``100 · (raw − min) / (max − min)`` in float, truncated; 0 everywhere when all are equal."""
-    low, high = bounds(raw, feasible)
+def by_range(raw: NDArray[np.int64], low: int, high: int) -> NDArray[np.int64]:
+    """``100 · (raw − low) / (high − low)`` in float, truncated; 0 everywhere when both bounds are equal."""
     if low == high:
-        return np.zeros_like(raw)
+        return np.zeros(len(raw), np.int64)
     scaled = (raw - low) / (high - low)
     scaled *= MAX_SCORE
     return scaled.astype(np.int64)
 
 
-def inverted(raw: NDArray[np.int64], counted: NDArray[np.bool_]) -> NDArray[np.int64]:
-    """``100 · (max + min − raw) / max`` over *counted* in integers; a maximum of 0 gives 100; 0 for the others."""
-    if not counted.any():
-        return np.zeros_like(raw)
-    low, high = bounds(raw, counted)
+def inverted(raw: NDArray[np.int64], low: int, high: int) -> NDArray[np.int64]:
+    """``100 · (high + low − raw) / high`` in integers; 100 everywhere when the upper bound is 0."""
     if high == 0:
-        return np.where(counted, MAX_SCORE, 0)
+        return np.full(len(raw), MAX_SCORE)
     scaled = (high + low) - raw
     scaled *= MAX_SCORE
     scaled //= high
-    return scaled if counted.all() else np.where(counted, scaled, 0)
+    return scaled
 
 
 def bounds(raw: NDArray[np.int64], counted: NDArray[np.bool_]) -> tuple[int, int]:
     """The least and the greatest counted value; at least one is counted."""
-    if counted.all():  # spares two copies of the array: the usual case in a large cluster
-        return int(raw.min()), int(raw.max())
-    chosen = raw[counted]
-    return int(chosen.min()), int(chosen.max())
+    least, greatest = raw.argmin(), raw.argmax()
+    if not (counted[least] and counted[greatest]):  # mostly they are, which spares a copy
+        raw = raw[counted]
+        least, greatest = raw.argmin(), raw.argmax()
+    return raw.item(least), raw.item(greatest)

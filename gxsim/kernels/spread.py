@@ -16,12 +16,12 @@ def global_minimum(matching: NDArray[np.int64], eligible: NDArray[np.bool_], min
 
 def crowding(matching: NDArray[np.int64], domains: int, max_skew: int) -> NDArray[np.float64]:
     """``count · ln(domains + 2) + maxSkew − 1``: one constraint's part of a node's raw score."""
-    part: NDArray[np.float64] = matching * np.float64(math.log(domains + 2))
+    part: NDArray[np.float64] = np.multiply(matching, math.log(domains + 2))
     if max_skew != 1:
-        part += max_skew - 1
+        part += max_skew - 1.0
     return part
 
 
 def rounded(total: NDArray[np.float64]) -> NDArray[np.int64]:
     """Round half away from zero; exact because sums of crowding are 0 or at least 1."""
-    return np.floor(total + 0.5).astype(np.int64)
+    return (total + 0.5).astype(np.int64)

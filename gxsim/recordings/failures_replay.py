@@ -1,7 +1,7 @@
 """One recorded run, run again: the same cluster, the same actions, and what chance decided as it was recorded."""
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
@@ -162,6 +162,10 @@ class AsRecorded(Framework):
         """A UID that sorts pods as they were replaced: recordings have none, and of equal victims the lowest goes."""
         recorded = self._recorded.get(pod)
         return f"{NEVER_MS if recorded is None else _replaced_ms(recorded, self._summary):020.3f}"
+
+    def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
+        """One pod at a time: the next may find another node taken than the first by name."""
+        return ([self.decide(pod)] for pod in pods)
 
     def decide(self, pod: int) -> Decision:
         decision = super().decide(pod)

@@ -71,7 +71,7 @@ class ActivePlugins:
         """Templates with equal keys have the same ``constraints``."""
         return tuple([plugin.key(template) for plugin in self._keyed])
 
-    def constraints(self, key: Hashable, template: PodTemplate) -> Constraints:
+    def constraints(self, template: PodTemplate) -> Constraints:
         """The answers that depend on the template and the nodes' properties only."""
         verdicts = {p.name: v for p in self._template_filters if (v := p.refuse(template)) is not None}
         mask = self.nodes.state.node_exists.copy()
@@ -94,7 +94,7 @@ class ActivePlugins:
                 unnormalised[plugin.name] = score
             else:
                 scores[plugin.name] = weight * score
-        return Constraints(key=key, verdicts=verdicts, mask=mask, names=names, scores=scores, unnormalised=unnormalised)
+        return Constraints(verdicts=verdicts, mask=mask, names=names, scores=scores, unnormalised=unnormalised)
 
     def rejection(self, template: PodTemplate) -> Refusal | None:
         """The first refusal of the pod as a whole."""
@@ -110,16 +110,11 @@ class ActivePlugins:
             part = plugin.prepare(demand)
             if part is not None:
                 demand.prepared[plugin.name] = part
-        demand.counts = tuple(part for part in demand.prepared.values() if isinstance(part, PodCounts))
-        demand.filters = tuple(
-            plugin for name, plugin in self._pod_filters.items() if name in demand.prepared and plugin is not self.fit
-        )
-        demand.node_scores = tuple(
-            (plugin, self._weights[plugin.name]) for plugin in self._node_scores if not plugin.skips(demand)
-        )
-        demand.pod_scores = tuple(
-            (plugin, self._weights[plugin.name]) for plugin in self._pod_scores if plugin.name in demand.prepared
-        )
+        prepared, weights = demand.prepared, self._weights
+        demand.counts = tuple([part for part in prepared.values() if isinstance(part, PodCounts)])
+        demand.filters = tuple([p for name, p in self._pod_filters.items() if name in prepared and p is not self.fit])
+        demand.node_scores = tuple([(p, weights[p.name]) for p in self._node_scores if not p.skips(demand)])
+        demand.pod_scores = tuple([(p, weights[p.name]) for p in self._pod_scores if p.name in prepared])
 
     # ---- filters -----------------------------------------------------------------------------------------------
 
@@ -158,14 +153,21 @@ class ActivePlugins:
 
     # ---- scores: decisions add up what explanations list ---------------------------------------------------------
 
-    def relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> Iterator[tuple[str, NDArray[np.int64]]]:
-        """Plugin and (nodes,) weighted score, of the plugins that compare the *feasible* nodes."""
-        for name, scores in demand.constraints.unnormalised.items():
-            yield name, self._weights[name] * self._normalised[name].normalise(scores, feasible)
+    def normalised_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[tuple[str, NDArray[np.int64]]]:
+        """Plugin and (nodes,) weighted score, of the plugins that compare the properties of the *feasible* nodes."""
+        return [
+            (name, self._weights[name] * self._normalised[name].normalise(scores, feasible))
+            for name, scores in demand.constraints.unnormalised.items()
+        ]
+
+    def relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[tuple[str, NDArray[np.int64]]]:
+        """The same with the plugins that compare the pods on them."""
+        scores = self.normalised_scores(demand, feasible)
         for plugin, weight in demand.pod_scores:
             score = plugin.score(demand, feasible)
             if score is not None:
-                yield plugin.name, weight * score
+                scores.append((plugin.name, weight * score))
+        return scores
 
     def scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> dict[str, NDArray[np.int64]]:
         """Plugin → (nodes,) weighted score over the *feasible* nodes; plugins that skip the pod are absent."""

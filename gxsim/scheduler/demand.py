@@ -1,7 +1,7 @@
 """What all pods of one template and owner ask of the nodes, worked out once."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Hashable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -9,7 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.pod import PodTemplate
-from gxsim.scheduler.status import Refusal, Verdict
+from gxsim.scheduler.status import Refusal, Rows, Verdict
+from gxsim.state import ClusterState
 
 if TYPE_CHECKING:
     from gxsim.scheduler.plugin import NodeScore, PodFilter, PodScore
@@ -44,11 +45,10 @@ class Situation(NamedTuple):
     nominated: tuple[int, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Constraints:
     """Answers that depend on nothing but a template's rules and the nodes' properties, under the plugins' names."""
 
-    key: Hashable
     verdicts: Mapping[str, Verdict]
     mask: NDArray[np.bool_]  # (nodes,) True where all of them pass and the node exists
     names: frozenset[str] | None  # the only nodes looked at
@@ -76,3 +76,27 @@ class Demand:
     node_scores: tuple[tuple["NodeScore", int], ...] = ()  # those that do not skip the pod, with their weights
     pod_scores: tuple[tuple["PodScore", int], ...] = ()  # the same
     counts: tuple[PodCounts, ...] = ()  # prepared parts that follow the pods on nodes
+
+
+class Load(NamedTuple):
+    """What would be requested of the nodes in *rows* with a new pod: the state's columns of these names."""
+
+    rows: Rows
+    requested: NDArray[np.int64]  # (rows, resources)
+    scored_requested: NDArray[np.int64]  # (rows, 2)
+
+    @classmethod
+    def of(cls, state: ClusterState, demand: Demand, rows: Rows) -> "Load":
+        """The load with one pod of *demand*."""
+        requested, scored = rows_of(state.requested, rows), rows_of(state.scored_requested, rows)
+        return cls(rows, requested + demand.requests, scored + demand.scored_requests)
+
+    def after(self, demand: Demand, further: NDArray[np.int64]) -> "Load":
+        """The load where *further* (rows,) pods of *demand* have come before."""
+        requested = self.requested + np.outer(demand.requests, further).T
+        return Load(self.rows, requested, self.scored_requested + np.outer(demand.template.scored_requests, further).T)
+
+
+def rows_of(table: NDArray, rows: Rows) -> NDArray:
+    """``table[rows]`` of a (nodes, resources) table that lies column by column in memory; so does the result."""
+    return table[rows] if isinstance(rows, slice) else table.T.take(rows, axis=1).T

@@ -1,13 +1,12 @@
 """The scheduling framework: filters, scores, the choice among the best, and binding."""
 
-from collections import OrderedDict
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import groupby
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.api.requests import incoming_scored_requests
 from gxsim.model.cluster import PodDisruptionBudget
 from gxsim.model.pod import PodTemplate
 from gxsim.model.scheduler_profile import DEFAULT_PROFILE, Profile
@@ -15,19 +14,23 @@ from gxsim.rng import Streams
 from gxsim.scheduler.active_plugins import ActivePlugins
 from gxsim.scheduler.cached_scores import INFEASIBLE, CachedScores
 from gxsim.scheduler.decision import Decision, Diagnosis, Explanation, Nomination
-from gxsim.scheduler.demand import Constraints, Demand, Situation
+from gxsim.scheduler.demand import Demand, Situation
+from gxsim.scheduler.demands import Demands
 from gxsim.scheduler.nodes import NodeTable
+from gxsim.scheduler.pinned import PinnedPods
 from gxsim.scheduler.plugins.default_preemption import DefaultPreemption
 from gxsim.scheduler.plugins.scheduling_gates import gate
 from gxsim.scheduler.refused_before import REFUSAL, RefusedBefore, refusing_as_before
 from gxsim.scheduler.requested_resources import RequestedResources
+from gxsim.scheduler.runs import Run
 from gxsim.scheduler.status import ALL, Refusal
 from gxsim.scheduler.trial import Trial
 from gxsim.scheduler.volumes import PodVolumes, bind_volumes
 from gxsim.state import PENDING, ClusterState
 from gxsim.state.control_plane import Promises
 
-_MAX_DEMANDS = 512
+_SHORTEST_RUN = 8  # fewer equal pods are decided faster one by one
+_LONGEST_RUN = 1024  # that is decided at once
 
 
 class Framework:
@@ -54,9 +57,6 @@ class Framework:
         self._budgets = budgets or (lambda: state.cluster.disruption_budgets)
         self._read_labels()
         self._node_revision = state.node_revision
-        self._volume_revision = state.storage.revision
-        self._constraints: OrderedDict[Hashable, Constraints] = OrderedDict()
-        self._demands: OrderedDict[tuple[int, int], tuple[Demand, CachedScores]] = OrderedDict()
 
     def _read_labels(self) -> None:
         """Build what holds node labels as codes."""
@@ -65,6 +65,8 @@ class Framework:
         self._requested_resources = RequestedResources(self.state)
         self._long = 4 * len(self._requested_resources) + 1000
         self._plugins = ActivePlugins(self._nodes, self._requested_resources, self.profile)
+        self._demands = Demands(self._plugins, self._requested_resources)
+        self._pinned = PinnedPods(self._plugins, self.profile)
         self._preemption = DefaultPreemption(self.state)
 
     # ---- one attempt -------------------------------------------------------------------------------------------
@@ -74,11 +76,31 @@ class Framework:
         template = self.state.templates[self.state.pod_template[pod]]
         if template.scheduling_gates and self.profile.scheduling_gates:
             return self._gated(pod, template)
+        if template.node_affinity is not None and (node := self._pinned_node(pod, template)) != PENDING:
+            return Decision(pod, node, self._nodes.names)
         demand, cached = self._look_up(pod)
         feasible = self._feasible(pod, demand, cached)
-        if not feasible.any():
+        if not np.count_nonzero(feasible):
             return self._failed(pod, demand)
-        return Decision(pod, self._choose(pod, self._ranked(demand, cached, feasible)), self._nodes.names)
+        relative = self._relative(demand, cached, feasible)
+        while (
+            node := self._choose(pod, cached.ranked if relative is None else cached.ranked + relative)
+        ) in cached.overrated:
+            cached.settle()
+        return Decision(pod, node, self._nodes.names)
+
+    def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
+        """What ``decide`` says of each of *pods* in turn; for equal pods in a row several decisions at once.
+
+        Those have a node and no claims, and count on being bound before the next are asked for.
+        """
+        rows = list(pods)
+        kinds = zip(self.state.pod_template[rows].tolist(), self.state.pod_owner[rows].tolist(), strict=True)
+        first = 0
+        for _, equal in groupby(kinds):
+            end = first + len(list(equal))
+            yield from self._decide_equal(rows[first:end])
+            first = end
 
     def explain(self, pod: int) -> Explanation:
         """The same attempt with every refusal and every score."""
@@ -107,6 +129,13 @@ class Framework:
         self.bind_volumes(pod, node)
         self.state.bind(pod, node)
         self.forget(pod)
+
+    def bind_all(self, decisions: Sequence[Decision]) -> None:
+        """Bind those of *decisions*, as ``decide_runs`` gives them, that have a node."""
+        if len(decisions) > 1:
+            self.state.bind_all([decision.pod for decision in decisions], [decision.node for decision in decisions])
+        elif decisions[0].scheduled:
+            self.bind(decisions[0].pod, decisions[0].node)
 
     def volumes_for(self, pod: int, node: int) -> PodVolumes:
         """The claims that binding *pod* to *node* would bind, and the volumes it would make."""
@@ -138,6 +167,48 @@ class Framework:
         self.nominated.pop(pod, None)
         self.assumed.pop(pod, None)
 
+    # ---- equal pods, and pinned ones ---------------------------------------------------------------------------
+
+    def _decide_equal(self, pods: list[int]) -> Iterator[list[Decision]]:
+        """Where runs are cut short, ever more pods are decided one by one before the next is tried."""
+        done = pause = 0
+        while len(pods) - done >= _SHORTEST_RUN and (nodes := self._run(pods[done : done + _LONGEST_RUN])):
+            yield [Decision(pod, node, self._nodes.names) for pod, node in zip(pods[done:], nodes, strict=False)]
+            done += len(nodes)
+            pause = 2 * pause + 1 if len(nodes) < _SHORTEST_RUN else 0
+            yield from ([self.decide(pod)] for pod in pods[done : done + pause])
+            done += pause
+        for pod in pods[done:]:
+            yield [self.decide(pod)]
+
+    def _run(self, pods: list[int]) -> list[int]:
+        """The nodes of the first of these equal *pods*; none where they have to be decided one by one."""
+        template = self.state.templates[self.state.pod_template[pods[0]]]
+        if template.claims or template.scheduling_gates or self._has_exceptions:
+            return []
+        demand, cached = self._look_up(pods[0])
+        feasible = self._feasible(pods[0], demand, cached)
+        if not feasible.any() or not (run := Run(self._plugins, demand, cached, feasible)).is_foreseeable:
+            return []
+        return run.nodes_for(pods, self._ranked(demand, cached, feasible), self._choose if self._ties else None)
+
+    def _pinned_node(self, pod: int, template: PodTemplate) -> int:
+        """The node to which *pod* is pinned, if it takes it; PENDING where all nodes have to be asked."""
+        self._notice_changes()
+        node = self._pinned.node_of(template)
+        if (
+            node == PENDING
+            or self._refused_before.requested
+            or node in (*self.nominated.values(), *self.assumed.values())
+        ):
+            return PENDING
+        return node if self._pinned.surely_fits(pod, node, self._demands.demand) else PENDING
+
+    @property
+    def _has_exceptions(self) -> bool:
+        """Whether some nodes refuse pods for what no plugin knows."""
+        return bool(self.nominated or self.assumed or self._refused_before.requested)
+
     # ---- filters and the choice --------------------------------------------------------------------------------
 
     def _feasible(self, pod: int, demand: Demand, cached: CachedScores) -> NDArray[np.bool_]:
@@ -161,11 +232,20 @@ class Framework:
 
     def _ranked(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         """(nodes,) all scores with the node's place by name, as ``CachedScores.ranked``; feasible nodes only."""
-        ranked = cached.ranked
-        relative = [score for _, score in self._plugins.relative_scores(demand, feasible)]
-        if relative:
-            ranked = ranked + sum(relative[1:], relative[0]) * self._nodes.count
-        return ranked if feasible is cached.feasible else np.where(feasible, ranked, INFEASIBLE)
+        cached.settle()
+        relative = self._relative(demand, cached, feasible)
+        return cached.ranked if relative is None else cached.ranked + relative
+
+    def _relative(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
+        """(nodes,) what filters and scores that look at all nodes add to ``CachedScores.ranked``; None for nothing."""
+        relative = None
+        for _, score in self._plugins.relative_scores(demand, feasible):
+            relative = score if relative is None else relative + score
+        if relative is not None:
+            relative *= self._nodes.count
+        if feasible is cached.feasible:
+            return relative
+        return np.where(feasible, 0 if relative is None else relative, INFEASIBLE)
 
     def _promised_away(self, pod: int, demand: Demand, feasible: NDArray[np.bool_]) -> dict[int, Refusal]:
         """Feasible nodes that lack room beside the pods they are promised to."""
@@ -187,13 +267,18 @@ class Framework:
     def _priority(self, pod: int) -> int:
         return self.state.templates[self.state.pod_template[pod]].priority
 
-    def _choose(self, pod: int, ranked: NDArray[np.int64]) -> int:
-        """A node with the highest score: the first by name, or the one with the lowest draw for this pod."""
+    def _choose(self, pod: int, ranked: NDArray[np.int64], nodes: NDArray[np.intp] | None = None) -> int:
+        """A node with the highest score: the first by name, or the one with the lowest draw for this pod.
+
+        Where *ranked* is that of some *nodes* only, the answer is a place among them.
+        """
         best = int(ranked.argmax())
         if self._ties is None:
             return best
         equal = np.flatnonzero(ranked >= ranked[best] - ranked[best] % self._nodes.count)
-        keys = self.state.node_draw_key[equal] ^ self.state.pod_draw_key[pod]
+        if len(equal) == 1:
+            return best
+        keys = self.state.node_draw_key[equal if nodes is None else nodes[equal]] ^ self.state.pod_draw_key[pod]
         return int(equal[self._ties.draw("scheduler/ties", keys).argmin()])
 
     # ---- failures ----------------------------------------------------------------------------------------------
@@ -225,84 +310,17 @@ class Framework:
     def _look_up(self, pod: int) -> tuple[Demand, CachedScores]:
         """What the pod's template and owner ask for and how the nodes score for it, current as of now."""
         self._notice_changes()
-        template = int(self.state.pod_template[pod])
-        key = (template, int(self.state.pod_owner[pod]))
-        known = self._demands.get(key)
-        if known is None:
-            demand = self._demand(template, key[1])
-            known = self._demands[key] = (demand, CachedScores(self._plugins, self._requested_resources, demand))
-            if len(self._demands) > _MAX_DEMANDS:
-                self._demands.popitem(last=False)
-        else:
-            self._demands.move_to_end(key)
-        demand, cached = known
-        cached.catch_up()
-        for counts in demand.counts:
-            counts.catch_up()
-        return known
+        return self._demands.look_up(pod)
 
     def _notice_changes(self) -> None:
-        """Drop what node or volume changes made stale, and read the journal."""
+        """Drop what node changes made stale, and read the journal."""
         state = self.state
         grown = state.node_revision != self._node_revision and len(self._requested_resources) > self._long
         if state.label_revision != self._label_revision or grown:  # a long history is dropped with the counts
             self._read_labels()
         if state.node_revision != self._node_revision:
             self._node_revision = state.node_revision
-            self._constraints.clear()
-            self._demands.clear()
+            self._demands.forget()
+            self._pinned.forget()
             self._plugins.forget()
-        if state.storage.revision != self._volume_revision:
-            self._volume_revision = state.storage.revision
-            for key in [key for key, (demand, _) in self._demands.items() if demand.template.claims]:
-                del self._demands[key]
         self._requested_resources.catch_up()
-
-    def _demand(self, index: int, owner: int) -> Demand:
-        state = self.state
-        template = state.templates[index]
-        constraints = self._constraints_of(template)
-        requests = state.template_requests[index]
-        ignores = self._plugins.fit.ignores
-        verdicts, mask = constraints.verdicts, constraints.mask
-        rejection = self._plugins.rejection(template)
-        if template.claims and rejection is None:
-            claim_verdicts = self._plugins.claim_verdicts(template)
-            verdicts = {**verdicts, **claim_verdicts}
-            for verdict in claim_verdicts.values():
-                mask = mask & verdict.passes
-        demand = Demand(
-            template=template,
-            owner=owner,
-            signature=self._requested_resources.signature_of(index),
-            constraints=constraints,
-            requests=requests,
-            requested=tuple(r for r in np.flatnonzero(requests > 0).tolist() if not ignores(state.resources[r])),
-            unknown=tuple(
-                name
-                for name, amount in template.requests.items()
-                if amount > 0 and name not in state.resource_index and not ignores(name)
-            ),
-            scored_requests=self._scored_requests(index),
-            verdicts=verdicts,
-            mask=mask if rejection is None else np.zeros_like(mask),
-            rejection=rejection,
-        )
-        self._plugins.prepare(demand)
-        return demand
-
-    def _scored_requests(self, index: int) -> NDArray[np.int64]:
-        """(2,) cpu and memory of a template's pod while it is scheduled: as on a node, but for pod-level resources."""
-        spec = self.state.templates[index].manifest.get("spec") or {}
-        if spec.get("resources"):
-            return np.array(incoming_scored_requests(spec), np.int64)
-        return self.state.template_scored[index]
-
-    def _constraints_of(self, template: PodTemplate) -> Constraints:
-        key = self._plugins.key(template)
-        constraints = self._constraints.get(key)
-        if constraints is None:
-            constraints = self._constraints[key] = self._plugins.constraints(key, template)
-            if len(self._constraints) > _MAX_DEMANDS:
-                self._constraints.popitem(last=False)
-        return constraints

@@ -18,13 +18,15 @@ NAME_FIELD = "metadata.name"
 class Topology(NamedTuple):
     """A label key over the nodes: ``codes`` (nodes,) are those that ``values`` has; −1 where the node lacks the key.
 
-    ``complete`` says that no node lacks it, ``own`` that node i has code i, as with host names.
+    ``complete`` says that no node lacks it, ``own`` that node i has code i, as with host names, and ``shared`` that
+    some nodes have one value, as with zones.
     """
 
     codes: NDArray[np.intp]
     values: Mapping[str, int]
     complete: bool
     own: bool
+    shared: bool
 
     @property
     def size(self) -> int:
@@ -61,7 +63,9 @@ class NodeIndex:
             codes = np.array(
                 [values.setdefault(own[key], len(values)) if key in own else -1 for own in labels], np.intp
             )
-            self._topologies[key] = Topology(codes, values, bool((codes >= 0).all()), len(values) == len(codes))
+            keyed = int(np.count_nonzero(codes >= 0))
+            complete, own = keyed == len(codes), len(values) == len(codes)
+            self._topologies[key] = Topology(codes, values, complete, own, shared=len(values) < keyed)
         return self._topologies[key]
 
     @cached_property

@@ -30,11 +30,9 @@ def place(
         pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
     decisions = []
     with _collector_paused():
-        for pod in sorted_queue(state, pods):
-            decision = framework.decide(pod)
-            if decision.scheduled:
-                framework.bind(pod, decision.node)
-            decisions.append(decision)
+        for run in framework.decide_runs(sorted_queue(state, pods)):
+            framework.bind_all(run)
+            decisions += run
     return decisions
 
 

@@ -12,13 +12,14 @@ base class          the answer depends on                                   it i
 ``TemplateScore``   the same                                                the same
 ``ClaimFilter``     also claims and volumes                                 once per template and change of a volume
 ``NodeScore``       the template and the pods on the node that is scored    when pods come to the node or leave it
+``ResourceScore``   what the pod and those on that node request             the same, and ahead for a run of equal pods
 ``PodFilter``       the pods on all nodes                                   for each decision
 ``PodScore``        the pods on all nodes, and which nodes are feasible     for each decision
 ==================  ======================================================  ==========================================
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from typing import ClassVar, NamedTuple
 
 import numpy as np
@@ -26,7 +27,7 @@ from numpy.typing import NDArray
 
 from gxsim.model.pod import PodTemplate
 from gxsim.model.scheduler_profile import Profile
-from gxsim.scheduler.demand import Demand, Situation
+from gxsim.scheduler.demand import Demand, Load, Situation
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.requested_resources import RequestedResources
 from gxsim.scheduler.status import Refusal, Rows, Verdict
@@ -125,6 +126,24 @@ class NodeScore(Score):
     def score(self, demand: Demand, rows: Rows) -> NDArray[np.float64]:
         """(rows,) 0..100."""
 
+    def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
+        """The same for the rows of *load*."""
+        return self.score(demand, load.rows)
+
+
+class ResourceScore(NodeScore):
+    """Scores each node by its load alone, which need not be the one that it has now."""
+
+    def __init__(self, handle: Handle):
+        self._state = handle.nodes.state
+
+    def score(self, demand: Demand, rows: Rows) -> NDArray[np.float64]:
+        return self.score_with(demand, Load.of(self._state, demand, rows))
+
+    @abstractmethod
+    def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
+        """(rows,) 0..100."""
+
 
 class _OfPods(Plugin):
     @abstractmethod
@@ -142,6 +161,18 @@ class PodFilter(_OfPods, Filter):
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """The answer for *rows* of the nodes; None where all pass."""
 
+    def pods_per_node(self, demand: Demand) -> float:
+        """How many pods of *demand* in a row a passing node passes; 0 where they change the answer for other nodes."""
+        return 0
+
+
+class Outlook(NamedTuple):
+    """A score over a run of equal pods, each of which changes the raw score of its own node only."""
+
+    counted: NDArray[np.bool_]  # (nodes,) those that give the bounds; the others score 0
+    raw: Callable[[NDArray[np.intp], NDArray[np.int64] | int], NDArray[np.int64]]  # of nodes after so many further pods
+    normalise: Callable[[NDArray[np.int64], int, int], NDArray[np.int64]]  # raw scores, their least and greatest
+
 
 class PodScore(_OfPods, Score):
     """Scores nodes for the pods that run there or elsewhere."""
@@ -149,3 +180,7 @@ class PodScore(_OfPods, Score):
     @abstractmethod
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
         """(nodes,) 0..100 over the feasible nodes; None skips the pod."""
+
+    def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
+        """The score while pods of *demand* are placed, empty if it skips them; None where they change other nodes'."""
+        return None

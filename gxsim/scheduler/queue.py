@@ -1,7 +1,9 @@
 """The scheduler's queue: pods to try next, pods that wait for an event, pods that wait for volumes."""
 
 import math
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
+from itertools import chain
 from typing import ClassVar, Protocol
 
 from gxsim.model.control_plane import ControlPlane
@@ -18,6 +20,8 @@ class Framework(Protocol):
     """What the queue needs of the scheduling framework."""
 
     def decide(self, pod: int) -> Decision: ...
+
+    def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]: ...
 
     def explain(self, pod: int) -> Explanation: ...
 
@@ -73,10 +77,11 @@ class Scheduler:
             self._activate(state, pod, now)
         self._flush(state, now)
         changed = self._poll(state, now)
-        for pod in sorted(self._active, key=lambda p: (-state.templates[state.pod_template[p]].priority, p)):
-            if self._backoffs.until_s.get(pod, now) <= now + TOLERANCE_S:
-                del self._active[pod]
-                changed |= self._try(state, pod, now)
+        pods = [pod for pod in self._active if self._backoffs.until_s.get(pod, now) <= now + TOLERANCE_S]
+        pods.sort(key=lambda pod: (-state.templates[state.pod_template[pod]].priority, pod))
+        for decision in chain.from_iterable(self.framework.decide_runs(pods)) if pods else ():
+            del self._active[decision.pod]
+            changed |= self._follow(state, decision, now)
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -133,8 +138,8 @@ class Scheduler:
 
     # ---- one try ------------------------------------------------------------------------------------------------
 
-    def _try(self, state: ClusterState, pod: int, now: float) -> bool:
-        decision = self.framework.decide(pod)
+    def _follow(self, state: ClusterState, decision: Decision, now: float) -> bool:
+        pod = decision.pod
         if decision.node == PENDING:
             state.emit(Event(now, "Pod", state.pod_key(pod), "FailedScheduling", decision.message()))
             self._aside[pod] = Aside(now, retry_on(decision.plugins))

@@ -34,7 +34,7 @@ def skews_of(state: ClusterState) -> Iterator[Skew]:
         namespace = state.templates[state.pod_template[pod]].namespace
         spread: Spread | None = framework.prepared(pod, PodTopologySpread.name)
         for constraint in (*spread.hard, *spread.soft) if spread else ():
-            rule = constraint.rule
-            if (namespace, rule) not in seen and rule.selector is not None and constraint.domains.any():
+            rule = constraint.resolved
+            if (namespace, rule) not in seen and rule.selector is not None and constraint.layout.domains.any():
                 seen.add((namespace, rule))
                 yield Skew(pod, rule, constraint.skew)

@@ -196,6 +196,18 @@ class ClusterState(PodColumns):
         self.scored_requested[node] += self._templates.scored[template]
         self.journal.append(Binding(pod, node, 1))
 
+    def bind_all(self, pods: list[int], nodes: list[int]) -> None:
+        """``bind`` for each of *pods*, which differ, and its node."""
+        rows, node_rows = np.array(pods), np.array(nodes)
+        waiting = self.pod_exists[rows] & (self.pod_node[rows] == PENDING) & (self.pod_phase[rows] <= PHASE_RUNNING)
+        if not (waiting & self.node_exists[node_rows]).all():
+            raise InvariantError(f"pods from {self.pod_key(pods[0])} on are bound or over, or their nodes are deleted")
+        self.pod_node[rows] = node_rows
+        np.add.at(self.requested, node_rows, self._templates.requests[self.pod_template[rows]])
+        np.add.at(self.scored_requested, node_rows, self._templates.scored[self.pod_template[rows]])
+        self.touched += pods
+        self.journal += [Binding(pod, node, 1) for pod, node in zip(pods, nodes, strict=True)]
+
     def start(self, pod: int, now: float, *, answering: bool = True) -> None:
         """The containers of *pod* run, and the kubelet has said so; they answer already, or from ``answer`` on."""
         self._changing(pod, self.pod_node[pod] != PENDING and self.pod_phase[pod] <= PHASE_RUNNING, "cannot start")

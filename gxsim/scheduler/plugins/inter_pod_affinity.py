@@ -1,16 +1,17 @@
 """InterPodAffinity: terms for and against other pods in a topology domain, required and preferred."""
 
+import math
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kernels.normalise import by_range
+from gxsim.kernels.normalise import bounds, by_range
 from gxsim.model.pod import PodAffinityTerm, PodTemplate
 from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.nodes import NodeTable
-from gxsim.scheduler.plugin import NODE_CHANGED, POD_ADDED, POD_REMOVED, Handle, PodFilter, PodScore
+from gxsim.scheduler.plugin import NODE_CHANGED, POD_ADDED, POD_REMOVED, Handle, Outlook, PodFilter, PodScore
 from gxsim.scheduler.requested_resources import Addend, RequestedResources, Tally
 from gxsim.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict, first_of
 
@@ -132,15 +133,47 @@ class InterPodAffinity(PodFilter, PodScore):
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
         """(nodes,) 0..100 over the feasible nodes; None when no term met a pod."""
         neighbours: Neighbours = demand.prepared[self.name]
-        own = demand.template.pod_affinity.preferred or demand.template.pod_anti_affinity.preferred
-        if not neighbours.touched or (self._profile.ignore_preferred_terms_of_existing_pods and not own):
+        if not neighbours.touched or self._skips(demand.template):
             return None
+        raw = self._raw(neighbours)
+        return by_range(raw, *bounds(raw, feasible))
+
+    def pods_per_node(self, demand: Demand) -> float:
+        template = demand.template
+        near, apart = (
+            [term.topology_key for term in affinity.required if self.matches(term, template, template)]
+            for affinity in (template.pod_affinity, template.pod_anti_affinity)
+        )
+        if near or not all(self._nodes.topology(key).own for key in apart):
+            return 0
+        return 1 if apart else math.inf
+
+    def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
+        neighbours: Neighbours = demand.prepared[self.name]
+        own = [
+            (self._nodes.topology(key), weight) for key, weight in self.preferences(demand.template, demand.template)
+        ]
+        if self._skips(demand.template) or not (own or neighbours.touched):
+            return ()
+        if any(topology.shared for topology, _ in own):
+            return None
+        raw, step = self._raw(neighbours), np.zeros(self._nodes.count, np.int64)
+        for topology, weight in own:
+            step += weight * (topology.codes >= 0)
+        return (Outlook(feasible, lambda rows, further: raw[rows] + further * step[rows], by_range),)
+
+    def _skips(self, template: PodTemplate) -> bool:
+        own = template.pod_affinity.preferred or template.pod_anti_affinity.preferred
+        return self._profile.ignore_preferred_terms_of_existing_pods and not own
+
+    def _raw(self, neighbours: Neighbours) -> NDArray[np.int64]:
+        """(nodes,) the weights of all preferred terms that are met in the domains of each node."""
         raw = np.zeros(self._nodes.count, np.int64)
         for key, weights in neighbours.preference.items():
             topology = self._nodes.topology(key)
             part = topology.spread_out(weights)
             raw += part if topology.complete else np.where(topology.codes < 0, 0, part)
-        return by_range(raw, feasible)
+        return raw
 
     def matches(self, term: PodAffinityTerm, template: PodTemplate, other: PodTemplate) -> bool:
         """Whether a pod of *other* is meant by a *term* of *template*."""

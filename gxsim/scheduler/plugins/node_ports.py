@@ -30,6 +30,9 @@ class NodePorts(PodFilter):
         reason = "node(s) didn't have free ports for the requested pod ports"
         return refuse_where(collisions.counts[rows] > 0, self.name, UNSCHEDULABLE, reason)
 
+    def pods_per_node(self, demand: Demand) -> float:
+        return 1
+
 
 class Collisions(Tally):
     """Per node, the pods with a host port that the template requests too."""

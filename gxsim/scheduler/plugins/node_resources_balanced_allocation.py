@@ -4,18 +4,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kernels.fit import balanced_allocation
-from gxsim.scheduler.demand import Demand
-from gxsim.scheduler.plugin import Handle, NodeScore
+from gxsim.scheduler.demand import Demand, Load
+from gxsim.scheduler.plugin import Handle, ResourceScore
 from gxsim.scheduler.plugins.node_resources_fit import Capacity
-from gxsim.scheduler.status import Rows
 from gxsim.state import CPU, MEMORY, RESOURCES
 
 
-class NodeResourcesBalancedAllocation(NodeScore):
+class NodeResourcesBalancedAllocation(ResourceScore):
     name = "NodeResourcesBalancedAllocation"
 
     def __init__(self, handle: Handle):
-        self._state = handle.nodes.state
+        super().__init__(handle)
         columns = self._state.resource_index
         self._resources = [columns[name] for name in handle.profile.balanced_resources if name in columns]
         self._scores_change = handle.profile.scores_change_of_balance
@@ -23,22 +22,20 @@ class NodeResourcesBalancedAllocation(NodeScore):
 
     def skips(self, demand: Demand) -> bool:
         """Whether the pod requests none of the resources."""
-        return not bool(demand.requests[self._resources].any())
+        return not any(map(demand.requests.item, self._resources))
 
-    def score(self, demand: Demand, rows: Rows) -> NDArray[np.float64]:
+    def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
         """(rows,) 0..100 in whole numbers; extended resources count only when the pod asks for them.
 
         Since Kubernetes 1.36 a node scores 75 if the pod leaves its balance as it is, and more if it improves it
         (balancedResourceScorer in kubernetes pkg/scheduler/framework/plugins/noderesources/balanced_allocation.go).
         """
-        columns = tuple(r for r in self._resources if r < len(RESOURCES) or demand.requests[r])
+        columns = tuple([r for r in self._resources if r < len(RESOURCES) or demand.requests[r]])
         if columns not in self._capacity:
             self._capacity[columns] = Capacity(self._state.allocatable[:, columns], (1,) * len(columns))
-        if columns == (CPU, MEMORY):  # a slice is a view, where a list of columns would copy
-            requested = self._state.requested[:, :2][rows] + demand.requests[:2]
-        else:
-            requested = self._state.requested[rows][:, columns] + demand.requests[list(columns)]
-        capacity = self._capacity[columns].of(rows)
+        # A slice is a view, where a list of columns would copy.
+        requested = load.requested[:, :2] if columns == (CPU, MEMORY) else load.requested[:, list(columns)]
+        capacity = self._capacity[columns].of(load.rows)
         balance = balanced_allocation(requested, *capacity)
         if not self._scores_change:
             return balance

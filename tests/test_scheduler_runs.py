@@ -1,0 +1,181 @@
+"""Shortcuts of the scheduler decide as the plain way does, and a workload costs what concerns it."""
+
+from collections import Counter
+from dataclasses import replace
+from random import Random
+
+import numpy as np
+import pytest
+
+from benchmarks.clusters import cluster, templates
+from gxsim.model.cluster import Service
+from gxsim.model.node import HOSTNAME
+from gxsim.model.pod import PodAffinity, PodAffinityTerm, PodTemplate, TopologySpreadConstraint
+from gxsim.model.scheduler_profile import DEFAULT_PROFILE, Profile, ScoringStrategy
+from gxsim.model.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.rng import Streams
+from gxsim.scheduler import Framework, place
+from gxsim.scheduler.cached_scores import CachedScores
+from gxsim.scheduler.nodes import NodeIndex
+from gxsim.scheduler.signatures import Signatures
+from gxsim.state import PENDING, ClusterState
+from tests.worlds import MEBIBYTE, template, world
+
+SEEDS = 50
+PROFILES = (
+    DEFAULT_PROFILE,
+    DEFAULT_PROFILE,
+    Profile(scoring_strategy=ScoringStrategy(type="MostAllocated")),
+    Profile(scoring_strategy=ScoringStrategy(type="RequestedToCapacityRatio", shape=((0, 2), (40, 10), (100, 0)))),
+    Profile(
+        scoring_strategy=ScoringStrategy(resources={"cpu": 3, "example.com/gpu": 1}), scores_change_of_balance=True
+    ),
+    Profile(filters=("NodeResourcesFit",), ignore_preferred_terms_of_existing_pods=True),
+    Profile(filters=("NodeAffinity", "NodePorts", "InterPodAffinity")),
+)
+
+
+def app(name: str) -> LabelSelector:
+    return LabelSelector((Requirement("app", "In", (name,)),))
+
+
+def pinned(shape: PodTemplate, node: str) -> PodTemplate:
+    field = Requirement("metadata.name", "In", (node,))
+    return replace(shape, node_affinity=NodeSelector((NodeSelectorTerm((), (field,)),)))
+
+
+def roomy_state(random: Random) -> ClusterState:
+    """Up to about thirty nodes of few sizes, most with room for many pods."""
+    worlds = [world(random) for _ in range(random.randint(1, 8))]
+    nodes = []
+    for number, node in enumerate(node for each in worlds for node in each.nodes):
+        name, cpu = f"node-{number}", random.choice([1000, 8000, 8000])
+        room = {"cpu": cpu, "memory": 8192 * MEBIBYTE, "pods": random.choice([3, 40, 40]), "example.com/gpu": 9}
+        labels = {**node.labels, HOSTNAME: name} if HOSTNAME in node.labels or len(worlds) % 2 else node.labels
+        nodes.append(replace(node, name=name, labels=labels, allocatable=room))
+    state = ClusterState(replace(worlds[0].cluster, nodes=tuple(nodes)))
+    for placed in worlds[0].pods:
+        state.bind(state.create("there", placed.template), placed.node)
+    return state
+
+
+def of_a_run(random: Random) -> PodTemplate:
+    """A template that is rarely refused everywhere, and often keeps its pods apart by host."""
+    shape = template(random)
+    if random.random() < 0.25:
+        return shape
+    own = app(shape.labels["app"])
+    term = PodAffinityTerm(HOSTNAME, own, (shape.namespace,), weight=random.randint(1, 100))
+    spread = TopologySpreadConstraint(HOSTNAME, random.randint(1, 3), "ScheduleAnyway", own)
+    return replace(
+        shape,
+        node_affinity=None,
+        host_ports=shape.host_ports if random.random() < 0.2 else (),
+        pod_affinity=PodAffinity(preferred=(term,) * (random.random() < 0.2)),
+        pod_anti_affinity=PodAffinity((term,) * (random.random() < 0.1), (term,) * (random.random() < 0.4)),
+        topology_spread_constraints=(spread,) * (random.random() < 0.5),
+    )
+
+
+def plainly(state: ClusterState, profile: Profile, ties: Streams | None) -> None:
+    """Place each waiting pod on one of the best nodes of its explanation, which takes no shortcut."""
+    framework = Framework(state, profile)
+    for pod in np.flatnonzero(state.pod_node == PENDING).tolist():
+        if best := list(framework.explain(pod).best):
+            draws = ties.draw("scheduler/ties", state.node_draw_key[best] ^ state.pod_draw_key[pod]) if ties else [0]
+            framework.bind(pod, best[np.argmin(draws)])
+
+
+def assert_same_as_plainly(state: ClusterState, random: Random) -> Counter[bool]:
+    """Returns how many pods were decided together with others, and how many alone."""
+    profile, ties = replace(random.choice(PROFILES), preemption=False), random.choice([None, Streams(7)])
+    twin, together = state.copy(), Counter[bool]()
+    plainly(twin, profile, ties)
+    framework = Framework(state, profile, ties)
+    for run in framework.decide_runs(np.flatnonzero(state.pod_node == PENDING).tolist()):
+        framework.bind_all(run)
+        together[len(run) > 1] += len(run)
+    assert (state.journal, state.touched) == (twin.journal, twin.touched)
+    state.check()
+    return together
+
+
+def test_runs_of_equal_pods_go_where_they_go_one_by_one() -> None:
+    together = Counter[bool]()
+    for seed in range(SEEDS):
+        random = Random(seed)
+        state = roomy_state(random)
+        for shape in [of_a_run(random) for _ in range(2)]:
+            for number in range(random.choice([9, 25, 60])):
+                state.create(f"pod-{number}", shape)
+        together += assert_same_as_plainly(state, random)
+    assert together[True] > together.total() / 5
+
+
+def test_pinned_pods_go_where_they_go_when_all_nodes_are_asked() -> None:
+    for seed in range(SEEDS // 2):
+        random = Random(seed)
+        state = roomy_state(random)
+        for shape in [of_a_run(random) for _ in range(2)]:
+            for number in range(10):
+                state.create(f"pod-{number}", pinned(shape, f"node-{random.randrange(len(state.nodes) + 1)}"))
+        assert_same_as_plainly(state, random)
+
+
+# ---- work, counted ---------------------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def calls(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
+    """How often selectors are matched, nodes are scored or read, and signatures are worked out."""
+    counter = Counter[str]()
+
+    def count(kind: type, name: str) -> None:
+        original = getattr(kind, name)
+        monkeypatch.setattr(kind, name, lambda *arguments: counter.update([kind.__name__]) or original(*arguments))
+
+    count(LabelSelector, "matches")
+    count(CachedScores, "rank")
+    count(NodeIndex, "__init__")
+    count(Signatures, "number")
+    return counter
+
+
+def with_workloads(count: int) -> ClusterState:
+    """*count* workloads of two pods in one namespace, each with a Service and a wish to keep apart."""
+    names = [f"app-{number}" for number in range(count)]
+    services = tuple(Service(namespace="default", name=name, selector=app(name)) for name in names)
+    state, plain = ClusterState(replace(cluster(10), services=services)), templates(constrained=False)[0]
+    for name in names:
+        apart = PodAffinity(preferred=(PodAffinityTerm(HOSTNAME, app(name), ("default",), weight=100),))
+        shape = replace(plain, labels={"app": name}, pod_anti_affinity=apart)
+        for number in range(2):
+            state.create(f"{name}-{number}", shape)
+    return state
+
+
+def test_a_workload_is_not_held_against_the_others(calls: Counter[str]) -> None:
+    place(with_workloads(10))
+    few = calls.pop("LabelSelector")
+    place(with_workloads(40))
+    assert calls["LabelSelector"] == 4 * few
+
+
+def test_a_scheduler_on_a_copy_reads_only_what_concerns_its_pod(calls: Counter[str]) -> None:
+    state = with_workloads(40)
+    place(state)
+    twin = state.copy()
+    calls.clear()
+    place(twin, [twin.create("again", twin.templates[0])])
+    assert (calls["NodeIndex"], calls["Signatures"]) == (0, 0)
+    assert calls["LabelSelector"] < 15
+
+
+def test_nodes_are_not_scored_for_each_pinned_pod_nor_for_each_pod_of_a_run(calls: Counter[str]) -> None:
+    state, plain = ClusterState(cluster(50)), templates(constrained=False)[0]
+    for node in state.nodes:
+        state.create(f"daemon-{node.name}", pinned(plain, node.name))
+    for number in range(200):
+        state.create(f"web-{number}", plain)
+    assert all(decision.scheduled for decision in place(state))
+    assert calls["CachedScores"] < 5
