@@ -14,6 +14,7 @@ import sys
 import uuid
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from datetime import datetime, timedelta
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Any
@@ -28,6 +29,7 @@ from gxsim.units import cpu_milli, whole
 
 Object = dict[str, Any]
 CREATED, STARTED, TAKEN = "2026-01-01T08:00:00Z", "2026-01-01T08:00:05Z", "2026-01-01T12:00:00Z"
+PODS_COME_WITHIN_S = 3 * 3600
 ZONE, VERSION = "topology.kubernetes.io/zone", "v1.33.1"
 NODE_NETWORK, POD_NETWORK, SERVICE_NETWORK = map(IPv4Address, ("172.16.0.1", "10.0.0.0", "100.64.0.1"))
 POD_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
@@ -199,6 +201,8 @@ class RunningCluster:
         mount, spec = {**TOKEN_MOUNT, "name": token}, template["spec"]
         volume = {"name": token, "projected": {"defaultMode": 420, "sources": TOKEN_SOURCES}}
         self.requested[row] += Counter(pods=1) + _requests(template)
+        created = datetime.fromisoformat(STARTED) + timedelta(seconds=int(_digest(name), 16) % PODS_COME_WITHIN_S)
+        began, started = (f"{time:%Y-%m-%dT%H:%M:%SZ}" for time in (created, created + timedelta(seconds=5)))
         pod = self._create(
             "v1",
             "Pod",
@@ -213,17 +217,18 @@ class RunningCluster:
             },
             status={
                 "conditions": [
-                    {"lastProbeTime": None, "lastTransitionTime": STARTED, "status": "True", "type": kind}
+                    {"lastProbeTime": None, "lastTransitionTime": started, "status": "True", "type": kind}
                     for kind in POD_CONDITIONS
                 ],
-                "containerStatuses": [_container_status(name, container) for container in spec["containers"]],
+                "containerStatuses": [_container_status(name, c, started) for c in spec["containers"]],
                 "hostIP": str(NODE_NETWORK + row),
                 "phase": "Running",
                 "podIP": str(POD_NETWORK + 256 * row + self.requested[row]["pods"]),
                 "qosClass": "Burstable",
-                "startTime": CREATED,
+                "startTime": began,
             },
         )
+        pod["metadata"]["creationTimestamp"] = began
         self.pods[owner["metadata"]["namespace"]].append(pod)
         return pod
 
@@ -299,7 +304,7 @@ def _requests(pod: Object) -> Counter[str]:
     return Counter(cpu=sum(cpu_milli(r["cpu"]) for r in requests), memory=sum(whole(r["memory"]) for r in requests))
 
 
-def _container_status(pod_name: str, container: Object) -> Object:
+def _container_status(pod_name: str, container: Object, started: str) -> Object:
     return {
         "containerID": f"containerd://{_digest(pod_name, container['name'])}",
         "image": container["image"],
@@ -309,7 +314,7 @@ def _container_status(pod_name: str, container: Object) -> Object:
         "ready": True,
         "restartCount": 0,
         "started": True,
-        "state": {"running": {"startedAt": STARTED}},
+        "state": {"running": {"startedAt": started}},
     }
 
 

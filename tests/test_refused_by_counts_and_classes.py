@@ -82,7 +82,8 @@ def test_a_volume_in_use_gives_no_room_at_peak_or_after_a_loss(tmp_path: Path) -
 
 
 def test_place_opens_with_pods_whose_volume_is_elsewhere(tmp_path: Path) -> None:
-    note = placed_grids(gxsim.place(with_volume(tmp_path, "3", 2)))[0].note
+    placed = gxsim.place(with_volume(tmp_path, "3", 2))
+    note = placed_grids(placed, placed.notes)[0].note
     assert note == "2 pods, 1 does not start as its volume is attached to another node."
 
 

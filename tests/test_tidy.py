@@ -14,8 +14,9 @@ ROOT = Path(__file__).parent.parent
 PACKAGE = ROOT / "gxsim"
 FILES = sorted(PACKAGE.rglob("*.py"))
 ORDER = (
-    "version errors units progress whole_files kernels rng model api state timeline scheduler loader controllers nodes "
-    "consensus dependencies engine traffic storage observe fabric study plan recordings export report cli"
+    "version errors units garbage progress whole_files kernels rng model api state timeline scheduler loader "
+    "controllers nodes consensus dependencies engine traffic storage observe fabric study plan recordings export "
+    "report cli"
 ).split()
 FREE = ("__init__", "__main__")  # the public surface, which imports lazily, and the entry point
 ONLY_IN = {"simpy": "engine", "yaml": "loader", "typer": "cli", "jinja2": "report", "matplotlib": "report"}

@@ -18,6 +18,7 @@ _QUANTITY_TEXT = r"quantities must match the regular expression '^([+-]?[0-9.]+)
 # What the API server takes for a number with some suffix, before it looks the suffix up.
 _QUANTITY_SHAPE = r"[+-]?(\d+\.?\d*|\.\d+)[eEinumkKMGTP]*[-+]?\d*"
 _GO_TYPES = {"intOrString": "intstr.IntOrString", "time": "v1.Time", "base64": "[]uint8"}
+_PLAIN_TYPES = {"string": str, "time": str, "intOrString": str, "bool": bool}  # of which every value is right
 _BOUNDS = {"int32": 2**31, "int64": 2**63}
 
 
@@ -91,6 +92,8 @@ def _struct_problems(value: Mapping[str, Any], struct: str, path: str, plain: st
     """Yield the problems of one struct; *path* has indexes, *plain* has none (Go's two ways to name a field)."""
     fields = structs()[struct]
     for key, inner in value.items():
+        if _PLAIN_TYPES.get(fields.get(key, "")) is type(inner):
+            continue  # most fields; their paths need not be written
         here, bare = _join(path, str(key)), _join(plain, str(key))
         if key not in fields:
             near = difflib.get_close_matches(str(key), fields, n=1)

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 from difflib import get_close_matches
+from functools import lru_cache
 from typing import Any
 
 from gxsim.model.export_command import EXPORTED_KINDS
@@ -105,6 +106,7 @@ _OTHER_KINDS = {
 }
 
 
+@lru_cache
 def mistaken_kind(api_version: str, kind: str) -> str | None:
     """What was meant by a *kind* that no API has, such as ``apps/v1 Deployment``; None if some API may have it.
 

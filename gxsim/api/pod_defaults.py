@@ -5,11 +5,12 @@ These functions fill in the dict they are given: it is the private copy ``defaul
 
 import math
 from fractions import Fraction
+from functools import lru_cache
 from typing import Any
 
 from gxsim.api.default_values import fill_defaults
 from gxsim.api.requests import container_quantities, containers, is_pod_level
-from gxsim.units import format_quantity, read_quantity
+from gxsim.units import Quantity, format_quantity, read_quantity
 
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _VOLUME_SOURCES = {
@@ -64,11 +65,11 @@ def fill(target: dict[str, Any], field: str, value: Any) -> None:
 def canonical(target: dict[str, Any] | None, field: str) -> None:
     """Rewrite the quantities of a resource list canonically; amounts finer than a thousandth round up."""
     if target and target.get(field):
-        target[field] = {name: _canonical(text) for name, text in target[field].items()}
+        target[field] = {name: _canonical(read_quantity(text)) for name, text in target[field].items()}
 
 
-def _canonical(text: Any) -> str:
-    quantity = read_quantity(text)
+@lru_cache(maxsize=1 << 12)
+def _canonical(quantity: Quantity) -> str:
     return format_quantity(Fraction(math.ceil(quantity.value * 1000), 1000), quantity.family)
 
 

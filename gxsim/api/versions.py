@@ -1,6 +1,7 @@
 """Old API versions: which version a kind is served in today, and an old object in the shape of its successor."""
 
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 from typing import Any
 
 from gxsim.api.kinds import KINDS
@@ -15,6 +16,7 @@ _CURRENT = {
 _NO_DEADLINE_S = 2**31 - 1
 
 
+@lru_cache
 def successor(api_version: str, kind: str) -> str:
     """The ``apiVersion`` that serves *kind* today; *api_version* itself for current and for foreign kinds."""
     group = api_version.rpartition("/")[0]

@@ -32,6 +32,9 @@ def place(
     placed = place_pods(
         filename, node_shape or (), scheduler=scheduler_config, variables=variables, seed=seed, strict=strict
     )
-    document = tables_document("PlaceResult", placed.tables.values())
-    show_grids(placed_grids(placed), document, output, placed.beginning, verbose=verbose)
+    beginning = placed.beginning
+    if output is Format.json:
+        show_grids((), tables_document("PlaceResult", placed.tables.values()), output, beginning)
+    else:
+        show_grids(placed_grids(placed, beginning.notes), {}, output, beginning, verbose=verbose)
     raise typer.Exit(1 if placed.waiting else 0)

@@ -294,10 +294,15 @@ def _node_template(template: PodTemplate, revision: str, node_name: str) -> PodT
 
 def daemon_tolerations(template: PodTemplate) -> tuple[Toleration, ...]:
     """The template's tolerations without seconds for a lost node, and those every daemon pod gets."""
-    tolerated = TOLERATED + ((HOST_NETWORK_TOLERATED,) if template.host_network else ())
+    return _with_daemon_tolerations(template.tolerations, template.host_network)
+
+
+@lru_cache  # the same on every node
+def _with_daemon_tolerations(tolerations: tuple[Toleration, ...], host_network: bool) -> tuple[Toleration, ...]:
+    tolerated = TOLERATED + ((HOST_NETWORK_TOLERATED,) if host_network else ())
     added = tuple(Toleration(key, "Exists", "", effect) for key, effect in tolerated)
     lost = {key for key, effect in TOLERATED if effect == "NoExecute"}
-    own = tuple(t for t in template.tolerations if not (t.key in lost and t.toleration_s is not None))
+    own = tuple(t for t in tolerations if not (t.key in lost and t.toleration_s is not None))
     return own + added
 
 

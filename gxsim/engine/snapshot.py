@@ -265,7 +265,7 @@ def note_readiness(state: ClusterState) -> None:
 def _is_mobile(state: ClusterState, volume: Volume) -> bool:
     """Whether more than one node reaches *volume*."""
     affinity = volume.node_affinity
-    return affinity is None or sum(affinity.matches(node.name, node.labels) for node in state.nodes) > 1
+    return affinity is None or len(state.node_lookup.selected(affinity)) > 1
 
 
 def restore_workload(state: ClusterState, row: int, pods: Sequence[int]) -> None:

@@ -43,6 +43,7 @@ from gxsim.engine.snapshot import (
 )
 from gxsim.engine.start_ups import restore_start_ups
 from gxsim.errors import ScenarioError
+from gxsim.garbage import collector_paused
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.flaws import refuse_left_out
 from gxsim.model.cluster import ADMITTING_KINDS, PLACING_KINDS
@@ -69,6 +70,7 @@ from gxsim.state.selection import shown_namespaces
 from gxsim.units import counted
 
 
+@collector_paused()
 def start(state: ClusterState, framework: Framework, placement: Placement | None = None) -> None:
     """Create owners and pods: those of a snapshot as they are, others where *placement* or else the scheduler says.
 

@@ -61,13 +61,15 @@ def new_in_default(cluster: Cluster, unplaced: Collection[Key]) -> list[Note]:
     live = {workload.full_key for workload in cluster.workloads if workload.uid and workload.kind in kinds}
     parents = _parents(cluster)
     live |= {key for pod in cluster.pods if pod.uid and (key := _workload_key(pod, parents))}
+    namespaces = defaultdict[tuple[str, str], list[str]](list)
+    for kind, namespace, name in sorted(live):
+        namespaces[kind, name].append(namespace)
     notes = []
     for workload in cluster.workloads:
         key = workload.full_key
         if workload.uid or key not in unplaced or key in live or workload.live:
             continue
-        elsewhere = sorted(space for kind, space, name in live if (kind, name) == (workload.kind, workload.name))
-        if elsewhere:
+        if elsewhere := namespaces[workload.kind, workload.name]:
             subject = f"{workload.kind} {workload.name} is new in namespace default"
             reason = f"the snapshot has it in {listed(elsewhere)}"
             notes.append(Note(category=ASSUMED, subject=subject, reason=reason, source=workload.source))

@@ -11,6 +11,7 @@ from typing import Any
 
 from gxsim.api.context import name_of, namespace_of
 from gxsim.errors import ScenarioError
+from gxsim.garbage import collector_paused
 from gxsim.loader.additions import notes_on_additions
 from gxsim.loader.applied import new_in_default, with_shown_workloads
 from gxsim.loader.assumed import given_fields, with_assumed
@@ -38,7 +39,7 @@ from gxsim.loader.outdated import without_outdated
 from gxsim.loader.own_kinds import located, named_in, read_kind
 from gxsim.loader.path_shares import notes_on_waiting_users, without_other_requests
 from gxsim.loader.pod_fields import unmodelled_disk_limits
-from gxsim.loader.precedence import as_manifest, identity_of, is_live, manifests_last
+from gxsim.loader.precedence import as_manifest, identity_of, manifests_last
 from gxsim.loader.priorities import notes_on_priorities
 from gxsim.loader.references import (
     names_in,
@@ -56,7 +57,7 @@ from gxsim.loader.traces import refuse_empty_traces, with_traces
 from gxsim.loader.twin_nodes import with_twins
 from gxsim.loader.usage_amounts import notes_on_usage
 from gxsim.loader.version_concerns import Question
-from gxsim.model.cluster import Cluster
+from gxsim.model.cluster import REPLACING_PODS, Cluster
 from gxsim.model.model import Model
 from gxsim.model.notes import ASSUMED, LEFT_OUT, PLACED_ANEW, Note, unknown_without
 from gxsim.model.placement import Placement
@@ -141,6 +142,7 @@ class Case:
         return f"<Case {self.scenario.name!r}: {len(self.scenario.faults)} faults, {start}, {self.cluster!r}>"
 
 
+@collector_paused()
 def case_of(
     inputs: Input | Sequence[Input],
     node_shapes: Sequence[str] = (),
@@ -308,7 +310,7 @@ def _manifests(documents: Iterable[Document]) -> list[Document]:
     names = {key[1:] for document in documents if (key := identity_of(document))}
     manifests = []
     for document in documents:
-        if is_live(document.value):
+        if document.is_live:
             obj = as_manifest(document.value)
             owners = obj["metadata"].get("ownerReferences") or ()
             if any((owner.get("kind"), namespace_of(obj), owner.get("name")) in names for owner in owners):
@@ -325,10 +327,10 @@ def _namespace(name: str) -> Document:
 
 
 def _without_replicas(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
-    """Kind, namespace and name of the objects that do not say how many replicas they want."""
+    """Kind, namespace and name of the workloads that do not say how many replicas they want."""
     keys = set()
-    for value in (document.value for document in objects):
-        spec, metadata = (value.get(name) if isinstance(value, dict) else None for name in ("spec", "metadata"))
+    for value in (document.value for document in objects if document.kind in REPLACING_PODS):
+        spec, metadata = value.get("spec"), value.get("metadata")
         if isinstance(spec, dict) and isinstance(metadata, dict) and spec.get("replicas") is None:
             keys.add((str(value.get("kind")), namespace_of(value), str(metadata.get("name"))))
     return keys

@@ -117,7 +117,7 @@ def cluster_uid(document: Document) -> str:
     if document.origin and document.origin.cluster:
         return document.origin.cluster
     value = document.value
-    if not isinstance(value, dict) or value.get("kind") != "Namespace" or not isinstance(value.get("metadata"), dict):
+    if document.kind != "Namespace" or not isinstance(value.get("metadata"), dict):
         return ""
     metadata = value["metadata"]
     return str(metadata.get("uid") or "") if metadata.get("name") == CLUSTER_NAMESPACE else ""

@@ -35,7 +35,7 @@ from gxsim.loader.earlier_states import is_untouched
 from gxsim.loader.objects import READ_ERRORS, newest_unix_s
 from gxsim.loader.objects import node as read_node
 from gxsim.loader.pods import epoch_s
-from gxsim.loader.precedence import is_live, snapshot_files
+from gxsim.loader.precedence import snapshot_files
 from gxsim.model.node import HOSTNAME
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.origin import CLUSTER_NAMESPACE, Origin
@@ -73,6 +73,8 @@ def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> di
     origins = _check_kube_system(documents)
     _check_repeated(documents, origins)
     _check_written_twice(documents, origins)
+    if len({document.file for document in documents}) < 2:
+        return {}
     _check_replaced_names(documents)
     names = _names(documents)
     if len(set(names.values())) < 2:
@@ -106,13 +108,11 @@ def _names(documents: Sequence[Document]) -> dict[str, str]:
     """The name under which the objects of each file count: the file's, or that of a folder with a file for each."""
     counts = Counter(document.file for document in documents)
     named = {document.file for document in documents if document.named}
-    nodes = Counter((PurePath(one.file).parent, subject_of(one)) for one in documents if _is_node(one))
-    named |= {one.file for one in documents if _is_node(one) and nodes[PurePath(one.file).parent, subject_of(one)] > 1}
+    nodes = Counter((PurePath(one.file).parent, subject_of(one)) for one in documents if one.kind == "Node")
+    named |= {
+        one.file for one in documents if one.kind == "Node" and nodes[PurePath(one.file).parent, subject_of(one)] > 1
+    }
     return {file: file if count > 1 or file in named else str(PurePath(file).parent) for file, count in counts.items()}
-
-
-def _is_node(document: Document) -> bool:
-    return isinstance(document.value, dict) and document.value.get("kind") == "Node"
 
 
 # ---- the uid of kube-system ----------------------------------------------------------------------------------------
@@ -140,7 +140,7 @@ def _check_replaced_names(documents: Sequence[Document]) -> None:
 
     Objects that a user copied under another name, with their uid, are no such files.
     """
-    known, live = dict[str, Document](), [document for document in documents if is_live(document.value)]
+    known, live = dict[str, Document](), [document for document in documents if document.is_live]
     snapshots = snapshot_files(live)
     for document in live:
         uid = str(document.value["metadata"].get("uid") or "")
@@ -166,7 +166,7 @@ def _have_replaced_names(one: Document, other: Document, snapshots: Collection[s
 def _check_repeated(documents: Sequence[Document], origins: Mapping[str, Origin]) -> None:
     """Raise ScenarioError where a file has two of what a cluster has once: it is of two contexts."""
     nodes, uids = dict[tuple[str, str], Object](), dict[tuple[str, str], str]()
-    for document in (document for document in documents if is_live(document.value)):
+    for document in (document for document in documents if document.is_live):
         named = _in_each_cluster(document.value)
         if document.value["kind"] == "Node":
             subject = subject_of(document)
@@ -186,7 +186,7 @@ def _check_repeated(documents: Sequence[Document], origins: Mapping[str, Origin]
 def _check_written_twice(documents: Sequence[Document], origins: Mapping[str, Origin]) -> None:
     """Raise ScenarioError where a file has two Nodes of one name that differ, and no uid tells which they are."""
     nodes = dict[tuple[str, str], Object]()
-    for document in (document for document in documents if _is_node(document) and not is_live(document.value)):
+    for document in (document for document in documents if document.kind == "Node" and not document.is_live):
         first = nodes.setdefault((document.file, subject_of(document)), document.value)
         with suppress(*READ_ERRORS):
             if first is not document.value and (difference := next(_differing(first, document.value), "")):

@@ -7,18 +7,19 @@ import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
 from gxsim.api.decoding import read_json
-from gxsim.api.kinds import KINDS
+from gxsim.api.kinds import KINDS, kind_of
 from gxsim.api.live_types import wrong_type
 from gxsim.api.violations import Violation
 from gxsim.errors import ScenarioError
 from gxsim.loader.files import STDIN, SUFFIXES, Text, skipped, texts
 from gxsim.loader.origins import origin_of
 from gxsim.loader.pages import Pages
+from gxsim.loader.sharing import share_equal_parts
 from gxsim.model.export_command import SNAPSHOT
 from gxsim.model.notes import LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.origin import Origin
@@ -36,6 +37,8 @@ _LOGS = re.compile(
 _TRAILING = re.compile(r"trailing characters \(byte (\d+)\)")
 _AT_BYTE = re.compile(r" \(byte (\d+)\)")
 _GAP = re.compile(rb"[ \t\r\n,]*")
+_ITEMS = re.compile(rb'"items"\s*:\s*\[\s*')
+_JSON = re.compile(rb"[ \t\r\n]*[{\[]")
 _ARRAY_OF_OBJECTS = re.compile(rb"\[\s*[{\]]")
 # What ends in a file when kubectl fails, or is asked without -o json.
 _PRINTED = re.compile(
@@ -49,7 +52,6 @@ _LINE_END = b"\n"
 _DAMAGED = "no server returns it so: save the snapshot again"
 _ENDS_EARLY = "the file ends in the middle; the command that wrote it was cut off: save it again"
 _EMPTY = "there is nothing in it; the command that was to write it has failed"
-_SPACE = b" \t\r\n"
 _DECODER = json.JSONDecoder()
 _SHORT = {"pvs": "PersistentVolume", "pvcs": "PersistentVolumeClaim", "ingress": "Ingress"}
 _RESOURCES = {
@@ -57,18 +59,18 @@ _RESOURCES = {
     **{kind.name.lower(): kind for kind in KINDS.values()},
     **{name: KINDS[kind] for name, kind in _SHORT.items()},
 }
-_UNREAD: Any = object()
 
 
 class Document:
     """One document of a file: its value, and where each of its fields stands.
 
-    JSON is decoded when ``value`` is first asked for, and searched for a field's line only by ``at``. ``named`` says
-    that the user named the file itself, not a folder or archive around it. ``origin`` is what the snapshot around the
-    document says about itself, None in any other file.
+    Only ``at`` searches for the line of a field. ``value`` is never changed, as documents share what they have in
+    common. ``named`` says that the user named the file itself, not a folder or archive around it. ``origin`` is what
+    the snapshot around the document says about itself, None in any other file. ``kind`` is that of the object, if
+    it names one, ``is_live`` whether it is as a server returned it.
     """
 
-    __slots__ = ("_header", "_node", "_raw", "_value", "file", "line", "named", "origin")
+    __slots__ = ("_node", "_raw", "file", "is_live", "kind", "line", "named", "origin", "value")
 
     def __init__(
         self,
@@ -78,30 +80,22 @@ class Document:
         line: int = 1,
         *,
         raw: msgspec.Raw | None = None,
-        header: Mapping[str, Any] | None = None,
         named: bool = True,
         origin: Origin | None = None,
     ):
-        self._value = value
+        self.value = value
         self._node = node
         self._raw = raw
-        self._header = header  # apiVersion and kind, which the items of a typed list leave out
         self.file = file
         self.line = line
         self.named = named
         self.origin = origin
+        kind = value.get("kind") if isinstance(value, dict) else None
+        self.kind = kind if isinstance(kind, str) else ""
+        self.is_live = _is_returned(value) and isinstance(value.get("apiVersion"), str)
 
     def __repr__(self) -> str:
         return f"<Document {self.source}>"
-
-    @property
-    def value(self) -> Any:
-        if self._value is _UNREAD:
-            assert self._raw is not None
-            self._value = msgspec.json.decode(self._raw)
-            if self._header and isinstance(self._value, dict):
-                self._value = {**self._header, **self._value}
-        return self._value
 
     def with_value(self, value: Any) -> "Document":
         """Another *value* that stands where this one does."""
@@ -115,24 +109,26 @@ class Document:
         """``file:line`` of the field at *path*, or of the nearest parent that has one."""
         if self._raw is not None:
             return f"{self.file}:{self.line + _lines_before(bytes(self._raw).decode(), path)}"
-        from gxsim.loader.yaml_values import child  # start-up time
-
-        node, line = self._node, self.line
-        for step in path:
-            node = child(node, step)
-            if node is None:
-                break
-            line = node.start_mark.line + 1
-        return f"{self.file}:{line}"
+        nodes = self._nodes(path)
+        return f"{self.file}:{self.line + nodes[-1].start_mark.line - nodes[0].start_mark.line if nodes else self.line}"
 
     def text_at(self, path: Sequence[str | int]) -> str:
         """The scalar at *path* as a YAML file writes it; empty where that is not known."""
-        if self._node is None:
-            return ""
-        from gxsim.loader.yaml_values import child  # start-up time
+        nodes = self._nodes(path)
+        return nodes[-1].value if len(nodes) > len(path) and isinstance(nodes[-1].value, str) else ""
 
-        text = getattr(functools.reduce(child, path, self._node), "value", "")
-        return text if isinstance(text, str) else ""
+    def _nodes(self, path: Sequence[str | int]) -> list[Any]:
+        """The nodes of YAML from the document's own along *path*, as far as there are any."""
+        if self._node is None:
+            return []
+        from gxsim.loader.yaml_values import child, node_of  # start-up time
+
+        nodes = [node_of(self._node) if isinstance(self._node, bytes) else self._node]
+        for step in path:
+            if (node := child(nodes[-1], step)) is None:
+                break
+            nodes.append(node)
+        return nodes
 
     def error(self, path: Sequence[str | int], problem: str) -> ScenarioError:
         """A ScenarioError that says file, line and path of a field."""
@@ -170,10 +166,10 @@ def read(
     noted = [] if notes is None else notes
     documents: list[Document] = []
     damaged: list[tuple[Document, Violation]] = []
-    pages = Pages()
+    pages, previous = Pages(), dict[str, Any]()  # the last live object of each kind
     for path in paths:
         for text in texts(path, noted):
-            if not text.data.strip() and str(path) != os.devnull:
+            if (not text.data or text.data.isspace()) and str(path) != os.devnull:
                 if text.named:
                     raise ScenarioError(text.name, _EMPTY)
                 noted.append(skipped(text.name, _EMPTY))
@@ -183,11 +179,13 @@ def read(
             if digests is not None:
                 digests[text.name] = hashlib.sha256(text.data).hexdigest()
             for document in _documents(text, variables or {}, noted, pages):
-                problem = _damage(document.value)
-                if problem is None:
-                    documents.append(document)
-                else:
-                    damaged.append((document, problem))
+                if _is_returned(document.value) and (kind := kind_of(document.value)):
+                    if problem := wrong_type(document.value):
+                        damaged.append((document, problem))
+                        continue
+                    share_equal_parts(document.value, previous.get(kind.name, {}))
+                    previous[kind.name] = document.value
+                documents.append(document)
     pages.check()
     for document, problem in damaged:
         reason, where = f"{problem}; {_DAMAGED}", document.at(steps(problem.path))
@@ -197,12 +195,10 @@ def read(
     return documents
 
 
-def _damage(value: Any) -> Violation | None:
-    """Why no API server can have returned the object *value*, where its metadata say that one did; else None."""
+def _is_returned(value: Any) -> bool:
+    """Whether *value* is an object whose metadata say that an API server returned it."""
     metadata = value.get("metadata") if isinstance(value, dict) and isinstance(value.get("kind"), str) else None
-    if not isinstance(metadata, dict) or not (metadata.get("uid") or metadata.get("resourceVersion")):
-        return None
-    return wrong_type(value)
+    return isinstance(metadata, dict) and bool(metadata.get("uid") or metadata.get("resourceVersion"))
 
 
 def subject_of(document: Document) -> str:
@@ -243,11 +239,11 @@ def _documents(text: Text, variables: Mapping[str, str], notes: list[Note], page
     data = text.data
     if variables:
         data = _VARIABLE.sub(lambda match: variables.get(match[1].decode(), match[0].decode()).encode(), data)
-    if b"\n==== START logs " in data or b"\nCluster info dumped to " in data:
+    if b"\n====" in data or b"\nCluster" in data:
         data = _LOGS.sub(lambda match: b"\n" * match[0].count(b"\n"), data)
-    if data.lstrip(_SPACE)[:1] in (b"{", b"["):
+    if _JSON.match(data):
         try:
-            yield from _json(text, data, notes, pages)
+            yield from _json(text, data, list(_json_values(data)), notes, pages)
             return
         except RecursionError:
             raise ScenarioError(text.name, "nested too deeply") from None
@@ -303,7 +299,7 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
     if b"\n  creationTimestamp: " in data and not data.endswith(b"\n"):
         reason = "has no line end at its end, so that it may have been cut off; save it again if objects are missing"
         notes.append(Note(category=UNKNOWN, subject=text.name, reason=reason, files=(text.name,)))
-    for value, node, repeated, appended in values:
+    for value, line, node, repeated, appended in values:
         if isinstance(value, dict) and isinstance(value.get("items"), list) and value.keys() == {"apiVersion", "items"}:
             # kubectl sorts the fields of a List: kind and metadata come last.
             end = f"{text.name}:{data.count(_LINE_END) + 1}"
@@ -312,9 +308,9 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
             )
         if appended and _is_manifest(value):
             problem = "a further object begins without --- before it, so that kubectl reads only the last one; add ---"
-            raise ScenarioError(f"{text.name}:{node.start_mark.line + 1}", problem)
+            raise ScenarioError(f"{text.name}:{line}", problem)
         notes += _repeated_notes(text.name, value, repeated, "not YAML: ")
-        yield from _opened(Document(value, text.name, node, node.start_mark.line + 1, named=text.named), node, pages)
+        yield from _opened(Document(value, text.name, node, line, named=text.named), node, pages)
 
 
 def _is_manifest(value: Any) -> bool:
@@ -338,19 +334,20 @@ def _repeated_notes(name: str, value: Any, repeated: Sequence[tuple[int, str]], 
 
 def _opened(document: Document, node: Any, pages: Pages) -> Iterator[Document]:
     """The items of a list, each with its own line; any other document as it is."""
-    from gxsim.loader.yaml_values import child  # start-up time
-
     value = document.value
     if isinstance(value, list) and all(isinstance(item, dict) for item in value):
-        items, items_node, header = value, node, {}
+        items, header = value, {}
     elif isinstance(value, dict) and _is_list(value.get("kind"), value.get("items", ())):
-        items, items_node, header = value["items"] or [], child(node, "items"), _header(value)
+        items, header = value["items"] or [], _header(value)
         pages.see(value["kind"], value.get("metadata"), document.source)
     else:
         if isinstance(value, dict) and not {"apiVersion", "kind"} & set(value) and "metadata" in value:
-            value.update(implied_header(document.file))
+            document = document.with_value({**value, **implied_header(document.file)})
         yield document
         return
+    from gxsim.loader.yaml_values import child  # start-up time
+
+    items_node = node if isinstance(value, list) else child(node, "items")
     origin = (origin_of(value.get("metadata")) if isinstance(value, dict) else None) or document.origin
     for index, item in enumerate(items):
         at = child(items_node, index)
@@ -374,12 +371,22 @@ def _header(value: Mapping[str, Any]) -> dict[str, Any]:
 
 
 class _Head(msgspec.Struct):
-    """What tells a list from an object; nothing else is decoded."""
+    """What tells a list from an object, and where its items stand; nothing else is decoded."""
 
     kind: Any = None
     apiVersion: Any = None
     metadata: msgspec.Raw = msgspec.Raw()
-    items: msgspec.Raw = msgspec.Raw()
+    items: list[msgspec.Raw] | dict[str, msgspec.Raw] | str | float | bool | None = False
+
+
+class _JsonValue(NamedTuple):
+    """A value that stands from *begin* to *end* of a text; a list has its *items*, and unless it is bare a *head*."""
+
+    begin: int
+    end: int
+    line: int
+    items: list[msgspec.Raw] | None = None
+    head: _Head | None = None
 
 
 class _JsonError(Exception):
@@ -391,79 +398,115 @@ class _JsonError(Exception):
 _HEAD = msgspec.json.Decoder(_Head)
 _RAWS = msgspec.json.Decoder(list[msgspec.Raw])
 _RAW = msgspec.json.Decoder(msgspec.Raw)
+_VALUE = msgspec.json.Decoder()
 
 
-def _json(text: Text, data: bytes, notes: list[Note], pages: Pages) -> list[Document]:
-    """The documents of *data*: one value, or several one after the other, as ``kubectl get -o json >> FILE`` leaves."""
-    result: list[Document] = []
-    at = line = 0
-    while _after_space(data, at) < len(data):
-        begin = _after_space(data, at)
-        line, at = line + data.count(b"\n", at, begin), begin
-        end = len(data)
+def _json_values(data: bytes) -> Iterator[_JsonValue]:
+    """The values of *data*: one, or several one after the other, as ``kubectl get -o json >> FILE`` leaves them."""
+    at, line = 0, 1
+    while (begin := _after_space(data, at)) < len(data):
+        line += data.count(b"\n", at, begin)
         try:
-            raw = _RAW.decode(data[at:] if at else data)
+            value = _json_value(data, begin, len(data), line)
         except msgspec.DecodeError as error:
             trailing = _TRAILING.search(str(error))
             if trailing is None:
-                raise _malformed(error, data, at) from None
-            end = at + int(trailing[1]) - 1  # msgspec counts the first of them
-            raw = _RAW.decode(data[at:end])
-        documents = list(_json_documents(text, raw, line + 1, {}, pages))
-        if _may_be_written_by_hand(documents, data):
-            notes += _repeated_in(Document(_UNREAD, text.name, None, line + 1, raw=raw), raw)
-        result += documents
-        line, at = line + data.count(b"\n", at, end), end
-    return result
+                raise _malformed(error, data, begin) from None
+            value = _json_value(data, begin, begin + int(trailing[1]) - 1, line)  # msgspec counts the first of them
+            line += data.count(b"\n", begin, value.end)
+        yield value
+        at = value.end
+
+
+def _json_value(data: bytes, begin: int, end: int, line: int) -> _JsonValue:
+    """The value in this part of *data*, of which nothing is copied; raises DecodeError."""
+    part = memoryview(data)[begin:end]
+    if _ARRAY_OF_OBJECTS.match(data, begin):
+        return _JsonValue(begin, end, line, _RAWS.decode(part))
+    if not data.startswith(b"{", begin):
+        _RAW.decode(part)
+    elif _is_list((head := _HEAD.decode(part)).kind, head.items):
+        return _JsonValue(begin, end, line, head.items if isinstance(head.items, list) else [], head)
+    return _JsonValue(begin, end, line)
+
+
+def _json(text: Text, data: bytes, values: list[_JsonValue], notes: list[Note], pages: Pages) -> Iterator[Document]:
+    """The documents of the *values* of *data*, each decoded when it is asked for."""
+    is_short = len(data) < _WRITTEN_BY_HAND
+    may_be_manifests = is_short and b'"uid"' not in data
+    for value in values:
+        documents = []
+        for document in _json_documents(text, data, value, {}, pages):
+            documents.append(document)
+            yield document
+        if may_be_manifests or (len(documents) == 1 and (is_short or _is_own(documents[0].value))):
+            notes += _repeated_in(text.name, _RAW.decode(memoryview(data)[value.begin : value.end]), value.line)
 
 
 def _json_documents(
     text: Text,
-    raw: msgspec.Raw,
-    line: int,
+    data: bytes,
+    whole: _JsonValue,
     header: Mapping[str, Any],
     pages: Pages,
     origin: Origin | None = None,
 ) -> Iterator[Document]:
     """The items of a list, each with its own line; any other value as it is."""
-    data = bytes(raw)
-    head = _HEAD.decode(data) if data[:1] == b"{" and b'"items"' in data else None
-    items = data if _ARRAY_OF_OBJECTS.match(data) else bytes(head.items) if head else b""
-    if head and not _is_list(head.kind, {b"n": None, b"[": []}.get(items[:1], ())):
-        items = b""
-    if not items:
-        if not header and data[:1] == b"{" and (implied := implied_header(text.name)):
-            own = head or _HEAD.decode(data)
-            header = implied if own.kind is None and own.apiVersion is None else {}
-        yield Document(_UNREAD, text.name, None, line, raw=raw, header=header, named=text.named, origin=origin)
+    if whole.items is None:
+        raw = _RAW.decode(memoryview(data)[whole.begin : whole.end])
+        yield _json_document(text, raw, _decoded(text.name, raw, whole.line), whole.line, header, origin)
         return
-    if head:
+    if head := whole.head:
         header = _header({"kind": head.kind, "apiVersion": head.apiVersion})
-        metadata = msgspec.json.decode(head.metadata) if bytes(head.metadata) else None
+        metadata = _decoded(text.name, head.metadata, whole.line) if head.metadata else None
         origin = origin_of(metadata) or origin
-        pages.see(head.kind, metadata, f"{text.name}:{line}")
-    line += data.count(b"\n", 0, data.find(items))
-    at = 1
-    for item in _RAWS.decode(items) if items[:1] == b"[" else ():
-        begin = _after_space(items, at)
-        line += items.count(b"\n", at, begin)
-        yield from _json_documents(text, item, line, header, pages, origin)
-        at = begin + len(memoryview(item))
-        line += items.count(b"\n", begin, at)
+        pages.see(head.kind, metadata, f"{text.name}:{whole.line}")
+    begin, line = whole.begin, whole.line
+    at = _first_item(data, whole)
+    for raw in whole.items:
+        line += data.count(b"\n", begin, at)
+        begin, end, value = at, at + len(raw), _decoded(text.name, raw, line)
+        if isinstance(value, list) or (isinstance(value, dict) and "items" in value):
+            inner = _json_value(bytes(raw), 0, len(raw), line)
+            yield from _json_documents(text, bytes(raw), inner, header, pages, origin)
+        else:
+            yield _json_document(text, raw, value, line, header, origin)
+        at = _after_space(data, end)
 
 
-def _may_be_written_by_hand(documents: Sequence[Document], data: bytes) -> bool:
-    """Whether *documents* of the file *data* are worth a second parse: gxsim's own, or small and no server's list."""
-    if len(documents) == 1:
-        return len(data) < _WRITTEN_BY_HAND or _is_own(documents[0].value)
-    return len(data) < _WRITTEN_BY_HAND and b'"uid"' not in data
+def _first_item(data: bytes, whole: _JsonValue) -> int:
+    """Where in *data* the first item of the list *whole* begins."""
+    if not whole.items or whole.head is None:
+        return _after_space(data, whole.begin + 1)
+    first = bytes(whole.items[0])
+    places = (match.end() for match in _ITEMS.finditer(data, whole.begin, whole.end))
+    return next((at for at in places if data.startswith(first, at)), 0) or data.find(first, whole.begin)
 
 
-def _repeated_in(document: Document, raw: msgspec.Raw) -> list[Note]:
+def _json_document(
+    text: Text, raw: msgspec.Raw, value: Any, line: int, header: Mapping[str, Any], origin: Origin | None
+) -> Document:
+    """The document of *value*, with apiVersion and kind of the *header* of its typed list, or of its file."""
+    if isinstance(value, dict):
+        if not header and value.get("kind") is None and value.get("apiVersion") is None:
+            header = implied_header(text.name)
+        value = {**header, **value} if header else value
+    return Document(value, text.name, None, line, raw=raw, named=text.named, origin=origin)
+
+
+def _decoded(file: str, raw: msgspec.Raw, line: int) -> Any:
+    """The value of *raw*, which has the syntax of JSON; raises ScenarioError, as for a number that no float holds."""
+    try:
+        return _VALUE.decode(raw)
+    except msgspec.DecodeError as error:
+        raise ScenarioError(f"{file}:{line}", f"not JSON: {_AT_BYTE.sub('', str(error))}") from None
+
+
+def _repeated_in(file: str, raw: msgspec.Raw, line: int) -> list[Note]:
     """What to say of fields that a JSON object gives twice; msgspec keeps the last and says nothing."""
-    repeated = read_json(bytes(raw).decode())[1]
-    lines = [(int(document.at(steps(path)).rpartition(":")[2]), path) for path in repeated]
-    return _repeated_notes(document.file, document.value, lines) if lines else []
+    text = bytes(raw).decode()
+    lines = [(line + _lines_before(text, steps(path)), path) for path in read_json(text)[1]]
+    return _repeated_notes(file, _decoded(file, raw, line), lines) if lines else []
 
 
 def _after_space(data: bytes, at: int) -> int:

@@ -5,7 +5,6 @@ from collections.abc import Iterable
 
 from gxsim.api.context import namespace_of
 from gxsim.loader.documents import Document
-from gxsim.loader.precedence import is_live
 from gxsim.model.export_command import BESIDE_PODS
 from gxsim.model.origin import UNKNOWN_KIND
 
@@ -19,8 +18,8 @@ def partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
     files: dict[str, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
     origins = {}
     for document in documents:
-        if is_live(document.value) and document.value["kind"] in BESIDE_PODS:
-            files[document.file][document.value["kind"]].add(namespace_of(document.value))
+        if document.is_live and document.kind in BESIDE_PODS:
+            files[document.file][document.kind].add(namespace_of(document.value))
             origins[document.file] = document.origin
     with_pods = {namespace for kinds in files.values() for namespace in kinds.get("Pod", ())}
     lacking: dict[str, frozenset[str]] = {}

@@ -251,6 +251,8 @@ def _utf8(name: str, data: bytes, otherwise: str = "") -> bytes:
     mark where each began.
     """
     encoding = json.detect_encoding(data)
+    if encoding == "utf-8" and data.isascii():
+        return data
     try:
         text = data.decode(encoding)
     except UnicodeDecodeError as error:

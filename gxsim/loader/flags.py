@@ -102,7 +102,8 @@ def _command_line(obj: Mapping[str, Any], processes: Collection[str]) -> str:
     metadata = obj["metadata"]
     annotations = metadata.get("annotations") or {}
     if obj["kind"] == "Node":
-        flags = _k3s_flag(processes).findall(annotations.get(K3S_ARGUMENTS) or "")
+        arguments = annotations.get(K3S_ARGUMENTS)
+        flags = _k3s_flag(processes).findall(arguments) if arguments else []
         return " ".join(f"--{flag.removeprefix('--')}" for flag in flags)
     if metadata.get("namespace") != "kube-system" and MIRROR not in annotations:
         return ""  # of another cluster, whose control plane runs here

@@ -88,7 +88,9 @@ def _without_unmodelled(cluster: Cluster, model: Model, documents: Sequence[Docu
     for rule in (rule for rule in RULES if rule.fields and not rule.applies(known.release)):
         entries = [entry for entry in cluster.unmodelled if entry.reason.startswith(rule.fields)]
         sources = {entry.source for entry in entries}
-        if not any(d.source in sources and isinstance(d.value, dict) and is_returned(d.value) for d in documents):
+        if entries and not any(
+            d.source in sources and isinstance(d.value, dict) and is_returned(d.value) for d in documents
+        ):
             reason = f"{rule.name} needs a feature gate that is off by default; {known.reason}"
             dropped |= {entry.note: replace(entry.note, category=NO_EFFECT, reason=reason) for entry in entries}
     if not dropped:

@@ -82,7 +82,7 @@ def autoscalers_of(documents: Sequence[Document]) -> Iterator[Autoscaler]:
     specs: dict[tuple[str, str], tuple[dict[str, Any], Document]] = {}
     for document in documents:
         value = document.value
-        if not isinstance(value, dict) or value.get("kind") != KIND or refusal(value):
+        if document.kind != KIND or refusal(value):
             continue
         key = namespace_of(value), str((value.get("metadata") or {}).get("name"))
         before = specs[key][0] if key in specs else {"metrics": None} if is_returned(value) else {}

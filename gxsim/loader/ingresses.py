@@ -40,7 +40,7 @@ def backends_of(documents: Iterable[Document]) -> list[Backend]:
     objects = {
         key: in_current_version(document.value)
         for document in documents
-        if isinstance(document.value, dict) and document.value.get("kind") in (INGRESS, HTTP_ROUTE, "IngressClass")
+        if document.kind in (INGRESS, HTTP_ROUTE, "IngressClass")
         if (key := identity_of(document))
     }.values()
     classes = {name_of(obj): obj for obj in objects if obj["kind"] == "IngressClass"}

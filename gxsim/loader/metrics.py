@@ -82,10 +82,8 @@ class _Metrics(Struct):
 
 def is_metrics(document: Document) -> bool:
     """Whether *document* is a measurement, not an object of the cluster."""
-    value = document.value
-    if not isinstance(value, dict) or value.get("kind") not in (POD_METRICS, NODE_METRICS):
-        return False
-    return str(value.get("apiVersion")).startswith(f"{GROUP}/")
+    is_of_kind = document.kind in (POD_METRICS, NODE_METRICS)
+    return is_of_kind and str(document.value.get("apiVersion")).startswith(f"{GROUP}/")
 
 
 def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) -> Cluster:

@@ -18,6 +18,7 @@ from gxsim.loader.kubernetes import fields_of
 from gxsim.loader.not_modelled import has_topology_mode, unmodelled_parts
 from gxsim.loader.pod_fields import unmodelled_fields
 from gxsim.loader.pods import (
+    WRITTEN,
     amounts,
     claim_template,
     class_of,
@@ -26,7 +27,6 @@ from gxsim.loader.pods import (
     pod,
     pod_template,
     requested_bytes,
-    with_written,
 )
 from gxsim.loader.selectors import equal_labels, label_selector, node_selector
 from gxsim.loader.webhooks import Configuration, configuration, is_configuration, with_webhooks
@@ -128,14 +128,15 @@ def workload(obj: Object, source: str = "") -> Workload:
     retention = spec.persistent_volume_claim_retention_policy or kubernetes.ClaimRetentionPolicy()
     history = spec.revision_history_limit
     end = _end(status) if kind == "Job" else None
-    pods = pod_template(metadata.namespace, template.get("metadata") or {}, _own_pod_spec(plain, template))
+    pod_spec = _own_pod_spec(plain, template)
+    pods = pod_template(metadata.namespace, template.get("metadata") or {}, pod_spec, template.get(WRITTEN))
     if saved := (metadata.annotations or {}).get(SAVED_NEEDS):
         pods = replace(pods, saved_needs=str(saved))
     return Workload(
         kind=kind,
         namespace=metadata.namespace,
         name=metadata.name,
-        template=with_written(pods, template),
+        template=pods,
         replicas=spec.replicas,
         selector=_workload_selector(kind, plain.get("selector")),
         labels=metadata.labels or {},

@@ -18,7 +18,7 @@ from gxsim.loader.clusters import ClusterFile
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.earlier_states import WITH_GENERATION, is_earlier, is_untouched
 from gxsim.loader.objects import READ_ERRORS, newest_unix_s
-from gxsim.loader.precedence import Identity, identity, is_live
+from gxsim.loader.precedence import Identity, identity
 from gxsim.model.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.units import listed
 
@@ -64,6 +64,8 @@ def without_outdated(
     *notes* receives what no longer exists, and which snapshots are older than another. *files* says what each file
     tells of its cluster.
     """
+    if len({document.file for document in documents if document.is_live}) < 2:
+        return list(documents)
     exports = _exports(documents)
     earlier = {id(entry.document): entry for entry in _earlier(exports)}
     earlier |= {id(entry.document): entry for entry in _beside_earlier(exports, earlier)}
@@ -92,7 +94,7 @@ def _exports(documents: Iterable[Document]) -> list[_Export]:
     """What each file has of a running cluster."""
     by_file: dict[str, _Export] = {}
     for document in documents:
-        if is_live(document.value):
+        if document.is_live:
             export = by_file.setdefault(document.file, _Export(document.file))
             export.kinds[document.value["kind"]][identity(document.value)] = document
     return list(by_file.values())

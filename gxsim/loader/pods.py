@@ -1,12 +1,9 @@
 """Pods and pod templates of the API's own shape into nouns."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from datetime import datetime
 from functools import lru_cache
 from typing import Any
-
-from msgspec.json import decode, encode
 
 from gxsim.api.pod_defaults import image_pull_policy
 from gxsim.api.requests import (
@@ -21,6 +18,7 @@ from gxsim.loader import kubernetes
 from gxsim.loader.kubernetes import ObjectMeta, fields_of
 from gxsim.loader.pre_stop import pre_stop_of
 from gxsim.loader.selectors import label_selector, node_selector, node_selector_term
+from gxsim.loader.sharing import once_for_equal
 from gxsim.model.pod import (
     STARTING,
     ClaimTemplate,
@@ -42,6 +40,7 @@ from gxsim.model.selectors import LabelSelector, Requirement
 Object = Mapping[str, Any]
 MIRROR = "kubernetes.io/config.mirror"  # annotation of a static pod's mirror (pkg/kubelet/types/pod_update.go)
 WRITTEN = "written"  # beside the spec of a pod or template that the loader has admitted: that spec before
+NO_AFFINITY = PodAffinity()
 
 
 def pod(obj: Object, source: str = "") -> Pod:
@@ -62,10 +61,10 @@ def pod(obj: Object, source: str = "") -> Pod:
     states = [c.state for c in containers if c.state]
     ended = [s.terminated for s in (*states, *(c.last_state for c in containers if c.last_state)) if s.terminated]
     waiting = [state.waiting.reason or "Waiting" for state in states if state.waiting]
-    template = _template(obj["metadata"], obj.get("spec") or {}, metadata, spec, obj.get("status"))
+    template = _template(obj, metadata, spec)
     return Pod(
         name=metadata.name,
-        template=with_written(template, obj),
+        template=template,
         uid=metadata.uid or "",
         node_name=spec.node_name or "",
         owner=owner,
@@ -168,60 +167,55 @@ def _ran_s(status: kubernetes.PodStatus) -> float | None:
     return max(time_s or 0.0 for time_s in finished_s) - min(time_s or 0.0 for time_s in started_s)
 
 
-def with_written(template: PodTemplate, obj: Object) -> PodTemplate:
-    """*template* with its spec before admission, if *obj*, the pod or template that it was read from, has that."""
-    return replace(template, written=obj[WRITTEN]) if WRITTEN in obj else template
-
-
-def pod_template(namespace: str, metadata: Object, spec: Object) -> PodTemplate:
-    """What all pods of *metadata* and *spec* share."""
-    metadata = {**metadata, "namespace": namespace}
+def pod_template(namespace: str, metadata: Object, spec: Object, written: Object | None = None) -> PodTemplate:
+    """What all pods of *metadata* and *spec* share; *written* is that spec before admission, if it is known."""
+    obj = {"metadata": {**metadata, "namespace": namespace}, "spec": spec, WRITTEN: written or {}}
     read = fields_of(kubernetes.PodSpec, spec)
-    template = _template(metadata, spec, fields_of(ObjectMeta, metadata), read)
-    return replace(template, node_name=read.node_name) if read.node_name else template
+    return _template(obj, fields_of(ObjectMeta, obj["metadata"]), read, read.node_name or "")
 
 
-def _template(
-    plain_metadata: Object, plain: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, status: Object | None = None
-) -> PodTemplate:
-    """The same of what was read already; the *status* of a single pod says what a resize changed."""
+def _template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_name: str = "") -> PodTemplate:
+    """The same of the pod *obj*, of which *metadata* and *spec* are read; its status says what a resize changed."""
     namespace = metadata.namespace
+    plain_metadata, plain, status = obj["metadata"], obj.get("spec") or {}, obj.get("status")
+    if plain_metadata.get("namespace") != namespace:
+        plain_metadata = {**plain_metadata, "namespace": namespace}
     affinity = spec.affinity or kubernetes.Affinity()
     node_affinity = affinity.node_affinity or kubernetes.NodeAffinity()
-    containers, init_containers = spec.containers or (), spec.init_containers or ()
+    near, apart = affinity.pod_affinity, affinity.pod_anti_affinity
+    containers, init_containers, host_ports, named_ports = _containers(
+        spec.containers or (), spec.init_containers or ()
+    )
     labels = _strings(metadata.labels)
-    requests, limits, scored = _resources(encode(_stated_resources(resized_spec(plain, status) if status else plain)))
+    requests, limits, scored = _resources(_stated_resources(resized_spec(plain, status) if status else plain))
     return PodTemplate(
         namespace=namespace,
-        manifest={
-            "apiVersion": "v1",
-            "kind": "Pod",
-            "metadata": {**plain_metadata, "namespace": namespace},
-            "spec": plain,
-        },
+        manifest={"apiVersion": "v1", "kind": "Pod", "metadata": plain_metadata, "spec": plain},
+        written=obj.get(WRITTEN, {}),
+        node_name=node_name,
         labels=labels,
         annotations=_strings(metadata.annotations),
-        containers=tuple(_container(c) for c in containers),
-        init_containers=tuple(_container(c) for c in init_containers),
-        requests=dict(requests),
-        limits=dict(limits),
+        containers=containers,
+        init_containers=init_containers,
+        requests=requests,
+        limits=limits,
         scored_requests=scored,
         node_selector=_strings(spec.node_selector),
         node_affinity=node_selector(node_affinity.required),
         preferred_node_terms=tuple(
             PreferredNodeTerm(p.weight, node_selector_term(p.preference)) for p in node_affinity.preferred or ()
         ),
-        pod_affinity=_pod_affinity(namespace, labels, affinity.pod_affinity),
-        pod_anti_affinity=_pod_affinity(namespace, labels, affinity.pod_anti_affinity),
-        tolerations=tuple(_toleration(t) for t in spec.tolerations or ()),
-        topology_spread_constraints=tuple(
-            topology_spread_constraint(c) for c in spec.topology_spread_constraints or ()
-        ),
+        pod_affinity=_pod_affinity(namespace, labels, near) if near else NO_AFFINITY,
+        pod_anti_affinity=_pod_affinity(namespace, labels, apart) if apart else NO_AFFINITY,
+        tolerations=_tolerations(spec.tolerations or ()),
+        topology_spread_constraints=_spread(spec.topology_spread_constraints)
+        if spec.topology_spread_constraints
+        else (),
         priority=spec.priority or 0,
         priority_class_name=spec.priority_class_name or "",
         preemption_policy=spec.preemption_policy,
-        host_ports=tuple(_host_ports(containers, init_containers)),
-        named_ports=tuple(sorted(set(_named_ports(containers, init_containers)))),
+        host_ports=host_ports,
+        named_ports=named_ports,
         claims=tuple(
             v["persistentVolumeClaim"]["claimName"] for v in spec.volumes or () if v.get("persistentVolumeClaim")
         ),
@@ -282,10 +276,9 @@ def _stated_resources(spec: Object) -> Object:
     return {**containers, "resources": spec.get("resources"), "overhead": spec.get("overhead")}
 
 
-@lru_cache(maxsize=1 << 12)
-def _resources(stated: bytes) -> tuple[Mapping[str, int], Mapping[str, int], tuple[int, int]]:
+@once_for_equal
+def _resources(spec: Object) -> tuple[Mapping[str, int], Mapping[str, int], tuple[int, int]]:
     """Requests, limits and scored requests of a pod with these resources: exact sums, worked out once."""
-    spec = decode(stated)
     return effective_requests(spec), effective_limits(spec), scored_requests(spec)
 
 
@@ -307,17 +300,32 @@ def _units(quantities: tuple[tuple[str, Any], ...]) -> Mapping[str, int]:
     return in_units(read_resources(dict(quantities)))
 
 
+@lru_cache(maxsize=1 << 12)
 def epoch_s(timestamp: str | None) -> float | None:
     """An RFC 3339 time as seconds since the epoch."""
     return None if not timestamp else datetime.fromisoformat(timestamp).timestamp()
 
 
 def _latest(timestamps: Iterable[str | None]) -> float | None:
-    return max((epoch_s(timestamp) or 0.0 for timestamp in timestamps if timestamp), default=None)
+    times_s = [epoch_s(timestamp) or 0.0 for timestamp in timestamps if timestamp]
+    return max(times_s) if times_s else None
 
 
 def _strings(mapping: Object | None) -> dict[str, str]:
-    return {key: "" if value is None else str(value) for key, value in (mapping or {}).items()}
+    return {key: "" if value is None else str(value) for key, value in mapping.items()} if mapping else {}
+
+
+@once_for_equal
+def _containers(
+    containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
+) -> tuple[tuple[Container, ...], tuple[Container, ...], tuple[HostPort, ...], tuple[tuple[str, str], ...]]:
+    """The containers and init containers of a pod, with its host ports and its named ports."""
+    return (
+        tuple(map(_container, containers)),
+        tuple(map(_container, init_containers)),
+        tuple(_host_ports(containers, init_containers)),
+        tuple(sorted(set(_named_ports(containers, init_containers)))),
+    )
 
 
 def _container(container: kubernetes.Container) -> Container:
@@ -354,6 +362,11 @@ def _pre_stop(hook: kubernetes.Hook | None) -> PreStop:
     return pre_stop_of(hook.exec.command or ()) if hook and hook.exec else PreStop()
 
 
+@once_for_equal
+def _tolerations(tolerations: Sequence[kubernetes.Toleration]) -> tuple[Toleration, ...]:
+    return tuple(map(_toleration, tolerations))
+
+
 def _toleration(toleration: kubernetes.Toleration) -> Toleration:
     return Toleration(
         key=toleration.key or "",
@@ -364,9 +377,8 @@ def _toleration(toleration: kubernetes.Toleration) -> Toleration:
     )
 
 
-def _pod_affinity(namespace: str, labels: Mapping[str, str], affinity: kubernetes.PodAffinity | None) -> PodAffinity:
-    if affinity is None:
-        return PodAffinity()
+@once_for_equal
+def _pod_affinity(namespace: str, labels: Mapping[str, str], affinity: kubernetes.PodAffinity) -> PodAffinity:
     preferred = ((term.pod_affinity_term, term.weight) for term in affinity.preferred or ())
     return PodAffinity(
         required=tuple(_affinity_term(namespace, labels, term) for term in affinity.required or ()),
@@ -401,6 +413,11 @@ def _affinity_term(
         match_label_keys=same,
         mismatch_label_keys=other,
     )
+
+
+@once_for_equal
+def _spread(constraints: Sequence[kubernetes.TopologySpreadConstraint]) -> tuple[TopologySpreadConstraint, ...]:
+    return tuple(map(topology_spread_constraint, constraints))
 
 
 def topology_spread_constraint(constraint: kubernetes.TopologySpreadConstraint) -> TopologySpreadConstraint:

@@ -50,10 +50,10 @@ def manifests_last(documents: Sequence[Document], notes: list[Note] | None = Non
     Edited exports become the manifests that they stand for, and those that say nothing new are dropped. *notes*
     receives a note for each file of the former.
     """
-    live = [document for document in documents if is_live(document.value)]
+    live = [document for document in documents if document.is_live]
     exports = _exports(live) if len({document.file for document in live}) > 1 else {}
     snapshot = [document for document in live if id(document) not in exports]
-    known, edited = {id(document) for document in live}, dict[str, str]()
+    edited = dict[str, str]()
     manifests = []
     for document in documents:
         if id(document) in exports:
@@ -62,7 +62,7 @@ def manifests_last(documents: Sequence[Document], notes: list[Note] | None = Non
                 continue
             edited[document.file] = original.file
             manifests.append(document.with_value(manifest))
-        elif id(document) not in known:
+        elif not document.is_live:
             manifests.append(document)
     if notes is not None:
         notes += [_note(file, original) for file, original in edited.items()]

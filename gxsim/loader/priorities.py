@@ -24,9 +24,11 @@ def shown_priority_classes(objects: Collection[Object], known: Iterable[Object])
     names = {name_of(priority_class) for priority_class in known}
     if names >= SYSTEM_PRIORITIES.keys():
         return []
+    pods = [obj for obj in objects if obj["kind"] == "Pod" and is_returned(obj)]
+    if not any(_part(pod, "spec").get("priorityClassName") for pod in pods):
+        return []
     classes, default = dict[str, Object](), ""
     without_class = _owners_without_class(objects)
-    pods = (obj for obj in objects if obj["kind"] == "Pod" and is_returned(obj))
     for pod in sorted(pods, key=lambda pod: str(pod["metadata"].get("creationTimestamp") or "")):
         spec = _part(pod, "spec")
         name = spec.get("priorityClassName") or ""
@@ -82,7 +84,7 @@ def notes_on_stated_priorities(
     """
     for document, obj in objects:
         spec = _spec_of_new_pods(obj)
-        if refusal := refused_priority(spec, context):
+        if spec and (refusal := refused_priority(spec, context)):
             unless = "" if _knows_class(spec, context) else ", unless a default class gives the same"
             subject = f"priority of {subject_of(document)}"
             reason = f"an API server refuses its pods{unless}: {refusal}"

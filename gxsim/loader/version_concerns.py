@@ -101,17 +101,15 @@ def wide_outages(question: Question) -> list[Concern]:
 
 def resizing_pods(question: Question) -> list[Concern]:
     """The pods of a snapshot whose resize is not over."""
-    return [
-        Concern(subject_of(document), document.source) for document in question.documents if _resizes(document.value)
-    ]
+    pods = (document for document in question.documents if document.kind == "Pod")
+    return [Concern(subject_of(pod), pod.source) for pod in pods if _resizes(pod.value)]
 
 
 def _resizes(obj: Any) -> bool:
-    """Whether *obj*, which may be anything, is a pod with a condition of a resize."""
-    match obj:
-        case {"kind": "Pod", "status": {"conditions": list(conditions)}}:
-            return any(isinstance(condition, dict) and condition.get("type") in RESIZING for condition in conditions)
-    return False
+    """Whether the pod *obj*, whose fields may be anything, has a condition of a resize."""
+    status = obj.get("status")
+    conditions = status.get("conditions") if isinstance(status, dict) else None
+    return isinstance(conditions, list) and any(isinstance(c, dict) and c.get("type") in RESIZING for c in conditions)
 
 
 def features_of_newer_nodes(question: Question) -> list[Concern]:

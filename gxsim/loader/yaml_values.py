@@ -32,6 +32,8 @@ _WORDS: dict[str, Any] = {
 MOST_VALUES = 4_000_000 * TIMES
 MOST_LETTERS = 50_000_000 * TIMES  # in these values; an API server takes 3 MB for one object
 MOST_DIGITS = 300  # of a number: a float has no larger one
+# What keeps the lines of a document from being read alone: a directive before it, line ends that only YAML counts.
+_ACROSS_LINES = (b"%TAG", *(end.encode() for end in "\x85\u2028\u2029"))
 _BEGUN = object()  # in place of a value whose parts are not read yet
 _NOT_FINITE = re.compile(r"[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN)")
 _INTEGER = re.compile(r"([-+]?)(?:0b([01]+)|0[xX]([0-9a-fA-F]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))")
@@ -48,13 +50,15 @@ class YamlError(Exception):
 
 
 class YamlDocument(NamedTuple):
-    """A ``value``, the ``node`` that knows the lines of its fields, and keys that are ``repeated`` in it.
+    """A ``value`` at a ``line``, the ``node`` that knows the lines of its fields, and keys that are ``repeated`` in it.
 
+    Nodes take ten times the memory of values, so that a single object has its text in their place: see ``node_of``.
     It is ``appended`` if no ``---`` stands before it although it is not the first one.
     """
 
     value: Any
-    node: yaml.Node
+    line: int
+    node: yaml.Node | bytes
     repeated: list[Repeated]
     appended: bool
 
@@ -76,6 +80,15 @@ def yaml_documents(text: bytes) -> list[YamlDocument]:
         raise _error(error) from None
 
 
+@functools.lru_cache(maxsize=16)
+def node_of(text: bytes) -> yaml.Node:
+    """The node of the document that *text* begins with."""
+    loader = _KubernetesLoader(text)
+    loader.check_node()
+    node: yaml.Node = loader.get_node()
+    return node
+
+
 def child(node: yaml.Node | None, step: str | int) -> yaml.Node | None:
     """The node of a field's value or of an item; None where there is none."""
     if isinstance(node, yaml.MappingNode):
@@ -90,16 +103,22 @@ def child(node: yaml.Node | None, step: str | int) -> yaml.Node | None:
 def _documents(loader_class: Any, text: bytes) -> Iterator[YamlDocument]:
     loader = loader_class(text)
     expanded = Counter[str]()
+    can_be_cut = loader_class is _KubernetesLoader and not any(mark in text for mark in _ACROSS_LINES)
+    lines = text.splitlines(keepends=True) if can_be_cut else []
     try:
         while loader.check_node():
-            for index, node in enumerate(_appended(loader.get_node())):
+            nodes = _appended(loader.get_node())
+            for index, node in enumerate(nodes):
                 repeated: list[Repeated] = []
                 values = _Values(loader, repeated)
                 value = values.value(node)
                 if values.has_aliases:
                     _check_aliases(node, expanded, len(text))
                 if value is not None:
-                    yield YamlDocument(value, node, repeated, appended=index > 0)
+                    first, last = node.start_mark.line, node.end_mark.line
+                    is_single = lines and len(nodes) == 1 and isinstance(value, dict) and "items" not in value
+                    kept = b"".join(lines[first : last + 1]) if is_single else node
+                    yield YamlDocument(value, first + 1, kept, repeated, appended=index > 0)
     finally:
         loader.dispose()
 

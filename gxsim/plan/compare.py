@@ -10,7 +10,6 @@ from typing import Any
 from gxsim.controllers.disruption import covering
 from gxsim.errors import ScenarioError
 from gxsim.loader.inputs import Inputs
-from gxsim.loader.precedence import is_live
 from gxsim.model.pod import STARTING, Pod
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
@@ -120,7 +119,7 @@ def _is_of_cluster(path: Path | str) -> bool:
         contents.add([path])
     except ScenarioError:  # which the recordings' own readers explain
         return False
-    return any(is_live(document.value) for document in contents.objects)
+    return any(document.is_live for document in contents.objects)
 
 
 def compare(

@@ -17,7 +17,6 @@ from gxsim.loader.fields import unknown_name
 from gxsim.loader.inputs import items_of
 from gxsim.loader.manifests import check_change
 from gxsim.loader.node_shape import SOURCE, nodes_of_shape
-from gxsim.loader.precedence import is_live
 from gxsim.loader.targets import Target, choose
 from gxsim.loader.twin_nodes import asks_for_twins, by_name, name_and_count, twins
 from gxsim.model.node import Node
@@ -107,7 +106,7 @@ def next_edit(waiting: Sequence[Edit], documents: Documents) -> tuple[Edit, list
 def _apply(variables: Mapping[str, str] | None, path: str, documents: Documents) -> Documents:
     """With the objects in the file at *path*. Workloads may be those of another cluster, Nodes may not."""
     added = read([path], variables=variables)
-    if any(is_live(document.value) and document.value["kind"] == "Node" for document in added):
+    if any(document.is_live and document.value["kind"] == "Node" for document in added):
         files_of_one_cluster([*documents, *added], [])
     return [*documents, *added]
 

@@ -66,7 +66,8 @@ class Placed(Answer):
     @property
     def waiting(self) -> int:
         """Pods that are Pending, and pods that admission refused."""
-        return sum(node == "" for node in self.pods().columns["node"]) + sum(self.refused().columns["missing"])
+        pending = int(np.count_nonzero(self.state.pod_active & (self.state.pod_node == PENDING)))
+        return pending + sum(self.refused().columns["missing"])
 
     @property
     def unattached(self) -> int:

@@ -1,10 +1,10 @@
 """The grids of ``gxsim place``, ``explain`` and ``diff``."""
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
-from gxsim.model.notes import LEFT_OUT
+from gxsim.model.notes import LEFT_OUT, Note
 from gxsim.plan.diff import MOVES, Difference
 from gxsim.plan.explain import EXPLAIN, Explained
 from gxsim.plan.place import NODE_REQUESTS, PODS_PLACED, Placed
@@ -14,8 +14,8 @@ from gxsim.study.beginning import REFUSED_PODS
 from gxsim.units import human_bytes, human_cpu
 
 
-def placed_grids(placed: Placed) -> list[Grid]:
-    """Pods with their nodes, what admission refused, and the load of the nodes."""
+def placed_grids(placed: Placed, notes: Iterable[Note]) -> list[Grid]:
+    """Pods with their nodes, what admission refused, and the load of the nodes; *notes* are those of *placed*."""
     pods = list(placed.pods().rows())
     pending = sum(not pod["node"] for pod in pods)
     rows = tuple(row(pod["pod"], _where(pod)) for pod in pods)
@@ -28,7 +28,7 @@ def placed_grids(placed: Placed) -> list[Grid]:
         verb = "does not start as its volume is" if unattached == 1 else "do not start as their volumes are"
         lacking.append(f"{unattached} {verb} attached to another node")
     note = f"{counted(len(pods), 'pod')}, {', '.join(lacking) or 'none Pending'}."
-    invalid = sum(n.category == LEFT_OUT and n.first for n in placed.beginning.notes)
+    invalid = sum(n.category == LEFT_OUT and n.first for n in notes)
     note += f" Not counted: {counted(invalid, 'object')} left out, as listed below." if invalid else ""
     note += f" Not placed, as they run to an end: {left_out}." if placed.unplaced() else ""
     columns = headings(PODS_PLACED, "pod", "node")

@@ -1,0 +1,43 @@
+"""What objects of a snapshot have in common is held once: most of a pod is the same as in the one before it."""
+
+from collections.abc import Callable
+from functools import wraps
+from typing import Any, TypeVar, cast
+
+from msgspec.json import encode
+
+Reader = TypeVar("Reader", bound=Callable[..., Any])
+MOST_KNOWN = 1 << 12  # results that a reader keeps; the objects of one workload follow each other
+
+
+def once_for_equal(read: Reader) -> Reader:
+    """*read*, which gives the very same result for arguments of the same content: plain values and typed fields."""
+    known: dict[bytes, Any] = {}
+
+    @wraps(read)
+    def cached(*parts: Any) -> Any:
+        content = encode(parts)
+        result = known.get(content)
+        if result is None:
+            if len(known) >= MOST_KNOWN:
+                known.clear()
+            result = known[content] = read(*parts)
+        return result
+
+    return cast(Reader, cached)
+
+
+def share_equal_parts(value: dict[str, Any], earlier: dict[str, Any]) -> None:
+    """Let *value* hold those parts of *earlier* that equal its own and stand in the same place."""
+    for key, part in value.items():
+        other = earlier.get(key)
+        if part == other:
+            value[key] = other
+        elif type(part) is dict is type(other):
+            share_equal_parts(part, other)
+        elif type(part) is list is type(other):
+            for index, (item, other_item) in enumerate(zip(part, other, strict=False)):
+                if item == other_item:
+                    part[index] = other_item
+                elif type(item) is dict is type(other_item):
+                    share_equal_parts(item, other_item)
