@@ -342,7 +342,7 @@ def test_a_cache_that_hits_spares_the_steps_after_it(tmp_path: Path) -> None:
     front, back = (traffic.tally.steps[0][step][0].sum() for step in (1, 2))
     assert back / front == pytest.approx(0.2, abs=0.01)
     assert traffic.tally.outcomes[0, ANSWERED].sum() == front
-    assert capacity(traffic.plan, 2).visits == pytest.approx([1.0, 1.0, 0.2])
+    assert capacity(traffic.plan).visits == pytest.approx([1.0, 1.0, 0.2])
 
 
 def test_the_rate_follows_the_time_of_day() -> None:
@@ -452,7 +452,7 @@ def test_visits_of_a_computing_pod_share_its_cpu_limit(tmp_path: Path, cpu: str,
     assert visits == tally.sent.sum() == tally.outcomes[0, ANSWERED].sum()
     assert served_s / visits == pytest.approx(0.010, rel=0.02)
     assert waited_s / visits == pytest.approx(wait_s, rel=0.06)  # 30 000 customers of each pod
-    assert capacity(plan, 2).saturation_rate[1] == pytest.approx(2 * int(cpu) / 0.01)
+    assert capacity(plan).saturation_rate[1] == pytest.approx(2 * int(cpu) / 0.01)
 
 
 def test_a_pod_at_its_limit_answers_ever_later(tmp_path: Path) -> None:

@@ -64,7 +64,7 @@ def ledger(
     from gxsim.study.ledger import ledger as follow
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-    with step(SIMULATE, case.scenario.name) as all_runs:
+    with step(SIMULATE, "runs" if runs > 1 else "ledger") as all_runs:
         answer = follow(
             case,
             rates=rate or (),

@@ -65,8 +65,8 @@ def paths(
     if output is PathsFormat.yaml:
         echo(*model_file_lines(with_requests(case, rate)))
         return
-    with step(SIMULATE, case.scenario.name) as all_runs:
-        progress = all_runs.advance
+    with step(SIMULATE, "runs" if runs > 1 else "requests") as all_runs:
+        progress = all_runs.advance if runs > 1 else None
         answer = follow(case, rate=rate, delays=delays, load_sweep=sweep, seed=seed, runs=runs, progress=progress)
     if plot is not None:
         from gxsim.report.paths_plot import draw

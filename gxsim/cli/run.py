@@ -54,7 +54,7 @@ def run(
     if folder is not None:
         check_folder(folder, folder)
         files.check_input_is_kept(case, folder)
-    with step(SIMULATE, case.scenario.name) as all_runs:
+    with step(SIMULATE, "runs" if runs > 1 else "") as all_runs:
         progress = partial(all_runs.advance, total=runs * case.scenario.horizon_s) if runs > 1 else None
         result = simulate(case, seed=seed, runs=runs, progress=progress)
     written = files.write(result, folder, page=report) if folder is not None else []

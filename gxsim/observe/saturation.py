@@ -54,7 +54,7 @@ SATURATION = TableSchema(
 def saturation_table(traffic: Traffic, overloads: Table) -> Table:
     """One row per step that has work, the bottleneck first; one that has work only without a cache has the rate inf."""
     calm_s = min(overloads.columns["from_s"], default=0.0) or math.inf
-    capacities = capacity_of(traffic, len(traffic.plan.node_names), at_peak=True, calm_s=calm_s)
+    capacities = capacity_of(traffic, at_peak=True, calm_s=calm_s)
     used = np.flatnonzero(np.isfinite(np.minimum(capacities.saturation_rate, capacities.without_caches)))
     in_order = used[np.argsort(capacities.saturation_rate[used], kind="stable")]
     return SATURATION.table(_row(traffic, capacities, number) for number in in_order.tolist())
@@ -63,7 +63,7 @@ def saturation_table(traffic: Traffic, overloads: Table) -> Table:
 def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
     stop, node_names = traffic.plan.stops[number], traffic.plan.node_names
     replicas, replica = stop.endpoints.replicas, int(capacities.replica[number])
-    rate, worst = float(capacities.saturation_rate[number]), int(np.argmin(capacities.without[:, number]))
+    rate, worst = float(capacities.saturation_rate[number]), int(capacities.worst_node[number])
     without_cache, shortage = float(capacities.without_caches[number]), capacities.shortages.get(number)
     later_pods, later_rate = capacities.scaled_up.get(number, (None, None))
     peak, *peak_s = traffic.load.peak()
@@ -76,7 +76,7 @@ def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
         "saturation_rate": rate,
         "now_percent": float(100 * average / rate) if rate else math.inf,
         "worst_node": node_names[worst],
-        "rate_without_it": float(capacities.without[worst, number]),
+        "rate_without_it": float(capacities.without_it[number]),
         "bottleneck": number == capacities.bottleneck,
         "offered_rate": capacities.rate,
         "peak_percent": 100 * capacities.rate / rate if rate else math.inf,
@@ -98,7 +98,7 @@ def _row(traffic: Traffic, capacities: Capacity, number: int) -> dict[str, Any]:
     }
 
 
-def capacity_of(traffic: Traffic, nodes: int, *, at_peak: bool = False, calm_s: float = math.inf) -> Capacity:
+def capacity_of(traffic: Traffic, *, at_peak: bool = False, calm_s: float = math.inf) -> Capacity:
     """What the stops can carry, with the waits and the kept connections of the run before its first fault and *calm_s*.
 
     Users send their average rates, or *at_peak* those of the moment of the run at which they send most.
@@ -130,4 +130,4 @@ def capacity_of(traffic: Traffic, nodes: int, *, at_peak: bool = False, calm_s: 
         rates = np.where(stated > 0, traffic.load.rates[0], rates)
     sent, limited = (counts[..., first].sum(axis=(1, 2)) for counts in (sent, limited))
     admitted = dict(enumerate((1 - limited / sent.clip(min=1)).tolist()))
-    return capacity(traffic.plan, nodes, Measured(rates=rates, wait_s=wait_s, visits=visits, admitted=admitted))
+    return capacity(traffic.plan, Measured(rates=rates, wait_s=wait_s, visits=visits, admitted=admitted))

@@ -135,7 +135,7 @@ def _run(
 
 def sweep_load(timeline: Timeline, seed: int, traffic: Traffic) -> Table:
     """Latency as the load of *traffic*'s plan grows up to saturation, on the cluster before anything goes wrong."""
-    capacity = capacity_of(traffic, len(timeline.state.nodes))
+    capacity = capacity_of(traffic)
     rate = float(capacity.saturation_rate[capacity.bottleneck])
     later = np.flatnonzero(traffic.slots.phase != traffic.slots.phase[0])
     calm_s = float(traffic.slots.edges_s[later[0]]) if len(later) else traffic.horizon_s

@@ -13,10 +13,11 @@ from numpy.typing import NDArray
 from gxsim.kernels.upstream import IP_HASH
 from gxsim.traffic.dns import first_entries
 from gxsim.traffic.endpoints import Endpoints
-from gxsim.traffic.routes import USER, Plan, Route, Stop, found_from
+from gxsim.traffic.routes import USER, Plan, Route, Stop, found_from, is_external
 from gxsim.traffic.spread import Spread, spreads_of
 
 NO_NODE = -1
+ROUNDING = 1e-9  # rates that differ by a smaller share are equal
 KEPT_S = 60.0  # chosen: more pods for less time are the surge of a rollout
 SERVERS, CPU, POOL, MAX_CONNECTIONS = LIMITS = ("servers", "CPU", "pool", "max connections")
 
@@ -51,8 +52,9 @@ class Capacity:
     """Arrays (stops,) of the start of the run. Rates are of all requests together; ``rate`` is what users send.
 
     At ``saturation_rate`` the ``replica`` of a stop is always busy; it has ``replica_servers`` of all ``servers`` (or
-    cores), and a visit takes one for ``taken_s``. ``without`` (nodes, stops) are the saturation rates when a node is
-    lost and nothing moves: 0 where no pod is left. ``without_caches`` are those when no cache has a hit.
+    cores), and a visit takes one for ``taken_s``. ``without_it`` are the saturation rates when the
+    ``worst_node`` is lost and nothing moves: 0 where no pod is left.
+    ``without_caches`` are those when no cache has a hit.
     ``shortages`` are, by pool, the worst of the whole run that a database's limit causes, be it only its default.
     ``scaled_up`` are the pods and the saturation rate of the stops that keep more pods later, when they have most.
     """
@@ -64,7 +66,8 @@ class Capacity:
     replica: NDArray
     replica_servers: NDArray
     taken_s: NDArray
-    without: NDArray
+    worst_node: NDArray
+    without_it: NDArray
     without_caches: NDArray
     shortages: Mapping[int, Shortage]
     scaled_up: Mapping[int, tuple[int, float]]
@@ -82,13 +85,15 @@ class _Situation:
     plan: Plan
     measured: Measured
     spreads: tuple[Spread, ...]  # by route, where some users have no edge
+    shares: tuple[float, ...]  # by route, of all requests those that are sent on it and admitted
+    entries: NDArray  # (populations,) the node that each sends to
     time_s: float = 0.0
     lost: int = NO_NODE
     caches: bool = True
     endpoints: dict[tuple[int, int, int], NDArray] = field(default_factory=dict)  # of ``_endpoints``, once found
 
 
-def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capacity:
+def capacity(plan: Plan, measured: Measured | None = None) -> Capacity:
     """What the plan's stops can carry at the start of the run; without *measured*, by the model alone."""
     measured = measured or Measured(rates=np.array([population.rate for population in plan.model.populations]))
     start = _situation(plan, measured)
@@ -100,11 +105,7 @@ def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capaci
     def of_worst(values: list[NDArray]) -> NDArray:
         return np.array([own[replica] if len(own) else 0.0 for own, replica in zip(values, worst, strict=True)])
 
-    without = np.tile(rates, (nodes, 1))
-    for node in np.unique(
-        np.concatenate([stop.endpoints.replicas.node[_listed(stop)] for stop in plan.stops])
-    ).tolist():
-        without[node] = _without(replace(start, lost=node), servers, rates)
+    worst_node, without_it = _worst_losses(start, servers, work_s)
     return Capacity(
         rate=float(measured.rates.sum()),
         visits=np.array([own.sum() for own in visits]),
@@ -113,7 +114,8 @@ def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capaci
         replica=np.array(worst),
         replica_servers=of_worst(servers),
         taken_s=of_worst(work_s) / np.maximum(of_worst(visits), np.finfo(float).tiny),
-        without=without,
+        worst_node=worst_node,
+        without_it=without_it,
         without_caches=_saturation_rates(servers, _demand(replace(start, caches=False))[1]),
         shortages=_shortages(start),
         scaled_up=dict(_scaled_up(start, servers)),
@@ -122,7 +124,11 @@ def capacity(plan: Plan, nodes: int, measured: Measured | None = None) -> Capaci
 
 def _situation(plan: Plan, measured: Measured, time_s: float = 0.0) -> _Situation:
     spreads = () if all(users.edge for users in plan.model.populations) else spreads_of(plan)
-    return _Situation(plan=plan, measured=measured, spreads=spreads, time_s=time_s)
+    total = sum(route.path.share for route in plan.routes)
+    shares = (route.path.share / total * measured.admitted.get(number, 1.0) for number, route in enumerate(plan.routes))
+    return _Situation(
+        plan=plan, measured=measured, spreads=spreads, shares=tuple(shares), entries=first_entries(plan), time_s=time_s
+    )
 
 
 def is_sticky(stop: Stop) -> bool:
@@ -199,23 +205,50 @@ def _saturation_rates(servers: list[NDArray], work_s: list[NDArray]) -> NDArray:
     return np.array([_rates(*pair).min(initial=np.inf) for pair in zip(servers, work_s, strict=True)])
 
 
-def _without(situation: _Situation, servers: list[NDArray], whole: NDArray) -> NDArray:
-    """(stops,) saturation rates without a node; none is above that of the *whole* cluster, as failures are no relief.
+def _worst_losses(start: _Situation, servers: list[NDArray], work_s: list[NDArray]) -> tuple[NDArray, NDArray]:
+    """(stops,) the first node whose loss lowers the saturation rate of each most, and that rate.
 
-    A stop without a pod carries nothing. One that is passed over then carries what the steps after it do.
+    No rate is above that of the whole cluster, as failures are no relief. A loss costs the routes that it concerns.
+    """
+    plan = start.plan
+    work_by_route = [_work_s(start, number) for number in range(len(plan.routes))]
+    concerned: dict[int, list[int]] = {}
+    for number in range(len(plan.routes)):
+        for node in _CallTree(start, number).nodes().tolist():
+            concerned.setdefault(node, []).append(number)
+    hosts = {node for stop in plan.stops for node in stop.endpoints.replicas.node[_listed(stop)].tolist()}
+    whole = _saturation_rates(servers, work_s)
+    worst, lowest = np.zeros(len(whole), np.int64), whole.copy()
+    for node in sorted(hosts):
+        situation, changed_s = replace(start, lost=node), dict[int, NDArray]()
+        for number in concerned[node]:
+            steps = zip(plan.routes[number].stops, _work_s(situation, number), work_by_route[number], strict=True)
+            for stop, now_s, before_s in steps:
+                changed_s[stop] = changed_s.get(stop, work_s[stop]) + (now_s - before_s)
+        rates = {stop: _rates(servers[stop], own_s).min(initial=whole[stop]) for stop, own_s in changed_s.items()}
+        for stop, rate in _with_lost_stops(situation, concerned[node], rates).items():
+            if rate < lowest[stop] * (1 - ROUNDING):
+                worst[stop], lowest[stop] = node, rate
+    return worst, lowest
+
+
+def _with_lost_stops(situation: _Situation, routes: list[int], rates: dict[int, float]) -> dict[int, float]:
+    """The *rates* by stop of *routes*, where one without a pod carries nothing.
+
+    One that is passed over then carries what the steps after it do.
     """
     plan = situation.plan
-    rates = np.minimum(_saturation_rates(servers, _demand(situation)[1]), whole)
-    gone = np.array([(stop.endpoints.replicas.node[_listed(stop)] == situation.lost).all() for stop in plan.stops])
+    hosts = {number: plan.stops[number].endpoints.replicas.node[_listed(plan.stops[number])] for number in rates}
+    gone = {number for number, nodes in hosts.items() if (nodes == situation.lost).all()}
     after: dict[int, set[int]] = {}
-    for route in plan.routes:
+    for route in (plan.routes[number] for number in routes):
         for step, number in enumerate(route.stops):
-            if gone[number] and _is_passed_over(plan, route, step):
+            if number in gone and _is_passed_over(plan, route, step):
                 after.setdefault(number, set()).update(route.stops[step + 1 :])
-    rates[gone] = 0.0
-    for number, later in after.items():
-        rates[number] = min((rates[one] for one in later - after.keys()), default=0.0)
-    return rates
+    rates = rates | dict.fromkeys(gone, 0.0)
+    return rates | {
+        number: min((rates[one] for one in later - after.keys()), default=0.0) for number, later in after.items()
+    }
 
 
 def _is_passed_over(plan: Plan, route: Route, step: int) -> bool:
@@ -230,12 +263,15 @@ def _demand(situation: _Situation) -> tuple[list[NDArray], list[NDArray]]:
     plan = situation.plan
     visits = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
     work_s = [own.copy() for own in visits]
-    total = sum(route.path.share for route in plan.routes)
     for route, stop, each, each_s in _demand_by_route(situation):
-        share = plan.routes[route].path.share / total * situation.measured.admitted.get(route, 1.0)
-        visits[stop] += share * each
-        work_s[stop] += share * each_s
+        visits[stop] += situation.shares[route] * each
+        work_s[stop] += situation.shares[route] * each_s
     return visits, work_s
+
+
+def _work_s(situation: _Situation, route: int) -> list[NDArray]:
+    """By step of *route*, (replicas,) seconds for which servers are taken, per request sent on any route."""
+    return [situation.shares[route] * each_s for _, each_s in _CallTree(situation, route).demand()]
 
 
 def demand_by_route(plan: Plan, measured: Measured, time_s: float) -> Iterator[tuple[int, int, NDArray, NDArray]]:
@@ -245,11 +281,8 @@ def demand_by_route(plan: Plan, measured: Measured, time_s: float) -> Iterator[t
 
 def _demand_by_route(situation: _Situation) -> Iterator[tuple[int, int, NDArray, NDArray]]:
     for number, route in enumerate(situation.plan.routes):
-        tree = _CallTree(situation, number)
-        for step, reaching in enumerate(tree.visits()):
-            station = tree.stops[step].station
-            taken_s = tree.busy_s[step] if station.holds else station.service_time_s
-            yield number, route.stops[step], reaching, reaching * taken_s
+        for stop, (visits, work_s) in zip(route.stops, _CallTree(situation, number).demand(), strict=True):
+            yield number, stop, visits, work_s
 
 
 class _CallTree:
@@ -275,11 +308,22 @@ class _CallTree:
             self.goes_on[step], calling_s = self._call_steps(step, step, misses)
             self.busy_s[step] = stop.station.service_time_s + calling_s
 
+    def demand(self) -> Iterator[tuple[NDArray, NDArray]]:
+        """By step, (replicas,) visits and seconds for which servers are taken, per request on this route."""
+        for step, visits in enumerate(self.visits()):
+            station = self.stops[step].station
+            yield visits, visits * (self.busy_s[step] if station.holds else station.service_time_s)
+
+    def nodes(self) -> NDArray:
+        """The nodes whose loss changes the course of a request."""
+        entries = [] if self._is_alike_everywhere(0) else [np.flatnonzero(self._arrivals().any(axis=0))]
+        return np.unique(np.concatenate([*entries, *(stop.endpoints.replicas.node for stop in self.stops)]))
+
     def visits(self) -> list[NDArray]:
         """By step, (replicas,) visits per request on this route."""
         rates = self.situation.measured.rates
         senders = rates / rates.sum() if rates.any() else np.full(len(rates), 1 / len(rates))
-        by_node = senders @ self._arrivals()
+        by_node = np.ones(1) if self._is_alike_everywhere(0) else senders @ self._arrivals()
         nodes = np.flatnonzero(by_node)
         visits = [by_node[nodes] @ self._shares(0, nodes)]
         for stop, calls in zip(self.stops[1:], self.calls[1:], strict=True):
@@ -302,7 +346,7 @@ class _CallTree:
         """(populations,) the node that each sends to: in place of a lost one the nearest that takes requests."""
         plan, lost, edge = self.plan, self.situation.lost, self.stops[0].edge
         hosts = np.arange(len(plan.node_names)) if edge is None else np.flatnonzero(self.stops[0].column >= 0)
-        hosts, entry = hosts[hosts != lost], first_entries(plan)
+        hosts, entry = hosts[hosts != lost], self.situation.entries
         if len(hosts) == 0:
             return entry
         return np.where(entry == lost, hosts[np.argmin(plan.user_s[:, hosts], axis=1)], entry)
@@ -342,9 +386,23 @@ class _CallTree:
 
     def _shares(self, step: int, nodes: NDArray) -> NDArray:
         """(callers, replicas) which share of its calls a caller on each of *nodes* sends to each replica of *step*."""
+        if self._is_alike_everywhere(step):
+            return np.tile(self._shares_from(step, 0), (len(nodes), 1))
+        if self.stops[step].edge is None:  # the first node of each view stands for all of it
+            first = np.arange(len(self.plan.node_names))
+            for side, _ in reversed(self._found(step).views):
+                first[side.nodes] = side.nodes[0]
+            nodes = first[nodes]
         distinct, of_caller = np.unique(nodes, return_inverse=True)
         shares = [self._shares_from(step, node) for node in distinct.tolist()]
         return np.array(shares).reshape(len(distinct), len(self.stops[step].endpoints.replicas.node))[of_caller]
+
+    def _found(self, step: int) -> Endpoints:
+        return self.stops[step].endpoints.for_callers(external=is_external(self.plan, self.route, step))
+
+    def _is_alike_everywhere(self, step: int) -> bool:
+        """Whether callers on all nodes find the same behind *step*."""
+        return self.stops[step].edge is None and not self._found(step).views
 
     def _shares_from(self, step: int, node: int) -> NDArray:
         """(replicas,) the shares of one node; they add up to less than 1 where endpoints are dead, or there is none."""
