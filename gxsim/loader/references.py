@@ -13,6 +13,7 @@ from gxsim.model.fields import file_name
 from gxsim.model.ledger import Ledger
 from gxsim.model.model import ConsensusGroup, HostUsage, Model, Usage
 from gxsim.model.notes import NO_EFFECT, Note
+from gxsim.model.patterns import Patterns
 from gxsim.model.placement import Placement
 from gxsim.model.storage import Backup, Growth, HostGrowth, Store
 from gxsim.model.users import Edge, Population
@@ -94,7 +95,7 @@ def _problems_of_steps(model: Model) -> Iterator[tuple[Path, str]]:
             yield wrong.path, wrong.problem
     for index, route in enumerate(model.paths):
         for number, step in enumerate(route.steps if route.share > 0 else ()):
-            if not any(fnmatchcase(step, station.step) for station in model.stations):
+            if model.station_of(step) is None:
                 problem = f"no station says what a visit to {step!r} costs; add one under stations"
                 yield ("paths", index, "steps", number), problem
         first = next((edge for edge in model.edges if edge.name == route.steps[0]), None)
@@ -206,10 +207,11 @@ def _unmatched(
     patterns: Sequence[str], names: Collection[str], place: tuple[str, str], kind: str
 ) -> Iterator[WrongName]:
     """Those of *patterns* that match none of *names*; what another one is about is no name to write instead."""
-    narrow = [pattern for pattern in patterns if pattern.rpartition("/")[2] != "*"]
-    others = [name for name in names if not any(fnmatchcase(name, pattern) for pattern in narrow)]
+    narrow, every = Patterns(pattern for pattern in patterns if pattern.rpartition("/")[2] != "*"), Patterns(patterns)
+    others = [name for name in names if narrow.first(name) is None]
+    matched = {index for name in names for index in every.matching(name)}
     for index, pattern in enumerate(patterns):
-        if not any(fnmatchcase(name, pattern) for name in names):
+        if index not in matched:
             yield WrongName((place[0], index, place[1]), kind, pattern, others)
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import cached_property
 
 from gxsim.model.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.fields import FOR_READERS, spec
@@ -10,6 +11,7 @@ from gxsim.model.ledger import Ledger
 from gxsim.model.needs import Need
 from gxsim.model.node import Node
 from gxsim.model.paths import Callers, Path, Station
+from gxsim.model.patterns import Patterns
 from gxsim.model.release import Release
 from gxsim.model.storage import Backup, Growth, HostGrowth, SampleStore, StorageStatement, Store
 from gxsim.model.users import Dns, Edge, Population
@@ -244,7 +246,7 @@ class Monitoring:
     source: str = spec(doc="Where the values come from")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Model:
     """Everything beside the manifests; each part may be left out."""
 
@@ -280,7 +282,12 @@ class Model:
 
     def station_of(self, step: str) -> Station | None:
         """The first station that is about *step* of a path."""
-        return next((station for station in self.stations if fnmatchcase(step, station.step)), None)
+        position = self._station_steps.first(step)
+        return None if position is None else self.stations[position]
+
+    @cached_property
+    def _station_steps(self) -> Patterns:
+        return Patterns(station.step for station in self.stations)
 
     def __post_init__(self) -> None:
         if self.kubernetes:

@@ -47,10 +47,9 @@ def away(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
 def cut_off(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
     """(times, nodes) True where a partition keeps a node from the control plane."""
     is_cut_off = np.zeros((len(times_s), len(timeline.node_names)), bool)
-    for node, name in enumerate(timeline.node_names):
-        changes_s, levels = timeline.levels("cut_off", name)
-        if len(changes_s):
-            is_cut_off[:, node] = at(changes_s, levels, times_s) > 0
+    for key in timeline.level_keys:
+        if key[0] == "cut_off":
+            is_cut_off[:, timeline.node_names.index(key[1])] = at(*timeline.levels(*key), times_s) > 0
     return is_cut_off
 
 

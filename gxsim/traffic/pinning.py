@@ -63,8 +63,10 @@ def keeping_of(plan: Plan, number: int) -> Keeping | None:
     to fail, so the connection stays for as long as it takes to come, or to time out.
     """
     stop, station = plan.stops[number], plan.stops[number].station
+    if not station.connections or stop.service is None:
+        return None
     calls = [(route, step) for route in plan.routes for step, one in enumerate(route.stops) if one == number]
-    if not station.connections or stop.service is None or not calls:
+    if not calls:
         return None
     stated = plan.model.station_of(stop.name) or station
     try_s = (station.retries.timeout_s if station.retries else None) or math.inf

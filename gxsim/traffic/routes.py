@@ -3,7 +3,6 @@
 import dataclasses
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from fnmatch import fnmatchcase
 
 import numpy as np
 from numpy.typing import NDArray
@@ -267,15 +266,15 @@ def _balanced_nodes(nodes: Sequence[Node]) -> NDArray:
 
 def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
     timeline, state = health.timeline, health.timeline.state
-    station = next(station for station in model.stations if fnmatchcase(name, station.step))
+    station = model.station_of(name)
+    assert station is not None, name
     edge = next((edge for edge in model.edges if edge.name == name), None)
     column = np.full(len(state.nodes), NOWHERE)
     if edge is not None:
         column[[state.node_index[host] for host in edge.nodes]] = np.arange(len(edge.nodes))
         endpoints = edge_endpoints(timeline, edge)
         return Stop(name=name, station=station, endpoints=endpoints, edge=edge, column=column, cores=None, room={})
-    service = next(service for service in state.cluster.services if f"{service.namespace}/{service.name}" == name)
-    service = _with_called_ports(service, health.graph)
+    service = _with_called_ports(health.own.services[name], health.graph)
     delay_s = model.callers.delay_s(station, headless=service.headless)
     endpoints = service_endpoints(
         timeline,
