@@ -11,7 +11,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.dependencies.graph import HOSTS, INFERRED, SERVICE, Dependency, Graph, Vertex, grouped
-from gxsim.kernels.intervals import at
 from gxsim.model.needs import ANSWER, ASYNCHRONOUS, DEGRADES
 
 STATES = ("works", "degraded", "may fail", "fails")
@@ -29,10 +28,10 @@ class Steps(NamedTuple):
     @classmethod
     def of(cls, times_s: NDArray, states: NDArray) -> "Steps":
         """The steps in which *states* change; it works before the first, and of equal times the last holds."""
-        times_s, states = np.append(0.0, times_s), np.append(WORKS, states).astype(np.int64)
-        last = np.append(times_s[1:] != times_s[:-1], True)
+        times_s, states = np.concatenate(([0.0], times_s)), np.concatenate(([WORKS], states)).astype(np.int64)
+        last = np.concatenate((times_s[1:] != times_s[:-1], [True]))
         times_s, states = times_s[last], states[last]
-        changed = np.append(True, states[1:] != states[:-1])
+        changed = np.concatenate(([True], states[1:] != states[:-1]))
         return cls(times_s[changed], states[changed])
 
     @classmethod
@@ -42,11 +41,11 @@ class Steps(NamedTuple):
 
     def at(self, times_s: NDArray | float) -> NDArray:
         """The state at each of *times_s*."""
-        return at(self.times_s, self.states, times_s, self.states[0])
+        return self.states[self.times_s[1:].searchsorted(times_s, "right")]
 
     def since_s(self, time_s: float) -> float:
         """When the state began that holds at *time_s*."""
-        return float(at(self.times_s, self.times_s, time_s))
+        return float(self.times_s[self.times_s[1:].searchsorted(time_s, "right")])
 
     def equals(self, other: "Steps") -> bool:
         return np.array_equal(self.times_s, other.times_s) and np.array_equal(self.states, other.states)
@@ -91,6 +90,7 @@ class States:
             if dependency.kind in PROPAGATING:
                 self._needs.setdefault(dependency.source, []).append(dependency)
         self._by_needs: dict[Vertex, Steps] = {}
+        self._of: dict[Vertex, Steps] = {}
         self._solve()
 
     @property
@@ -100,7 +100,9 @@ class States:
 
     def of(self, vertex: Vertex) -> Steps:
         """The state of *vertex*."""
-        return worst(self.own(vertex), self.by_needs(vertex))
+        if vertex not in self._of:
+            self._of[vertex] = worst(self.own(vertex), self.by_needs(vertex))
+        return self._of[vertex]
 
     def by_needs(self, vertex: Vertex) -> Steps:
         """What its dependencies alone make of *vertex*."""
@@ -159,6 +161,7 @@ class States:
             if steps is self.by_needs(vertex) or steps.equals(self.by_needs(vertex)):
                 continue
             self._by_needs[vertex] = steps
+            self._of.pop(vertex, None)
             for source in self.graph.needed_by(vertex):
                 if source not in queued and visits.get(source, MOST_VISITS) < MOST_VISITS:
                     waiting.append(source)

@@ -17,6 +17,7 @@ NEVER = np.iinfo(np.int64).max // 4
 NO_MEMBER = -1
 KINDS = 4  # PreVote, Vote, and their responses
 LANES = 8192  # groups in hand at once: the arrays stay in cache, and few calls do much
+Each = NDArray | int  # a value for each lane, or one for all
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -146,21 +147,19 @@ class _Lanes:
             won, node = self._handle(lanes, column, now)
             times[1, won], times[2, won] = self.now_won, node
             terms[won] = self.term[won * self.size + node]
-            self.when[won] = NEVER
-            open_ = now < give_up
-            open_[np.isin(lanes, won, assume_unique=True)] = False
-            lanes = lanes[open_]
+            lanes = lanes[(now < give_up) & (times[2, lanes] == NEVER)]
 
     def _handle(self, lanes: NDArray, column: NDArray, now: NDArray) -> tuple[NDArray, NDArray]:
         """One event per lane; returns the lanes that have a leader now, and who it is."""
         kind, link = np.divmod(column, self.links)
         sender, to = np.divmod(link, self.size)
-        due = np.flatnonzero(kind == KINDS)
-        self._campaign(lanes[due], link[due], now[due])
-        asks = np.flatnonzero(kind < 2)
-        self._request(lanes[asks], sender[asks], to[asks], kind[asks] == 1, now[asks])
-        answers = np.flatnonzero((kind == 2) | (kind == 3))
-        won = self._response(lanes[answers], sender[answers], to[answers], kind[answers] == 3, now[answers])
+        if len(due := np.flatnonzero(kind == KINDS)):
+            self._campaign(lanes[due], link[due], now[due])
+        if len(asks := np.flatnonzero(kind < 2)):
+            self._request(lanes[asks], sender[asks], to[asks], kind[asks] == 1, now[asks])
+        won = answers = np.flatnonzero((kind == 2) | (kind == 3))
+        if len(answers):
+            won = self._response(lanes[answers], sender[answers], to[answers], kind[answers] == 3, now[answers])
         self.now_won = now[answers][won]
         return lanes[answers][won], to[answers][won]
 
@@ -228,8 +227,8 @@ class _Lanes:
         self.granted[at] |= np.where(yes, bit, 0)
         self.refused[at] |= np.where(yes, 0, bit)
         majority = counts & (np.bitwise_count(self.granted[at]) >= self.quorum)
-        stand = np.flatnonzero(majority & ~real)
-        self._stand(lanes[stand], to[stand], now[stand])
+        if len(stand := np.flatnonzero(majority & ~real)):
+            self._stand(lanes[stand], to[stand], now[stand])
         beaten = np.flatnonzero(counts & (np.bitwise_count(self.refused[at]) > self.lost_votes))
         self._reset(lanes[beaten], to[beaten], now[beaten])
         return np.flatnonzero(majority & real)
@@ -238,6 +237,8 @@ class _Lanes:
 
     def _reset(self, lanes: NDArray, node: NDArray, now: NDArray) -> None:
         """A follower without a leader, with a fresh election timeout."""
+        if not len(lanes):
+            return
         at = lanes * self.size + node
         self.role[at] = FOLLOWER
         self.leaderless[at] = True
@@ -262,13 +263,10 @@ class _Lanes:
         """Send a request to every other survivor."""
         for to in range(self.size):
             others = np.flatnonzero(node != to)
-            receiver = np.full(len(others), to)
-            no = np.zeros(len(others), bool)
-            kinds = np.full(len(others), kind)
-            self._send(lanes[others], node[others], receiver, kinds, term[others], no, leaves[others])
+            self._send(lanes[others], node[others], to, kind, term[others], False, leaves[others])
 
     def _send(
-        self, lanes: NDArray, sender: NDArray, to: NDArray, kind: NDArray, term: NDArray, yes: NDArray, leaves: NDArray
+        self, lanes: NDArray, sender: NDArray, to: Each, kind: Each, term: NDArray, yes: Each, leaves: NDArray
     ) -> None:
         """Put messages on their links; a link keeps the order of its messages."""
         link = sender * self.size + to
