@@ -4,12 +4,17 @@ import gc
 import os
 import signal
 
+# New objects after which Python searches for garbage. Modules and a small cluster are fewer than the first number.
+FIRST_COLLECTION, LATER_COLLECTIONS = 400_000, 100_000
+
 
 def main() -> None:
     """Run the command line; Ctrl-C ends it without a traceback also while it is imported."""
     handler = signal.getsignal(signal.SIGINT)
     if handler is signal.default_int_handler:  # a job in the background ignores the signal
         signal.signal(signal.SIGINT, _stop)
+    gc.set_threshold(FIRST_COLLECTION, 20, 20)
+    gc.callbacks.append(lambda *_: gc.set_threshold(LATER_COLLECTIONS))
     from gxsim import cli  # start-up time: the handler stands before it
 
     signal.signal(signal.SIGINT, handler)

@@ -2,7 +2,6 @@
 
 import codecs
 import errno
-import gc
 import os
 import signal
 import sys
@@ -170,9 +169,7 @@ def options(
 
 def main() -> None:
     """Run the command line; whatever ends it is one line on standard error and an exit code, never a traceback."""
-    # A fifth of the time of a short command: threads for small arrays, and searches for garbage among new modules.
-    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    gc.set_threshold(100_000, 20, 20)
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # starting them costs more than they save on small arrays
     codecs.register_error("gxsim", _in_other_letters)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):

@@ -1,12 +1,18 @@
 """When a group has its majority and keeps no leader all the same: lasting write gaps, not ordinary elections."""
 
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.consensus.history import LeaderHistory
 from gxsim.consensus.profiles import profile_of
 from gxsim.kernels.intervals import at, durations, runs
 from gxsim.kernels.quorum import majority
+
+if TYPE_CHECKING:
+    from gxsim.consensus.history import LeaderHistory
 
 LEADERLESS = "leaderless"  # with the name of a group, the key of a level of the Timeline: 1 while it keeps no leader
 LASTING_TIMEOUTS = 10  # election timeouts without a write; chosen: an election takes one or two, a split vote two more

@@ -32,7 +32,9 @@ from gxsim.dependencies.stores import Store, member_count, stores, voting_groups
 from gxsim.dependencies.workloads import TO_AN_END, workloads_of_pods
 from gxsim.kernels.intervals import combine, count, steps
 from gxsim.kernels.quorum import majority
+from gxsim.model.cluster import Volume
 from gxsim.model.model import Model
+from gxsim.model.selectors import NodeSelector
 from gxsim.nodes.datastores import software_of
 from gxsim.state import PENDING, roots
 from gxsim.state.degradation import DISK_SLOW, LINK_ACTIONS, Degradation
@@ -70,6 +72,7 @@ class OwnStates:
         self.groups = {group_vertex(group.name): group for group in voting_groups(self.state, model)}
         self.domains = {domain.name: domain for domain in model.failure_domains}
         self._known: dict[Vertex, Steps] = {}
+        self._by_affinity: dict[NodeSelector | None, Steps | None] = {}
 
     def __call__(self, vertex: Vertex) -> Steps:
         if vertex not in self._known:
@@ -213,8 +216,7 @@ class OwnStates:
             return [Vertex(NODE, "", node.name) for node in state.nodes if zone_of(node) == vertex.name]
         if vertex.kind == DOMAIN:
             return [Vertex(NODE, "", node.name) for node in state.nodes if self.domains[vertex.name].has(node)]
-        claim = state.storage.claims.get(vertex.key)
-        volume = state.storage.volumes.get(claim.volume) if claim else None
+        volume = self._volume(vertex)
         rows = volume_nodes(state, volume) if volume and volume.node_affinity else []
         return [Vertex(NODE, "", state.nodes[row].name) for row in rows]
 
@@ -254,17 +256,30 @@ class OwnStates:
 
     def _of_volume(self, vertex: Vertex) -> Steps:
         """It fails while no node that reaches it is up, and once it is lost; full, it is degraded."""
-        nodes, full = self.nodes(vertex), self.full_claim(vertex)
-        if not nodes:
+        volume, full = self._volume(vertex), self.full_claim(vertex)
+        if volume is None or (unreached := self._unreached(vertex, volume.node_affinity)) is None:
             return full
-        volume = self.state.storage.volumes[self.state.storage.claims[vertex.key].volume]
-        times_s, states = on_one_grid([self(node) for node in nodes])
-        several = [Steps.of(times_s, np.where((states == FAILS).all(axis=0), FAILS, WORKS)), full]
+        several = [unreached, full]
         several += [during(self._lost_s[volume.name], np.inf, FAILS)] if volume.name in self._lost_s else []
         for row in disk_nodes(self.state, volume) if self._has_full_disk else ():
             disk = self._full(self.state.nodes[row].name)
             several.append(Steps.of(disk.times_s, np.minimum(disk.states, DEGRADED)))
         return worst(*several)
+
+    def _volume(self, vertex: Vertex) -> Volume | None:
+        claim = self.state.storage.claims.get(vertex.key)
+        return self.state.storage.volumes.get(claim.volume) if claim else None
+
+    def _unreached(self, volume: Vertex, affinity: NodeSelector | None) -> Steps | None:
+        """It fails while all nodes of *volume* do, as do all with that *affinity*; None without such nodes."""
+        if affinity not in self._by_affinity:
+            several = [self(node) for node in self.nodes(volume)]
+            if any(steps is WORKING for steps in several) or not several:
+                self._by_affinity[affinity] = WORKING if several else None
+            else:
+                times_s, states = on_one_grid(several)
+                self._by_affinity[affinity] = Steps.of(times_s, np.where((states == FAILS).all(axis=0), FAILS, WORKS))
+        return self._by_affinity[affinity]
 
     def full_claim(self, volume: Vertex) -> Steps:
         """Degraded while a volume with a size of its own is full."""

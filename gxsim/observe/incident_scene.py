@@ -12,7 +12,7 @@ from gxsim.kernels.intervals import bursts
 from gxsim.observe.job_pods import JobPods
 from gxsim.observe.pod_events import PodEvents, pod_events
 from gxsim.state import NO_OWNER, PENDING, workload_of
-from gxsim.state.selection import members_of
+from gxsim.state.selection import ever, member_rows
 from gxsim.timeline import Timeline
 from gxsim.units import counted, listed
 
@@ -45,13 +45,14 @@ class Scene:
         state = timeline.state
         self.state, self.timeline = state, timeline
         self.happened = _without_routine(pod_events(timeline), JobPods(timeline))
-        found = [(service, members_of(state, service).ever) for service in state.cluster.services]
-        found = [(service, member) for service, member in found if member.any()]
-        self.service_names = [f"{service.namespace}/{service.name}" for service, _ in found]
-        self.selecting = np.array([service.selector is not None for service, _ in found], bool)  # (services,)
-        shape = (len(found), len(state.pod_names))
+        members = member_rows(state, state.cluster.services)
+        self._served = [service for service in state.cluster.services if ever(members[service.key])]
+        self.service_names = [service.key for service in self._served]
         self._services: dict[tuple[str, tuple[str, ...]], tuple[str, ...]] = {}
-        self.members = np.array([member for _, member in found], bool).reshape(shape)  # (services, pods)
+        self._behind: list[list[int]] = [[] for _ in state.pod_names]  # (pods,) positions in service_names
+        for position, name in enumerate(self.service_names):
+            for pod in ever(members[name]):
+                self._behind[pod].append(position)
 
     @cached_property
     def pod_rows(self) -> dict[tuple[str, str], list[int]]:
@@ -69,8 +70,8 @@ class Scene:
 
     def services_of(self, pods: NDArray, *, selecting: bool = False) -> tuple[str, ...]:
         """The Services that any of *pods* stands behind; with *selecting* only those that have a selector."""
-        behind = self.members[:, pods].any(axis=1) & (self.selecting | (not selecting))
-        return tuple(self.service_names[i] for i in np.flatnonzero(behind))
+        behind = sorted({position for pod in pods.tolist() for position in self._behind[pod]})
+        return tuple(self.service_names[i] for i in behind if not selecting or self._served[i].selector is not None)
 
     def services_of_objects(self, kind: str, names: tuple[str, ...]) -> tuple[str, ...]:
         """The Services that any pod of these objects stands behind, looked up once: a CronJob is in many entries."""
