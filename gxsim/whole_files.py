@@ -27,10 +27,10 @@ def check_folder(folder: Path, subject: Path) -> None:
 
 def check_not_input(outputs: Iterable[Path], inputs: Iterable[str | Path], remedy: str) -> None:
     """Raise ScenarioError, which ends with *remedy*, for the first of *outputs* that is one of the files *inputs*."""
-    present = [path for path in outputs if os.path.isfile(path)]
-    for file in filter(os.path.isfile, inputs if present else ()):
-        for path in present:
-            if path.samefile(file):
+    present = [(path, path.stat()) for path in outputs if os.path.isfile(path)]
+    for of_input in map(os.stat, filter(os.path.isfile, inputs if present else ())):
+        for path, of_output in present:
+            if os.path.samestat(of_output, of_input):
                 raise ScenarioError(str(path), f"is a file of the input, and would be overwritten; {remedy}")
 
 

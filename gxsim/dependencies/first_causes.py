@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import cached_property
+from itertools import tee
 from typing import NamedTuple
 
 import numpy as np
@@ -79,6 +80,7 @@ class FirstCauses:
         self.health, self.own, self.states = health, health.own, health.states
         self.timeline, self.state = health.timeline, health.timeline.state
         self._stops: dict[Vertex, tuple[np.ndarray, np.ndarray]] = {}
+        self._known: dict[tuple[Vertex, float], Iterator[_Next]] = {}
 
     def chain(self, vertex: Vertex, time_s: float) -> list[Reason]:
         """Why *vertex* does not work at *time_s*; the last reason is the first cause. Empty where it works."""
@@ -114,7 +116,11 @@ class FirstCauses:
         return f"{self.state.pod_names[pod]} {cause.text}" if cause.dependency else ""
 
     def _causes(self, vertex: Vertex, time_s: float) -> Iterator[_Next]:
-        """What explains the state of *vertex* at *time_s*, the best explanation first."""
+        """What explains the state of *vertex* at *time_s*, the best explanation first; many chains ask the same."""
+        self._known[vertex, time_s], causes = tee(self._known.get((vertex, time_s)) or self._all_causes(vertex, time_s))
+        return causes
+
+    def _all_causes(self, vertex: Vertex, time_s: float) -> Iterator[_Next]:
         own, by_needs = self.own(vertex), int(self.states.by_needs(vertex).at(time_s))
         state = int(own.at(time_s))
         if by_needs > state or by_needs == state == DEGRADED or (by_needs == FAILS and vertex == CONTROL_PLANE):
@@ -171,7 +177,8 @@ class FirstCauses:
             return _Next("it is cut" if fails else "it is slow, or loses packets")
         if vertex == CONTROL_PLANE:
             fault = self._fault(since_s, effects=(Effect.STOPS_COMPONENTS, Effect.STOPS_ETCD, Effect.SLOWS_DOWN))
-            if fault is None and (node := self._lost_node(self.health.model.control_plane.servers, since_s)):
+            servers = (Vertex(NODE, "", name) for name in self.health.model.control_plane.servers)
+            if fault is None and (node := self.own.last_down(servers, since_s)):
                 return _Next(f"its controllers ran on {node.name}", node, since_s)
             return _Next(f"API server, controllers or scheduler do not work{_named(fault)}")
         return self._of_pods(vertex, since_s, fails=fails)
@@ -232,21 +239,15 @@ class FirstCauses:
         """Of a zone, a volume, or a consensus group whose members run on nodes."""
         if vertex.kind == VOLUME and not fails and self.own.full_claim(vertex).at(since_s):
             return self._of_space(vertex, since_s, "it is full")
-        names = [node.name for node in self.own.nodes(vertex)]
-        node = self._lost_node(names, since_s)
+        nodes, node = self.own.nodes(vertex), self.own.lost_node(vertex, since_s)
         if vertex.kind in (ZONE, DOMAIN):
             return _Next("all its nodes are down") if fails else _Next("some of its nodes are down", node, since_s)
         if vertex.kind == GROUP:
             what = "it has no majority" if fails else "it has fewer members"
             return _Next(f"{what}: {node.name} is down", node, since_s) if node else _Next(what)
         if node is not None:
-            return _Next(f"it is on {node.name}" if len(names) == 1 else "no node is up that reaches it", node, since_s)
-        return _Next("it is lost") if fails else _Next("its disk is full", Vertex(DISK, "", names[0]), since_s)
-
-    def _lost_node(self, names: Sequence[str], time_s: float) -> Vertex | None:
-        """The last of the nodes with these *names* that went down until *time_s*, and is so then."""
-        down = [node for name in names if self.own(node := Vertex(NODE, "", name)).at(time_s) == FAILS]
-        return max(down, key=lambda node: self.own(node).since_s(time_s), default=None)
+            return _Next(f"it is on {node.name}" if len(nodes) == 1 else "no node is up that reaches it", node, since_s)
+        return _Next("it is lost") if fails else _Next("its disk is full", Vertex(DISK, "", nodes[0].name), since_s)
 
     def _of_pods(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
         """Of a Service, a workload or a consensus group: why the pod stopped that did so last."""

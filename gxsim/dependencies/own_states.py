@@ -1,7 +1,7 @@
 """What each object did by itself in a run, whatever it needs: had it endpoints, ready pods, a majority, a node."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
@@ -34,7 +34,6 @@ from gxsim.kernels.intervals import combine, count, steps
 from gxsim.kernels.quorum import majority
 from gxsim.model.cluster import Volume
 from gxsim.model.model import Model
-from gxsim.model.selectors import NodeSelector
 from gxsim.nodes.datastores import software_of
 from gxsim.state import PENDING, roots
 from gxsim.state.degradation import DISK_SLOW, LINK_ACTIONS, Degradation
@@ -72,7 +71,9 @@ class OwnStates:
         self.groups = {group_vertex(group.name): group for group in voting_groups(self.state, model)}
         self.domains = {domain.name: domain for domain in model.failure_domains}
         self._known: dict[Vertex, Steps] = {}
-        self._by_affinity: dict[NodeSelector | None, Steps | None] = {}
+        self._nodes: dict[Hashable, list[Vertex]] = {}  # these three by _nodes_key
+        self._lost_nodes: dict[tuple[Hashable, float], Vertex | None] = {}
+        self._all_down: dict[Hashable, Steps] = {}
 
     def __call__(self, vertex: Vertex) -> Steps:
         if vertex not in self._known:
@@ -207,6 +208,29 @@ class OwnStates:
 
     def nodes(self, vertex: Vertex) -> list[Vertex]:
         """The nodes of a zone, a failure domain or a consensus group, or those that alone reach a volume."""
+        key = self._nodes_key(vertex)
+        if key not in self._nodes:
+            self._nodes[key] = self._nodes_of(vertex)
+        return self._nodes[key]
+
+    def lost_node(self, vertex: Vertex, time_s: float) -> Vertex | None:
+        """``last_down`` of the ``nodes`` of *vertex*."""
+        key = self._nodes_key(vertex), time_s
+        if key not in self._lost_nodes:
+            self._lost_nodes[key] = self.last_down(self.nodes(vertex), time_s)
+        return self._lost_nodes[key]
+
+    def last_down(self, nodes: Iterable[Vertex], time_s: float) -> Vertex | None:
+        """The last of *nodes* that went down until *time_s*, and is so then."""
+        down = [node for node in nodes if self(node).at(time_s) == FAILS]
+        return max(down, key=lambda node: self(node).since_s(time_s), default=None)
+
+    def _nodes_key(self, vertex: Vertex) -> Hashable:
+        """What decides the nodes of *vertex*: the many volumes of a zone have one affinity."""
+        volume = self._volume(vertex) if vertex.kind == VOLUME else None
+        return volume.node_affinity if volume else vertex
+
+    def _nodes_of(self, vertex: Vertex) -> list[Vertex]:
         state = self.state
         if vertex.kind == GROUP:
             has_nodes = vertex in self.groups and not self.groups[vertex].namespace
@@ -257,9 +281,9 @@ class OwnStates:
     def _of_volume(self, vertex: Vertex) -> Steps:
         """It fails while no node that reaches it is up, and once it is lost; full, it is degraded."""
         volume, full = self._volume(vertex), self.full_claim(vertex)
-        if volume is None or (unreached := self._unreached(vertex, volume.node_affinity)) is None:
+        if volume is None or not self.nodes(vertex):
             return full
-        several = [unreached, full]
+        several = [self._unreached(vertex), full]
         several += [during(self._lost_s[volume.name], np.inf, FAILS)] if volume.name in self._lost_s else []
         for row in disk_nodes(self.state, volume) if self._has_full_disk else ():
             disk = self._full(self.state.nodes[row].name)
@@ -270,16 +294,14 @@ class OwnStates:
         claim = self.state.storage.claims.get(vertex.key)
         return self.state.storage.volumes.get(claim.volume) if claim else None
 
-    def _unreached(self, volume: Vertex, affinity: NodeSelector | None) -> Steps | None:
-        """It fails while all nodes of *volume* do, as do all with that *affinity*; None without such nodes."""
-        if affinity not in self._by_affinity:
-            several = [self(node) for node in self.nodes(volume)]
-            if any(steps is WORKING for steps in several) or not several:
-                self._by_affinity[affinity] = WORKING if several else None
-            else:
-                times_s, states = on_one_grid(several)
-                self._by_affinity[affinity] = Steps.of(times_s, np.where((states == FAILS).all(axis=0), FAILS, WORKS))
-        return self._by_affinity[affinity]
+    def _unreached(self, volume: Vertex) -> Steps:
+        """It fails while all nodes of *volume* do."""
+        key = self._nodes_key(volume)
+        if key not in self._all_down:
+            times_s, states = on_one_grid([self(node) for node in self.nodes(volume)])
+            is_down = (states == FAILS).all(axis=0)
+            self._all_down[key] = Steps.of(times_s, np.where(is_down, FAILS, WORKS)) if is_down.any() else WORKING
+        return self._all_down[key]
 
     def full_claim(self, volume: Vertex) -> Steps:
         """Degraded while a volume with a size of its own is full."""

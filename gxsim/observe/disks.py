@@ -1,5 +1,7 @@
 """The nodes' disks over a run: how full they were, when an alert stood, and what the kubelets did about it."""
 
+from collections import Counter
+
 import numpy as np
 
 from gxsim.kernels.intervals import durations
@@ -31,7 +33,8 @@ TAINT = "node.kubernetes.io/disk-pressure", "NoSchedule"
 def disk_table(timeline: Timeline) -> Table:
     """One row per node whose disk is known."""
     state = timeline.state
-    rows = []
+    rows, evicted = [], _evicted(timeline)
+    removed = Counter(event.name for event in timeline.events if event.reason == "ImageGarbageCollected")
     for node, size in enumerate(disk_bytes(state).tolist()):
         name = state.nodes[node].name
         levels = disk_levels(timeline, name, float(size)) if size else None
@@ -49,18 +52,18 @@ def disk_table(timeline: Timeline) -> Table:
                 "alert_s": alert_s if np.isfinite(alert_s) else None,
                 "pressure_from_s": float(times_s[tainted > 0][0]) if (tainted > 0).any() else None,
                 "pressure_s": float(durations(times_s, timeline.horizon_s)[tainted > 0].sum()) if len(times_s) else 0.0,
-                "evicted": _evicted(timeline, node),
-                "images_removed": sum(
-                    event.reason == "ImageGarbageCollected" and event.name == name for event in timeline.events
-                ),
+                "evicted": evicted[node],
+                "images_removed": removed[name],
             }
         )
     return DISKS.table(rows)
 
 
-def _evicted(timeline: Timeline, node: int) -> int:
-    """Pods of *node* that were put out because its disk was short; those refused at the door do not count."""
-    state = timeline.state
-    pods = {state.pod_key(pod) for pod in np.flatnonzero(state.pod_node == node).tolist()}
-    evictions = [event for event in timeline.events if event.reason == "Evicted"]
-    return sum(event.resource == "ephemeral-storage" and event.name in pods for event in evictions)
+def _evicted(timeline: Timeline) -> Counter[int]:
+    """By node, the pods that were put out because its disk was short; those refused at the door do not count."""
+    state, by_node = timeline.state, Counter[int]()
+    by_pod = Counter(e.name for e in timeline.events if e.reason == "Evicted" and e.resource == "ephemeral-storage")
+    places = {(node, state.pod_key(pod)) for pod, node in enumerate(state.pod_node.tolist())} if by_pod else set()
+    for node, name in places:
+        by_node[node] += by_pod[name]
+    return by_node

@@ -21,6 +21,7 @@ from gxsim.study.result import SCHEMA_VERSION, Result
 from gxsim.version import VERSION
 
 API_VERSION, KIND = "gxsim/v1alpha1", "Result"
+AS_THEY_ARE = frozenset({str, int, bool, type(None)})
 
 
 def document(result: Result) -> dict[str, Any]:
@@ -63,7 +64,7 @@ def lines(value: Any, depth: int = 0) -> str:
     if isinstance(value, dict) and value:
         inner = ",\n".join(f"{pad}{_dumped(key)}: {lines(item, depth + 1)}" for key, item in value.items())
         return f"{{\n{inner}\n{end}}}"
-    if isinstance(value, list) and any(isinstance(item, dict | list) for item in value):
+    if isinstance(value, list) and any(issubclass(kind, dict | list) for kind in set(map(type, value))):
         inner = ",\n".join(f"{pad}{lines(item, depth + 1)}" for item in value)
         return f"[\n{inner}\n{end}]"
     return _dumped(value)
@@ -77,6 +78,8 @@ def _dumped(value: Any) -> str:
 
 def plain(value: Any) -> Any:
     """*value* with numpy's numbers, tuples and what JSON lacks replaced."""
+    if type(value) in AS_THEY_ARE or (type(value) is float and math.isfinite(value)):
+        return value
     if isinstance(value, Mapping):
         return {str(key): plain(item) for key, item in value.items()}
     if isinstance(value, list | tuple):

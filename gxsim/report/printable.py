@@ -13,7 +13,7 @@ OBEYED = re.compile(
 
 def printable(text: str) -> str:
     """*text* with � in place of each such character; for what is printed or drawn as a whole."""
-    return OBEYED.sub("\ufffd", text)
+    return text if text.isprintable() else OBEYED.sub("\ufffd", text)
 
 
 def printable_line(text: str) -> str:

@@ -22,6 +22,11 @@ def skew_table(timeline: Timeline) -> Table:
     """The table ``skews``."""
     state = timeline.state
     at_start = set(state.pod_template[timeline.at("pod_exists", 0.0) > 0].tolist())
+    renewed = {
+        pod
+        for pod, template in enumerate(state.pod_template.tolist())
+        if template not in at_start and (root := root_of(state, pod)) != NO_OWNER and state.owners[root].revision > 1
+    }
     return SKEWS.table(
         {
             "workload": workload_of(state, pod),
@@ -29,8 +34,6 @@ def skew_table(timeline: Timeline) -> Table:
             "skew": int(skew),
             "max_skew": constraint.max_skew,
         }
-        for pod, constraint, skew in skews_of(state)
-        if state.pod_template[pod] not in at_start
-        and (root := root_of(state, pod)) != NO_OWNER
-        and state.owners[root].revision > 1
+        for pod, constraint, skew in (skews_of(state) if renewed else ())
+        if pod in renewed
     )
