@@ -1,0 +1,43 @@
+"""The tables of a run cost no more for each node of a large cluster than for each node of a small one."""
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+import gxsim
+from benchmarks.realistic import write_cluster
+from gxsim.dependencies.own_states import OwnStates
+from gxsim.study.tables import RunTables
+
+ZONE_LOSS = {
+    "apiVersion": "gxsim/v1alpha1",
+    "kind": "Scenario",
+    "metadata": {"name": "zone"},
+    "spec": {
+        "manifests": ["cluster.yaml"],
+        "horizon": "3m",
+        "faults": [
+            {
+                "kind": "ZoneChaos",
+                "action": "zone-outage",
+                "selector": {"nodeSelectors": {"topology.kubernetes.io/zone": "a"}},
+                "at": "1m",
+            }
+        ],
+    },
+}
+
+
+def test_the_nodes_of_a_lost_zone_are_not_looked_up_for_each_of_its_volumes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_cluster(tmp_path, 24)
+    (tmp_path / "zone.yaml").write_text(yaml.safe_dump(ZONE_LOSS))
+    result = gxsim.run(tmp_path / "zone.yaml")
+    asked, last_down = list[float](), OwnStates.last_down
+    monkeypatch.setattr(
+        OwnStates, "last_down", lambda own, nodes, time_s: asked.append(time_s) or last_down(own, nodes, time_s)
+    )
+    health = RunTables(result.case, result.timeline)["health"]
+    assert health.columns["kind"].count("Volume") > len(asked) == 3  # for the zone, its volumes, and etcd
