@@ -210,6 +210,11 @@ class Admission:
         self._follow(state, state.owners[owner].namespace, now)
         return sum(int(state.pod_owner[pod]) == owner for pod in self._counted)
 
+    @property
+    def steady_s(self) -> float:
+        """From when on time alone frees nothing of a quota."""
+        return max(self._stuck_s.values(), default=-math.inf)
+
     def refusal(self, template: PodTemplate) -> Denial | None:
         """Why no pod of *template* is ever let in, whatever is used of quotas; None if some are."""
         return self._judge(template).refusal

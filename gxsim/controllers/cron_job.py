@@ -102,7 +102,7 @@ class CronJob:
                 state.disown(job)
                 self._tell(state, owner, "SuccessfulDelete", f"Deleted job {state.owners[job].name}", now)
         if not self._create(state, owner, due_s, now):
-            self.queue.retry(owner, now)
+            self.queue.retry(state, owner, now)
             return bool(active) and cron.concurrency_policy == "Replace"
         self.queue.forget(owner)
         jobs.scheduled_unix_s[owner] = due_s

@@ -243,7 +243,7 @@ class DaemonSet:
 
     def _create(self, state: ClusterState, owner: int, node: int, now: float) -> bool:
         if create(state, new_daemon(state, owner, node), self.admission, now) is None:
-            self.queue.retry(owner, now)
+            self.queue.retry(state, owner, now)
             return False
         self.queue.forget(owner)
         return True

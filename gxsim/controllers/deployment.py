@@ -95,7 +95,7 @@ class Deployment:
         """The row of a new ReplicaSet of the present template; None where a quota refuses it, until a later try."""
         replica_set = replica_set_of(state, deployment, state.owners[deployment].template, now)
         if not admit_owner(state, replica_set, self.admission, now):
-            self.queue.retry(deployment, now)
+            self.queue.retry(state, deployment, now)
             return None
         self.queue.forget(deployment)
         return state.own(replica_set)

@@ -9,6 +9,7 @@ from gxsim.controllers.informer import TOLERANCE_S, Informer
 from gxsim.model.cluster import PodDisruptionBudget
 from gxsim.model.control_plane import ControlPlane
 from gxsim.state import NO_OWNER, PHASE_PENDING, PHASE_RUNNING, ClusterState, Event
+from gxsim.state.repeats import Tries
 
 TOO_MANY_REQUESTS, INTERNAL_SERVER_ERROR = 429, 500
 # kubectl asks for all evictions at once, and its client holds them back: DefaultQPS and DefaultBurst in client-go
@@ -33,6 +34,7 @@ class Drain:
     gives_up_s: float
     next_try_s: dict[int, float]
     evicted: dict[int, None] = field(default_factory=dict)
+    refused: dict[int, Event] = field(default_factory=dict)  # pod: the last refusal of its eviction
     failed: dict[str, str] = field(default_factory=dict)  # pod: the error that ended its eviction
 
 
@@ -83,6 +85,22 @@ class Eviction:
         times = (s for drain in self.drains.values() for s in (drain.gives_up_s, *drain.next_try_s.values()))
         return min(times, default=math.inf)
 
+    def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
+        """When a drain does something else than an idle try (``engine.stillness``)."""
+        times_s = [drain.gives_up_s for drain in self.drains.values()]
+        for drain in self.drains.values():
+            times_s += [try_s for pod, try_s in drain.next_try_s.items() if not _is_idle(drain, pod, still_s)]
+        return min(times_s, default=math.inf)
+
+    def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
+        """Count the idle tries before *until_s*."""
+        pause_s = self.control_plane.drain_retry_s
+        for drain in self.drains.values():
+            for pod, try_s in drain.next_try_s.items():
+                if _is_idle(drain, pod, still_s) and (tries := Tries.before(until_s, try_s, pause_s)).times:
+                    state.emit(tries.of(drain.refused[pod]))
+                    drain.next_try_s[pod] = tries.last_s + pause_s
+
     def _finish(self, state: ClusterState, drain: Drain, now: float) -> None:
         """All pods are gone, or their evictions ended in an error."""
         del self.drains[drain.node]
@@ -107,7 +125,8 @@ class Eviction:
             return False
         refusal = self.evict(state, pod, now)
         if refusal is not None:
-            state.emit(Event(now, "Pod", state.pod_key(pod), "EvictionRefused", refusal.message))
+            drain.refused[pod] = Event(now, "Pod", state.pod_key(pod), "EvictionRefused", refusal.message)
+            state.emit(drain.refused[pod])
             drain.next_try_s[pod] = now + self.control_plane.drain_retry_s
             if refusal.code != TOO_MANY_REQUESTS:
                 del drain.next_try_s[pod]
@@ -148,6 +167,10 @@ class Eviction:
             return Refusal(TOO_MANY_REQUESTS, f"{refused} The disruption budget {budget.name} {why}")
         self.budgets.take(budget)
         return None
+
+
+def _is_idle(drain: Drain, pod: int, still_s: float) -> bool:
+    return pod in drain.refused and drain.refused[pod].time_s > still_s
 
 
 def _is_unguarded(state: ClusterState, pod: int) -> bool:

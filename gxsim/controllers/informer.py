@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from gxsim.model.control_plane import ControlPlane
 from gxsim.state import NO_OWNER, PENDING, ClusterState
 from gxsim.state.records import TOLERANCE_S, Log, Queue
+from gxsim.state.repeats import Tries
 
 __all__ = ["TOLERANCE_S", "Informer", "Log", "WorkQueue", "tick_s"]
 
@@ -112,12 +113,15 @@ class WorkQueue:
         self._queue.busy_s[owner] = until_s
         self.add([owner], until_s)
 
-    def retry(self, owner: int, now: float) -> None:
-        """Sync again after the pause of a failed sync, which doubles each time; a pause under way is not prolonged."""
+    def retry(self, state: ClusterState, owner: int, now: float) -> None:
+        """Sync again after the refusal of the last Event; the pause doubles, and one under way is not prolonged."""
         assert self._queue is not None
+        assert state.last_event is not None
+        same_sync = [event for event in self._queue.refused.get(owner, ()) if event.time_s == now]
+        self._queue.refused[owner] = (*same_sync, state.last_event)
         failures = self._queue.failures.get(owner, 0)
         self._queue.failures[owner] = failures + 1
-        pause_s = min(self.control_plane.requeue_cap_s, self.control_plane.requeue_base_s * 2.0 ** min(failures, 60))
+        pause_s = self._pause_s(failures)
         if now + pause_s < self._queue.retry_s.get(owner, math.inf):
             self._queue.retry_s[owner] = now + pause_s
             self.add([owner], now + pause_s)
@@ -126,6 +130,43 @@ class WorkQueue:
         """A sync succeeded: the next failure starts with the first pause again."""
         assert self._queue is not None
         self._queue.failures.pop(owner, None)
+        self._queue.refused.pop(owner, None)
+
+    def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
+        """When the next sync is due that is not idle (``engine.stillness``)."""
+        idle = self._idle(still_s)
+        later = self._queue.later if self._queue else ()
+        return min((time_s for time_s, owner in later if idle.get(owner) != time_s), default=math.inf)
+
+    def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
+        """Count the idle syncs before *until_s*."""
+        queue, pause_s = self._queue, self.control_plane.requeue_cap_s
+        idle = self._idle(still_s)
+        if queue is None or not idle:
+            return
+        for owner, retry_s in idle.items():
+            if (tries := Tries.before(until_s, retry_s, pause_s)).times:
+                for event in queue.refused[owner]:
+                    state.emit(tries.of(event))
+                queue.failures[owner] += tries.times * len(queue.refused[owner])
+                queue.retry_s[owner] = tries.last_s + pause_s
+        queue.later[:] = sorted((queue.retry_s[o] if idle.get(o) == time_s else time_s, o) for time_s, o in queue.later)
+
+    def _idle(self, still_s: float) -> dict[int, float]:
+        """The next syncs of the owners that were refused after *still_s*, and whose pauses grow no more."""
+        if self._queue is None:
+            return {}
+        queue, parameters = self._queue, self.control_plane
+        return {
+            owner: queue.retry_s[owner]
+            for owner, events in queue.refused.items()
+            if events[0].time_s > still_s
+            and owner in queue.retry_s
+            and self._pause_s(queue.failures[owner]) == parameters.requeue_cap_s
+        }
+
+    def _pause_s(self, failures: int) -> float:
+        return min(self.control_plane.requeue_cap_s, self.control_plane.requeue_base_s * 2.0 ** min(failures, 60))
 
     @property
     def due_s(self) -> float:

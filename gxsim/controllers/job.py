@@ -19,7 +19,7 @@ from gxsim.controllers.job_counts import (
     note_pod,
     replaces_only_failed,
 )
-from gxsim.controllers.job_queue import BATCH_PERIOD_S, JobQueue
+from gxsim.controllers.job_queue import BATCH_PERIOD_S, LONGEST_RETRY_S, JobQueue
 from gxsim.controllers.new_pods import NewPod, create
 from gxsim.controllers.replica_set import is_active, new_replica, next_pod_name
 from gxsim.model.cluster import Workload
@@ -27,6 +27,7 @@ from gxsim.model.control_plane import ControlPlane
 from gxsim.model.job import FAILURE_TARGET, SUCCESS_CRITERIA_MET, JobEnd
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, Event
 from gxsim.state.records import copied
+from gxsim.state.repeats import Tries
 from gxsim.state.workloads import Jobs, JobStatus
 
 Advance = tuple[tuple[float, ...], str, int]
@@ -71,6 +72,29 @@ class Job:
 
     def due(self, state: ClusterState, now: float) -> float:
         return min(self.queue.due_s.values(), default=math.inf)
+
+    def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
+        """When the next sync is due that is not idle (``engine.stillness``); one at a deadline is not."""
+        idle = self._idle(state, still_s)
+        deadlines_s = (self._deadline_s(state.owners[job].workload, job) - LONGEST_RETRY_S for job in idle)
+        return min([*deadlines_s, *(s for job, s in self.queue.due_s.items() if job not in idle)], default=math.inf)
+
+    def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
+        """Count the idle syncs before *until_s*."""
+        for job, refusal in self._idle(state, still_s).items():
+            if (tries := Tries.before(until_s, self.queue.due_s[job], LONGEST_RETRY_S)).times:
+                state.emit(tries.of(refusal))
+                self.queue.refusals[job] += tries.times
+                self.queue.due_s[job] = tries.last_s + LONGEST_RETRY_S
+
+    def _idle(self, state: ClusterState, still_s: float) -> dict[int, Event]:
+        """The refusals after *still_s* of Jobs that ask for the same pod next time: no index waits out a back-off."""
+        return {
+            job: refusal
+            for job, refusal in self.queue.refused.items()
+            if refusal.time_s > still_s
+            and all(self._allowed_s(state, job, i, still_s) < still_s for i in self.statuses[job].awaiting_successor)
+        }
 
     def work(self, state: ClusterState, now: float, changed: Sequence[int] = ()) -> bool:
         """Sync the Jobs that have *changed* in their order, then those whose time has come in an order by chance."""
@@ -310,7 +334,7 @@ class Job:
         for index in indexes:
             pod = create(state, _new_pod(state, job, index), self.admission, now)
             if pod is None:
-                self.queue.retry(job, now)
+                self.queue.retry(job, now, state.last_event)
                 return
             self.statuses[job].pods[pod] = math.inf
             self._tell(state, job, "SuccessfulCreate", f"Created pod: {state.pod_names[pod]}", now)

@@ -8,6 +8,7 @@ import math
 from dataclasses import dataclass, field
 from typing import ClassVar
 
+from gxsim.state.columns import Event
 from gxsim.state.records import CONTROLLERS, TOLERANCE_S, Log
 
 # SyncJobBatchPeriod, DefaultJobApiBackOff and MaxJobApiBackOff in pkg/controller/job/job_controller.go
@@ -24,6 +25,7 @@ class JobQueue:
     owners: Log = field(default_factory=Log)
     due_s: dict[int, float] = field(default_factory=dict)
     refusals: dict[int, int] = field(default_factory=dict)  # syncs in a row in which a pod was refused
+    refused: dict[int, Event] = field(default_factory=dict)  # the last refusal, once pauses grow no more
     written: dict[int, tuple[tuple[int, ...], float]] = field(default_factory=dict)  # counts of the status, and when
 
     def add(self, job: int, time_s: float) -> None:
@@ -43,17 +45,21 @@ class JobQueue:
         if job not in self.written or self.written[job][0] != counts:
             self.written[job] = counts, now
 
-    def retry(self, job: int, now: float) -> None:
+    def retry(self, job: int, now: float, refusal: Event | None) -> None:
         """Sync *job* again after the pause of a failed sync, which doubles each time."""
         refusals = self.refusals.get(job, 0)
         self.refusals[job] = refusals + 1
-        self.add(job, now + min(LONGEST_RETRY_S, RETRY_S * 2.0 ** min(refusals, 60)))
+        pause_s = min(LONGEST_RETRY_S, RETRY_S * 2.0 ** min(refusals, 60))
+        self.add(job, now + pause_s)
+        if refusal and self.due_s[job] == now + LONGEST_RETRY_S:
+            self.refused[job] = refusal
 
     def take(self, now: float) -> list[int]:
         """The Jobs whose time has come; they leave the queue."""
         jobs = [job for job, time_s in self.due_s.items() if time_s <= now + TOLERANCE_S]
         for job in jobs:
             del self.due_s[job]
+            self.refused.pop(job, None)
         return jobs
 
     def forget(self, job: int) -> None:

@@ -65,7 +65,7 @@ class ReplicaSet:
             batch_created = sum(pod is not None for pod in pods)
             created += batch_created
             if batch_created < size:
-                self.queue.retry(owner, now)
+                self.queue.retry(state, owner, now)
                 statuses = state.records.take(ReplicaSetStatuses).counts
                 if statuses.get(owner, (0, 0)) != status:
                     statuses[owner] = status

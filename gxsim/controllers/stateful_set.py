@@ -75,7 +75,7 @@ class StatefulSet:
     def _create(self, state: ClusterState, owner: int, ordinal: int, now: float) -> bool:
         pod = new_ordinal(state, owner, ordinal, self.informer.pods_of(owner))
         if create(state, pod, self.admission, now) is None:
-            self.queue.retry(owner, now)
+            self.queue.retry(state, owner, now)
             return False
         self.queue.forget(owner)
         return True

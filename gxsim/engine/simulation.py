@@ -15,6 +15,7 @@ from gxsim.engine.fault_kinds import kind_of
 from gxsim.engine.fault_parameters import read_parameters
 from gxsim.engine.faults import Faults
 from gxsim.engine.setup import Setup
+from gxsim.engine.stillness import Stillness
 from gxsim.errors import InvariantError
 from gxsim.model.cluster import Workload
 from gxsim.model.fault import Fault
@@ -24,7 +25,7 @@ from gxsim.rng import Streams
 from gxsim.scheduler.queue import Framework
 from gxsim.state import ClusterState, Owner
 from gxsim.state.invariants import Checker
-from gxsim.state.records import NodeLog
+from gxsim.state.records import TOLERANCE_S, NodeLog
 from gxsim.timeline import LevelKey, Timeline
 
 LOOK_S = 60.0  # how often a run that may end early looks whether it is over
@@ -69,6 +70,7 @@ class Simulation:
             domains=setup.model.failure_domains,
         )
         self._checker = Checker(state)
+        self._stillness = Stillness(self.components)
         self._wake = self.env.event()
         self._taints: dict[int, set[Taint]] = {}  # by node, all that it has had
         self._nodes = NodeLog()
@@ -136,8 +138,11 @@ class Simulation:
         while self.env.now < until_s and not is_over(float(self.env.now)):
             yield self.env.timeout(min(LOOK_S, until_s - self.env.now))
 
-    def settle(self) -> None:
-        """Let every live controller act until nothing changes, check, record, and look anew at what is due."""
+    def settle(self, *, is_disturbed: bool = True) -> None:
+        """Let every live controller act until nothing changes, check, record, and look anew at what is due.
+
+        The cluster *is_disturbed* unless nothing has happened to it since the last time.
+        """
         now = float(self.env.now)
         self.components.follow(now)
         for _ in range(MOST_ROUNDS):
@@ -147,6 +152,7 @@ class Simulation:
         else:
             raise InvariantError(f"the controllers do not come to rest at {now} s")
         self._checker.step()
+        self._stillness.note(now, is_disturbed=is_disturbed)
         self.timeline.record(now)
         for key, value in {**self.components.levels(now), **self._taint_levels()}.items():
             self.timeline.level(key, now, value)
@@ -160,9 +166,8 @@ class Simulation:
             if state.taints[node] or node in self._taints:
                 ever = self._taints[node] = {*self._taints.get(node, ()), *state.taints[node]}
                 for taint in sorted(ever):
-                    levels["taint", state.nodes[node].name, taint.key, taint.effect] = float(
-                        taint in state.taints[node]
-                    )
+                    key = ("taint", state.nodes[node].name, taint.key, taint.effect)
+                    levels[key] = float(taint in state.taints[node])
         return levels
 
     def _heart(self) -> Generator[Any, Any, None]:
@@ -170,8 +175,8 @@ class Simulation:
         instant, rounds = -1.0, 0
         while True:
             now = float(self.env.now)
-            due_s = min((c.due(self.state, now) for c in self.components.live(now)), default=math.inf)
-            due_s = min(due_s, self.components.due(now))
+            turn_s = self.components.due(now)
+            due_s = min([turn_s, *[controller.due(self.state, now) for controller in self.components.live(now)]])
             self._wake = self.env.event()
             if math.isinf(due_s):
                 yield self._wake
@@ -184,7 +189,8 @@ class Simulation:
             instant = float(self.env.now)
             if rounds > MOST_ROUNDS:
                 raise InvariantError(f"a controller is due at {instant} s again and again")
-            self.settle()
+            if rounds or not self._stillness.leap(instant, self.env.peek()):
+                self.settle(is_disturbed=turn_s <= instant + TOLERANCE_S)
 
     def _report(self, until_s: float, progress: Callable[[float], None]) -> Generator[Any, Any, None]:
         """Tell *progress* the time a hundred times (process)."""

@@ -18,6 +18,7 @@ from gxsim.nodes.disks import Disks
 from gxsim.nodes.pressure import DISK_PRESSURE, NodePressure
 from gxsim.state import PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
 from gxsim.state.node_resources import Pressures
+from gxsim.state.repeats import Tries
 
 
 class DiskPressure:
@@ -55,9 +56,29 @@ class DiskPressure:
         return self.pressure.tell(state, now, self.leases.online) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        looks_s = float(np.min(self._looks_s(now), initial=math.inf))
-        images_s = float(np.min(self._collects_s(now), initial=math.inf))
-        return min(looks_s, images_s, self.pressure.due_s(self.leases.online))
+        return self._due_s(self._looks_s(now), now)
+
+    def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
+        """When a kubelet has something else to do than an idle look (``engine.stillness``)."""
+        return self._due_s(self._looks_s(now)[~self._idle(still_s)], now)
+
+    def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
+        """Count the idle looks before *until_s*."""
+        period_s = self.parameters.eviction_period_s
+        for node in np.flatnonzero(self._idle(still_s)).tolist():
+            if (looks := Tries.before(until_s, float(self._next_s[node]), period_s)).times:
+                self.pressure.see(node, starved=True, now=looks.last_s)
+                self._next_s[node] = looks.last_s + period_s
+
+    def _idle(self, still_s: float) -> NDArray[np.bool_]:
+        """(nodes,) True where a look has found nothing to free on a disk that gets no more room."""
+        levels = self.disks.levels
+        starved = self.pressure.starved_after(np.maximum(still_s, levels.since_s))
+        return starved & (levels.rate >= 0) & self.leases.online
+
+    def _due_s(self, looks_s: NDArray[np.float64], now: float) -> float:
+        first_s = min(looks_s.min(initial=math.inf), self._collects_s(now).min(initial=math.inf))
+        return min(float(first_s), self.pressure.due_s(self.leases.online))
 
     # ---- when it looks ------------------------------------------------------------------------------------------
 

@@ -24,6 +24,7 @@ from gxsim.nodes.memory import NodeMemory, service_of
 from gxsim.nodes.pressure import MEMORY_PRESSURE, NodePressure
 from gxsim.state import PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
 from gxsim.state.node_resources import Pressures
+from gxsim.state.repeats import Tries
 
 
 @dataclass(slots=True)
@@ -72,6 +73,21 @@ class MemoryPressure:
         looks_s = float(self._next_s[self.leases.online].min(initial=math.inf))
         return min(looks_s, self.pressure.due_s(self.leases.online))
 
+    def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
+        """When a kubelet has something else to do than an idle look (``engine.stillness``); memory only grows."""
+        busy = self.leases.online & ~self.pressure.starved_after(still_s)
+        return min(float(self._next_s[busy].min(initial=math.inf)), self.pressure.due_s(self.leases.online))
+
+    def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
+        """Count the idle looks before *until_s*."""
+        period_s = self.parameters.eviction_period_s
+        for node in np.flatnonzero(self.leases.online & self.pressure.starved_after(still_s)).tolist():
+            if (looks := Tries.before(until_s, float(self._next_s[node]), period_s)).times:
+                self.pressure.see(node, starved=True, now=looks.last_s)
+                for look in range(looks.times):  # the incident has an entry for each
+                    state.emit(_reclaiming(state, node, looks.first_s + look * period_s))
+                self._next_s[node] = self._earliest_s[node] = looks.last_s + period_s
+
     def _expect(self, state: ClusterState, node: int, now: float) -> None:
         """Set the next look: soon while there is pressure, else the first that will find too little."""
         time_s = float(self._earliest_s[node])
@@ -104,7 +120,7 @@ class MemoryPressure:
             np.array([template.priority for template in templates]),
             exempt=state.details.pod_static[pods],
         )
-        state.emit(Event(now, "Node", state.nodes[node].name, "EvictionThresholdMet", "Attempting to reclaim memory"))
+        state.emit(_reclaiming(state, node, now))
         if not len(order):
             return False
         first = pods[int(order[0])]
@@ -117,6 +133,10 @@ class MemoryPressure:
             remove_pod(state, first, now)
         self.memory.follow(state)
         return True
+
+
+def _reclaiming(state: ClusterState, node: int, now: float) -> Event:
+    return Event(now, "Node", state.nodes[node].name, "EvictionThresholdMet", "Attempting to reclaim memory")
 
 
 def _turned_away(template: PodTemplate) -> bool:

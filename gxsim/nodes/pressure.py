@@ -68,6 +68,10 @@ class NodePressure:
         if says != self.says[node]:
             self.says[node], self._said_s[node] = says, now
 
+    def starved_after(self, time_s: float | NDArray[np.float64]) -> NDArray[np.bool_]:
+        """(nodes,) True where the last look came after *time_s* and found too little."""
+        return self.starved & (self._starved_s > time_s)
+
     def tell(self, state: ClusterState, now: float, online: NDArray[np.bool_]) -> bool:
         """Post the statuses that are due, and put or remove the taints; whether anything changed."""
         changed = False

@@ -14,6 +14,9 @@ from gxsim.scheduler.volumes import PodVolumes
 from gxsim.state import PENDING, PHASE_PENDING, ClusterState, Event
 from gxsim.state.control_plane import Aside, Processes, SchedulingQueue, Waiting
 from gxsim.state.records import SCHEDULER, TOLERANCE_S
+from gxsim.state.repeats import Tries
+
+MOST_DOUBLINGS = 60  # of a back-off, after which it is at any cap
 
 
 class Framework(Protocol):
@@ -85,9 +88,34 @@ class Scheduler:
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        flush_s = min((self._flush_s(aside.tried_s) for aside in self._aside.values()), default=math.inf)
+        return self.busy_s(state, now, math.inf)
+
+    def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
+        """When it has something else to do than idle tries (``engine.stillness``)."""
+        if not (self._aside or self._active or self._waiting):
+            return math.inf
+        tried_s = [aside.tried_s for aside in self._aside.values() if not self._is_idle(aside, still_s)]
+        flush_s = self._flush_s(min(tried_s)) if tried_s else math.inf
         backoff_s = min((self._backoffs.until_s.get(pod, math.inf) for pod in self._active), default=math.inf)
         return min(flush_s, backoff_s, min((waiting.poll_s for waiting in self._waiting.values()), default=math.inf))
+
+    def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
+        """Count the idle tries before *until_s*."""
+        period_s = self.control_plane.unschedulable_flush_period_s
+        pause_s = math.ceil((self.control_plane.unschedulable_flush_s - TOLERANCE_S) / period_s) * period_s
+        for pod, aside in self._aside.items():
+            tries = Tries.before(until_s, self._flush_s(aside.tried_s), pause_s)
+            if tries.times and aside.failure and self._is_idle(aside, still_s):
+                aside.tried_s = self._flush_s(tries.last_s - pause_s)  # as the flush computes it
+                state.emit(tries._replace(last_s=aside.tried_s).of(aside.failure))
+                for _ in range(min(tries.times, MOST_DOUBLINGS)):
+                    self._back_off(pod, aside.tried_s)
+
+    def _is_idle(self, aside: Aside, still_s: float) -> bool:
+        """Whether a pod has failed after *still_s*, and is tried at the very time of a flush."""
+        parameters = self.control_plane
+        is_prompt = not self.processes.written_s and parameters.pod_max_backoff_s <= parameters.unschedulable_flush_s
+        return aside.tried_s > still_s and aside.failure is not None and is_prompt
 
     # ---- pods to try --------------------------------------------------------------------------------------------
 
@@ -141,8 +169,9 @@ class Scheduler:
     def _follow(self, state: ClusterState, decision: Decision, now: float) -> bool:
         pod = decision.pod
         if decision.node == PENDING:
-            state.emit(Event(now, "Pod", state.pod_key(pod), "FailedScheduling", decision.message()))
-            self._aside[pod] = Aside(now, retry_on(decision.plugins))
+            failure = Event(now, "Pod", state.pod_key(pod), "FailedScheduling", decision.message())
+            state.emit(failure)
+            self._aside[pod] = Aside(now, retry_on(decision.plugins), failure)
             self._back_off(pod, now)
             nomination = self.framework.preempt(pod, decision)
             if nomination is not None:

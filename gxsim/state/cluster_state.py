@@ -102,6 +102,7 @@ class ClusterState(PodColumns):
         self.revised_nodes: list[int] = []  # of nodes, one for each ``node_revision``
         self.published: list[int] = []  # rows of pods whose endpoint changed
         self.events: list[Event] = []
+        self.last_event: Event | None = None  # as it was emitted
         self.notes: list[Note] = []  # what was assumed, left out or is unknown about this state
         self._tries: dict[tuple, int] = {}  # what a failed try says: its row in ``events``
 
@@ -493,6 +494,7 @@ class ClusterState(PodColumns):
     def emit(self, event: Event) -> None:
         """Record an Event for users; nothing is ever decided on one. Equal ones of failed tries are counted."""
         record(self.events, self._tries, event)
+        self.last_event = event
 
     def copy(self) -> "ClusterState":
         """An independent state with the same rows, for trying something out; nouns are shared."""

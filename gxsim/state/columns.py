@@ -205,7 +205,7 @@ def record(events: list[Event], tries: dict[tuple, int], event: Event) -> None:
     key = event[1:5]
     if event.repeats and key in tries:
         before = events[tries[key]]
-        events[tries[key]] = before._replace(count=before.count + 1, last_s=event.time_s)
+        events[tries[key]] = before._replace(count=before.count + event.count, last_s=event.last_s or event.time_s)
         return
     if event.repeats:
         tries[key] = len(events)

@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.node import Taint
+from gxsim.state.columns import Event
 from gxsim.state.records import CONTROLLERS, SCHEDULER, TOLERANCE_S, Log, NodeLog
 
 Attachment = tuple[str, int]  # a volume, and the row of a node
@@ -164,10 +165,11 @@ class ProvisionedClaims:
 
 @dataclass(slots=True)
 class Aside:
-    """A pod that fits nowhere: when it was last tried, and what would help."""
+    """A pod that fits nowhere: when it was last tried, what would help, and what the try said."""
 
     tried_s: float
     helps: frozenset[str]
+    failure: Event | None = None
 
 
 @dataclass(slots=True)

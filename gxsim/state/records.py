@@ -10,6 +10,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass
 from typing import Any, ClassVar, TypeVar
 
+from gxsim.state.columns import Event
+
 TOLERANCE_S = 1e-6  # what rounding on a clock of floats may lose
 CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # processes that can end
 Record = TypeVar("Record")
@@ -101,4 +103,5 @@ class Queue:
     failures: dict[int, int] = field(default_factory=dict)
     later: list[tuple[float, int]] = field(default_factory=list)
     retry_s: dict[int, float] = field(default_factory=dict)  # owner: when its pause after a failure ends
+    refused: dict[int, tuple[Event, ...]] = field(default_factory=dict)  # owner: the Events of its last failed sync
     busy_s: dict[int, float] = field(default_factory=dict)  # owner: when the writes of its last sync are through
