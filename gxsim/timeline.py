@@ -92,7 +92,7 @@ class Timeline:
         self.degradations: tuple[Degradation, ...] = ()  # by their begin, with all that is known of each
         self.fault_events: list[FaultEvent] = []
         self.horizon_s = 0.0
-        self._log: dict[str, tuple[list[NDArray], list[NDArray], list[NDArray]]] = {q: ([], [], []) for q in QUANTITIES}
+        self._log: dict[str, tuple[list[float], list[NDArray], list[NDArray]]] = {q: ([], [], []) for q in QUANTITIES}
         self._last: dict[str, NDArray] = {}
         self._touched = self._published = 0  # how far the state's logs are read
         self._levels: dict[LevelKey, tuple[list[float], list[float]]] = {}
@@ -106,34 +106,36 @@ class Timeline:
         Only pods that verbs touched since then are looked at, and those of nodes that went away or came back.
         """
         state = self.state
-        everything = "node_down" not in self._last or differ(self._last["node_down"], state.node_down)
+        is_first = not self._last
         touched, self._touched = state.touched[self._touched :], len(state.touched)
         published, self._published = state.published[self._published :], len(state.published)
-        changed = [
-            self._record(now, quantity, getattr(state, quantity), None)
-            for quantity in NODE_QUANTITIES
-            if everything or differ(self._last[quantity], getattr(state, quantity))
-        ]
-        if everything or touched or published:
-            pods = None if everything else np.array(sorted({*touched, *published}), np.intp)
-            changed += [self._record(now, quantity, getattr(state, quantity), pods) for quantity in POD_QUANTITIES]
-        return any(changed)
+        changed = False
+        for quantity in NODE_QUANTITIES:
+            column = getattr(state, quantity)
+            if is_first or differ(self._last[quantity], column):
+                if quantity == "node_down" and not is_first:
+                    turned = np.append(column != self._last[quantity], False)  # index -1: bound nowhere
+                    touched += turned[state.pod_node].nonzero()[0].tolist()
+                changed |= self._record(now, quantity, np.arange(len(column)), column)
+        if is_first or touched or published:
+            pods = np.arange(len(state.pod_names)) if is_first else np.array(sorted({*touched, *published}), np.intp)
+            for quantity in POD_QUANTITIES:
+                values = state.are_serving(pods) if quantity == "pod_serving" else getattr(state, quantity)[pods]
+                changed |= self._record(now, quantity, pods, values)
+        return changed
 
-    def _record(self, now: float, quantity: str, column: NDArray, rows: NDArray[np.intp] | None) -> bool:
-        """Log the differences of one column, of *rows* only unless that is None."""
+    def _record(self, now: float, quantity: str, rows: NDArray[np.intp], values: NDArray) -> bool:
+        """Log those of the *values* of *rows*, lowest first, that differ from the last ones."""
         last = self._last.get(quantity)
-        if last is None or len(last) < len(column):
-            last = self._last[quantity] = self._extended(quantity, last, column)
-        if rows is None:
-            rows = (column != last[: len(column)]).nonzero()[0]
-        else:
-            rows = rows[column[rows] != last[rows]]
-        if not len(rows):
+        if last is None or (len(rows) and len(last) <= rows[-1]):
+            last = self._last[quantity] = self._extended(quantity, last, values.dtype)
+        if not differ(last[rows], values):
             return False
-        values = column[rows]
+        is_new = last[rows] != values
+        rows, values = rows[is_new], values[is_new]
         last[rows] = values
         times, indices, logged = self._log[quantity]
-        times.append(np.full(len(rows), now))
+        times.append(now)
         indices.append(rows)
         logged.append(values)
         return True
@@ -168,7 +170,7 @@ class Timeline:
             times, rows, values = self._log[quantity]
             dtype = self._last[quantity].dtype if quantity in self._last else np.dtype(float)
             self._changes[quantity] = Changes(
-                np.concatenate([*times, np.empty(0)]),
+                np.repeat(np.array(times, float), np.array([len(each) for each in rows], np.intp)),
                 np.concatenate([*rows, np.empty(0, np.int64)]).astype(np.int64),
                 np.concatenate([*values, np.empty(0, dtype)]).astype(dtype),
             )
@@ -207,10 +209,10 @@ class Timeline:
         logged = [self.changes(q).times_s for q in quantities]
         return np.unique(np.concatenate([*logged, [0.0, self.horizon_s]]))
 
-    def _extended(self, quantity: str, last: NDArray | None, column: NDArray) -> NDArray:
+    def _extended(self, quantity: str, last: NDArray | None, dtype: np.dtype) -> NDArray:
         """The last values with blanks for rows that are new, and room for more."""
-        capacity = len(column) if quantity in NODE_QUANTITIES else 2 * len(column)
-        grown = np.full(capacity, BLANKS.get(quantity, 0), column.dtype)
+        capacity = len(self.node_names) if quantity in NODE_QUANTITIES else 2 * len(self.state.pod_names)
+        grown = np.full(capacity, BLANKS.get(quantity, 0), dtype)
         if last is not None:
             grown[: len(last)] = last
         return grown

@@ -170,11 +170,12 @@ def test_a_failed_sync_waits_twice_as_long_each_time_and_a_pause_under_way_is_no
     owner = state.own(_owner())
     queue = WorkQueue("ReplicaSet", ControlPlane())
     assert queue.take(state, 0.0) == [owner]
-    queue.retry(owner, 0.0)
-    queue.retry(owner, 0.0)  # a pod event brought it back at once
+    state.emit(Event(0.0, "ReplicaSet", "app/web", "FailedCreate", "forbidden"))
+    queue.retry(state, owner, 0.0)
+    queue.retry(state, owner, 0.0)  # a pod event brought it back at once
     assert queue.due_s == 0.005
     assert queue.take(state, 0.005) == [owner]
-    queue.retry(owner, 0.005)
+    queue.retry(state, owner, 0.005)
     assert queue.due_s == pytest.approx(0.025)
 
 

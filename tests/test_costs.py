@@ -41,7 +41,7 @@ def test_a_command_says_what_its_pods_will_cost_before_it_places_them(
         (CRON_JOB, ["CronJobs make up to 600,000 pods; this can take 15m or more"]),
         (
             DEPLOYMENT.replace("2147483647", "36110"),
-            ["36,000 pods more than the nodes take are tried again and again for 1h; this can take 5m or more"],
+            ["36,000 pods more than the nodes take are tried again; this can take 1m or more"],
         ),
         (DEPLOYMENT.replace("2147483647", "200"), []),
     ],

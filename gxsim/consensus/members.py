@@ -71,8 +71,10 @@ def pods_of_voters(state: ClusterState, group: ConsensusGroup, without: NDArray[
 
 def member_pods(state: ClusterState, group: ConsensusGroup) -> NDArray[np.bool_]:
     """(pods,) True for every incarnation of a member pod."""
-    matches = [group.selects_pod(template.namespace, template.labels) for template in state.templates]
-    return np.array([*matches, False])[state.pod_template]
+    matches = np.zeros(len(state.templates), bool)
+    for row in state.templates_in(group.namespace):
+        matches[row] = group.selects_pod(group.namespace, state.templates[row].labels)
+    return matches[state.pod_template]
 
 
 def member_nodes(state: ClusterState, group: ConsensusGroup) -> list[int]:

@@ -76,7 +76,8 @@ def covering(state: ClusterState, pod: int) -> list[PodDisruptionBudget]:
 
 def selecting(state: ClusterState, namespace: str, labels: Mapping[str, str]) -> list[PodDisruptionBudget]:
     """The disruption budgets whose selector matches a pod with these *labels*."""
-    return [budget for budget in state.cluster.disruption_budgets if _covers(budget, namespace, labels)]
+    budgets = state.cluster.disruption_budgets
+    return [budget for budget in budgets if budget.namespace == namespace and _covers(budget, namespace, labels)]
 
 
 def live_budgets(state: ClusterState) -> list[PodDisruptionBudget]:

@@ -29,7 +29,7 @@ from gxsim.dependencies.graph import (
 from gxsim.dependencies.reach import Moments, Places, Reach, Voters
 from gxsim.dependencies.states import FAILING, FAILS, PROPAGATING, WORKING, States
 from gxsim.dependencies.stores import member_count, stores, voting_groups
-from gxsim.dependencies.workloads import TO_AN_END, workloads_of_pods
+from gxsim.dependencies.workloads import TO_AN_END, by_owner, workload_of_pod
 from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
 from gxsim.model.needs import ALIVE, READY, START
@@ -79,6 +79,8 @@ class NeedsOfPods:
         self._watched = dict.fromkeys([*(d.target for own in self._acting.values() for d in own), *self._called])
         self._below = list[Dependency]()
         self._watch_below(list(self._watched))
+        if not (self._watched or self._acting):
+            return
         self._first_lookups = [lookup for vertex in self._watched if (lookup := graph.first_lookup(vertex))]
         probing = [d.source for own in self._acting.values() for d in own if d.kind != START and d.is_certain]
         self._looking_up = dict.fromkeys([*filter(graph.looks_up, probing), *(d.source for d in self._first_lookups)])
@@ -89,6 +91,8 @@ class NeedsOfPods:
         self._services = {service.key: service for service in state.cluster.services}
         self._groups = {group_vertex(group.name): group for group in voting_groups(state, self.model)}
         self._stores = {group_vertex(store.name): store for store in (stores(state) if self._watched else ())}
+        self._selecting = {key for key, service in self._services.items() if service.selector is not None}
+        self._by_owner, self._of_workloads = by_owner(graph.workloads), defaultdict[Vertex, list[int]](list)
         self._pods: dict[Vertex, Pods] = {}
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._severed, self._reaches = list[Dependency](), list[Reach]()
@@ -177,10 +181,15 @@ class NeedsOfPods:
         return bool(answering) and self.unconnected.issuperset(answering)
 
     def _find_pods(self, state: ClusterState) -> None:
-        self._pod_count, of_workloads = len(state.pod_names), defaultdict[Vertex, list[int]](list)
-        for pod, workload in enumerate(workloads_of_pods(state, self.graph)):
-            of_workloads[workload].append(pod)
+        """Find the pods of all that matters, where new pods may belong to it."""
+        new, self._pod_count = range(max(0, self._pod_count), len(state.pod_names)), len(state.pod_names)
+        for pod in new:
+            self._of_workloads[workload_of_pod(state, pod, self._by_owner)].append(pod)
+        namespaces = {state.templates[state.pod_template[pod]].namespace for pod in new}
         for vertex in (*self._watched, *self._acting):
+            is_local = vertex in self.graph.workloads or (vertex.kind == SERVICE and vertex.key in self._selecting)
+            if is_local and vertex in self._pods and vertex.namespace not in namespaces:
+                continue
             if vertex.kind == SERVICE and vertex.key in self._services:
                 self._pods[vertex] = np.flatnonzero(selected(state, self._services[vertex.key]))
             elif vertex in self._groups:
@@ -188,7 +197,7 @@ class NeedsOfPods:
             elif vertex in self._stores:
                 self._pods[vertex] = np.flatnonzero(np.isin(roots(state), self._stores[vertex].voters))
             else:
-                self._pods[vertex] = np.array(of_workloads.get(vertex, ()), np.intp)
+                self._pods[vertex] = np.array(self._of_workloads.get(vertex, ()), np.intp)
 
     def _fails(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_], now: float) -> bool:
         """Whether *vertex* fails by itself now, by the rules that ``OwnStates`` has for a whole run."""

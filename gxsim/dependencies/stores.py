@@ -6,6 +6,7 @@ not looked at.
 """
 
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
@@ -35,8 +36,23 @@ def store_of(template: PodTemplate, *, has_volume: bool) -> tuple[str, Quorum] |
     return None
 
 
+@dataclass(slots=True)
+class FoundStores:
+    """The stores, and at which length of the log of owners they were found; a record of the state."""
+
+    stores: tuple[Store, ...] = ()
+    revised: int = 0
+
+
 def stores(state: ClusterState) -> list[Store]:
     """The datastores of the cluster that need a majority."""
+    found = state.records.take(FoundStores)
+    if found.revised != len(state.revised):
+        found.stores, found.revised = tuple(_find_stores(state)), len(state.revised)
+    return list(found.stores)
+
+
+def _find_stores(state: ClusterState) -> list[Store]:
     rows: dict[str, list[int]] = {}
     kinds: dict[str, tuple[str, Quorum]] = {}
     for row, owner in enumerate(state.owners):

@@ -11,7 +11,7 @@ from gxsim.dependencies.graph import Graph, Vertex, service_vertex
 from gxsim.loader.targets import workload_target
 from gxsim.model.cluster import Service
 from gxsim.model.pod import PodTemplate
-from gxsim.state import NO_OWNER, ClusterState, roots
+from gxsim.state import NO_OWNER, ClusterState, root_of, roots
 from gxsim.state.selection import selected
 
 POD = "Pod"  # kind of a pod without a controller
@@ -72,11 +72,22 @@ def workloads_of_pods(state: ClusterState, graph: Graph) -> list[Vertex]:
 
 
 def _of_pods(state: ClusterState, owners: Mapping[Vertex, tuple[int, ...]]) -> list[Vertex]:
-    by_row = {row: vertex for vertex, rows in owners.items() for row in rows}
-    return [
-        by_row.get(root) or Vertex(POD, state.templates[state.pod_template[pod]].namespace, state.pod_names[pod])
-        for pod, root in enumerate(roots(state).tolist())
-    ]
+    workloads = by_owner(owners)
+    return [workloads.get(root) or _alone(state, pod) for pod, root in enumerate(roots(state).tolist())]
+
+
+def by_owner(owners: Mapping[Vertex, tuple[int, ...]]) -> dict[int, Vertex]:
+    """The workload of each of the topmost *owners*."""
+    return {row: vertex for vertex, rows in owners.items() for row in rows}
+
+
+def workload_of_pod(state: ClusterState, pod: int, workloads: Mapping[int, Vertex]) -> Vertex:
+    """The workload of *pod*; *workloads* are ``by_owner``."""
+    return workloads.get(root_of(state, pod)) or _alone(state, pod)
+
+
+def _alone(state: ClusterState, pod: int) -> Vertex:
+    return Vertex(POD, state.templates[state.pod_template[pod]].namespace, state.pod_names[pod])
 
 
 def pods_of(state: ClusterState, graph: Graph, workload: Vertex) -> NDArray[np.bool_]:

@@ -15,7 +15,7 @@ from gxsim.units import human_duration
 LONG_S = 60.0  # what takes less needs no word
 PLACED_POD_S = 0.0006
 ADMITTED_POD_S = 0.0001
-PENDING_POD_DAY_S = 0.2
+PENDING_POD_S = 0.002  # it is tried until the cluster is still, however long the run is
 JOB_S, POD_OF_JOB_S = 0.003, 0.0015
 REQUEST_S = 1e-6
 RESTART_S, BACK_OFF_S = 0.001, 300.0  # MaxContainerBackOff in kubernetes pkg/kubelet/kubelet.go
@@ -41,8 +41,7 @@ def warn_of_run(cluster: Cluster, horizon_s: float) -> None:
     """Warn where pods beyond what the nodes take, or those of CronJobs, make a run until *horizon_s* take long."""
     days = horizon_s / DAY_S
     pending = _desired_pods(cluster) - sum(node.allocatable.get("pods", 0) for node in cluster.nodes)
-    what = f"{pending:,} pods more than the nodes take are tried again and again for {human_duration(horizon_s)}"
-    warn_of_cost(what, pending * days * PENDING_POD_DAY_S)
+    warn_of_cost(f"{pending:,} pods more than the nodes take are tried again", pending * PENDING_POD_S)
     jobs = pods = 0.0
     for workload in cluster.workloads:
         if workload.cron is not None and not workload.cron.suspend:

@@ -223,9 +223,11 @@ class Successors:
         if state.pod_ordinal[successor] < 0 and kind_of(state, successor) not in ("Job", "CronJob"):
             latest_s = float(np.nan_to_num(state.pod_deleted_s[successor], nan=math.inf)) + FOLLOWS_WITHIN_S
         later = (row for row in rows[bisect_right(rows, successor) :] if row not in self.taken)
-        in_time = [row for row in later if lost_s <= state.pod_created_s[row] <= latest_s]
-        others = (row for row in in_time if state.pod_template[row] != state.pod_template[successor])
-        row = next(others, in_time[0] if in_time else PENDING)  # a surge pod of the same release is no better
+        in_time = (row for row in later if lost_s <= state.pod_created_s[row] <= latest_s)
+        row, template = next(in_time, PENDING), state.pod_template[successor]
+        if state.pod_template[row] == template and (state.pod_template[rows] != template).any():
+            # A surge pod of the same release is no better.
+            row = next((other for other in in_time if state.pod_template[other] != template), row)
         self.taken.add(row)
         return row
 

@@ -75,7 +75,9 @@ class Scheduler:
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self._see_pods(state, now)
         happened = self._happened(state)
-        for pod in [pod for pod, aside in self._aside.items() if aside.helps & happened]:
+        if not (self._aside or self._active or self._waiting):
+            return False
+        for pod in [pod for pod, aside in self._aside.items() if aside.helps & happened] if happened else ():
             del self._aside[pod]
             self._activate(state, pod, now)
         self._flush(state, now)
@@ -154,6 +156,8 @@ class Scheduler:
         return happened
 
     def _flush(self, state: ClusterState, now: float) -> None:
+        if not self._aside or self._flush_s(min(aside.tried_s for aside in self._aside.values())) > now + TOLERANCE_S:
+            return
         for pod in [p for p, aside in self._aside.items() if self._flush_s(aside.tried_s) <= now + TOLERANCE_S]:
             del self._aside[pod]
             self._activate(state, pod, now)

@@ -352,10 +352,14 @@ class ClusterState(PodColumns):
     @property
     def pod_serving(self) -> NDArray[np.bool_]:
         """(pods,) True where the containers truly run, have started up and answer, and their node is reachable."""
-        reachable = np.append(self.node_down == 0, False)  # index -1: bound nowhere
-        serving = self.pod_running & self.pod_answering & (self.pod_stalled == 0) & reachable[self.pod_node]
-        serving[self.degradations.severed] = False
-        return serving
+        return self.are_serving(slice(None))
+
+    def are_serving(self, pods: NDArray[np.intp] | slice) -> NDArray[np.bool_]:
+        """The same of the rows *pods*."""
+        serving = self.pod_running[pods] & self.pod_answering[pods] & (self.pod_stalled[pods] == 0)
+        serving[serving] = self.node_down[self.pod_node[pods][serving]] == 0  # what runs has a node
+        severed = self.degradations.severed
+        return serving & ~np.isin(np.arange(len(self.pod_names))[pods], severed) if severed else serving
 
     # ---- nodes
 

@@ -123,6 +123,8 @@ class Degradations:
     @property
     def severed(self) -> list[int]:
         """Rows of the pods that nothing reaches: cut off from everything else, not from something in particular."""
+        if not self.open:
+            return []
         severing = (degradation for degradation in self.open if degradation.severs and degradation.far is None)
         return sorted({pod for degradation in severing for pod in degradation.near.pods})
 
