@@ -138,6 +138,6 @@ def test_workers_give_the_same_headroom_as_one_process(monkeypatch: pytest.Monke
     alone = headroom_of(state, median_pod(state), MODEL)
     monkeypatch.setattr(each_loss, "TRIED_S", 0.0)
     monkeypatch.setattr(each_loss, "BATCH_S", 1e-9)
-    monkeypatch.setattr("joblib.cpu_count", lambda: 2)
+    monkeypatch.setattr("gxsim.study.workers.cpu_count", lambda: 2)
     assert each_loss.for_each_loss(lambda lost: os.getpid(), [(0,)] * 4)[-1] != os.getpid()
     assert list(headroom_of(state, median_pod(state), MODEL).fits.rows()) == list(alone.fits.rows())

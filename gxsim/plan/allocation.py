@@ -41,7 +41,7 @@ def allocation(placed: Placed | Input) -> Table:
     for counting in resource_measures(placed.case.model):
         pods, unknown = Counter[tuple[int, str]](), Counter[tuple[int, str]]()
         taken: dict[tuple[int, str], np.ndarray] = {}
-        for node, own in counting.of_nodes(state, range(len(state.nodes))).items():
+        for node, own in counting.of_nodes(state).items():
             taken[node, THE_NODE] = state.vector(own)
         of_pods = counting.of_pods(state, bound)
         for pod in bound:

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
+from functools import cache
 
 import numpy as np
 from numpy.typing import NDArray
@@ -12,7 +13,7 @@ from gxsim.controllers.attach_detach import VolumeHolders
 from gxsim.model.denial import Denial
 from gxsim.model.pod import PodTemplate
 from gxsim.plan.increments import Increment
-from gxsim.plan.resource_measures import REQUESTS, Amounts, Counted, Recount, ResourceMeasure, free
+from gxsim.plan.resource_measures import REQUESTS, Amounts, Counted, Recount, ResourceMeasure, free, only_moves_pods
 from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile
 from gxsim.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.scheduler.registry import filters_of
@@ -141,19 +142,14 @@ class RoomsAfterLosses:
                 for counted in self._counted
             ]
         rules = rules if rules.fixed else rules_of(loss.state, single, search.profile)
-        if not np.array_equal(_template_counts(loss.state), _template_counts(self._state)):
-            allowance = _Allowance(loss.state, single)  # not all that is gone was made anew, and takes its quota
+        if not only_moves_pods(self._state, loss):
+            allowance = _Allowance(loss.state, single)  # else what is made anew takes the quota of what is gone
         rooms = []
         for counted in self._counted:
             amounts = counted.counting.amounts(loss.state, single, f"{single.namespace}/{self._increment.name}")
             capacity = _count_by_node(loss.state, single, amounts, counted.free_after(loss), rules, loss.nodes)
             rooms.append(allowance.cut(capacity) if counted.counting.real and search.quotas else capacity)
         return rooms
-
-
-def _template_counts(state: ClusterState) -> NDArray[np.intp]:
-    """How many pods each template has, and how many of them are not being deleted."""
-    return np.concatenate([np.bincount(state.pod_template[pods]) for pods in (state.pod_exists, state.pod_active)])
 
 
 def plain_pod(increment: Increment, profile: Profile) -> PodTemplate | None:
@@ -191,7 +187,7 @@ def rules_of(state: ClusterState, template: PodTemplate, profile: Profile = DEFA
     admission.quotas.clear()  # which depend on what is used
     if denial := admission.refusal(template):
         return Rules(codes=np.zeros(len(state.nodes), np.int64), reasons=((denial.problem,),), fixed=True)
-    trial = state.copy()
+    trial = state.copy(same_owners=True)
     filters = tuple(name for name in filters_of(profile) if name != RESOURCES_FIT)
     pod = trial.create("one-more", template)
     diagnosis = Framework(trial, replace(profile, filters=filters, preemption=False)).explain(pod).diagnosis
@@ -254,7 +250,7 @@ class _Allowance:
 
     def __init__(self, state: ClusterState, template: PodTemplate):
         self._template, self._admission = template, Admission(state)
-        self._trial = state.copy() if self._admission.quotas.get(template.namespace) else None
+        self._trial = state.copy(same_owners=True) if self._admission.quotas.get(template.namespace) else None
         self._admitted = 0
         self._denial: Denial | None = None
 
@@ -274,7 +270,7 @@ class _Allowance:
 
 def admitted(state: ClusterState, increment: Increment, *, most: int = MOST) -> Room | None:
     """How many copies quotas let in, whether or not there is a node for them; None where no quota sees them."""
-    trial = state.copy()
+    trial = state.copy(same_owners=True)
     admission, recount = Admission(trial), Recount(REQUESTS)
     nowhere = np.zeros(len(state.nodes), np.int64)
     for number in range(1, most + 1):
@@ -305,7 +301,7 @@ def _place_copies(
         admission.quotas.clear()  # quotas count requests and limits as they are written
     by_node, nothing = np.zeros(len(trial.nodes), np.int64), np.full(len(trial.nodes), -1)
     living = trial.pod_active & (trial.pod_node != PENDING) & ~np.isin(trial.pod_node, [*lost])
-    holders = VolumeHolders(trial, np.flatnonzero(living).tolist(), held)
+    holders = cache(lambda: VolumeHolders(trial, np.flatnonzero(living).tolist(), held))  # only copies with claims ask
     for number in range(1, search.most + 1):
         try:
             rows = increment.create(trial, admission, number, recount)
@@ -318,7 +314,7 @@ def _place_copies(
                 reasons, codes = _reasons_against(decision, nothing, lost)
                 return Room(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons)
             framework.bind(pod, decision.node)
-            if holders.take(pod) is not None:
+            if trial.templates[trial.pod_template[pod]].claims and holders().take(pod) is not None:
                 codes = np.where(np.arange(len(nothing)) == decision.node, 0, nothing)
                 return Room(fits=number - 1, by_node=by_node, codes=codes, reasons=((MULTI_ATTACH,),))
             landed.append(decision.node)

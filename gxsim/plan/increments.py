@@ -53,17 +53,22 @@ class OnePod:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OneReplica:
-    """One more replica of a workload of the cluster; a StatefulSet's comes with claims of its own."""
+    """One more replica of a workload of the cluster; a StatefulSet's comes with claims of its own.
+
+    *maker* is the row of the owner that makes its pods; without it, that is looked for anew for each copy.
+    """
 
     name: str
     kind: str
     namespace: str
     workload: str
+    maker: int = NO_OWNER
     single: PodTemplate | None = None
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
-        key = self.kind, self.namespace, self.workload
-        owner = pod_makers(state)[next(row for row, owner in enumerate(state.owners) if owner.full_key == key)]
+        key, owner = (self.kind, self.namespace, self.workload), self.maker
+        if owner == NO_OWNER:
+            owner = pod_makers(state)[next(row for row, owner in enumerate(state.owners) if owner.full_key == key)]
         controller = state.owners[owner]
         highest = (controller.ordinals or [controller.workload.first_ordinal - 1])[-1]
         pod = next_pod(state, owner, highest + number if controller.kind == "StatefulSet" else -1)
@@ -83,7 +88,7 @@ class OneMember:
         for claim in self.claims:
             _create_claim(state, admission, claim)
         workload = replace(self.workload, name=f"{self.workload.name}-new")  # its namesake has the claims of that name
-        rows = (row for row, owner in enumerate(state.owners) if owner.full_key == workload.full_key)
+        rows = (row for row in reversed(range(len(state.owners))) if state.owners[row].full_key == workload.full_key)
         owner = next(rows, None)
         pod = next_pod(state, state.own(Owner.of(workload)) if owner is None else owner, number - 1)
         return [_create(state, admission, pod, recount, self.workload.key)]

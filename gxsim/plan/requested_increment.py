@@ -17,8 +17,8 @@ from gxsim.loader.targets import choose, targets
 from gxsim.model.cluster import Cluster
 from gxsim.model.notes import Note
 from gxsim.model.pod import Container, PodTemplate
-from gxsim.plan.increments import OneMember, OnePod, OneReplica, Tenant
-from gxsim.state import CPU, MEMORY, NO_OWNER, ClusterState, kind_of
+from gxsim.plan.increments import OneMember, OnePod, OneReplica, Tenant, pod_makers
+from gxsim.state import CPU, MEMORY, NO_OWNER, ClusterState, roots
 from gxsim.units import human_bytes, human_cpu
 
 # DefaultMilliCPURequest and DefaultMemoryRequest in kubernetes pkg/scheduler/util/pod_resources.go
@@ -88,9 +88,8 @@ def median_pod(*states: ClusterState) -> OnePod:
     """
     for with_daemons in (False, True):
         for state in states:
-            counted = state.pod_active.copy()
-            for pod in np.flatnonzero(counted).tolist():
-                counted[pod] = with_daemons or kind_of(state, pod) != "DaemonSet"
+            daemon_sets = [row for row, owner in enumerate(state.owners) if owner.kind == "DaemonSet"]
+            counted = state.pod_active & (with_daemons | ~np.isin(roots(state), daemon_sets))
             if counted.any():
                 requests = state.template_requests[state.pod_template[counted]]
                 return _plain_pod(
@@ -120,6 +119,7 @@ def replica_of(state: ClusterState, name: str) -> OneReplica:
         kind=controller.kind,
         namespace=controller.namespace,
         workload=controller.name,
+        maker=pod_makers(state)[owner],
     )
 
 

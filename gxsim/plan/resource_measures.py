@@ -10,22 +10,23 @@ from numpy.typing import NDArray
 
 from gxsim.controllers.admitted_pods import AdmittedPods
 from gxsim.model.cluster import Cluster
-from gxsim.model.model import HostUsage, Model, Usage
+from gxsim.model.model import Model, Usage
 from gxsim.model.node import Node
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler import provisioned_volume
-from gxsim.state import PENDING, PHASE_RUNNING, ClusterState, workload_of
-from gxsim.state.usage import PodUsage, host_entry
+from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, workload_of
+from gxsim.state.usage import PodUsage, host_usage
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.node_loss_headroom import Loss
 
 Amounts = Mapping[str, int]
 AmountsOf = Callable[[ClusterState, PodTemplate, str], Amounts]  # of a template, in ``namespace/workload``
-ByRow = Callable[[ClusterState, Sequence[int]], Mapping[int, Amounts]]  # of some nodes, or of some pods
+ByNode = Callable[[ClusterState], Mapping[int, Amounts]]
+ByPod = Callable[[ClusterState, Sequence[int]], Mapping[int, Amounts]]  # of the pods in these rows
 USAGE, VOLUMES = "usage", "volumes"
 
 
-def _nothing(state: ClusterState, rows: Sequence[int]) -> Mapping[int, Amounts]:
+def _nothing(state: ClusterState, pods: Sequence[int] = ()) -> Mapping[int, Amounts]:
     return {}
 
 
@@ -39,16 +40,16 @@ class ResourceMeasure:
 
     name: str
     amounts: AmountsOf
-    of_nodes: ByRow
-    of_pods: ByRow = _nothing
+    of_nodes: ByNode
+    of_pods: ByPod = _nothing
     real: bool = False
 
-    def beside_amounts(self, state: ClusterState, nodes: Sequence[int]) -> Mapping[int, Amounts]:
-        """What is taken of each of *nodes* beside the ``amounts`` of its pods."""
+    def beside_amounts(self, state: ClusterState) -> Mapping[int, Amounts]:
+        """What is taken of each node beside the ``amounts`` of its pods."""
         taken = defaultdict[int, Counter[str]](Counter)
-        for node, own in self.of_nodes(state, nodes).items():
+        for node, own in self.of_nodes(state).items():
             taken[node].update(own)
-        for pod, more in self.of_pods(state, _bound_to(state, nodes).tolist()).items():
+        for pod, more in self.of_pods(state, _bound(state).tolist()).items():
             taken[int(state.pod_node[pod])].update(more)
         return taken
 
@@ -61,9 +62,9 @@ def resource_measures(model: Model) -> tuple[ResourceMeasure, ...]:
         entry = known.of_workload(state, workload)
         return {**_without_disk(template.requests), **(_used(entry) if entry else {})}
 
-    def hosts(state: ClusterState, nodes: Sequence[int]) -> Mapping[int, Amounts]:
-        entries = ((node, host_entry(state, model.host_usage, state.nodes[node])) for node in nodes)
-        return {node: _used(entry) for node, entry in entries if entry and (entry.cpu_milli or entry.memory_bytes)}
+    def hosts(state: ClusterState) -> Mapping[int, Amounts]:
+        used = enumerate(host_usage(state, model.host_usage).tolist())
+        return {node: {"cpu": cpu, "memory": memory} for node, (cpu, memory) in used if cpu or memory}
 
     def measured(state: ClusterState, pods: Sequence[int]) -> Mapping[int, Amounts]:
         by_pod = {}
@@ -81,7 +82,7 @@ def resource_measures(model: Model) -> tuple[ResourceMeasure, ...]:
     )
 
 
-def _used(entry: Usage | HostUsage) -> dict[str, int]:
+def _used(entry: Usage) -> dict[str, int]:
     return {"cpu": entry.cpu_milli, "memory": entry.memory_bytes}
 
 
@@ -110,8 +111,8 @@ def _disk(state: ClusterState, template: PodTemplate, workload: str) -> Amounts:
     return {"ephemeral-storage": total} if total else {}
 
 
-def _unclaimed_disk(state: ClusterState, nodes: Sequence[int]) -> Mapping[int, Amounts]:
-    """The size of the volumes on each of *nodes* that no pod uses."""
+def _unclaimed_disk(state: ClusterState) -> Mapping[int, Amounts]:
+    """The size of the volumes on each node that no pod uses."""
     templates = [state.templates[index] for index in np.unique(state.pod_template[_holds_resources(state)]).tolist()]
     used = {f"{template.namespace}/{name}" for template in templates for name in template.claims}
     unclaimed_bytes = Counter[int]()
@@ -119,7 +120,7 @@ def _unclaimed_disk(state: ClusterState, nodes: Sequence[int]) -> Mapping[int, A
         disks = disk_nodes(state, volume) if volume.claim not in used else []
         if len(disks) == 1:
             unclaimed_bytes[disks[0]] += volume.size_bytes
-    return {node: {"ephemeral-storage": unclaimed_bytes[node]} for node in nodes if node in unclaimed_bytes}
+    return {node: {"ephemeral-storage": size} for node, size in unclaimed_bytes.items()}
 
 
 def _holds_resources(state: ClusterState) -> NDArray[np.bool_]:
@@ -130,11 +131,6 @@ def _holds_resources(state: ClusterState) -> NDArray[np.bool_]:
 def _bound(state: ClusterState) -> NDArray[np.intp]:
     """The rows of the pods that take something of a node."""
     return np.flatnonzero(_holds_resources(state) & (state.pod_node != PENDING))
-
-
-def _bound_to(state: ClusterState, nodes: Sequence[int]) -> NDArray[np.intp]:
-    """The rows of the pods that take something of one of *nodes*."""
-    return np.flatnonzero(_holds_resources(state) & np.isin(state.pod_node, nodes))
 
 
 REQUESTS = ResourceMeasure(
@@ -166,8 +162,8 @@ class Recount:
         What a node takes by itself it does not offer. Pods that are over are left out.
         """
         if self.counting.real:
-            return state.copy()
-        own = self.counting.beside_amounts(state, range(len(state.nodes)))
+            return state.copy(same_owners=True)
+        own = self.counting.beside_amounts(state)
         nodes = tuple(_without_own_usage(node, own.get(row, {})) for row, node in enumerate(state.nodes))
         twin = emptied(state, replace(state.cluster, nodes=nodes))
         populate(twin, state, partial(self.template, state))
@@ -185,12 +181,17 @@ def populate(
 
     Pods before the row *first* are left out.
     """
-    for pod in (first + np.flatnonzero(_holds_resources(state)[first:])).tolist():
-        template = template_of(state.templates[state.pod_template[pod]], workload_of(state, pod))
-        owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
-        row = twin.create(state.pod_names[pod], template, owner=owner, ordinal=ordinal)
-        if state.pod_node[pod] != PENDING:
-            twin.bind(row, int(state.pod_node[pod]))
+    pods = first + np.flatnonzero(_holds_resources(state)[first:])
+    rows: dict[tuple[int, int, int], int] = {}  # of *twin*, by template and owner, or by the pod where it has none
+    templates = []
+    for pod, index, owner in zip(
+        pods.tolist(), state.pod_template[pods].tolist(), state.pod_owner[pods].tolist(), strict=True
+    ):
+        key = (index, owner, pod if owner == NO_OWNER else -1)
+        if key not in rows:
+            rows[key] = twin.template(template_of(state.templates[index], workload_of(state, pod)))
+        templates.append(rows[key])
+    twin.create_like(state, pods, templates)
 
 
 def emptied(state: ClusterState, cluster: Cluster) -> ClusterState:
@@ -202,7 +203,7 @@ def emptied(state: ClusterState, cluster: Cluster) -> ClusterState:
     for node in range(len(state.nodes)):
         _copy_marks(twin, state, node)
     for owner in state.owners:
-        twin.own(replace(owner))
+        twin.own(owner.copy())
     twin.records.take(AdmittedPods).workloads.update(state.records.take(AdmittedPods).workloads)
     for key in twin.storage.claims.keys() - state.storage.claims.keys():
         twin.storage.delete_claim(key)
@@ -232,29 +233,31 @@ def free(state: ClusterState, counting: ResourceMeasure) -> NDArray[np.int64]:
     """(nodes, resources) what each node offers less what its pods and the node itself count for; may be negative."""
     if counting.real:
         return state.allocatable - state.requested
-    return state.allocatable - taken(state, counting, range(len(state.nodes)))
+    free_amounts = state.allocatable - _taken_by_pods(state, counting, _bound(state))
+    for node, own in counting.of_nodes(state).items():
+        free_amounts[node] -= state.vector(own)
+    return free_amounts
 
 
-def taken(state: ClusterState, counting: ResourceMeasure, nodes: Sequence[int]) -> NDArray[np.int64]:
-    """(nodes of *state*, resources) what each of *nodes* and its pods count for; 0 for the other nodes."""
-    total = np.zeros_like(state.allocatable)
-    for node, own in counting.beside_amounts(state, nodes).items():
-        total[node] = state.vector(own)
-    bound, here = _bound(state), _bound_to(state, nodes)
+def _taken_by_pods(state: ClusterState, counting: ResourceMeasure, pods: NDArray[np.intp]) -> NDArray[np.int64]:
+    """(nodes, resources) what *pods*, which are bound, count for."""
+    total, bound = np.zeros_like(state.allocatable), _bound(state)
+    for pod, more in counting.of_pods(state, pods.tolist()).items():
+        total[state.pod_node[pod]] += state.vector(more)
     first = np.full(len(state.templates), len(state.pod_names))  # the pod whose workload stands for each template
     np.minimum.at(first, state.pod_template[bound], bound)
     amounts = np.zeros_like(state.template_requests)
-    for index in np.unique(state.pod_template[here]).tolist():
+    for index in np.unique(state.pod_template[pods]).tolist():
         template, workload = state.templates[index], workload_of(state, int(first[index]))
         amounts[index] = state.requests_of(template, counting.amounts(state, template, workload))
-    np.add.at(total, state.pod_node[here], amounts[state.pod_template[here]])
+    np.add.at(total, state.pod_node[pods], amounts[state.pod_template[pods]])
     return total
 
 
 class Counted:
-    """*state* by one *counting*, from which that after a loss follows: only the nodes whose pods change are counted.
+    """*state* by one *counting*, from which that after a loss follows: only the pods that go and come are counted.
 
-    Where the loss changes claims or volumes as well, all are counted anew.
+    All are counted anew where the loss leaves other pods than before, or other claims or volumes.
     """
 
     def __init__(self, state: ClusterState, counting: ResourceMeasure):
@@ -270,32 +273,40 @@ class Counted:
 
     def free_after(self, loss: Loss) -> NDArray[np.int64]:
         """``free`` of the state of *loss*."""
-        if not self._is_shared_with(loss):
+        if self.counting.real or not only_moves_pods(self.state, loss):
             return free(loss.state, self.counting)
-        nodes, amounts = self._changed_nodes(loss), self._free.copy()
-        amounts[nodes] = loss.state.allocatable[nodes] - taken(loss.state, self.counting, nodes)[nodes]
-        return amounts
+        gone, new = self._changed_pods(loss)
+        freed = _taken_by_pods(self.state, self.counting, gone)
+        return self._free + freed - _taken_by_pods(loss.state, self.counting, new)
 
     def state_after(self, loss: Loss) -> ClusterState:
         """``Recount.state`` of the state of *loss*, but for the rows of its pods."""
         before, after = self.state, loss.state
-        if not self._is_shared_with(loss):
+        if self.counting.real or not only_moves_pods(before, loss):
             return self.recount.state(after)
-        twin, rows = self._twin.copy(), np.flatnonzero(_holds_resources(before))
-        for pod in np.flatnonzero(~after.pod_exists[rows]).tolist():
-            twin.delete(pod, keep_claims=True)
+        twin = self._twin.copy(same_owners=True)
+        for row in np.flatnonzero(~after.pod_exists[np.flatnonzero(_holds_resources(before))]).tolist():
+            twin.delete(row, keep_claims=True)
         populate(twin, after, partial(self.recount.template, after), first=len(before.pod_names))
         for node in loss.nodes:
             _copy_marks(twin, after, node)
-        nodes = self._changed_nodes(loss)
-        for sign, state in ((1, before), (-1, after)):
-            for node, own in self.counting.beside_amounts(state, nodes).items():
-                offered = state.nodes[node].allocatable
-                twin.allocatable[node] += sign * twin.vector({name: own[name] for name in own if name in offered})
+        for sign, state, pods in zip((1, -1), (before, after), self._changed_pods(loss), strict=True):
+            for pod, more in self.counting.of_pods(state, pods.tolist()).items():
+                node = int(state.pod_node[pod])
+                offered = {name: amount for name, amount in more.items() if name in state.nodes[node].allocatable}
+                twin.allocatable[node] += sign * twin.vector(offered)
         return twin
 
-    def _is_shared_with(self, loss: Loss) -> bool:
-        return not self.counting.real and loss.state.storage.revision == self.state.storage.revision
+    def _changed_pods(self, loss: Loss) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
+        """The rows of the pods that *loss* takes from their nodes, and of those that it gives to nodes."""
+        before, after = _bound(self.state), _bound(loss.state)
+        return before[~loss.state.pod_exists[before]], after[after >= len(self.state.pod_names)]
 
-    def _changed_nodes(self, loss: Loss) -> list[int]:
-        return sorted({binding.node for binding in loss.state.journal[len(self.state.journal) :]})
+
+def only_moves_pods(state: ClusterState, loss: Loss) -> bool:
+    """Whether each pod that *loss* deletes from *state* was active and is made anew, with the same volumes."""
+    after, rows = loss.state, len(state.pod_names)
+    gone = np.flatnonzero(state.pod_exists & ~after.pod_exists[:rows])
+    new = rows + np.flatnonzero(after.pod_exists[rows:])
+    is_same = sorted(state.pod_template[gone].tolist()) == sorted(after.pod_template[new].tolist())
+    return is_same and bool(state.pod_active[gone].all()) and after.storage.revision == state.storage.revision

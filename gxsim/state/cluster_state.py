@@ -6,6 +6,7 @@ What is true and what the control plane believes are different columns. True: ``
 
 import copy
 import dataclasses
+from collections import Counter
 from collections.abc import Mapping, Sequence
 
 import numpy as np
@@ -169,6 +170,29 @@ class ClusterState(PodColumns):
         self.pod_draw_key[pod] = self._next_draw_key(name, template, owner, ordinal) if draw_key is None else draw_key
         self.touched.append(pod)
         return pod
+
+    def create_like(self, other: "ClusterState", pods: NDArray[np.intp], templates: Sequence[int]) -> None:
+        """``create`` and ``bind`` at once: new pods with the names, owners and nodes of the *pods* of *other*.
+
+        Both states have the same owners and nodes in the same rows; *templates* are rows of this one.
+        """
+        first, end = len(self.pod_names), len(self.pod_names) + len(pods)
+        if end > len(self._columns["pod_node"]):
+            self._columns = with_room(self._columns, first, 2 * end)
+            self.details = self._details()
+        self.pod_names += [other.pod_names[pod] for pod in pods.tolist()]
+        self._show(end)
+        for name in ("pod_owner", "pod_ordinal", "pod_node", "pod_draw_key"):
+            self._columns[name][first:end] = other._columns[name][pods]
+        self.pod_template[first:], self.pod_exists[first:], self.pod_created_s[first:] = templates, True, 0.0
+        made = Counter(zip(self.pod_owner[first:].tolist(), self.pod_ordinal[first:].tolist(), strict=True))
+        self._made |= {key: self._made.get(key, -1) + count for key, count in made.items() if key[0] != NO_OWNER}
+        bound = first + np.flatnonzero(self.pod_node[first:] != PENDING)
+        nodes = self.pod_node[bound]
+        np.add.at(self.requested, nodes, self._templates.requests[self.pod_template[bound]])
+        np.add.at(self.scored_requested, nodes, self._templates.scored[self.pod_template[bound]])
+        self.journal += [Binding(pod, node, 1) for pod, node in zip(bound.tolist(), nodes.tolist(), strict=True)]
+        self.touched += range(first, end)
 
     def uid_of_input(self, pod: int) -> str:
         """The ``metadata.uid`` that *pod* has in the input; empty for one that a run made."""
@@ -500,13 +524,17 @@ class ClusterState(PodColumns):
         record(self.events, self._tries, event)
         self.last_event = event
 
-    def copy(self) -> "ClusterState":
-        """An independent state with the same rows, for trying something out; nouns are shared."""
+    def copy(self, *, same_owners: bool = False) -> "ClusterState":
+        """An independent state with the same rows, for trying something out; nouns are shared.
+
+        With *same_owners* the owners are shared, too: for a trial that may add some, and changes none.
+        """
         twin = copy.copy(self)
         for name, value in vars(self).items():
             if isinstance(value, (np.ndarray, list, dict)) and name not in self._columns:
                 setattr(twin, name, value.copy())
-        twin.owners = [owner.copy() for owner in self.owners]
+        if not same_owners:
+            twin.owners = [owner.copy() for owner in self.owners]
         twin._templates = self._templates.copy()
         twin.storage, twin.degradations = self.storage.copy(), self.degradations.copy()
         twin.records = self.records.copy()

@@ -8,7 +8,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.model import HostUsage, Usage, host_usage_of, usage_of
-from gxsim.model.node import Node
 from gxsim.state.cluster_state import ClusterState
 from gxsim.state.columns import PENDING
 from gxsim.state.names import workload_of
@@ -95,13 +94,9 @@ def usage_coverage(state: ClusterState, stated: Sequence[Usage], hosts: Sequence
     return UsageCoverage(known, int(np.count_nonzero(bound)), bool(has_host_usage(state, hosts).any()))
 
 
-def host_entry(state: ClusterState, stated: Sequence[HostUsage], node: Node) -> HostUsage | None:
-    """What *node* uses outside pods; None where that is unknown."""
-    return host_usage_of(stated, node.labels) or state.cluster.measured.hosts.get(node.name)
-
-
 def _host_entries(state: ClusterState, stated: Sequence[HostUsage]) -> list[HostUsage | None]:
-    return [host_entry(state, stated, node) for node in state.nodes]
+    measured = state.cluster.measured.hosts
+    return [host_usage_of(stated, node.labels) or measured.get(node.name) for node in state.nodes]
 
 
 def _columns(entries: Sequence[Usage | HostUsage | None]) -> NDArray[np.int64]:

@@ -35,14 +35,12 @@ def _answers(ask: Callable[[Nodes], T], losses: Sequence[Nodes]) -> Iterator[T]:
 
 
 def _in_batches(ask: Callable[[Nodes], T], losses: Sequence[Nodes], batches: int) -> Iterator[T]:
-    from joblib import cpu_count  # most questions start sooner without it
-
-    from gxsim.study.workers import in_workers
+    from gxsim.study.workers import cpu_count, in_workers  # most questions start sooner without joblib
 
     workers = min(cpu_count(), batches)
     size = math.ceil(len(losses) / (batches - batches % workers))
-    calls = [(ask, losses[first : first + size]) for first in range(0, len(losses), size)]
-    for answers in in_workers(_asked, calls, workers):
+    calls = [(losses[first : first + size],) for first in range(0, len(losses), size)]
+    for answers in in_workers(_asked, calls, workers, shared=(ask,)):
         yield from answers
 
 

@@ -79,7 +79,7 @@ def lose(
     victim is tried after it.
     """
     lost = tuple(nodes)
-    trial = state.copy()
+    trial = state.copy(same_owners=True)
     here = np.flatnonzero(trial.pod_active & np.isin(trial.pod_node, lost)).tolist()
     leaving = [pod for pod in here if may_move(trial, pod, lost)] if moving is None else moving
     for node in lost:
