@@ -2,6 +2,7 @@
 
 import dataclasses
 import os
+import weakref
 from collections import Counter
 from pathlib import Path
 from unittest.mock import patch
@@ -11,6 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import gxsim
+from gxsim.garbage import collector_paused
 from gxsim.model.cluster import Cluster
 from gxsim.model.measured import Measured
 from gxsim.model.model import HostUsage, Model, Usage
@@ -20,8 +22,9 @@ from gxsim.plan import diff as diff_module
 from gxsim.plan.free_capacity import Room, RoomsAfterLosses, Search, held_by, room
 from gxsim.plan.headroom import headroom_of
 from gxsim.plan.increments import OnePod
-from gxsim.plan.requested_increment import median_pod
+from gxsim.plan.requested_increment import median_pod, replica_of
 from gxsim.plan.resource_measures import resource_measures
+from gxsim.scheduler import Profile
 from gxsim.state import ClusterState
 from gxsim.state.node_lookup import NodeLookup
 from gxsim.study import each_loss
@@ -35,6 +38,7 @@ from tests.plan_clusters import (
     deployment,
     node,
     running,
+    spread,
     stateful_set,
     template,
     templates,
@@ -67,6 +71,31 @@ def test_room_after_a_loss_is_that_of_its_state_alone(cluster: Cluster, pod: Pod
         loss, held = lose(state, lost), held_by(state, lost)
         alone = [room(loss.state, increment, counting, search, lost=lost, held=held) for counting in measures]
         assert [*map(answer, shared.after(loss))] == [*map(answer, alone)]
+
+
+@settings(max_examples=25, deadline=None, derandomize=True)
+@given(clusters(), templates("web"), st.booleans(), st.sampled_from([3, 30]), st.sampled_from([(), ("cpu",)]))
+def test_replicas_that_are_counted_are_as_many_as_are_placed(
+    cluster: Cluster, pod: PodTemplate, has_quota: bool, most: int, ignored: tuple[str, ...]
+) -> None:
+    workloads = (*cluster.workloads, deployment("web", 1, pod))
+    state = running(dataclasses.replace(cluster, workloads=workloads, quotas=(QUOTA,) * has_quota))
+    replica, measures = replica_of(state, "web"), resource_measures(MODEL)[:2]
+    search = Search(profile=Profile(ignored_resources=frozenset(ignored)), most=most)
+    counted = RoomsAfterLosses(state, replica, measures, dataclasses.replace(search, by_node=False))
+    for loss in (lose(state, lost) for lost in losses(state, 1, 2)):
+        placed = [room(loss.state, replica, counting, search, lost=loss.nodes) for counting in measures]
+        assert [answer(found)[:2] for found in counted.after(loss)] == [answer(found)[:2] for found in placed]
+
+
+def test_the_state_after_a_loss_goes_with_the_loss() -> None:
+    """Also without a search for cycles, which is rare: else the pods of all losses would be held."""
+    web = deployment("web", 2, template("web", 100, 64, pod_anti_affinity=apart("web")))
+    database = stateful_set("db", 2, template("db", 100, 64, topology_spread_constraints=spread("db", ZONE)))
+    state = running(Cluster(nodes=tuple(map(node, "abc")), workloads=(web, database), storage_classes=(LOCAL_PATH,)))
+    with collector_paused():
+        left = [weakref.ref(lose(state, lost).state) for lost in (*losses(state, 1), *losses(state, 2))]
+        assert not any(after() for after in left)
 
 
 requirements = st.builds(

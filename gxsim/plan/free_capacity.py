@@ -1,23 +1,26 @@
 """How often an increment fits into one state of a cluster, and what stops the next one."""
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, cached_property, partial
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.controllers.admission import Admission, Refused
 from gxsim.controllers.attach_detach import VolumeHolders
+from gxsim.controllers.refused_pods import refused_template
 from gxsim.model.denial import Denial
 from gxsim.model.pod import PodTemplate
-from gxsim.plan.increments import Increment
+from gxsim.plan.increments import Increment, OneReplica
 from gxsim.plan.resource_measures import REQUESTS, Amounts, Counted, Recount, ResourceMeasure, free, only_moves_pods
 from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile
 from gxsim.scheduler.plugins.priority_sort import sorted_queue
+from gxsim.scheduler.refused_before import RefusedBefore
 from gxsim.scheduler.registry import filters_of
-from gxsim.state import PENDING, ClusterState
+from gxsim.state import NO_OWNER, PENDING, ClusterState
+from gxsim.state.control_plane import Promises
 from gxsim.study.node_loss_headroom import Loss
 
 RESOURCES_FIT = "NodeResourcesFit"
@@ -74,12 +77,13 @@ class Room:
 class Search:
     """How copies are placed: by the scheduler of ``profile``, within ``quotas`` or without them.
 
-    ``most`` bounds the copies of what is not one plain pod.
+    ``most`` bounds the copies of what is not one plain pod. Without ``by_node`` it is not asked where they go.
     """
 
     profile: Profile = DEFAULT_PROFILE
     most: int = MOST
     quotas: bool = True
+    by_node: bool = True
 
 
 DEFAULT_SEARCH = Search()
@@ -115,7 +119,8 @@ def room(
     single = plain_pod(increment, search.profile)
     if single is None:
         recount = Recount(counting)
-        return _place_copies(recount.state(state), increment, recount, search, lost, held)
+        let_in = partial(admitted, state, increment, most=search.most)
+        return _copies(recount.state(state), increment, recount, search, lost=lost, held=held, let_in=let_in)
     amounts = counting.amounts(state, single, f"{single.namespace}/{increment.name}")
     rules = rules_of(state, single, search.profile)
     capacity = _count_by_node(state, single, amounts, free(state, counting), rules, lost)
@@ -136,11 +141,7 @@ class RoomsAfterLosses:
         """The room by each of the measures in the state of *loss*."""
         single, rules, allowance, search = self._single, self._rules, self._allowance, self._search
         if single is None or rules is None or allowance is None:
-            held = held_by(self._state, loss.nodes)
-            return [
-                _place_copies(counted.state_after(loss), self._increment, counted.recount, search, loss.nodes, held)
-                for counted in self._counted
-            ]
+            return self._of_copies(loss)
         rules = rules if rules.fixed else rules_of(loss.state, single, search.profile)
         if not only_moves_pods(self._state, loss):
             allowance = _Allowance(loss.state, single)  # else what is made anew takes the quota of what is gone
@@ -150,6 +151,23 @@ class RoomsAfterLosses:
             capacity = _count_by_node(loss.state, single, amounts, counted.free_after(loss), rules, loss.nodes)
             rooms.append(allowance.cut(capacity) if counted.counting.real and search.quotas else capacity)
         return rooms
+
+    def _of_copies(self, loss: Loss) -> list[Room]:
+        increment, search, lost = self._increment, self._search, loss.nodes
+        held = held_by(self._state, lost)
+
+        def let_in() -> Room | None:
+            same = only_moves_pods(self._state, loss)
+            return self._let_in if same else admitted(loss.state, increment, most=search.most)
+
+        return [
+            _copies(counted.state_after(loss), increment, counted.recount, search, lost=lost, held=held, let_in=let_in)
+            for counted in self._counted
+        ]
+
+    @cached_property
+    def _let_in(self) -> Room | None:
+        return admitted(self._state, self._increment, most=self._search.most)
 
 
 def plain_pod(increment: Increment, profile: Profile) -> PodTemplate | None:
@@ -285,6 +303,74 @@ def admitted(state: ClusterState, increment: Increment, *, most: int = MOST) -> 
 
 
 # ---- everything else, one after the other ---------------------------------------------------------------------------
+
+
+def _copies(
+    trial: ClusterState,
+    increment: Increment,
+    recount: Recount,
+    search: Search,
+    *,
+    lost: Collection[int],
+    held: Mapping[str, int] | None,
+    let_in: Callable[[], Room | None],
+) -> Room:
+    """The room in *trial*, whose pods request what *recount* says; *let_in* gives what quotas admit there."""
+    if not search.by_node and isinstance(increment, OneReplica) and _are_alike(trial, increment):
+        quota = let_in() if search.quotas and recount.counting.real else None
+        counted = _count_replicas(trial.copy(same_owners=True), increment, recount, search, lost, quota)
+        if counted is not None:
+            return counted
+    return _place_copies(trial, increment, recount, search, lost, held)
+
+
+def _are_alike(state: ClusterState, replica: OneReplica) -> bool:
+    """Whether all further replicas have one template, and nothing in *state* tells the first from later ones."""
+    if replica.maker == NO_OWNER:
+        return False
+    owner, promises = state.owners[replica.maker], state.records.take(Promises)
+    remembered = promises.nominated or promises.assumed or state.records.take(RefusedBefore).requested
+    return owner.kind == "ReplicaSet" and not (
+        owner.role_templates or remembered or refused_template(state, replica.maker)
+    )
+
+
+def _count_replicas(
+    trial: ClusterState,
+    replica: OneReplica,
+    recount: Recount,
+    search: Search,
+    lost: Collection[int],
+    quota: Room | None,
+) -> Room | None:
+    """What ``_place_copies`` finds for plain replicas, but for where they go; None where it has to be asked.
+
+    Each node that takes the first takes as many as it has room for. The scheduler says what binds when all are full.
+    """
+    admission, profile = Admission(trial), replace(search.profile, preemption=False)
+    admission.quotas.clear()
+    try:
+        [pod] = replica.create(trial, admission, 1, recount)
+    except Refused:
+        return None
+    if not is_plain(trial.templates[trial.pod_template[pod]], profile):
+        return None
+    feasible = Framework(trial, profile).explain(pod).feasible
+    if feasible[list(lost)].any():
+        return None
+    request = trial.template_requests[trial.pod_template[pod]]
+    asked = np.flatnonzero(request > 0)
+    times = np.maximum((trial.allocatable - trial.requested)[:, asked] // request[asked], 0).min(axis=1) * feasible
+    nowhere = np.zeros(len(trial.nodes), np.int64)
+    bound = quota or Room(fits=search.most, by_node=nowhere, codes=nowhere - 1, limited=True)
+    if bound.fits <= times.sum():
+        return bound
+    trial.allocatable -= times[:, None] * request
+    decision = Framework(trial, profile).decide(pod)
+    if decision.scheduled:  # as the profile leaves a resource out
+        return None
+    reasons, codes = _reasons_against(decision, nowhere - 1, lost)
+    return Room(fits=int(times.sum()), by_node=nowhere, codes=codes, reasons=reasons)
 
 
 def _place_copies(

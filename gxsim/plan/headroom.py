@@ -265,13 +265,17 @@ def situations(
 
     Quotas are the same after a loss: what is made anew takes the quota of what is gone.
     """
+    counts = replace(search, by_node=False)  # where copies go is shown of those that fit now by requests alone
     grown = increment.at_peak() if isinstance(increment, Tenant) else increment
     for name, then, asked, pending in (("now", state, increment, 0), ("peak", at_peak.state, grown, at_peak.pending)):
-        rooms = [room(then, asked, counting, search) for counting in measures]
+        rooms = [
+            room(then, asked, counting, search if (name, counting) == ("now", REQUESTS) else counts)
+            for counting in measures
+        ]
         let_in = admitted(then, asked, most=search.most) if search.quotas else None
         yield _Situation(name=name, rooms=rooms, pending=pending, let_in=let_in)
     names = {lost: of_size.name for of_size in losses for lost in of_size.scheduling}
-    after_losses = RoomsAfterLosses(state, increment, measures, search)
+    after_losses = RoomsAfterLosses(state, increment, measures, counts)
 
     def without(lost: Nodes) -> _Situation:
         loss = lose(state, lost, search.profile)

@@ -56,7 +56,7 @@ def shape_table(state: ClusterState, increment: Increment, now: Room, search: Se
     for like, node in candidates:
         larger = with_node(state, node, like=like, profile=search.profile)
         place(larger, profile=search.profile)
-        fits = room(larger, increment, REQUESTS, replace(search, most=MOST)).fits
+        fits = room(larger, increment, REQUESTS, replace(search, most=MOST, by_node=False)).fits
         amounts = larger.allocatable[-1]
         rows.append(
             {

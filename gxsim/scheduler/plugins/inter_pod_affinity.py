@@ -25,6 +25,53 @@ class Codes(NamedTuple):
     keyed: NDArray[np.intp]
 
 
+class Terms:
+    """Which pods the terms mean, and where these count.
+
+    It stands apart from the plugin, which holds all Neighbours: a cycle would keep each state that was tried in memory.
+    """
+
+    def __init__(self, handle: Handle):
+        self._nodes, self._profile = handle.nodes, handle.profile
+        self._codes: dict[str, Codes] = {}
+
+    def forget(self) -> None:
+        """Drop where pods count: the nodes changed."""
+        self._codes.clear()
+
+    def codes(self, key: str) -> Codes:
+        """Where pods count for *key*; those on deleted nodes count nowhere."""
+        if key not in self._codes:
+            domains = np.where(self._nodes.state.node_exists, self._nodes.topology(key).codes, -1)
+            self._codes[key] = Codes(domains, np.minimum(domains, 0))
+        return self._codes[key]
+
+    def matches(self, term: PodAffinityTerm, template: PodTemplate, other: PodTemplate) -> bool:
+        """Whether a pod of *other* is meant by a *term* of *template*."""
+        return self._in_namespaces(term, other.namespace) and term.selects(template.labels, other.labels)
+
+    def preferences(self, template: PodTemplate, other: PodTemplate) -> Iterator[tuple[str, int]]:
+        """(topology key, weight) of each term of either pod that means the other, *other*'s required ones included."""
+        for sign, affinity in ((1, template.pod_affinity), (-1, template.pod_anti_affinity)):
+            for term in affinity.preferred:
+                if self.matches(term, template, other):
+                    yield term.topology_key, sign * term.weight
+        if self._profile.hard_pod_affinity_weight > 0:
+            for term in other.pod_affinity.required:
+                if self.matches(term, other, template):
+                    yield term.topology_key, self._profile.hard_pod_affinity_weight
+        for sign, affinity in ((1, other.pod_affinity), (-1, other.pod_anti_affinity)):
+            for term in affinity.preferred:
+                if self.matches(term, other, template):
+                    yield term.topology_key, sign * term.weight
+
+    def _in_namespaces(self, term: PodAffinityTerm, namespace: str) -> bool:
+        if namespace in term.namespaces:
+            return True
+        selector = term.namespace_selector
+        return selector is not None and selector.matches(self._nodes.state.cluster.namespaces.get(namespace, {}))
+
+
 class Neighbours(Tally):
     """Pods on nodes that terms of one signature match, or whose terms match it, per topology key and domain.
 
@@ -35,12 +82,12 @@ class Neighbours(Tally):
 
     def __init__(
         self,
-        plugin: "InterPodAffinity",
+        terms: Terms,
         requested_resources: RequestedResources,
         nodes: NodeTable,
         template: PodTemplate,
     ):
-        self._plugin = plugin
+        self._terms = terms
         self._nodes = nodes
         self._template = template
         self.affinity: dict[str, NDArray[np.int64]] = {}
@@ -56,7 +103,7 @@ class Neighbours(Tally):
 
     def addends(self, other: PodTemplate) -> Iterator[Addend]:
         """What one pod of *other* adds."""
-        template, matches = self._template, self._plugin.matches
+        template, matches = self._template, self._terms.matches
         required = template.pod_affinity.required
         if required and all(matches(term, template, other) for term in required):
             for term in required:
@@ -67,15 +114,15 @@ class Neighbours(Tally):
         for term in other.pod_anti_affinity.required:
             if matches(term, other, template):
                 yield self._add(self.existing_anti_affinity, term.topology_key, 1)
-        for key, weight in self._plugin.preferences(template, other):
+        for key, weight in self._terms.preferences(template, other):
             yield self._add(self.preference, key, weight)
-            yield Addend(self._touched, self._plugin.codes(key).keyed, 1)
+            yield Addend(self._touched, self._terms.codes(key).keyed, 1)
 
     def _add(self, counts: dict[str, NDArray[np.int64]], key: str, weight: int) -> Addend:
         topology = self._nodes.topology(key)
         if key not in counts:
             counts[key] = np.zeros(topology.size + 1, np.int64)
-        return Addend(counts[key], self._plugin.codes(key).domains, weight)
+        return Addend(counts[key], self._terms.codes(key).domains, weight)
 
 
 class InterPodAffinity(PodFilter, PodScore):
@@ -88,26 +135,19 @@ class InterPodAffinity(PodFilter, PodScore):
         self._requested_resources = handle.requested_resources
         self._profile = handle.profile
         self._neighbours: dict[int, Neighbours] = {}
-        self._codes: dict[str, Codes] = {}
+        self._terms = Terms(handle)
 
     def forget(self) -> None:
         """Drop what was counted: the nodes changed."""
         self._neighbours.clear()
-        self._codes.clear()
-
-    def codes(self, key: str) -> Codes:
-        """Where pods count for *key*; those on deleted nodes count nowhere."""
-        if key not in self._codes:
-            domains = np.where(self._nodes.state.node_exists, self._nodes.topology(key).codes, -1)
-            self._codes[key] = Codes(domains, np.minimum(domains, 0))
-        return self._codes[key]
+        self._terms.forget()
 
     def prepare(self, demand: Demand) -> Neighbours:
         if demand.signature not in self._neighbours:
             if len(self._neighbours) >= _MAX_PREPARED:
                 self._neighbours.clear()  # those in use live on in their demands
             self._neighbours[demand.signature] = Neighbours(
-                self, self._requested_resources, self._nodes, demand.template
+                self._terms, self._requested_resources, self._nodes, demand.template
             )
         return self._neighbours[demand.signature]
 
@@ -141,7 +181,7 @@ class InterPodAffinity(PodFilter, PodScore):
     def pods_per_node(self, demand: Demand) -> float:
         template = demand.template
         near, apart = (
-            [term.topology_key for term in affinity.required if self.matches(term, template, template)]
+            [term.topology_key for term in affinity.required if self._terms.matches(term, template, template)]
             for affinity in (template.pod_affinity, template.pod_anti_affinity)
         )
         if near or not all(self._nodes.topology(key).own for key in apart):
@@ -151,7 +191,8 @@ class InterPodAffinity(PodFilter, PodScore):
     def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
         neighbours: Neighbours = demand.prepared[self.name]
         own = [
-            (self._nodes.topology(key), weight) for key, weight in self.preferences(demand.template, demand.template)
+            (self._nodes.topology(key), weight)
+            for key, weight in self._terms.preferences(demand.template, demand.template)
         ]
         if self._skips(demand.template) or not (own or neighbours.touched):
             return ()
@@ -174,31 +215,6 @@ class InterPodAffinity(PodFilter, PodScore):
             part = topology.spread_out(weights)
             raw += part if topology.complete else np.where(topology.codes < 0, 0, part)
         return raw
-
-    def matches(self, term: PodAffinityTerm, template: PodTemplate, other: PodTemplate) -> bool:
-        """Whether a pod of *other* is meant by a *term* of *template*."""
-        return self._in_namespaces(term, other.namespace) and term.selects(template.labels, other.labels)
-
-    def preferences(self, template: PodTemplate, other: PodTemplate) -> Iterator[tuple[str, int]]:
-        """(topology key, weight) of each term of either pod that means the other, *other*'s required ones included."""
-        for sign, affinity in ((1, template.pod_affinity), (-1, template.pod_anti_affinity)):
-            for term in affinity.preferred:
-                if self.matches(term, template, other):
-                    yield term.topology_key, sign * term.weight
-        if self._profile.hard_pod_affinity_weight > 0:
-            for term in other.pod_affinity.required:
-                if self.matches(term, other, template):
-                    yield term.topology_key, self._profile.hard_pod_affinity_weight
-        for sign, affinity in ((1, other.pod_affinity), (-1, other.pod_anti_affinity)):
-            for term in affinity.preferred:
-                if self.matches(term, other, template):
-                    yield term.topology_key, sign * term.weight
-
-    def _in_namespaces(self, term: PodAffinityTerm, namespace: str) -> bool:
-        if namespace in term.namespaces:
-            return True
-        selector = term.namespace_selector
-        return selector is not None and selector.matches(self._nodes.state.cluster.namespaces.get(namespace, {}))
 
     def _any(self, counts: Mapping[str, NDArray[np.int64]], rows: Rows) -> NDArray[np.bool_]:
         """(rows,) True where the domain of some key holds a counted pod."""
@@ -226,6 +242,6 @@ class InterPodAffinity(PodFilter, PodScore):
             else:
                 matching[:] = False
         no_match = not any(counts[:-1].any() for counts in neighbours.affinity.values())
-        if no_match and all(self.matches(term, demand.template, demand.template) for term in terms):
+        if no_match and all(self._terms.matches(term, demand.template, demand.template) for term in terms):
             return ~keyed
         return ~(keyed & matching)
