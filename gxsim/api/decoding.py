@@ -38,7 +38,7 @@ def undecodable(obj: Mapping[str, Any], repeated: Sequence[str] = ()) -> list[Vi
             _refused(f'no kind "{kind.name}" is registered for version "{version}"', "apiVersion", kind.api_versions)
         ]
     prefix = f'{kind.name} in version "{version.rpartition("/")[2]}" cannot be handled as a {kind.name}: '
-    problems = list(_struct_problems(obj, kind.name, "", ""))
+    problems = [] if _is_plainly_right(obj, kind.name) else list(_struct_problems(obj, kind.name, "", ""))
     fatal = [problem for problem in problems if problem.reason == UNDECODABLE]
     if fatal:
         return [Violation(fatal[0].path, prefix + fatal[0].message, UNDECODABLE)]
@@ -88,12 +88,28 @@ def _refused(message: str, path: str, instead: tuple[str, ...]) -> Violation:
     return Violation(path, message, UNDECODABLE, f"expected {' or '.join(instead)}")
 
 
+def _is_plainly_right(value: Any, kind: str) -> bool:
+    """Whether *value* surely has no problem as one of *kind*, as most have not: no path is written to find that out."""
+    if isinstance(value, dict):
+        fields = structs().get(kind, {})
+        of_any_key = kind[1:-1] if kind.startswith("{") else ""
+        for key, inner in value.items():
+            if not _is_plainly_right(inner, fields.get(key, of_any_key)):
+                return False
+        return bool(fields or of_any_key)
+    if isinstance(value, list):
+        return kind.startswith("[") and all(_is_plainly_right(inner, kind[1:-1]) for inner in value)
+    if kind == "quantity":
+        return not quantity_problem(value)
+    if type(value) is int:
+        return kind in ("int32", "int64", "intOrString") and abs(value) < _BOUNDS["int32"]
+    return _PLAIN_TYPES.get(kind) is type(value) or (value is None and kind != "")
+
+
 def _struct_problems(value: Mapping[str, Any], struct: str, path: str, plain: str) -> Iterator[Violation]:
     """Yield the problems of one struct; *path* has indexes, *plain* has none (Go's two ways to name a field)."""
     fields = structs()[struct]
     for key, inner in value.items():
-        if _PLAIN_TYPES.get(fields.get(key, "")) is type(inner):
-            continue  # most fields; their paths need not be written
         here, bare = _join(path, str(key)), _join(plain, str(key))
         if key not in fields:
             near = difflib.get_close_matches(str(key), fields, n=1)

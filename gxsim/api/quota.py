@@ -116,9 +116,8 @@ def exceeded(quotas: Iterable[Quota], used: Used, request: Used) -> Denial | Non
     """Return which bounds of the first quota, by name, *request* would break on top of *used*."""
     for quota in sorted(quotas, key=_by_name):
         asked, taken = request.get(quota.name, {}), used.get(quota.name, {})
-        total = add(taken, asked)
-        over = tuple(sorted(name for name in asked if total[name].value > quota.hard[name].value))
-        if over:
+        totals = {name: taken.get(name, _ZERO).value + amount.value for name, amount in asked.items()}
+        if over := tuple(sorted([name for name, total in totals.items() if total > quota.hard[name].value])):
             columns = (asked, {name: taken.get(name, _ZERO) for name in over}, quota.hard)
             listed = (",".join(f"{name}={column[name]}" for name in over) for column in columns)
             requested, before, limited = listed

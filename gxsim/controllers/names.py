@@ -3,7 +3,7 @@
 import hashlib
 import json
 from collections.abc import Mapping
-from dataclasses import MISSING, fields, is_dataclass, replace
+from dataclasses import MISSING, fields, is_dataclass
 from functools import lru_cache
 from typing import Any
 
@@ -19,6 +19,7 @@ CONTROLLER_LABELS = (  # that pods have beside those of their template
     "apps.kubernetes.io/pod-index",
 )
 PLAIN = (str, int, float, bool, type(None))
+_JSON = json.JSONEncoder(sort_keys=True, default=str, check_circular=False)
 ALPHABET = "bcdfghjklmnpqrstvwxz2456789"  # no vowels, no digits that look like them
 
 
@@ -30,8 +31,8 @@ def template_hash(template: PodTemplate) -> str:
     of keys.
     """
     labels = {name: value for name, value in template.labels.items() if name != HASH_LABEL}
-    spec = json.dumps(template.manifest.get("spec") or {}, sort_keys=True, default=str)
-    parts = _without_defaults(replace(template, labels=labels, manifest={}, written={}))
+    spec = _JSON.encode(template.manifest.get("spec") or {})
+    parts = _stated_fields(template, labels=labels, manifest={}, written={})
     digest = hashlib.sha256(f"{spec}{parts!r}".encode()).digest()
     return "".join(ALPHABET[ord(digit) % len(ALPHABET)] for digit in str(int.from_bytes(digest[:4], "big")))
 
@@ -40,12 +41,20 @@ def _without_defaults(value: Any) -> Any:
     """What *value* says, without defaults: names must not change because a later version knows one more field."""
     if type(value) in PLAIN:
         return value
+    if isinstance(value, list | tuple):
+        return [_without_defaults(part) for part in value]
     if isinstance(value, Mapping):
-        return sorted((name, _without_defaults(part)) for name, part in value.items())
-    if is_dataclass(value):
-        pairs = ((name, default, getattr(value, name)) for name, default in _defaults(value.__class__))
-        return [(name, _without_defaults(part)) for name, default, part in pairs if part != default]
-    return [_without_defaults(part) for part in value] if isinstance(value, list | tuple) else value
+        return sorted([(name, _without_defaults(part)) for name, part in value.items()])
+    return _stated_fields(value) if is_dataclass(value) else value
+
+
+def _stated_fields(value: Any, **others: Any) -> list[tuple[str, Any]]:
+    """The same of a dataclass, with *others* in the place of some of its fields."""
+    return [
+        (name, _without_defaults(part))
+        for name, default in _defaults(value.__class__)
+        if (part := others[name] if name in others else getattr(value, name)) != default
+    ]
 
 
 @lru_cache

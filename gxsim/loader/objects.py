@@ -532,13 +532,14 @@ def newest_unix_s(obj: Object) -> float:
     elif kind == "Event":
         times += [obj.get("lastTimestamp"), obj.get("eventTime"), (obj.get("series") or {}).get("lastObservedTime")]
     else:
-        times += [status.get(name) for name in ("startTime", "completionTime", "lastScheduleTime")]
+        times += map(status.get, ("startTime", "completionTime", "lastScheduleTime"))
     for condition in status.get("conditions") or ():
-        times += [condition.get(name) for name in ("lastHeartbeatTime", "lastTransitionTime", "lastUpdateTime")]
+        times += map(condition.get, ("lastHeartbeatTime", "lastTransitionTime", "lastUpdateTime"))
     for container in status.get("containerStatuses") or ():
         for state in (container.get("state") or {}, container.get("lastState") or {}):
-            times += [time for change in state.values() for time in (change.get("startedAt"), change.get("finishedAt"))]
-    return max((epoch_s(time) or 0.0 for time in set(times) if time), default=0.0)
+            for change in state.values():
+                times += change.get("startedAt"), change.get("finishedAt")
+    return max([epoch_s(time) or 0.0 for time in set(times) if time] or [0.0])
 
 
 def _or(value: Any, default: Any) -> Any:

@@ -50,6 +50,10 @@ def pod(obj: Object, source: str = "") -> Pod:
     ready = next((c for c in status.conditions or () if c.type == "Ready"), None)
     scheduled = next((c for c in status.conditions or () if c.type == "PodScheduled" and c.status == "True"), None)
     refused = next((c for c in status.conditions or () if c.reason == "Unschedulable" and c.status == "False"), None)
+    init_s = _init_s(status)
+    started_s = _latest(
+        c.state.running.started_at for c in status.container_statuses or () if c.state and c.state.running
+    )
     owner = owner_reference(metadata)
     deletion_s, grace_s = epoch_s(metadata.deletion_timestamp), metadata.deletion_grace_period_seconds
     containers = [
@@ -81,9 +85,9 @@ def pod(obj: Object, source: str = "") -> Pod:
         deletion_grace_s=grace_s,
         ready_since_unix_s=epoch_s(ready.last_transition_time) if ready else None,
         started_unix_s=_latest(state.running.started_at for state in states if state.running),
-        start_up_s=_start_up_s(spec, status),
-        init_s=_init_s(status),
-        pull_s=_pull_s(spec, status),
+        start_up_s=_start_up_s(spec, status, started_s),
+        init_s=init_s,
+        pull_s=_pull_s(spec, status, started_s, init_s),
         ran_s=_ran_s(status),
         exited_unix_s=_latest(end.finished_at for end in ended),
         restarts=restarted.restart_count or 0 if restarted else 0,
@@ -108,8 +112,8 @@ def _answers(status: kubernetes.PodStatus) -> bool:
     return status.phase == "Running" and all(c.ready is not False for c in status.container_statuses or ())
 
 
-def _start_up_s(spec: kubernetes.PodSpec, status: kubernetes.PodStatus) -> float | None:
-    """How long the containers had run when the pod became ready the last time; None where that is not known.
+def _start_up_s(spec: kubernetes.PodSpec, status: kubernetes.PodStatus, started_s: float | None) -> float | None:
+    """How long the containers had run since *started_s* when the pod last became ready; None where that is not known.
 
     The condition Ready also changes with the node, ContainersReady does not (MarkPodsNotReady in kubernetes
     pkg/controller/util/node/controller_utils.go). A pod is ready once its readiness gates are met, too: a load balancer
@@ -120,7 +124,6 @@ def _start_up_s(spec: kubernetes.PodSpec, status: kubernetes.PodStatus) -> float
     gates = [conditions.get(gate.condition_type) for gate in spec.readiness_gates or ()]
     ready_s = _latest([conditions.get("ContainersReady") or conditions.get("Ready"), *gates])
     containers = status.container_statuses or ()
-    started_s = _latest(c.state.running.started_at for c in containers if c.state and c.state.running)
     again = len(containers) > 1 and any(c.restart_count for c in containers)
     if not containers:
         started_s = epoch_s(status.start_time)
@@ -131,23 +134,25 @@ def _start_up_s(spec: kubernetes.PodSpec, status: kubernetes.PodStatus) -> float
 
 def _init_s(status: kubernetes.PodStatus) -> float | None:
     """How long the init containers ran that have ended, in their last run; None where that is not known."""
-    ended = [c.state.terminated for c in status.init_container_statuses or () if c.state and c.state.terminated]
+    if not status.init_container_statuses:
+        return 0.0
+    ended = [c.state.terminated for c in status.init_container_statuses if c.state and c.state.terminated]
     times_s = [(epoch_s(run.started_at), epoch_s(run.finished_at)) for run in ended]
     if any(None in pair for pair in times_s):
         return None
     return sum((finished_s or 0.0) - (started_s or 0.0) for started_s, finished_s in times_s)
 
 
-def _pull_s(spec: kubernetes.PodSpec, status: kubernetes.PodStatus) -> float | None:
-    """How long the containers took to start for the first time, without the run of init containers.
+def _pull_s(
+    spec: kubernetes.PodSpec, status: kubernetes.PodStatus, started_s: float | None, init_s: float | None
+) -> float | None:
+    """How long the containers took until their first start at *started_s*, without the *init_s* of init containers.
 
     None where that is not known. With a claim the time may have passed until its volume was attached: there the
     condition PodReadyToStartContainers counts. It comes before images are pulled only since kubernetes#134660, so that
     older kubelets show nothing.
     """
-    containers, init_s = status.container_statuses or (), _init_s(status)
-    started_s = _latest(c.state.running.started_at for c in containers if c.state and c.state.running)
-    began_s = epoch_s(status.start_time)
+    containers, began_s = status.container_statuses or (), epoch_s(status.start_time)
     if any("persistentVolumeClaim" in volume or "ephemeral" in volume for volume in spec.volumes or ()):
         conditions = {c.type: c.last_transition_time for c in status.conditions or () if c.status == "True"}
         began_s = epoch_s(conditions.get("PodReadyToStartContainers"))
@@ -159,10 +164,12 @@ def _pull_s(spec: kubernetes.PodSpec, status: kubernetes.PodStatus) -> float | N
 
 def _ran_s(status: kubernetes.PodStatus) -> float | None:
     """How long the containers of a pod that has succeeded ran; None where that is not known."""
+    if status.phase != "Succeeded":
+        return None
     runs = [c.state.terminated for c in status.container_statuses or () if c.state and c.state.terminated]
     started_s = [epoch_s(run.started_at) for run in runs]
     finished_s = [epoch_s(run.finished_at) for run in runs]
-    if status.phase != "Succeeded" or not runs or None in (*started_s, *finished_s):
+    if not runs or None in (*started_s, *finished_s):
         return None
     return max(time_s or 0.0 for time_s in finished_s) - min(time_s or 0.0 for time_s in started_s)
 

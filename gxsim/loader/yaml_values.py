@@ -249,6 +249,7 @@ class _Values:
         return result
 
 
+@functools.lru_cache(maxsize=1 << 12)
 def _key(text: str) -> str:
     """A key as JSON writes it: ``8080: x`` has the key "8080", ``on: x`` the key "true"."""
     value = _scalar(text)

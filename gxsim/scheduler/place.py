@@ -1,11 +1,10 @@
 """Placing many pods, one after the other."""
 
-import gc
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
 
 import numpy as np
 
+from gxsim.garbage import collector_paused
 from gxsim.model.scheduler_profile import DEFAULT_PROFILE, Profile
 from gxsim.rng import Streams
 from gxsim.scheduler.decision import Decision
@@ -29,23 +28,8 @@ def place(
     if pods is None:
         pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
     decisions = []
-    with _collector_paused():
+    with collector_paused():  # looking for cycles among all decisions costs a fifth of the time
         for run in framework.decide_runs(sorted_queue(state, pods)):
             framework.bind_all(run)
             decisions += run
     return decisions
-
-
-@contextmanager
-def _collector_paused() -> Iterator[None]:
-    """No cycles are made while placing, and looking for some among all decisions costs a fifth of the time.
-
-    Measured in benchmarks/test_placement.py at 5 000 nodes and 150 000 pods.
-    """
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()
