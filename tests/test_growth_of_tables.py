@@ -2,12 +2,14 @@
 
 from pathlib import Path
 
+import numpy as np
 import pytest
 import yaml
 
 import gxsim
 from benchmarks.realistic import write_cluster
 from gxsim.dependencies.own_states import OwnStates
+from gxsim.kernels.pairs import ByGroups, among
 from gxsim.study.tables import RunTables
 
 ZONE_LOSS = {
@@ -41,3 +43,11 @@ def test_the_nodes_of_a_lost_zone_are_not_looked_up_for_each_of_its_volumes(
     )
     health = RunTables(result.case, result.timeline)["health"]
     assert health.columns["kind"].count("Volume") > len(asked) == 3  # for the zone, its volumes, and etcd
+
+
+def test_delays_by_region_are_those_of_the_array_of_all_nodes() -> None:
+    group, between = np.array([0, 1, 0, 1, 1]), np.array([[1.0, 2.0], [3.0, 4.0]])
+    square = between[np.ix_(group, group)]
+    np.fill_diagonal(square, 0.5)
+    nodes = np.array([4, 0, 2, 0, -1])
+    assert among(ByGroups(group, between, 0.5), nodes).tolist() == among(square, nodes).tolist()

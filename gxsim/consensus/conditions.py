@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 
 from gxsim.consensus.members import Members
 from gxsim.consensus.profiles import profile_of
+from gxsim.kernels.pairs import Pairs, among
 from gxsim.state.degradation import DELAY, DISK_SLOW, LOSS, PARTITION, Degradation, change_times
 from gxsim.state.links import links_at, write_delays
 
@@ -31,7 +32,7 @@ class Conditions:
     persist_s: NDArray
 
 
-def conditions(members: Members, delays_s: NDArray, degradations: Sequence[Degradation] = ()) -> list[Conditions]:
+def conditions(members: Members, delays_s: Pairs, degradations: Sequence[Degradation] = ()) -> list[Conditions]:
     """Everything that changes for the group of *members*, oldest first; *delays_s* is (nodes, nodes), one way.
 
     A member that never ran counts as on the first node. A narrow bandwidth is not felt by messages as small as these.
@@ -45,7 +46,7 @@ def conditions(members: Members, delays_s: NDArray, degradations: Sequence[Degra
     return changes
 
 
-def _conditions(members: Members, delays_s: NDArray, degradations: Sequence[Degradation], time_s: float) -> Conditions:
+def _conditions(members: Members, delays_s: Pairs, degradations: Sequence[Degradation], time_s: float) -> Conditions:
     change = int(np.searchsorted(members.times_s, time_s, side="right")) - 1
     node, pod = np.maximum(members.node[change], 0), members.pod[change]
     links = links_at(degradations, time_s, node, pod)
@@ -53,7 +54,7 @@ def _conditions(members: Members, delays_s: NDArray, degradations: Sequence[Degr
     return Conditions(
         time_s=time_s,
         running=members.running[change],
-        delays_s=delays_s[np.ix_(node, node)] + least_s,
+        delays_s=among(delays_s, node) + least_s,
         jitter_s=links.delay_s + links.jitter_s - least_s,
         loss=links.loss,
         passes=links.passes,

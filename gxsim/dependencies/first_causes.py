@@ -106,7 +106,7 @@ class FirstCauses:
 
     def by_needs_of_pods(self, pods: Sequence[int], time_s: float) -> str:
         """The need for whose lack the last of *pods* ceased to answer until *time_s*; empty where it was none."""
-        times_s, rows, step = (column[self.own.points_of(pods)] for column in self.own.answering)
+        times_s, rows, step = self.own.answering_of(pods)
         stops = (step < 0) & (times_s <= time_s)
         if not stops.any():
             return ""

@@ -120,9 +120,17 @@ class OwnStates:
 
     def points_of(self, pods: Sequence[int]) -> NDArray[np.intp]:
         """Positions in ``answering`` of the changes of *pods*."""
-        rows = self.answering[1]
-        bounds = zip(np.searchsorted(rows, pods), np.searchsorted(rows, pods, side="right"), strict=True)
-        return np.array([point for first, past in bounds for point in range(first, past)], np.intp)
+        firsts = self._first_points
+        return np.array([point for pod in pods for point in range(firsts[pod], firsts[pod + 1])], np.intp)
+
+    @cached_property
+    def _first_points(self) -> list[int]:
+        return np.searchsorted(self.answering[1], np.arange(len(self.state.pod_names) + 1)).tolist()
+
+    def answering_of(self, pods: Sequence[int]) -> tuple[NDArray, NDArray, NDArray]:
+        """What ``answering`` has of *pods*."""
+        (times_s, rows, step), points = self.answering, self.points_of(pods)
+        return times_s[points], rows[points], step[points]
 
     def stops(self, vertex: Vertex) -> tuple[NDArray, NDArray]:
         """When which pods of *vertex* ceased to answer, in the order of time; a voter need not be Ready."""
@@ -131,7 +139,7 @@ class OwnStates:
             serving = self.timeline.changes("pod_serving")
             stopped = np.isin(serving.rows, pods) & (serving.values == 0)
             return serving.times_s[stopped], serving.rows[stopped]
-        times_s, rows, step = (column[self.points_of(pods)] for column in self.answering)
+        times_s, rows, step = self.answering_of(pods)
         order = np.argsort(times_s[step < 0], kind="stable")
         return times_s[step < 0][order], rows[step < 0][order]
 
@@ -139,7 +147,7 @@ class OwnStates:
         if workload.kind in TO_AN_END:
             return WORKING
         pods = self.pods(workload)
-        times_s, _, step = (column[self.points_of(pods)] for column in self.answering)
+        times_s, _, step = self.answering_of(pods)
         if len(step) and not times_s.any() and not self._has_full_disk:
             return WORKING
         return worst(_by_count(*count(np.append(0.0, times_s), np.append(0, step)), 1), self._of_writes(pods))
@@ -147,7 +155,7 @@ class OwnStates:
     def of_named_pods(self, service: Vertex, names: Sequence[str]) -> Steps:
         """It fails while none of the pods of *service* with these *names* answers, if it has had such pods."""
         pods = [pod for pod in self.pods(service) if self.state.pod_names[pod] in names]
-        times_s, _, step = (column[self.points_of(pods)] for column in self.answering)
+        times_s, _, step = self.answering_of(pods)
         return _by_count(*count(np.append(0.0, times_s), np.append(0, step)), 1) if pods else WORKING
 
     def _of_service(self, service: Vertex) -> Steps:

@@ -6,7 +6,6 @@ from typing import Any
 
 import numpy as np
 import simpy
-from numpy.typing import NDArray
 
 from gxsim.consensus.conditions import Conditions, conditions
 from gxsim.consensus.group import Group, Moment
@@ -14,6 +13,7 @@ from gxsim.consensus.history import LeaderHistory, Record
 from gxsim.consensus.members import Members, members
 from gxsim.consensus.profiles import profile_of
 from gxsim.consensus.voter import NO_MEMBER
+from gxsim.kernels.pairs import Pairs
 from gxsim.kernels.quorum import has_quorum
 from gxsim.model.model import ConsensusGroup
 from gxsim.rng import Streams
@@ -88,7 +88,7 @@ class RaftGroup:
 def leader_histories(
     timeline: Timeline,
     groups: Sequence[ConsensusGroup],
-    delays_s: NDArray,  # (nodes, nodes), one way
+    delays_s: Pairs,  # (nodes, nodes), one way
     streams: Streams,
 ) -> list[LeaderHistory]:
     """Play every group through the run; one that matches nothing is left out."""

@@ -57,13 +57,15 @@ def at(times_s: NDArray, levels: NDArray, when_s: NDArray | float, blank: float 
 
 def durations(times_s: NDArray, end_s: float) -> NDArray:
     """How long the level of each change-point holds, up to *end_s*."""
-    return np.diff(np.append(times_s, end_s)).clip(min=0.0)
+    edges_s = np.concatenate((times_s, [end_s]))
+    return np.maximum(edges_s[1:] - edges_s[:-1], 0.0)
 
 
 def runs(holds: NDArray) -> tuple[NDArray, NDArray]:
     """First and past-the-end index of each unbroken run of True."""
-    edges = np.diff(np.concatenate([[0], holds.astype(np.int8), [0]]))
-    return np.flatnonzero(edges == 1), np.flatnonzero(edges == -1)
+    padded = np.concatenate(([False], holds.astype(bool), [False]))
+    edges = (padded[1:] != padded[:-1]).nonzero()[0]
+    return edges[::2], edges[1::2]
 
 
 def bursts(times_s: NDArray, gap_s: float) -> tuple[NDArray, NDArray]:

@@ -6,8 +6,8 @@
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
-from functools import lru_cache
+from fnmatch import fnmatchcase, translate
+from functools import cache, lru_cache
 from typing import Literal
 
 from gxsim.model.pod import PodTemplate
@@ -339,7 +339,14 @@ def datastores_of(template: PodTemplate, *, has_volume: bool) -> Iterator[Datast
 
 @lru_cache(maxsize=1 << 12)
 def _with_image(image_name: str) -> tuple[Datastore, ...]:
+    if not _any_image().match(image_name):
+        return ()
     return tuple(datastore for datastore in DATASTORES if datastore.has_image(image_name))
+
+
+@cache
+def _any_image() -> re.Pattern[str]:
+    return re.compile("|".join(translate(pattern) for datastore in DATASTORES for pattern in datastore.images))
 
 
 def software_of(template: PodTemplate) -> Datastore:

@@ -61,7 +61,8 @@ def service_table(series: list[ServiceSeries], horizon_s: float, health: Health 
 def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None) -> dict[str, Any]:
     by_needs_s = health.failing_s(service_vertex(service.name), float(service.times_s[0])) if health else 0.0
     hold = durations(service.times_s, horizon_s)
-    none = levels(service, service.answering) == NONE
+    actual = levels(service, service.answering)
+    none = actual == NONE
     none_s, none_from_s, none_to_s = spent(service, none, horizon_s)
     believed_none = levels(service, service.believed) == NONE
     believed_none_s, believed_none_from_s, believed_none_to_s = spent(service, believed_none, horizon_s)
@@ -71,7 +72,7 @@ def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None
         "answering_at_start": service.answering_at_start,
         "wanted": service.answering_at_start,
         "fewest_answering": int(service.answering.min()),
-        "degraded_s": float(hold[levels(service, service.answering) == DEGRADED].sum()),
+        "degraded_s": float(hold[actual == DEGRADED].sum()),
         "none_s": none_s,
         "none_from_s": none_from_s,
         "none_to_s": none_to_s,
@@ -91,6 +92,8 @@ def spent(
     service: ServiceSeries, holds: NDArray[np.bool_], horizon_s: float
 ) -> tuple[float, float | None, float | None]:
     """For how long a condition held in all, from when and, unless it lasts, until when."""
+    if not holds.any():
+        return 0.0, None, None
     hold = durations(service.times_s, horizon_s)
     first, past = runs(holds & (hold > 0))
     if not len(first):
@@ -103,8 +106,10 @@ def service_intervals(series: list[ServiceSeries], horizon_s: float) -> Table:
     """One row per unbroken interval in which a Service had fewer endpoints than at the start, and what was known."""
     rows: list[dict[str, Any]] = []
     for service in series:
-        actual, believed = levels(service, service.answering), levels(service, service.believed)
-        unseen = service.undetected > 0
+        actual = levels(service, service.answering)
+        if (actual == WHOLE).all():
+            continue
+        believed, unseen = levels(service, service.believed), service.undetected > 0
         ends = np.append(service.times_s[1:], horizon_s)
         lasting = ends > service.times_s
         code = np.where(lasting & (actual != WHOLE), 1 + 2 * (3 * actual + believed) + unseen, 0)

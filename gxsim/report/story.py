@@ -367,7 +367,8 @@ def _services(result: Result) -> str:
 
 def _dead_endpoints(result: Result) -> str:
     """The longest unbroken time in which dead endpoints of a Service get traffic, and its total if it has several."""
-    spans_s = {one.name: _undetected_spans_s(one, result.timeline.horizon_s) for one in result.services}
+    misled = (service for service in result.services if service.undetected.any())
+    spans_s = {service.name: _undetected_spans_s(service, result.timeline.horizon_s) for service in misled}
     if not any(spans_s.values()):
         return ""
     longest = duration(max(span_s for own in spans_s.values() for span_s in own))

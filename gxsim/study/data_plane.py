@@ -20,7 +20,7 @@ from gxsim.rng import Streams
 from gxsim.state.degradation import BANDWIDTH, LOSS
 from gxsim.study.quorum import answers
 from gxsim.timeline import Timeline
-from gxsim.traffic.delays import node_delays
+from gxsim.traffic.delays import delays_by_region
 
 if TYPE_CHECKING:
     from gxsim.fabric.series import LedgerSeries
@@ -76,7 +76,7 @@ def consensus_tables(case: Case, timeline: Timeline, streams: Streams) -> tuple[
     groups = case.model.consensus_groups
     if not groups:
         return [], []
-    delays_s = node_delays(case.model.network, state.nodes)
+    delays_s = delays_by_region(case.model.network, state.nodes)
     histories = leader_histories(timeline, groups, delays_s, streams)
     return histories, [
         leader_table(histories, timeline.horizon_s, has_network=case.model.network is not None),
@@ -89,7 +89,7 @@ def gap_tables(case: Case, timeline: Timeline, streams: Streams) -> list[Table]:
     """Only the table ``write_gaps`` of ``consensus_tables``."""
     if not case.model.consensus_groups:
         return []
-    delays_s = node_delays(case.model.network, timeline.state.nodes)
+    delays_s = delays_by_region(case.model.network, timeline.state.nodes)
     return [write_gaps(leader_histories(timeline, case.model.consensus_groups, delays_s, streams), timeline.horizon_s)]
 
 

@@ -5,12 +5,12 @@ from gxsim.engine.raft_groups import leader_histories
 from gxsim.model.model import Model
 from gxsim.rng import Streams
 from gxsim.timeline import Timeline
-from gxsim.traffic.delays import node_delays
+from gxsim.traffic.delays import delays_by_region
 
 
 def record_leaderless(timeline: Timeline, model: Model, seed: int) -> None:
     """Add to *timeline* when each group of *model* keeps no leader, with the draws of the table ``write_gaps``."""
-    delays_s = node_delays(model.network, timeline.state.nodes)
+    delays_s = delays_by_region(model.network, timeline.state.nodes)
     for history in leader_histories(timeline, model.consensus_groups, delays_s, Streams(seed)):
         times_s, in_vain = leaderless(history, timeline.horizon_s)
         for time_s, is_so in zip(times_s.tolist(), in_vain.tolist(), strict=True) if in_vain.any() else ():

@@ -4,10 +4,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.consensus.members import Members, members
 from gxsim.errors import ScenarioError
+from gxsim.kernels.pairs import ByGroups
 from gxsim.loader.case import Case
 from gxsim.model.model import Network
 from gxsim.observe.answer import Answer, by_name
@@ -26,7 +26,7 @@ from gxsim.study.quorum_tables import (
 )
 from gxsim.study.start import started, tie_breaker
 from gxsim.timeline import Timeline
-from gxsim.traffic.delays import node_delays
+from gxsim.traffic.delays import delays_by_region
 
 ROUND_TRIPS_S = {"1ms": 0.001, "5ms": 0.005}
 TRIALS = 20_000  # the 99 % quantile from 200 of them
@@ -60,14 +60,14 @@ def quorum(case: Input, *, seed: int | None = None) -> QuorumAnswer:
             "model.consensusGroups", "none matches a pod or node of this cluster; name one with its labels"
         )
     with case.located():
-        failovers = failover_table(groups, node_delays(case.model.network, state.nodes), streams, trials=TRIALS)
+        failovers = failover_table(groups, delays_by_region(case.model.network, state.nodes), streams, trials=TRIALS)
         tables = by_name(*answers(case, state, groups, streams), failovers)
     return QuorumAnswer(case=case, tables=tables, beginning=beginning(case, state))
 
 
 def answers(case: Case, state: ClusterState, groups: Sequence[Members], streams: Streams) -> list[Table]:
     """What does not depend on what goes wrong: tables about *groups* as they are placed when the clock starts."""
-    delays_s = node_delays(case.model.network, state.nodes)
+    delays_s = delays_by_region(case.model.network, state.nodes)
     has_network = case.model.network is not None
     return [
         group_table(groups, delays_s, streams, has_network=has_network),
@@ -77,13 +77,13 @@ def answers(case: Case, state: ClusterState, groups: Sequence[Members], streams:
     ]
 
 
-def _networks(network: Network | None, state: ClusterState, delays_s: NDArray) -> dict[str, NDArray]:
+def _networks(network: Network | None, state: ClusterState, delays_s: ByGroups) -> dict[str, ByGroups]:
     """(nodes, nodes) delays of the model, of a few milliseconds, and of the other figure that the model has."""
     same_s = network.same_node_delay_s if network else 0.0
     networks = {MODELLED: delays_s}
     for name, trip_s in ROUND_TRIPS_S.items():
-        networks[name] = np.where(np.eye(len(delays_s), dtype=bool), same_s, trip_s / 2)
+        networks[name] = ByGroups(np.zeros(len(state.nodes), np.intp), np.array([[trip_s / 2]]), same_s)
     if network and network.links:
         other = {"links": "distance", "distance": "links"}[network.delays]
-        networks[f"by {other}"] = node_delays(replace(network, delays=other), state.nodes)
+        networks[f"by {other}"] = delays_by_region(replace(network, delays=other), state.nodes)
     return networks

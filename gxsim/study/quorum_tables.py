@@ -11,6 +11,7 @@ from gxsim.consensus.members import Members
 from gxsim.consensus.profiles import TIMERS, Profile, profile_of
 from gxsim.consensus.subsets import Subsets, member_subsets, node_subsets
 from gxsim.kernels.commit import commit_latency
+from gxsim.kernels.pairs import Pairs, among
 from gxsim.kernels.quorum import majority
 from gxsim.observe.consensus import commit_is_known
 from gxsim.observe.table import Column, Table, TableSchema
@@ -116,7 +117,7 @@ FAILOVER = TableSchema(
 )
 
 
-def group_table(groups: Sequence[Members], delays_s: NDArray, streams: Streams, *, has_network: bool = True) -> Table:
+def group_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams, *, has_network: bool = True) -> Table:
     """One row per group: its timers, members and nodes, what it survives, and how long a write and a failover take.
 
     Unless the Model *has_network*, the time of a write is unknown.
@@ -173,7 +174,7 @@ def subset_table(groups: Sequence[Members], node_names: Sequence[str]) -> Table:
     return QUORUM_SUBSETS.table(rows)
 
 
-def latency_table(groups: Sequence[Members], delays_s: NDArray, *, has_network: bool = True) -> Table:
+def latency_table(groups: Sequence[Members], delays_s: Pairs, *, has_network: bool = True) -> Table:
     """One row per group and possible leader: a commit through it, and through a follower, with all members up."""
     rows = []
     for members in groups:
@@ -192,7 +193,7 @@ def latency_table(groups: Sequence[Members], delays_s: NDArray, *, has_network: 
 
 
 def round_trip_table(
-    groups: Sequence[Members], networks: Mapping[str, NDArray], streams: Streams, *, has_network: bool = True
+    groups: Sequence[Members], networks: Mapping[str, Pairs], streams: Streams, *, has_network: bool = True
 ) -> Table:
     """One row per group and network, (nodes, nodes) one-way delays by name: what its round trips make of a write.
 
@@ -225,7 +226,7 @@ def round_trip_table(
     return ROUND_TRIPS.table(rows)
 
 
-def failover_table(groups: Sequence[Members], delays_s: NDArray, streams: Streams, *, trials: int) -> Table:
+def failover_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams, *, trials: int) -> Table:
     """One row per group and set of timers: how long it is without a leader, and without writes, when it loses its own.
 
     Each member is the leader that is lost equally often. A group that stands no such loss has inf; one of one member
@@ -264,10 +265,9 @@ def _assumptions(profile: Profile, has_network: bool) -> str:
     return disk if has_network else disk + NO_DELAY
 
 
-def _between(members: Members, delays_s: NDArray) -> NDArray:
+def _between(members: Members, delays_s: Pairs) -> NDArray:
     """(members, members) one-way delays as placed when the clock starts."""
-    at = np.maximum(members.node[0], 0)
-    return delays_s[np.ix_(at, at)]
+    return among(delays_s, np.maximum(members.node[0], 0))
 
 
 def _failovers(

@@ -4,6 +4,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
+from gxsim.kernels.pairs import ByGroups, among
 from gxsim.model.model import Network, Region
 from gxsim.model.node import Node
 from gxsim.model.users import Population
@@ -31,14 +32,19 @@ def region_delays(network: Network) -> NDArray:
     return delays
 
 
-def node_delays(network: Network | None, nodes: list[Node]) -> NDArray:
+def delays_by_region(network: Network | None, nodes: list[Node]) -> ByGroups:
     """(nodes, nodes) one way; 0 everywhere without a network. Raises ScenarioError for a node without a region."""
     if network is None:
+        return ByGroups(np.zeros(len(nodes), np.intp), np.zeros((1, 1)), 0.0)
+    where = np.array([_region_of(network, node)[0] for node in nodes], np.intp)
+    return ByGroups(where, region_delays(network), network.same_node_delay_s)
+
+
+def node_delays(network: Network | None, nodes: list[Node]) -> NDArray:
+    """The same as one array."""
+    if network is None:
         return np.zeros((len(nodes), len(nodes)))
-    where = [_region_of(network, node)[0] for node in nodes]
-    delays = region_delays(network)[np.ix_(where, where)]
-    np.fill_diagonal(delays, network.same_node_delay_s)
-    return delays
+    return among(delays_by_region(network, nodes), np.arange(len(nodes)))
 
 
 def user_delays(network: Network | None, populations: tuple[Population, ...], nodes: list[Node]) -> NDArray:
