@@ -3,6 +3,7 @@
 import cProfile
 import json
 import random
+import re
 from collections import Counter
 from copy import deepcopy
 from pathlib import Path
@@ -17,7 +18,6 @@ from benchmarks.snapshots import write_snapshot
 from gxsim.api import decoding
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import read
-from gxsim.study.start import started
 from tests.fuzz_inputs import places
 
 SMALL, LARGE = 20, 80  # nodes
@@ -27,10 +27,13 @@ FEW_CALLS = 1500  # what is worked out once may be known from another test
 
 @pytest.fixture(scope="module")
 def folders(tmp_path_factory: pytest.TempPathFactory) -> dict[int, Path]:
-    """For both sizes the manifests, the snapshot, and the snapshot without owners, ReplicaSets and claims."""
+    """For both sizes manifests in one namespace, their snapshot, and that without owners, ReplicaSets and claims."""
     result = {nodes: tmp_path_factory.mktemp(f"nodes-{nodes}") for nodes in (SMALL, LARGE)}
     for nodes, folder in result.items():
         write_cluster(folder, nodes)
+        text = re.sub(r"team-\d+", "team", (folder / "cluster.yaml").read_text())
+        text = re.sub(r'pods: "?500"?', 'pods: "5000"\n    count/replicasets.apps: "5000"', text)
+        (folder / "cluster.yaml").write_text(text)
         write_snapshot(folder / "cluster.yaml", folder / "snapshot.json")
         items = json.loads((folder / "snapshot.json").read_text())["items"]
         for item in items:
@@ -41,9 +44,9 @@ def folders(tmp_path_factory: pytest.TempPathFactory) -> dict[int, Path]:
 
 
 def calls(file: Path) -> Counter[str]:
-    """How often each function of gxsim is called to load and start *file*; each step of a generator counts."""
+    """How often each function of gxsim is called to place *file*; each step of a generator counts."""
     with cProfile.Profile() as profile:
-        started(gxsim.load(file), None)
+        assert gxsim.place(file).beginning.pods
     codes = ((entry.code, entry.callcount) for entry in profile.getstats() if not isinstance(entry.code, str))
     return Counter({f"{code.co_filename}:{code.co_firstlineno} {code.co_name}": count for code, count in codes})
 

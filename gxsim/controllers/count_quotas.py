@@ -17,17 +17,21 @@ COUNTED = {
 }
 
 
-def admit_owner(state: ClusterState, new: Owner, admission: Admission, now: float, *, others: int = 0) -> bool:
+def admit_owner(
+    state: ClusterState, new: Owner, admission: Admission, now: float, *, present: int | None = None
+) -> bool:
     """Whether quotas let in *new*, a ReplicaSet or Job; if not, an Event of its controller says why.
 
-    Empty ReplicaSets and finished Jobs count until they are deleted, as do so many *others* that *state* lacks.
+    Empty ReplicaSets and finished Jobs count until they are deleted. So many are *present*; None: those of *state*.
     """
     api_version, plural, reason, message = COUNTED[new.kind]
     quotas = admission.quotas.get(new.namespace, {}).values()
     asked = demands(quotas, {"apiVersion": api_version, "kind": new.kind})
     if not any(asked.values()):
         return True
-    count = Quantity(Fraction(others + sum(_counts_with(owner, new) for owner in state.owners)))
+    if present is None:
+        present = sum(owner.namespace == new.namespace and counts_as(owner, new.kind) for owner in state.owners)
+    count = Quantity(Fraction(present))
     denial = exceeded(quotas, {quota: dict.fromkeys(amounts, count) for quota, amounts in asked.items()}, asked)
     if denial is None:
         return True
@@ -37,13 +41,13 @@ def admit_owner(state: ClusterState, new: Owner, admission: Admission, now: floa
     return False
 
 
-def _counts_with(owner: Owner, new: Owner) -> bool:
-    """Whether *owner* is an object like *new*, and does not just stand for a controller of another kind."""
-    if owner.deleted or (owner.kind, owner.namespace) != (new.kind, new.namespace):
+def counts_as(owner: Owner, kind: str) -> bool:
+    """Whether *owner* is an object of *kind*, and does not just stand for a controller of another kind."""
+    if owner.deleted or owner.kind != kind:
         return False
     workload = owner.workload
     stands_in = (
         not (workload.source or workload.uid) and workload.owner is not None and workload.owner.name == owner.name
     )
-    kind = workload.owner.kind if stands_in and workload.owner else workload.kind
-    return kind in (new.kind, "Deployment", "CronJob")
+    made_as = workload.owner.kind if stands_in and workload.owner else workload.kind
+    return made_as in (kind, "Deployment", "CronJob")

@@ -4,19 +4,21 @@ Where a snapshot lacks the object, its pods say what it is like: such owners are
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 
 from gxsim.controllers.admission import Admission
-from gxsim.controllers.count_quotas import admit_owner
+from gxsim.controllers.count_quotas import admit_owner, counts_as
 from gxsim.controllers.names import CONTROLLER_LABELS, HASH_LABEL, REVISION_LABEL, template_hash
 from gxsim.controllers.replica_set import replica_set_of
 from gxsim.controllers.stateful_set import revision_label
-from gxsim.model.cluster import Workload
+from gxsim.model.cluster import Service, Workload
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.pod import OwnerReference, Pod, PodTemplate
-from gxsim.model.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.model.selectors import NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.state import NO_OWNER, ClusterState, Owner
+from gxsim.state.label_index import LabelIndex, headings_of_pod, index_of_selectors
 from gxsim.state.workloads import Rollouts
 
 Key = tuple[str, str, str]  # kind, namespace, name
@@ -41,13 +43,6 @@ class Owners:
         self.workloads: dict[Key, Workload] = {}
         for workload in state.cluster.workloads:
             self.workloads.setdefault(workload.full_key, workload)
-        self.in_namespace: dict[str, list[Key]] = defaultdict(list)  # keys of the workloads
-        for key in self.workloads:
-            self.in_namespace[key[1]].append(key)
-        self.lasting_services: dict[str, list[LabelSelector]] = defaultdict(list)  # their selectors, by namespace
-        for service in state.cluster.services:
-            if service.owner is None and service.selector is not None:
-                self.lasting_services[service.namespace].append(service.selector)
         self.admission = Admission(state)
         self.rows: dict[Key, int] = {}
         self.pods: dict[Key, list[Pod]] = defaultdict(list)
@@ -56,10 +51,8 @@ class Owners:
         for owner_key, pod in zip(keys, state.cluster.pods, strict=True):
             if owner_key is not None:
                 self.pods[owner_key].append(pod)
-        self.set_keys: dict[str, set[Key]] = defaultdict(set)  # of ReplicaSets that the input has or names
-        for key in (*self.workloads, *self.pods):
-            if key[0] == "ReplicaSet":
-                self.set_keys[key[1]].add(key)
+        self.awaited_sets = {key for key in (*self.workloads, *self.pods) if key[0] == "ReplicaSet"}  # not yet taken in
+        self.set_counts = Counter(key[1] for key in self.awaited_sets)  # by namespace: these, and those taken in
         self.children: dict[Key, list[Workload]] = defaultdict(list)
         for workload in state.cluster.workloads:
             parent = self._parent(workload)
@@ -74,6 +67,23 @@ class Owners:
         self.of_pods = [self._row(key, pod) for key, pod in zip(keys, state.cluster.pods, strict=True)]
 
     # ---- whose a pod is -----------------------------------------------------------------------------------------
+
+    @cached_property
+    def _selectors(self) -> tuple[list[Key], LabelIndex]:
+        return list(self.workloads), index_of_selectors((w.namespace, w.selector) for w in self.workloads.values())
+
+    @cached_property
+    def _lasting_services(self) -> tuple[list[Service], LabelIndex]:
+        services = [service for service in self.state.cluster.services if service.owner is None]
+        return services, index_of_selectors((service.namespace, service.selector) for service in services)
+
+    def _selecting(self, namespace: str, labels: Mapping[str, str]) -> Iterator[Key]:
+        """The workloads whose selectors match *labels* in *namespace*, in the order of the input."""
+        keys, index = self._selectors
+        for number in index.numbers(headings_of_pod(namespace, labels)):
+            selector = self.workloads[keys[number]].selector
+            if selector is not None and selector.matches(labels):
+                yield keys[number]
 
     def _parent(self, workload: Workload) -> Key | None:
         """The Deployment of a ReplicaSet or the CronJob of a Job, if it is in the input."""
@@ -91,11 +101,8 @@ class Owners:
         """
         namespace, labels = replica_set.namespace, replica_set.template.labels
         named = ("Deployment", namespace, replica_set.name.removesuffix(f"-{labels.get(HASH_LABEL)}"))
-        for key in (named, *self.in_namespace[namespace]):
-            selector = self.workloads[key].selector if key in self.workloads and key[:2] == named[:2] else None
-            if selector is not None and selector.matches(labels):
-                return key
-        return None
+        deployments = [key for key in self._selecting(namespace, labels) if key[0] == "Deployment"]
+        return named if named in deployments else next(iter(deployments), None)
 
     def _key(self, pod: Pod) -> Key | None:
         """The object that replaces *pod*, in the input or not; None for a bare pod and for a static one."""
@@ -110,8 +117,9 @@ class Owners:
         """
         if pod.owner is None or pod.owner.kind in KNOWN or not pod.template.runs_to_completion:
             return False
-        selectors = self.lasting_services[pod.template.namespace]
-        return not any(selector.matches(pod.template.labels) for selector in selectors)
+        services, index = self._lasting_services
+        numbers = index.numbers(headings_of_pod(pod.template.namespace, pod.template.labels))
+        return not any(services[number].selects(pod.template) for number in numbers)
 
     def _note_one_off(self) -> None:
         """Say of which controllers it is only assumed that they replace no pod."""
@@ -143,10 +151,7 @@ class Owners:
         """
         namespace, labels = pod.template.namespace, pod.template.labels
         hashed = labels.get(HASH_LABEL)
-        for kind, _, name in self.in_namespace[namespace]:
-            selector = self.workloads[kind, namespace, name].selector
-            if selector is None or not selector.matches(labels):
-                continue
+        for kind, _, name in self._selecting(namespace, labels):
             if kind == "Deployment" and hashed and pod.name.startswith(f"{name}-{hashed}-"):
                 return "ReplicaSet", namespace, f"{name}-{hashed}"
             if kind == "StatefulSet" and pod.name.rpartition("-")[0] == name:
@@ -176,6 +181,8 @@ class Owners:
     def _own(self, key: Key, owner: Owner) -> int:
         owner.kind = SAME_AS.get(owner.kind, owner.kind)
         self.rows[key] = self.state.own(owner)
+        self.set_counts[key[1]] += counts_as(owner, "ReplicaSet") - (key in self.awaited_sets)
+        self.awaited_sets.discard(key)
         return self.rows[key]
 
     def _name_revision(self, owner: Owner, pods: Sequence[Pod]) -> None:
@@ -230,8 +237,8 @@ class Owners:
         """Whether quotas let in a new ReplicaSet beside all of the input, also those that are not taken in yet."""
         if not self.admission.quotas.get(replica_set.namespace):
             return True
-        others = sum(key not in self.rows for key in self.set_keys[replica_set.namespace])
-        return admit_owner(self.state, replica_set, self.admission, self.created_s, others=others)
+        present = self.set_counts[replica_set.namespace]
+        return admit_owner(self.state, replica_set, self.admission, self.created_s, present=present)
 
     def _unlisted_sets(self) -> dict[Key, list[Key]]:
         """ReplicaSets that are not in the input, by the Deployment that their name and pods say made them."""

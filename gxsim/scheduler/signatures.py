@@ -4,8 +4,7 @@ What plugins count depends on a pod's labels, affinity terms, ports and volumes 
 share a *signature*, so that thousands of templates that differ in size are counted as one.
 """
 
-from collections import defaultdict
-from collections.abc import Hashable, Iterable, Mapping
+from collections.abc import Hashable
 from dataclasses import dataclass, field
 
 import numpy as np
@@ -14,52 +13,9 @@ from numpy.typing import NDArray
 from gxsim.model.pod import PodAffinityTerm, PodTemplate
 from gxsim.model.selectors import LabelSelector
 from gxsim.state import ClusterState
+from gxsim.state.label_index import LabelIndex, headings_of_pod
 
 DISKS = frozenset({"gcePersistentDisk", "awsElasticBlockStore", "iscsi", "rbd"})  # sources that pods may fight over
-
-Heading = tuple[str, ...]  # () all pods; a namespace; or a namespace, a label and its value
-
-
-class LabelIndex:
-    """Rising numbers by heading. A selector can match a pod only if they have a heading in common."""
-
-    def __init__(self) -> None:
-        self._numbers = defaultdict[Heading, list[int]](list)
-
-    def file(self, number: int, headings: Iterable[Heading]) -> None:
-        for heading in headings:
-            self._numbers[heading].append(number)
-
-    def under(self, headings: Iterable[Heading]) -> list[list[int]]:
-        """The numbers under each of *headings*; the lists grow with what is filed later."""
-        return [self._numbers[heading] for heading in headings]
-
-    def headings_of_selector(self, namespace: str, selector: LabelSelector) -> list[Heading]:
-        """Those of the ``In`` of *selector* with the fewest numbers so far; without any, that of the namespace."""
-        choices: list[list[Heading]] = [
-            [(namespace, requirement.key, value) for value in requirement.values]
-            for requirement in selector.requirements
-            if requirement.operator == "In"
-        ]
-        if len(choices) > 1:
-            return min(choices, key=lambda headings: sum(map(len, self.under(headings))))
-        return choices[0] if choices else [(namespace,)]
-
-    def headings_of_terms(self, terms: Iterable[PodAffinityTerm]) -> list[Heading]:
-        """Those of the selectors of *terms*; a term that selects its namespaces may mean any pod."""
-        headings: list[Heading] = []
-        for term in terms:
-            if term.selector is not None and term.namespace_selector is not None:
-                return [()]
-            if term.selector is not None:
-                for namespace in term.namespaces:
-                    headings += self.headings_of_selector(namespace, term.selector)
-        return headings
-
-
-def headings_of_pod(namespace: str, labels: Mapping[str, str]) -> list[Heading]:
-    """All headings under which a selector of a pod with these *labels* can stand."""
-    return [(), (namespace,), *[(namespace, key, value) for key, value in labels.items()]]
 
 
 class Signatures:

@@ -11,6 +11,7 @@ from gxsim.model.cluster import Cluster, Service
 from gxsim.state.applied_objects import AppliedObjects, versions_of
 from gxsim.state.cluster_state import ClusterState
 from gxsim.state.columns import NO_OWNER, ORIGIN_SCHEDULER
+from gxsim.state.label_index import LabelIndex, headings_of_pod, index_of_selectors
 from gxsim.state.names import roots
 
 NO_ENDPOINTS = "it has no selector, so that its pods are unknown"  # a Service whose endpoints nothing gives
@@ -23,6 +24,7 @@ class ServiceIndex:
 
     services: tuple[Service, ...] = ()
     in_namespace: Mapping[str, Mapping[str, Service]] = field(default_factory=dict)  # by their keys
+    selectors: LabelIndex = field(default_factory=LabelIndex)
     services_of: list[tuple[str, ...]] = field(default_factory=list)  # by template: the keys of its Services
     templates_of: dict[str, tuple[int, ...]] = field(default_factory=dict)  # by the key of the Service
 
@@ -38,11 +40,14 @@ def service_index(state: ClusterState) -> ServiceIndex:
         for service in state.cluster.services:
             in_namespace[service.namespace][service.key] = service
         index.services, index.in_namespace = state.cluster.services, in_namespace
+        index.selectors = index_of_selectors((service.namespace, service.selector) for service in index.services)
         index.services_of, index.templates_of = [], {}
     for row in range(len(index.services_of), len(state.templates)):
         template = state.templates[row]
-        near = index.in_namespace.get(template.namespace, {})
-        index.services_of.append(tuple(key for key, service in near.items() if service.reaches(template)))
+        near = [
+            index.services[n] for n in index.selectors.numbers(headings_of_pod(template.namespace, template.labels))
+        ]
+        index.services_of.append(tuple(service.key for service in near if service.reaches(template)))
         for key in index.services_of[row]:
             index.templates_of[key] = (*index.templates_of.get(key, ()), row)
     return index

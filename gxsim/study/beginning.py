@@ -1,7 +1,8 @@
 """Where the pods of a cluster are when the clock starts and why, and what a reader has to know about the input."""
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,7 +14,7 @@ from gxsim.dependencies.graph import UNKNOWN as UNKNOWN_NEEDS
 from gxsim.dependencies.states import FAILS, failing_without
 from gxsim.loader.case import Case, only_namespaces
 from gxsim.loader.file_names import note_in_documents
-from gxsim.model.cluster import Cluster, Unmodelled
+from gxsim.model.cluster import Cluster, Service, Unmodelled
 from gxsim.model.export_command import BESIDE_PODS, EXPORTED_KINDS
 from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, UNKNOWN, Note, unknown_without
 from gxsim.model.pod import PodTemplate
@@ -22,6 +23,7 @@ from gxsim.observe.unrecovered import TO_AN_END
 from gxsim.scheduler import Framework, Profile
 from gxsim.state import PENDING, PHASE_RUNNING, ClusterState, roots, workload_of
 from gxsim.state.columns import NOT_CREATED, ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
+from gxsim.state.label_index import LabelIndex, headings_of_pod
 from gxsim.state.pod_addresses import pod_addresses
 from gxsim.state.selection import NO_ENDPOINTS, pods_on_unknown_nodes, selected, with_unknown_pods
 from gxsim.study.autoscaler_notes import with_autoscaler_notes
@@ -199,8 +201,8 @@ def refused_pods(state: ClusterState) -> Table:
 
 def unready_services(state: ClusterState) -> Iterator[str]:
     """Services with a selector or with named pods that have no ready endpoint."""
-    ready = _templates_by_namespace(state, state.pod_active & state.pod_ready)
-    existing = _templates_by_namespace(state, state.pod_active)
+    ready = _Templates(state, state.pod_active & state.pod_ready)
+    existing = _Templates(state, state.pod_active)
     for service in state.cluster.services:
         if service.selector is None:
             pods = selected(state, service)
@@ -208,7 +210,7 @@ def unready_services(state: ClusterState) -> Iterator[str]:
                 yield f"{service.namespace}/{service.name}"
             continue
         templates = existing if service.publish_not_ready_addresses else ready
-        if not any(service.reaches(template) for template in templates.get(service.namespace, ())):
+        if not any(service.reaches(template) for template in templates.selected_by(service)):
             yield f"{service.namespace}/{service.name}"
 
 
@@ -223,11 +225,11 @@ def _unknown_endpoints(state: ClusterState) -> Iterator[Note]:
 
 def _missing_ports(state: ClusterState) -> Iterator[Note]:
     """A note for each port of a Service that has no endpoint, because none of the pods has a port of that name."""
-    existing = _templates_by_namespace(state, state.pod_active)
+    existing = _Templates(state, state.pod_active)
     for service in state.cluster.services:
         if service.headless or all(isinstance(port.target_port, int) for port in service.ports):
             continue
-        templates = [template for template in existing.get(service.namespace, ()) if service.selects(template)]
+        templates = existing.selected_by(service)
         for port in service.ports if templates else ():
             if not any(port.is_port_of(template) for template in templates):
                 subject = f"port {port.port} of Service {service.namespace}/{service.name}"
@@ -258,14 +260,27 @@ def _few_addresses(state: ClusterState) -> Iterator[Note]:
         yield Note(category=ASSUMED, subject=f"podCIDR of {listed(nodes, 3)}", reason=reason)
 
 
-def _templates_by_namespace(state: ClusterState, pods: NDArray[np.bool_]) -> dict[str, list[PodTemplate]]:
-    """The templates of *pods* by namespace, one for all that no Service tells apart."""
-    by_namespace: dict[str, dict[Hashable, PodTemplate]] = {}
-    for index in np.unique(state.pod_template[pods]).tolist():
-        template = state.templates[index]
-        alike = tuple(sorted(template.labels.items())), template.named_ports
-        by_namespace.setdefault(template.namespace, {})[alike] = template
-    return {namespace: list(templates.values()) for namespace, templates in by_namespace.items()}
+class _Templates:
+    """The templates of some *pods*, one for all that no Service tells apart; they are indexed when first asked for."""
+
+    def __init__(self, state: ClusterState, pods: NDArray[np.bool_]):
+        self._state, self._pods = state, pods
+
+    def selected_by(self, service: Service) -> list[PodTemplate]:
+        if service.selector is None:
+            return []
+        templates, index = self._indexed
+        numbers = index.numbers(index.headings_of_selector(service.namespace, service.selector))
+        return [templates[number] for number in numbers if service.selects(templates[number])]
+
+    @cached_property
+    def _indexed(self) -> tuple[list[PodTemplate], LabelIndex]:
+        used = (self._state.templates[row] for row in np.unique(self._state.pod_template[self._pods]).tolist())
+        templates = list({(one.namespace, *one.labels.items(), one.named_ports): one for one in used}.values())
+        index = LabelIndex()
+        for number, template in enumerate(templates):
+            index.file(number, headings_of_pod(template.namespace, template.labels))
+        return templates, index
 
 
 def notes_of(case: Case, more: Iterable[Note] = ()) -> tuple[Note, ...]:

@@ -6,8 +6,8 @@ from itertools import chain
 from gxsim.model.cluster import Service
 from gxsim.model.pod import PodTemplate
 from gxsim.model.selectors import LabelSelector, Requirement
-from gxsim.scheduler.signatures import LabelIndex, headings_of_pod
 from gxsim.state import NO_OWNER, ClusterState, Owner
+from gxsim.state.label_index import LabelIndex, headings_of_pod
 
 _HASH = "pod-template-hash"
 _SELECTING = ("ReplicationController", "ReplicaSet", "StatefulSet")
