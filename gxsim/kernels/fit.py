@@ -12,6 +12,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 MAX_SCORE = 100
+# As arrays, which numpy need not convert for each operation: that is half of its time for a few nodes.
+_ZERO, _HALF, _ONE, _HUNDRED = (np.array(number, np.float64) for number in (0, 0.5, 1, MAX_SCORE))
 
 Ints = NDArray[np.int64]
 Floats = NDArray[np.float64]
@@ -35,9 +37,9 @@ def weights_for(allocatable: Ints, weights: Sequence[int]) -> Weights:
 
 def least_allocated(requested: Ints, capacity: Floats, weights: Weights) -> Floats:
     """(nodes,) ``(capacity − requested) · 100 / capacity`` per resource and their weighted mean, both floored."""
-    score = capacity - requested
-    np.maximum(score, 0.0, out=score)
-    score *= MAX_SCORE
+    score = capacity - requested.astype(np.float64)
+    np.maximum(score, _ZERO, out=score)
+    score *= _HUNDRED
     score /= capacity
     return _floored_mean(np.floor(score, out=score), weights)
 
@@ -74,15 +76,15 @@ def broken_line(at: Ints, shape: Sequence[tuple[int, int]]) -> Ints:
 
 def balanced_allocation(requested: Ints, capacity: Floats, weights: Weights) -> Floats:
     """(nodes,) ``(1 − std) · 100`` of the used fractions, truncated; fractions are capped at 1, weights are 0 or 1."""
-    fraction = requested / capacity
-    np.minimum(fraction, 1.0, out=fraction)
+    fraction = requested.astype(np.float64) / capacity
+    np.minimum(fraction, _ONE, out=fraction)
     if weights.each.ndim == 1 and fraction.shape[1] == 2:
         spread = np.abs(fraction[:, 0] - fraction[:, 1])
-        spread /= 2
+        spread *= _HALF
     else:
         spread = _standard_deviation(fraction, np.broadcast_to(weights.each > 0, fraction.shape))
-    score = 1 - spread
-    score *= MAX_SCORE
+    score = _ONE - spread
+    score *= _HUNDRED
     return np.floor(score, out=score)
 
 
@@ -99,7 +101,7 @@ def _standard_deviation(fraction: Floats, there: NDArray[np.bool_]) -> Floats:
 def _utilisation(requested: Ints, capacity: Floats) -> Floats:
     """Used share in whole percent, at most 100."""
     used = np.minimum(capacity, requested)
-    used *= MAX_SCORE
+    used *= _HUNDRED
     used /= capacity
     return np.floor(used, out=used)
 
@@ -107,7 +109,7 @@ def _utilisation(requested: Ints, capacity: Floats) -> Floats:
 def _floored_mean(score: Floats, weights: Weights) -> Floats:
     """(nodes,) weighted mean over the resources; 0 where no weight is left."""
     if weights.each.ndim == 1:
-        return np.floor(score @ weights.each / weights.total)
+        return np.floor(score.dot(weights.each) / weights.total)
     total = weights.total
     return np.floor(np.divide((score * weights.each).sum(axis=1), total, out=np.zeros(len(score)), where=total > 0))
 

@@ -1,7 +1,5 @@
 """Where a template fits and how it scores by what only the node itself changes, kept current node by node."""
 
-from typing import Any
-
 import numpy as np
 from numpy.typing import NDArray
 
@@ -57,11 +55,16 @@ class CachedScores:
     def rank(self, load: Load) -> tuple[NDArray[np.bool_], NDArray[np.int64]]:
         """(rows,) ``feasible`` and ``ranked`` of nodes with this *load*."""
         plugins, demand = self._plugins, self._demand
-        feasible = demand.mask[load.rows] & plugins.fit.passes(demand, load)
-        ranked: NDArray[Any] = self._lowest[load.rows]
+        feasible, passes = demand.mask[load.rows], plugins.fit.passes(demand, load)
+        if passes is not True:
+            feasible = feasible & passes
+        total = np.zeros(len(feasible))
         for plugin, weight in demand.node_scores:
-            ranked = ranked + plugin.score_with(demand, load) * float(weight * plugins.nodes.count)
-        ranked = ranked.astype(np.int64)
+            score = plugin.score_with(demand, load)
+            total += score if weight == 1 else weight * score
+        ranked = total.astype(np.int64)
+        ranked *= plugins.nodes.count
+        ranked += self._lowest[load.rows]
         if np.count_nonzero(feasible) < len(feasible):
             ranked[~feasible] = INFEASIBLE
         return feasible, ranked

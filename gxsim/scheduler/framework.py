@@ -144,9 +144,8 @@ class Framework:
 
     def bind_volumes(self, pod: int, node: int) -> None:
         """Bind the claims *pod* waits for as its going to *node* does."""
-        planned = self.volumes_for(pod, node)
-        if planned.matched or planned.provisioned:
-            bind_volumes(self.state, planned, node)
+        if self.state.templates[self.state.pod_template[pod]].claims:
+            bind_volumes(self.state, self.volumes_for(pod, node), node)
 
     def nominate(self, pod: int, node: int) -> None:
         """Promise *node* to *pod*: it is tried first, and pods of lower priority leave room for it.

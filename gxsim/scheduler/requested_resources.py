@@ -114,20 +114,20 @@ class Tally(PodCounts):
         return not self._addends
 
     def catch_up(self) -> None:
-        """Count what the journal gained, line by line or by the signatures that count, whichever are fewer."""
+        """Count what the journal gained, at the cost of its lines or of the signatures that count, whichever are fewer."""
         if self._learned < len(self._templates):
             self._learn()
         journal, first = self._journal, self._seen
         self._seen = end = len(journal.node)
-        if end - first <= min(len(self._addends), _FEW_LINES):
+        if not self._addends:
+            return
+        if end - first <= 2:
             for line in range(first, end):
                 self._count(journal.signature[line], journal.node[line], self._signs[line])
-        elif len(self._addends) < end - first:
-            for signature in self._addends:
-                self._count_lines(signature, journal.lines_of(signature, first))
-        else:
-            for signature in self._addends.keys() & journal.signature[first:]:
-                self._count_lines(signature, journal.lines_of(signature, first))
+            return
+        is_long = end - first > len(self._addends)
+        for signature in self._addends if is_long else self._addends.keys() & journal.signature[first:]:
+            self._count_lines(signature, journal.lines_of(signature, first))
 
     def suppose(self, signature: int, node: int, sign: int) -> None:
         """Count a pod as there (+1) or gone (−1) that is not; take it back with the opposite sign."""

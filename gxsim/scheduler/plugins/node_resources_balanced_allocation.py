@@ -16,7 +16,8 @@ class NodeResourcesBalancedAllocation(ResourceScore):
     def __init__(self, handle: Handle):
         super().__init__(handle)
         columns = self._state.resource_index
-        self._resources = [columns[name] for name in handle.profile.balanced_resources if name in columns]
+        self._resources = tuple(columns[name] for name in handle.profile.balanced_resources if name in columns)
+        self._has_extended = any(resource >= len(RESOURCES) for resource in self._resources)
         self._scores_change = handle.profile.scores_change_of_balance
         self._capacity: dict[tuple[int, ...], Capacity] = {}
 
@@ -30,7 +31,9 @@ class NodeResourcesBalancedAllocation(ResourceScore):
         Since Kubernetes 1.36 a node scores 75 if the pod leaves its balance as it is, and more if it improves it
         (balancedResourceScorer in kubernetes pkg/scheduler/framework/plugins/noderesources/balanced_allocation.go).
         """
-        columns = tuple([r for r in self._resources if r < len(RESOURCES) or demand.requests[r]])
+        columns = self._resources
+        if self._has_extended:
+            columns = tuple(r for r in columns if r < len(RESOURCES) or demand.requests[r])
         if columns not in self._capacity:
             self._capacity[columns] = Capacity(self._state.allocatable[:, columns], (1,) * len(columns))
         # A slice is a view, where a list of columns would copy.

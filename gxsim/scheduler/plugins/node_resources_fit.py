@@ -72,7 +72,7 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         if not self._filters or demand.unknown:
             return not self._filters
         taken, offered, asked = requested.item, self._state.allocatable.item, demand.requests.item
-        return all(taken(node, r) + asked(r) <= offered(node, r) for r in demand.requested)
+        return not [r for r in demand.requested if taken(node, r) + asked(r) > offered(node, r)]
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """All that is lacking; what even an empty node lacks cannot be resolved."""

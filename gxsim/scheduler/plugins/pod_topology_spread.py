@@ -4,7 +4,8 @@ import math
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import NamedTuple
+from itertools import cycle
+from typing import NamedTuple, TypeGuard
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,7 +15,7 @@ from gxsim.kernels.spread import crowding, global_minimum, rounded
 from gxsim.model.node import HOSTNAME
 from gxsim.model.pod import PodTemplate, TopologySpreadConstraint
 from gxsim.model.selectors import LabelSelector, Requirement
-from gxsim.scheduler.demand import Demand, PodCounts, Situation
+from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.nodes import Topology
 from gxsim.scheduler.plugin import NODE_CHANGED, POD_ADDED, POD_REMOVED, Handle, Outlook, PodFilter, PodScore
 from gxsim.scheduler.plugins.default_selector import default_selector
@@ -22,15 +23,14 @@ from gxsim.scheduler.plugins.node_affinity import required_nodes
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.scheduler.requested_resources import Addend, RequestedResources, Tally
 from gxsim.scheduler.status import ALL, UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict
-from gxsim.state import NO_OWNER
 
 _MAX_PREPARED = 512
 _MISMATCH = "node(s) didn't match pod topology spread constraints"
 
-Rule = tuple[TopologySpreadConstraint, LabelSelector | None]  # with the selector that counts in place of its own
+Selection = tuple[LabelSelector | None, bool]  # the selector of a constraint, and whether it matches the pod itself
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Layout:
     """Where a constraint counts pods, whatever it selects; all workloads with the same rules about nodes share it."""
 
@@ -52,32 +52,14 @@ class Layout:
         return int(np.count_nonzero(there))
 
 
-class MatchingPods(Tally):
-    """Pods of one namespace that a selector matches, per domain; pods being deleted are left out."""
-
-    def __init__(
-        self, requested_resources: RequestedResources, namespace: str, selector: LabelSelector | None, layout: Layout
-    ):
-        self._selector = selector or LabelSelector()
-        size = len(layout.codes) if layout.by_node else layout.topology.size
-        self.counts = np.zeros(size + 1, np.int64)  # (domains + 1,) last: the spare slot
-        self._addends_of_match = (Addend(self.counts, layout.codes, 1),)
-        # The real one counts nothing for an empty selector, although it matches the pod itself.
-        among = requested_resources.signatures.for_selector(namespace, self._selector)
-        super().__init__(requested_resources, among if self._selector.requirements else (), staying=True)
-
-    def addends(self, other: PodTemplate) -> tuple[Addend, ...]:
-        return self._addends_of_match if self._selector.matches(other.labels) else ()
-
-
 class Constraint(NamedTuple):
     """A *rule* over the nodes of a cluster, with the pods that *selector* matches in place of the rule's own."""
 
     rule: TopologySpreadConstraint
     selector: LabelSelector | None
-    layout: Layout
-    pods: MatchingPods
     matches_itself: bool
+    layout: Layout
+    counts: NDArray[np.int64]  # (domains + 1,) last: the spare slot
 
     @property
     def resolved(self) -> TopologySpreadConstraint:
@@ -87,7 +69,7 @@ class Constraint(NamedTuple):
     @property
     def skew(self) -> int:
         """Matching pods of the fullest domain with an eligible node, less the global minimum."""
-        counts, topology, domains = self.pods.counts[:-1], self.layout.topology, self.layout.domains
+        counts, topology, domains = self.counts[:-1], self.layout.topology, self.layout.domains
         if self.layout.by_node:
             known = topology.codes >= 0
             counts = np.bincount(topology.codes[known], counts[known], topology.size).astype(np.int64)
@@ -96,12 +78,12 @@ class Constraint(NamedTuple):
     @property
     def counts_itself(self) -> bool:
         """Whether the pods that have this constraint add to its counts."""
-        return self.matches_itself and self.selector is not None and bool(self.selector.requirements)
+        return self.matches_itself and _counts(self.selector)
 
     def crowding(self, domains: int, rows: Rows, further: NDArray[np.int64] | int | None) -> NDArray[np.float64]:
         """(rows,) its part of the raw score, after *further* pods on each node if that is given."""
-        layout, topology, counts = self.layout, self.layout.topology, self.pods.counts
-        matching = (counts[:-1] if layout.by_node else topology.spread_out(counts))[rows]
+        layout, topology = self.layout, self.layout.topology
+        matching = self.counts[:-1][rows] if layout.by_node else self.counts.take(topology.codes[rows])
         if further is not None and self.counts_itself:
             matching = matching + further * (layout.codes[rows] >= 0)
         part = crowding(matching, domains, self.rule.max_skew)
@@ -110,41 +92,46 @@ class Constraint(NamedTuple):
         return part
 
 
-class Spread(PodCounts):
-    """A template's constraints; ``scored`` (nodes,) is True where a node takes part in the score, None if all do.
+class Spread(Tally):
+    """A template's constraints, which count the pods of one namespace; pods being deleted are left out.
 
-    Such a node has every key that a soft constraint names; with the default constraints of the system it needs none.
+    ``scored`` (nodes,) is True where a node takes part in the score, None if all do. Such a node has every key that a
+    soft constraint names; with the default constraints of the system it needs none.
     """
 
-    def __init__(self, hard: Sequence[Constraint], soft: Sequence[Constraint], scored: NDArray[np.bool_] | None):
+    def __init__(
+        self,
+        requested_resources: RequestedResources,
+        namespace: str,
+        *,
+        hard: list[Constraint],
+        soft: list[Constraint],
+        scored: NDArray[np.bool_] | None,
+    ):
         self.hard, self.soft, self.scored = hard, soft, scored
-        self._tallies = list(dict.fromkeys([constraint.pods for constraint in (*hard, *soft)]))
-        self._is_complete = all(constraint.layout.topology.complete for constraint in soft)
+        self.has_all_keys = True
+        self._selecting: list[tuple[LabelSelector, list[Addend]]] = []  # the default constraints share their selector
+        among: list[list[int]] = []
+        for _, selector, _, layout, counts in hard + soft:
+            self.has_all_keys &= layout.topology.complete
+            if _counts(selector):
+                if not self._selecting or self._selecting[-1][0] is not selector:
+                    self._selecting.append((selector, []))
+                    among += requested_resources.signatures.for_selector(namespace, selector)
+                self._selecting[-1][1].append(Addend(counts, layout.codes, 1))
+        super().__init__(requested_resources, among, staying=True)
 
-    @property
-    def inert(self) -> bool:
-        return all(pods.inert for pods in self._tallies)
-
-    @property
-    def is_even(self) -> bool:
-        """Whether all nodes have the same raw score, as for the first pod of a workload."""
-        return self._is_complete and not any(pods.pods for pods in self._tallies)
-
-    def catch_up(self) -> None:
-        for pods in self._tallies:
-            pods.catch_up()
-
-    def suppose(self, signature: int, node: int, sign: int) -> None:
-        for pods in self._tallies:
-            pods.suppose(signature, node, sign)
+    def addends(self, other: PodTemplate) -> list[Addend]:
+        return [addend for selector, addends in self._selecting if selector.matches(other.labels) for addend in addends]
 
     def raw(
         self, counted: NDArray[np.bool_], rows: Rows = ALL, further: NDArray[np.int64] | int | None = None
     ) -> NDArray[np.int64]:
         """(rows,) the raw score where the *counted* nodes are compared; arguments as of ``Constraint.crowding``."""
-        total, *parts = [soft.crowding(soft.layout.domains_of(counted), rows, further) for soft in self.soft]
-        for part in parts:
-            total += part
+        first, *others = self.soft
+        total = first.crowding(first.layout.domains_of(counted), rows, further)
+        for constraint in others:
+            total += constraint.crowding(constraint.layout.domains_of(counted), rows, further)
         return rounded(total)
 
 
@@ -157,41 +144,28 @@ class PodTopologySpread(PodFilter, PodScore):
         self._nodes = handle.nodes
         self._requested_resources = handle.requested_resources
         self._profile = handle.profile
-        self._layouts: dict[Hashable, Layout] = {}
-        self._tallies: dict[tuple[str, LabelSelector | None, Layout], MatchingPods] = {}
-        self._prepared: dict[Hashable, Spread | None] = {}
+        self._layouts: dict[Hashable, tuple[list[Layout], NDArray[np.bool_] | None]] = {}
+        self._prepared: dict[Hashable, Spread] = {}
         self._best = np.full(self._nodes.count, MAX_SCORE)
 
     def forget(self) -> None:
         """Drop what was counted."""
         self._layouts.clear()
-        self._tallies.clear()
         self._prepared.clear()
 
     def prepare(self, demand: Demand) -> Spread | None:
-        """The constraints of *demand*, shared by all that differ in size only."""
-        rules = demand.template.topology_spread_constraints
-        key = (rules, demand.signature, demand.constraints, NO_OWNER if rules else demand.owner)
-        if key in self._prepared:
-            return self._prepared[key]
+        """The constraints of *demand*, shared by all that count the same pods in the same domains."""
+        template = demand.template
+        selections = self._selections(demand)
+        if not selections:
+            return None
         if len(self._prepared) >= _MAX_PREPARED:
             self.forget()  # those in use live on in their demands
-        spread = self._prepared[key] = self._prepare(demand)
+        key = (template.topology_spread_constraints, template.namespace, selections, demand.constraints)
+        spread = self._prepared.get(key)
+        if spread is None:
+            spread = self._prepared[key] = self._spread(demand, selections)
         return spread
-
-    def _prepare(self, demand: Demand) -> Spread | None:
-        rules = self._rules(demand)
-        if not rules:
-            return None
-        lenient = not demand.template.topology_spread_constraints and self._profile.system_spread
-        hard = [pair for pair in rules if pair[0].when_unsatisfiable == "DoNotSchedule"]
-        soft = [pair for pair in rules if pair[0].when_unsatisfiable == "ScheduleAnyway"]
-        hard_keys, soft_keys = self._partial_keys(hard), () if lenient else self._partial_keys(soft)
-        return Spread(
-            hard=[self._constraint(demand, rule, selector, hard_keys) for rule, selector in hard],
-            soft=[self._constraint(demand, rule, selector, soft_keys) for rule, selector in soft],
-            scored=self._has_keys(soft_keys) if soft_keys else None,
-        )
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """The first constraint, in the pod's order, that a node breaks."""
@@ -212,7 +186,7 @@ class PodTopologySpread(PodFilter, PodScore):
         spread: Spread = demand.prepared[self.name]
         if not spread.soft:
             return None
-        if spread.is_even:
+        if not spread.pods and spread.has_all_keys:  # the first pod of a workload: all nodes are alike
             return self._best
         counted = feasible if spread.scored is None else feasible & spread.scored
         if spread.scored is not None and not counted.any():
@@ -234,53 +208,60 @@ class PodTopologySpread(PodFilter, PodScore):
 
     # ---- preparation -------------------------------------------------------------------------------------------
 
-    def _rules(self, demand: Demand) -> list[Rule]:
-        """The pod's own constraints with their label keys resolved, or the defaults for its controller's pods."""
+    def _selections(self, demand: Demand) -> tuple[Selection, ...]:
+        """That of each constraint of the pod's own, or the one for all defaults, which hold for its controller's pods."""
         template = demand.template
         if template.topology_spread_constraints:
-            return [(rule, _resolved(rule, template)) for rule in template.topology_spread_constraints]
-        if not self._profile.default_spread:
-            return []
-        selector = default_selector(self._nodes.state, template, demand.owner)
-        return [] if selector is None else [(rule, selector) for rule in self._profile.default_spread]
+            selectors = [_resolved(rule, template) for rule in template.topology_spread_constraints]
+        elif self._profile.default_spread and (selector := default_selector(self._nodes.state, template, demand.owner)):
+            selectors = [selector]
+        else:
+            return ()
+        return tuple([(selector, selector is not None and selector.matches(template.labels)) for selector in selectors])
 
-    def _constraint(
-        self, demand: Demand, rule: TopologySpreadConstraint, selector: LabelSelector | None, keys: tuple[str, ...]
-    ) -> Constraint:
-        """*rule* on the nodes that have all *keys*."""
-        template, layout = demand.template, self._layout(demand, rule, keys)
-        pods = self._tallies.get(key := (template.namespace, selector, layout))
-        if pods is None:
-            pods = self._tallies[key] = MatchingPods(self._requested_resources, *key)
-        return Constraint(rule, selector, layout, pods, selector is not None and selector.matches(template.labels))
+    def _spread(self, demand: Demand, selections: tuple[Selection, ...]) -> Spread:
+        own = demand.template.topology_spread_constraints
+        rules = own or self._profile.default_spread
+        hard: list[Constraint] = []
+        soft: list[Constraint] = []
+        layouts, scored = self._layouts_of(demand)
+        for rule, layout, selection in zip(rules, layouts, cycle(selections)):
+            counts = np.zeros((self._nodes.count if layout.by_node else layout.topology.size) + 1, np.int64)
+            (hard if _is_hard(rule) else soft).append(Constraint(rule, *selection, layout, counts))
+        return Spread(self._requested_resources, demand.template.namespace, hard=hard, soft=soft, scored=scored)
 
-    def _layout(self, demand: Demand, rule: TopologySpreadConstraint, keys: tuple[str, ...]) -> Layout:
-        """A soft constraint on hostnames counts on the node itself, whatever the policies say."""
-        by_node = rule.when_unsatisfiable == "ScheduleAnyway" and rule.topology_key == HOSTNAME
-        key = (demand.constraints, rule.topology_key, rule.node_affinity_policy, rule.node_taints_policy, by_node, keys)
+    def _layouts_of(self, demand: Demand) -> tuple[list[Layout], NDArray[np.bool_] | None]:
+        """The layout of each constraint, and ``Spread.scored``; only nodes with all keys of its sort are eligible."""
+        own = demand.template.topology_spread_constraints
+        shapes = [(r.topology_key, r.when_unsatisfiable, r.node_affinity_policy, r.node_taints_policy) for r in own]
+        key = (demand.constraints, *shapes)
         if key not in self._layouts:
-            nodes, topology = self._nodes, self._nodes.topology(rule.topology_key)
-            eligible = nodes.state.node_exists & self._has_keys(keys) & self._included(rule, demand.template)
-            codes = np.where(eligible, topology.codes, -1)
-            domains, members = np.zeros(topology.size + 1, bool), np.zeros(topology.size + 1, np.intp)
-            domains[codes], members[topology.codes] = True, nodes.rows
-            self._layouts[key] = Layout(
-                topology=topology,
-                domains=domains[:-1],
-                codes=nodes.rows if by_node else codes,
-                by_node=by_node,
-                members=members[:-1],
-            )
+            rules, lenient = own or self._profile.default_spread, not own and self._profile.system_spread
+            for_hard = self._has_keys([rule for rule in rules if _is_hard(rule)])
+            for_soft = self._has_keys([rule for rule in rules if not _is_hard(rule) and not lenient])
+            layouts = [self._layout(rule, demand.template, for_hard if _is_hard(rule) else for_soft) for rule in rules]
+            self._layouts[key] = layouts, None if for_soft.all() else for_soft
         return self._layouts[key]
 
-    def _partial_keys(self, rules: Sequence[Rule]) -> tuple[str, ...]:
-        """The topology keys of *rules* that some node lacks."""
-        return tuple([rule.topology_key for rule, _ in rules if not self._nodes.topology(rule.topology_key).complete])
+    def _layout(self, rule: TopologySpreadConstraint, template: PodTemplate, keyed: NDArray[np.bool_]) -> Layout:
+        """A soft constraint on hostnames counts on the node itself, whatever the policies say."""
+        nodes, topology = self._nodes, self._nodes.topology(rule.topology_key)
+        by_node = not _is_hard(rule) and rule.topology_key == HOSTNAME
+        codes = np.where(nodes.state.node_exists & keyed & self._included(rule, template), topology.codes, -1)
+        domains, members = np.zeros(topology.size + 1, bool), np.zeros(topology.size + 1, np.intp)
+        domains[codes], members[topology.codes] = True, nodes.rows
+        return Layout(
+            topology=topology,
+            domains=domains[:-1],
+            codes=nodes.rows if by_node else codes,
+            by_node=by_node,
+            members=members[:-1],
+        )
 
-    def _has_keys(self, keys: Sequence[str]) -> NDArray[np.bool_]:
+    def _has_keys(self, rules: Sequence[TopologySpreadConstraint]) -> NDArray[np.bool_]:
         mask = np.ones(self._nodes.count, bool)
-        for key in keys:
-            mask &= self._nodes.topology(key).codes >= 0
+        for rule in rules:
+            mask &= self._nodes.topology(rule.topology_key).codes >= 0
         return mask
 
     def _included(self, rule: TopologySpreadConstraint, template: PodTemplate) -> NDArray[np.bool_]:
@@ -296,9 +277,18 @@ class PodTopologySpread(PodFilter, PodScore):
         return mask
 
 
+def _is_hard(rule: TopologySpreadConstraint) -> bool:
+    return rule.when_unsatisfiable == "DoNotSchedule"
+
+
+def _counts(selector: LabelSelector | None) -> TypeGuard[LabelSelector]:
+    """Whether pods are counted for *selector*: the real one counts none for an empty one, although it matches all."""
+    return selector is not None and bool(selector.requirements)
+
+
 def _too_many(constraint: Constraint) -> NDArray[np.bool_]:
     """(domains + 1,) True where one more pod would break the constraint; the spare slot is never asked."""
-    counts = constraint.pods.counts
+    counts = constraint.counts
     rule = constraint.rule
     fewest = global_minimum(counts[:-1], constraint.layout.domains, rule.min_domains or 1)
     return counts + int(constraint.matches_itself) - fewest > rule.max_skew

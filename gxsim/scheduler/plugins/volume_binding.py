@@ -48,6 +48,8 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
 
     def reject(self, template: PodTemplate) -> Refusal | None:
         """Refuse a pod with a claim that is missing, lost, going away, or not bound although it should be."""
+        if not template.claims:
+            return None
         for name in template.claims:
             claim = self._state.storage.claims.get(f"{template.namespace}/{name}")
             problem = ""
