@@ -3,18 +3,19 @@
 from collections import Counter
 from dataclasses import replace
 from random import Random
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
 from benchmarks.clusters import cluster, templates
-from gxsim.model.cluster import Service
+from gxsim.model.cluster import Claim, Service, StorageClass, Volume
 from gxsim.model.node import HOSTNAME
 from gxsim.model.pod import PodAffinity, PodAffinityTerm, PodTemplate, TopologySpreadConstraint
 from gxsim.model.scheduler_profile import DEFAULT_PROFILE, Profile, ScoringStrategy
 from gxsim.model.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.rng import Streams
-from gxsim.scheduler import Framework, place
+from gxsim.scheduler import Framework, free_volumes, place
 from gxsim.scheduler.cached_scores import CachedScores
 from gxsim.scheduler.nodes import NodeIndex
 from gxsim.scheduler.signatures import Signatures
@@ -159,6 +160,37 @@ def test_a_workload_is_not_held_against_the_others(calls: Counter[str]) -> None:
     few = calls.pop("LabelSelector")
     place(with_workloads(40))
     assert calls["LabelSelector"] == 4 * few
+
+
+def test_each_free_volume_is_asked_once_for_all_equal_claims(monkeypatch: pytest.MonkeyPatch) -> None:
+    hosts, plain = cluster(30), templates(constrained=False)[0]
+    volumes = tuple(
+        Volume(
+            name=node.name, storage_class="local", size_bytes=9, node_affinity=pinned(plain, node.name).node_affinity
+        )
+        for node in hosts.nodes
+    )
+    claims = tuple(Claim(namespace="default", name=v.name, storage_class="local", size_bytes=5) for v in volumes)
+    local = StorageClass(name="local", provisioner="kubernetes.io/no-provisioner", binding_mode="WaitForFirstConsumer")
+    state = ClusterState(replace(hosts, volumes=volumes, claims=claims, storage_classes=(local,)))
+    for claim in claims:
+        state.create(claim.name, replace(plain, claims=(claim.name,)))
+    monkeypatch.setattr(free_volumes, "could_serve", asked := Mock(wraps=free_volumes.could_serve))
+    assert sorted(decision.node for decision in place(state)) == list(range(30))
+    assert asked.call_count == 30
+
+
+def test_a_later_pod_with_terms_counts_for_pods_that_were_asked_about_before() -> None:
+    state, plain = ClusterState(cluster(1)), templates(constrained=False)[0]
+    framework, web, daemon = (
+        Framework(state),
+        state.create("web", plain),
+        state.create("d", pinned(plain, "node-00000")),
+    )
+    assert [framework.decide(pod).node for pod in (web, daemon)] == [0, 0]
+    apart = PodAffinity(required=(PodAffinityTerm(HOSTNAME, app("web"), ("default",)),))
+    state.bind(state.create("alone", replace(plain, labels={}, pod_anti_affinity=apart)), 0)
+    assert [framework.decide(pod).node for pod in (web, daemon)] == [PENDING, PENDING]
 
 
 def test_a_scheduler_on_a_copy_reads_only_what_concerns_its_pod(calls: Counter[str]) -> None:

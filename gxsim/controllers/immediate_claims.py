@@ -9,8 +9,9 @@ from gxsim.model.cluster import Claim, StorageClass, Volume
 from gxsim.model.node import HOSTNAME
 from gxsim.model.selectors import NodeSelector
 from gxsim.model.volume_drivers import why_not_provisioned
+from gxsim.scheduler.free_volumes import could_serve
 from gxsim.scheduler.volume_topology import selecting, topology_keys
-from gxsim.scheduler.volumes import NO_PROVISIONER, could_serve, new_volume
+from gxsim.scheduler.volumes import NO_PROVISIONER, new_volume
 from gxsim.state import ClusterState
 
 FNV_OFFSET, FNV_PRIME = 2166136261, 16777619  # FNV-1 with 32 bits, as Go's hash/fnv New32
@@ -39,7 +40,8 @@ def bind(state: ClusterState, claim: Claim, volume: Volume) -> None:
 
 def matching_volume(state: ClusterState, claim: Claim) -> Volume | None:
     """The volume that *claim* names, else one that is reserved for it, else the smallest that fits."""
-    fitting = [volume for volume in state.storage.volumes.values() if could_serve(volume, claim)]
+    volumes = (*state.storage.volumes_of(claim.key), *state.storage.unclaimed.values())
+    fitting = [volume for volume in volumes if could_serve(volume, claim)]
     if claim.volume:
         fitting = [volume for volume in fitting if volume.name == claim.volume]
     free = (volume for volume in fitting if volume.claim or volume.phase == "Available")

@@ -43,7 +43,10 @@ class LabelSelector:
     requirements: tuple[Requirement, ...] = ()
 
     def matches(self, labels: Mapping[str, str]) -> bool:
-        return all(requirement.matches(labels) for requirement in self.requirements)
+        for requirement in self.requirements:  # noqa: SIM110  twice as fast as all(), for one or two
+            if not requirement.matches(labels):
+                return False
+        return True
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Collection, Mapping
+from functools import lru_cache
 from typing import NamedTuple
 
 from gxsim.model.cluster import Claim, Cluster, CSIDriver, StorageClass, Volume
@@ -91,6 +92,7 @@ ATTACHED_SOURCES = frozenset(
 )
 
 
+@lru_cache(maxsize=256)
 def known_driver(name: str) -> Driver | None:
     """What is known of a CSI driver or provisioner without its CSIDriver object."""
     return next((driver for end, driver in DRIVERS.items() if name.endswith(end)), None)

@@ -32,6 +32,8 @@ from gxsim.scheduler.status import ALL, UNRESOLVABLE, Refusal, Rows, Verdict
 
 _PRUNED = Refusal("", UNRESOLVABLE, ("node(s) didn't satisfy plugin(s) [NodeAffinity]",))
 
+Weighted = tuple[str, int, NDArray[np.int64]]  # a plugin, its weight, and (nodes,) its scores
+
 
 class ActivePlugins:
     """The filters and scores of *profile*, by what their answers depend on."""
@@ -98,7 +100,10 @@ class ActivePlugins:
 
     def rejection(self, template: PodTemplate) -> Refusal | None:
         """The first refusal of the pod as a whole."""
-        return next((refusal for p in self._pre_filters if (refusal := p.reject(template)) is not None), None)
+        for plugin in self._pre_filters:
+            if (refusal := plugin.reject(template)) is not None:
+                return refusal
+        return None
 
     def claim_verdicts(self, template: PodTemplate) -> dict[str, Verdict]:
         """The answers that depend on the pod's claims."""
@@ -153,20 +158,20 @@ class ActivePlugins:
 
     # ---- scores: decisions add up what explanations list ---------------------------------------------------------
 
-    def normalised_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[tuple[str, NDArray[np.int64]]]:
-        """Plugin and (nodes,) weighted score, of the plugins that compare the properties of the *feasible* nodes."""
+    def normalised_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[Weighted]:
+        """The scores of the plugins that compare the properties of the *feasible* nodes."""
         return [
-            (name, self._weights[name] * self._normalised[name].normalise(scores, feasible))
+            (name, self._weights[name], self._normalised[name].normalise(scores, feasible))
             for name, scores in demand.constraints.unnormalised.items()
         ]
 
-    def relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[tuple[str, NDArray[np.int64]]]:
+    def relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[Weighted]:
         """The same with the plugins that compare the pods on them."""
-        scores = self.normalised_scores(demand, feasible)
+        scores = self.normalised_scores(demand, feasible) if demand.constraints.unnormalised else []
         for plugin, weight in demand.pod_scores:
             score = plugin.score(demand, feasible)
             if score is not None:
-                scores.append((plugin.name, weight * score))
+                scores.append((plugin.name, weight, score))
         return scores
 
     def scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> dict[str, NDArray[np.int64]]:
@@ -174,7 +179,7 @@ class ActivePlugins:
         weighted: dict[str, Any] = {
             **demand.constraints.scores,
             **{plugin.name: weight * plugin.score(demand, ALL) for plugin, weight in demand.node_scores},
-            **dict(self.relative_scores(demand, feasible)),
+            **{name: weight * score for name, weight, score in self.relative_scores(demand, feasible)},
         }
         return {name: np.broadcast_to(score, feasible.shape).astype(np.int64) for name, score in weighted.items()}
 

@@ -35,11 +35,12 @@ class Demands:
         self._constraints: OrderedDict[Hashable, Constraints] = OrderedDict()
         self._scores: OrderedDict[Hashable, CachedScores] = OrderedDict()
 
-    def forget(self) -> None:
-        """Drop what depends on the nodes' properties: they changed."""
+    def forget(self, *, nodes_changed: bool) -> None:
+        """Drop the demands, and if the *nodes_changed* all that depends on their properties."""
         self._known.clear()
-        self._constraints.clear()
-        self._scores.clear()
+        if nodes_changed:
+            self._constraints.clear()
+            self._scores.clear()
 
     def look_up(self, pod: int) -> tuple[Demand, CachedScores]:
         """What the pod's template and owner ask for and how the nodes score for it, current as of now."""

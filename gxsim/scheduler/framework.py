@@ -1,7 +1,7 @@
 """The scheduling framework: filters, scores, the choice among the best, and binding."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import groupby
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from itertools import pairwise
 from typing import Any
 
 import numpy as np
@@ -22,7 +22,7 @@ from gxsim.scheduler.plugins.default_preemption import DefaultPreemption
 from gxsim.scheduler.plugins.scheduling_gates import gate
 from gxsim.scheduler.refused_before import REFUSAL, RefusedBefore, refusing_as_before
 from gxsim.scheduler.requested_resources import RequestedResources
-from gxsim.scheduler.runs import Run
+from gxsim.scheduler.runs import run_of
 from gxsim.scheduler.status import ALL, Refusal
 from gxsim.scheduler.trial import Trial
 from gxsim.scheduler.volumes import PodVolumes, bind_volumes
@@ -57,6 +57,7 @@ class Framework:
         self._budgets = budgets or (lambda: state.cluster.disruption_budgets)
         self._read_labels()
         self._node_revision = state.node_revision
+        self._with_terms = 0  # signatures
 
     def _read_labels(self) -> None:
         """Build what holds node labels as codes."""
@@ -83,10 +84,10 @@ class Framework:
         if not np.count_nonzero(feasible):
             return self._failed(pod, demand)
         relative = self._relative(demand, cached, feasible)
-        while (
-            node := self._choose(pod, cached.ranked if relative is None else cached.ranked + relative)
-        ) in cached.overrated:
+        node = self._choose(pod, _sum(cached.ranked, relative))
+        if node in cached.overrated:
             cached.settle()
+            node = self._choose(pod, _sum(cached.ranked, relative))
         return Decision(pod, node, self._nodes.names)
 
     def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
@@ -95,12 +96,12 @@ class Framework:
         Those have a node and no claims, and count on being bound before the next are asked for.
         """
         rows = list(pods)
-        kinds = zip(self.state.pod_template[rows].tolist(), self.state.pod_owner[rows].tolist(), strict=True)
-        first = 0
-        for _, equal in groupby(kinds):
-            end = first + len(list(equal))
-            yield from self._decide_equal(rows[first:end])
-            first = end
+        templates, owners = self.state.pod_template[rows], self.state.pod_owner[rows]
+        firsts = 1 + np.flatnonzero((templates[1:] != templates[:-1]) | (owners[1:] != owners[:-1]))
+        for first, end in pairwise([0, *firsts.tolist(), len(rows)]):
+            done = (yield from self._decide_equal(rows[first:end])) if end - first >= _SHORTEST_RUN else 0
+            for pod in rows[first + done : end]:
+                yield [self.decide(pod)]
 
     def explain(self, pod: int) -> Explanation:
         """The same attempt with every refusal and every score."""
@@ -168,8 +169,11 @@ class Framework:
 
     # ---- equal pods, and pinned ones ---------------------------------------------------------------------------
 
-    def _decide_equal(self, pods: list[int]) -> Iterator[list[Decision]]:
-        """Where runs are cut short, ever more pods are decided one by one before the next is tried."""
+    def _decide_equal(self, pods: list[int]) -> Generator[list[Decision], None, int]:
+        """Decide equal *pods* as far as they make runs; returns how many that is.
+
+        Where runs are cut short, ever more pods are decided one by one before the next is tried.
+        """
         done = pause = 0
         while len(pods) - done >= _SHORTEST_RUN and (nodes := self._run(pods[done : done + _LONGEST_RUN])):
             yield [Decision(pod, node, self._nodes.names) for pod, node in zip(pods[done:], nodes, strict=False)]
@@ -177,8 +181,7 @@ class Framework:
             pause = 2 * pause + 1 if len(nodes) < _SHORTEST_RUN else 0
             yield from ([self.decide(pod)] for pod in pods[done : done + pause])
             done += pause
-        for pod in pods[done:]:
-            yield [self.decide(pod)]
+        return done
 
     def _run(self, pods: list[int]) -> list[int]:
         """The nodes of the first of these equal *pods*; none where they have to be decided one by one."""
@@ -187,7 +190,7 @@ class Framework:
             return []
         demand, cached = self._look_up(pods[0])
         feasible = self._feasible(pods[0], demand, cached)
-        if not feasible.any() or not (run := Run(self._plugins, demand, cached, feasible)).is_foreseeable:
+        if (run := run_of(self._plugins, demand, cached, feasible)) is None:
             return []
         return run.nodes_for(pods, self._ranked(demand, cached, feasible), self._choose if self._ties else None)
 
@@ -213,9 +216,8 @@ class Framework:
     def _feasible(self, pod: int, demand: Demand, cached: CachedScores) -> NDArray[np.bool_]:
         """(nodes,) True where the pod fits; only the nominated node when it does."""
         feasible = cached.feasible
-        situation = Situation(self.state.requested)
         for plugin in demand.filters:
-            verdict = plugin.refuse(demand, ALL, situation)
+            verdict = plugin.refuse(demand, ALL, Situation(self.state.requested))
             if verdict is not None:
                 feasible = feasible & verdict.passes
         if self._refused_before.requested:
@@ -232,16 +234,13 @@ class Framework:
     def _ranked(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         """(nodes,) all scores with the node's place by name, as ``CachedScores.ranked``; feasible nodes only."""
         cached.settle()
-        relative = self._relative(demand, cached, feasible)
-        return cached.ranked if relative is None else cached.ranked + relative
+        return _sum(cached.ranked, self._relative(demand, cached, feasible))
 
     def _relative(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
         """(nodes,) what filters and scores that look at all nodes add to ``CachedScores.ranked``; None for nothing."""
         relative = None
-        for _, score in self._plugins.relative_scores(demand, feasible):
-            relative = score if relative is None else relative + score
-        if relative is not None:
-            relative *= self._nodes.count
+        for _, weight, score in self._plugins.relative_scores(demand, feasible):
+            relative = _sum(score * (weight * self._nodes.count), relative)
         if feasible is cached.feasible:
             return relative
         return np.where(feasible, 0 if relative is None else relative, INFEASIBLE)
@@ -312,14 +311,22 @@ class Framework:
         return self._demands.look_up(pod)
 
     def _notice_changes(self) -> None:
-        """Drop what node changes made stale, and read the journal."""
+        """Read the journal, and drop what changes of nodes or new affinity terms made stale."""
         state = self.state
         grown = state.node_revision != self._node_revision and len(self._requested_resources) > self._long
         if state.label_revision != self._label_revision or grown:  # a long history is dropped with the counts
             self._read_labels()
         if state.node_revision != self._node_revision:
             self._node_revision = state.node_revision
-            self._demands.forget()
+            self._demands.forget(nodes_changed=True)
             self._pinned.forget()
             self._plugins.forget()
         self._requested_resources.catch_up()
+        if (with_terms := len(self._requested_resources.signatures.with_terms)) != self._with_terms:
+            self._with_terms = with_terms
+            self._demands.forget(nodes_changed=False)
+            self._pinned.forget()
+
+
+def _sum(ranks: NDArray[np.int64], more: NDArray[np.int64] | None) -> NDArray[np.int64]:
+    return ranks if more is None else ranks + more

@@ -25,7 +25,7 @@ class PinnedPods:
         self._demands: dict[int, tuple[tuple, Demand | None]] = {}  # the last of each owner, and what it is for
 
     def forget(self) -> None:
-        """Drop what depends on the nodes' properties: they changed."""
+        """Drop the demands."""
         self._demands.clear()
 
     def node_of(self, template: PodTemplate) -> int:
@@ -45,9 +45,11 @@ class PinnedPods:
             return False
         for counts in demand.counts:
             counts.catch_up()
-        rows, situation = slice(node, node + 1), Situation(requested)
-        verdicts = [plugin.refuse(demand, rows, situation) for plugin in demand.filters]
-        return all(verdict is None or verdict.passes[0] for verdict in verdicts)
+        for plugin in demand.filters:
+            verdict = plugin.refuse(demand, slice(node, node + 1), Situation(requested))
+            if verdict is not None and verdict.codes[0]:
+                return False
+        return True
 
     def _unpinned(self, pod: int, demand_of: Callable[[int, PodTemplate], Demand]) -> Demand | None:
         template, owner = self._state.templates[self._state.pod_template[pod]], self._state.pod_owner.item(pod)

@@ -150,7 +150,8 @@ class _OfPods(Plugin):
     def prepare(self, demand: Demand) -> object | None:
         """What the plugin needs for every decision on *demand*, kept in ``demand.prepared``; None skips its pods.
 
-        A ``PodCounts`` is brought up to date before each decision.
+        A ``PodCounts`` is brought up to date before each decision. It is asked again when a template with new
+        affinity terms has come.
         """
 
 
@@ -170,7 +171,7 @@ class Outlook(NamedTuple):
     """A score over a run of equal pods, each of which changes the raw score of its own node only."""
 
     counted: NDArray[np.bool_]  # (nodes,) those that give the bounds; the others score 0
-    raw: Callable[[NDArray[np.intp], NDArray[np.int64] | int], NDArray[np.int64]]  # of nodes after so many further pods
+    raw: Callable[[Rows, NDArray[np.int64] | int], NDArray[np.int64]]  # of nodes after so many further pods
     normalise: Callable[[NDArray[np.int64], int, int], NDArray[np.int64]]  # raw scores, their least and greatest
 
 

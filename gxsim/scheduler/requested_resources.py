@@ -55,9 +55,8 @@ class RequestedResources:
         return len(self.node)
 
     def signature_of(self, template: int) -> int:
-        """The signature's number of a template of the state."""
-        numbers = self._known.numbers
-        return (numbers if template < len(numbers) else self._known.of_templates(self._state)).item(template)
+        """The signature's number of a template that the state had at the last ``catch_up``."""
+        return self._known.numbers.item(template)
 
     def lines_of(self, signature: int, first: int) -> list[int]:
         """The lines from *first* on that are about pods of *signature*."""
@@ -68,8 +67,9 @@ class RequestedResources:
         return [*range(start, bisect_left(self.signature, signature + 1, start, self._ordered)), *later]
 
     def catch_up(self) -> None:
-        """Read what the journal gained."""
+        """Read what the templates and the journal gained."""
         state = self._state
+        numbers = self._known.of_templates(state)
         for pod, node, sign in state.journal[self._read :]:
             staying = sign
             if sign == 0:
@@ -78,7 +78,7 @@ class RequestedResources:
             elif pod in self._leaving:
                 self._leaving.discard(pod)
                 staying = 0
-            signature = self.signature_of(state.pod_template.item(pod))
+            signature = numbers.item(state.pod_template.item(pod))
             self._later[signature].append(len(self.node))
             self.signature.append(signature)
             self.node.append(node)
@@ -114,7 +114,7 @@ class Tally(PodCounts):
         return not self._addends
 
     def catch_up(self) -> None:
-        """Count what the journal gained, at the cost of its lines or of the signatures that count, whichever are fewer."""
+        """Count what the journal gained, by its lines or by the signatures that count, whichever are fewer."""
         if self._learned < len(self._templates):
             self._learn()
         journal, first = self._journal, self._seen

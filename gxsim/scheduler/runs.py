@@ -8,6 +8,7 @@ such pods are decided one by one.
 """
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
@@ -17,7 +18,9 @@ from gxsim.kernels.normalise import bounds
 from gxsim.scheduler.active_plugins import ActivePlugins
 from gxsim.scheduler.cached_scores import INFEASIBLE, CachedScores
 from gxsim.scheduler.demand import Demand, Load
+from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugin import Outlook, ResourceScore
+from gxsim.scheduler.status import ALL
 
 _MOST_PLACES = 2**16  # that are ranked at once, where a node may take many pods in a row
 
@@ -34,6 +37,13 @@ class Scale(NamedTuple):
     at_low: int
     at_high: int
 
+    @classmethod
+    def of(cls, outlook: Outlook, weight: int) -> "Scale":
+        raw = outlook.raw(ALL, 0)
+        low, high = bounds(raw, outlook.counted)
+        at_low, at_high = (int(np.count_nonzero((raw == bound) & outlook.counted)) for bound in (low, high))
+        return cls(outlook, weight, low, high, at_low, at_high)
+
 
 class Places(NamedTuple):
     """(nodes, depth) for the *nodes* that a run can reach; ``last`` is True for places after which it is cut."""
@@ -44,26 +54,35 @@ class Places(NamedTuple):
     raw: list[NDArray[np.int64]]  # for each scale
 
 
-class Run:
-    """Pods of *demand* on the state as it is, where the first of them fits the *feasible* nodes."""
+def run_of(plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> "Run | None":
+    """The run of pods of *demand*, whose first fits the *feasible* nodes; None where it cannot be seen ahead."""
+    if not np.count_nonzero(feasible) or not all(isinstance(plugin, ResourceScore) for plugin, _ in demand.node_scores):
+        return None
+    scales = []
+    for plugin, weight in demand.pod_scores:
+        if (outlooks := plugin.outlooks(demand, feasible)) is None:
+            return None
+        scales += [Scale.of(outlook, weight) for outlook in outlooks if outlook.counted.any()]
+    pods_per_node = min((plugin.pods_per_node(demand) for plugin in demand.filters), default=np.inf)
+    if not pods_per_node:
+        return None
+    steady = np.zeros(plugins.nodes.count, np.int64)
+    for _, weight, score in plugins.normalised_scores(demand, feasible):
+        steady += score * (weight * plugins.nodes.count)
+    return Run(plugins.nodes, demand, cached, feasible, pods_per_node, scales, steady)
 
-    def __init__(self, plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]):
-        self._nodes, self._demand, self._cached, self._feasible = plugins.nodes, demand, cached, feasible
-        self._pods_per_node = min((plugin.pods_per_node(demand) for plugin in demand.filters), default=np.inf)
-        outlooks = [(plugin.outlooks(demand, feasible), weight) for plugin, weight in demand.pod_scores]
-        self.is_foreseeable = (
-            self._pods_per_node > 0
-            and all(of_plugin is not None for of_plugin, _ in outlooks)
-            and all(isinstance(plugin, ResourceScore) for plugin, _ in demand.node_scores)
-        )
-        self._scales = [
-            self._scale(outlook, weight)
-            for of_plugin, weight in outlooks
-            for outlook in of_plugin or ()
-            if outlook.counted.any()
-        ]
-        steady = [score for _, score in plugins.normalised_scores(demand, feasible)]
-        self._steady = sum(steady, np.zeros(self._nodes.count, np.int64)) * self._nodes.count
+
+@dataclass(frozen=True, slots=True)
+class Run:
+    """Equal pods on the state as it is; ``steady`` (nodes,) is what the nodes' properties add to their ranks."""
+
+    nodes: NodeTable
+    demand: Demand
+    cached: CachedScores
+    feasible: NDArray[np.bool_]
+    pods_per_node: float
+    scales: list[Scale]
+    steady: NDArray[np.int64]
 
     def nodes_for(self, pods: Sequence[int], ranked: NDArray[np.int64], choose: Choose | None) -> list[int]:
         """The nodes of the first of *pods*, up to the cut; *ranked* (nodes,) are the ranks for the very first.
@@ -82,30 +101,24 @@ class Run:
             taken = _drawn(places, pods, choose)
         return nodes[taken[: self._cut(places, taken)] // depth].tolist()
 
-    def _scale(self, outlook: Outlook, weight: int) -> Scale:
-        raw = outlook.raw(self._nodes.rows, 0)
-        low, high = bounds(raw, outlook.counted)
-        at_low, at_high = (int(np.count_nonzero((raw == bound) & outlook.counted)) for bound in (low, high))
-        return Scale(outlook, weight, low, high, at_low, at_high)
-
     def _within_reach(self, pods: int, ranked: NDArray[np.int64], *, with_ties: bool) -> NDArray[np.intp]:
         """The best nodes, as many as there are *pods*: one of them is still untouched when the last pod comes."""
-        if np.count_nonzero(self._feasible) <= pods:
-            return np.flatnonzero(self._feasible)
+        if np.count_nonzero(self.feasible) <= pods:
+            return np.flatnonzero(self.feasible)
         lowest = np.partition(ranked, -pods)[-pods]
-        return np.flatnonzero(ranked >= (lowest - lowest % self._nodes.count if with_ties else lowest))
+        return np.flatnonzero(ranked >= (lowest - lowest % self.nodes.count if with_ties else lowest))
 
     def _places(self, nodes: NDArray[np.intp], depth: int) -> Places:
         rows, further = np.repeat(nodes, depth), np.tile(np.arange(depth), len(nodes))
-        fits, ranks = self._cached.rank(Load.of(self._nodes.state, self._demand, rows).after(self._demand, further))
-        fits &= further < self._pods_per_node
-        ranks += self._steady[rows]
+        fits, ranks = self.cached.rank(Load.of(self.nodes.state, self.demand, rows).after(self.demand, further))
+        fits &= further < self.pods_per_node
+        ranks += self.steady[rows]
         # Scores that compare nodes depend on which are feasible.
-        changes = ~fits if self._scales or self._demand.constraints.unnormalised else np.zeros(len(rows), bool)
-        raws = [scale.outlook.raw(rows, further) for scale in self._scales]
-        for (outlook, weight, low, high, _, _), raw in zip(self._scales, raws, strict=True):
+        changes = ~fits if self.scales or self.demand.constraints.unnormalised else np.zeros(len(rows), bool)
+        raws = [scale.outlook.raw(rows, further) for scale in self.scales]
+        for (outlook, weight, low, high, _, _), raw in zip(self.scales, raws, strict=True):
             counted = outlook.counted[rows]
-            ranks += outlook.normalise(raw, low, high) * counted * (weight * self._nodes.count)
+            ranks += outlook.normalise(raw, low, high) * counted * (weight * self.nodes.count)
             changes |= counted & ((raw < low) | (raw > high))
         last = np.roll(changes, -1) | (further == depth - 1)
         shape = (len(nodes), depth)
@@ -115,7 +128,7 @@ class Run:
     def _cut(self, places: Places, taken: NDArray[np.intp]) -> int:
         """How many of the *taken* places stand: up to a last one, or one that leaves no node at a bound."""
         ends = places.last.take(taken)
-        for scale, raw in zip(self._scales, places.raw, strict=True):
+        for scale, raw in zip(self.scales, places.raw, strict=True):
             counted = scale.outlook.counted[places.nodes[taken // raw.shape[1]]]
             before, after = raw.take(taken), raw.take(taken + 1, mode="clip")
             for bound, there in ((scale.low, scale.at_low), (scale.high, scale.at_high)):

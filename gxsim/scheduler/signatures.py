@@ -23,6 +23,7 @@ class Signatures:
 
     def __init__(self) -> None:
         self.templates: list[PodTemplate] = []  # one of each signature
+        self.with_terms: list[int] = []
         self.with_ports: list[int] = []
         self.with_disks: list[int] = []
         self.with_claims: list[int] = []
@@ -32,7 +33,7 @@ class Signatures:
     def number(self, template: PodTemplate) -> int:
         """The number of the signature of *template*, which is taken in when it is new."""
         terms = terms_of(template)
-        has_disks = any(not DISKS.isdisjoint(volume) for volume in template.volumes)
+        has_disks = not all(map(DISKS.isdisjoint, template.volumes))
         signature = (
             template.namespace,
             frozenset(template.labels.items()),
@@ -46,6 +47,7 @@ class Signatures:
             self.templates.append(template)
             self._by_labels.file(number, headings_of_pod(template.namespace, template.labels))
             if terms:
+                self.with_terms.append(number)
                 self._by_terms.file(number, self._by_terms.headings_of_terms(terms))
             if template.host_ports:
                 self.with_ports.append(number)
@@ -59,10 +61,13 @@ class Signatures:
         """Lists that have every signature in *namespace* that *selector* matches, and few others."""
         return self._by_labels.under(self._by_labels.headings_of_selector(namespace, selector))
 
-    def for_affinity(self, template: PodTemplate) -> list[list[int]]:
-        """Lists that have every signature that a term of *template* means, or that has a term which means it."""
-        meant = self._by_labels.under(self._by_labels.headings_of_terms(terms_of(template)))
-        return meant + self._by_terms.under(headings_of_pod(template.namespace, template.labels))
+    def for_terms(self, terms: Iterable[PodAffinityTerm]) -> list[list[int]]:
+        """Lists that have every signature that one of *terms* means."""
+        return self._by_labels.under(self._by_labels.headings_of_terms(terms))
+
+    def meaning(self, template: PodTemplate) -> list[list[int]]:
+        """Lists that have every signature with a term that means pods of *template*."""
+        return self._by_terms.under(headings_of_pod(template.namespace, template.labels))
 
 
 @dataclass(slots=True)

@@ -31,7 +31,8 @@ def topology_keys(
     """
     if claim.volume_mode == "Filesystem" and not is_exclusive(claim):
         return [()] * len(nodes)  # pods on several nodes share it
-    shown = [_keys_of(volume) for volume in _made_by(state.cluster.volumes, claim, provisioner)]
+    volumes = state.cluster.volumes
+    shown = [_keys_of(volume) for volume in _made_by(volumes, claim, provisioner)] if volumes else []
     registered = {csi_node.name: csi_node.topology_keys.get(provisioner) for csi_node in state.cluster.csi_nodes}
     driver = known_driver(provisioner)
     known = None if driver is None else tuple(filter(None, [driver.topology]))

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 from gxsim.model.cluster import Claim, Cluster, StorageClass, Volume
 from gxsim.model.selectors import NodeSelector, NodeSelectorTerm
 from gxsim.model.volume_drivers import HAND_MADE, is_csi, why_not_provisioned
+from gxsim.scheduler.free_volumes import FreeVolumes, could_serve
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.volume_topology import node_affinity
 from gxsim.state import ClusterState
@@ -44,6 +45,9 @@ class VolumeFinder:
         # A driver that tracks its capacity has objects for it; without any, the input lacks them.
         tracking = cluster.csi_drivers if cluster.csi_storage_capacities else ()
         self._tracking = {d.name for d in tracking if d.storage_capacity}
+        self._free: FreeVolumes | None = None
+        self._nowhere, self._everywhere = np.zeros(nodes.count, bool), np.ones(nodes.count, bool)
+        self._unmatched = np.full(nodes.count, -1)
 
     def delays(self, claim: Claim) -> bool:
         """Whether *claim* waits for its first consumer."""
@@ -53,40 +57,29 @@ class VolumeFinder:
     def reaches(self, volume: Volume) -> NDArray[np.bool_]:
         """(nodes,) True where the volume's node affinity allows it."""
         if volume.node_affinity is None:
-            return np.ones(self._nodes.count, bool)
+            return self._everywhere
         return self._nodes.selected_by(volume.node_affinity)
 
     def match(self, claims: Sequence[Claim]) -> list[Choice]:
         """The smallest fitting volume for each claim, smaller claims first; no volume twice on one node."""
-        taken: dict[str, NDArray[np.bool_]] = {}
-        choices = []
+        storage, choices, taken = self._state.storage, [], list[NDArray[np.intp]]()
         for claim in sorted(claims, key=lambda c: c.size_bytes):
-            choice = self._match(claim, taken)
-            for number in np.unique(choice.chosen[choice.chosen >= 0]).tolist() if choice.volumes else ():
-                name = choice.volumes[number].name
-                used = choice.chosen == number
-                taken[name] = taken[name] | used if name in taken else used
-            choices.append(choice)
+            reserved = [volume for volume in storage.volumes_of(claim.key) if could_serve(volume, claim)]
+            if reserved:  # for this very claim: this one or none
+                volume = min(reserved, key=lambda v: (v.size_bytes, v.name))
+                choices.append(Choice(claim, (volume,), np.where(self.reaches(volume), 0, -1)))
+            elif not storage.unclaimed:
+                choices.append(Choice(claim, (), self._unmatched))
+            else:
+                if self._free is None or not self._free.catch_up():
+                    self._free = FreeVolumes(self._state)
+                taken.append(self._free.smallest(claim, taken))
+                choices.append(Choice(claim, self._free.volumes, taken[-1]))
         return choices
-
-    def _match(self, claim: Claim, taken: dict[str, NDArray[np.bool_]]) -> Choice:
-        chosen = np.full(self._nodes.count, -1, np.intp)
-        storage = self._state.storage
-        fitting = [v for v in (*storage.volumes_of(claim.key), *storage.unclaimed.values()) if could_serve(v, claim)]
-        fitting.sort(key=lambda v: (v.size_bytes, v.name))
-        for number, volume in enumerate(fitting):
-            free = self.reaches(volume)
-            if volume.name in taken:
-                free = free & ~taken[volume.name]
-            if volume.claim:  # reserved for this very claim: this one or none
-                return Choice(claim, tuple(fitting), np.where(free, number, -1))
-            if volume.phase == "Available":
-                chosen[free & (chosen < 0)] = number
-        return Choice(claim, tuple(fitting), chosen)
 
     def provisions(self, claim: Claim) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
         """(nodes,) True where a volume could be made for *claim*, and where there is room for it."""
-        nowhere, everywhere = np.zeros(self._nodes.count, bool), np.ones(self._nodes.count, bool)
+        nowhere, everywhere = self._nowhere, self._everywhere
         storage_class = self.classes.get(claim.storage_class or "")
         if storage_class is None or storage_class.provisioner in NO_PROVISIONER:
             return nowhere, everywhere
@@ -168,17 +161,4 @@ def new_volume(cluster: Cluster, claim: Claim, storage_class: StorageClass, affi
         csi_driver=csi_driver,
         csi_handle=name if csi_driver else "",
         is_new=True,
-    )
-
-
-def could_serve(volume: Volume, claim: Claim) -> bool:
-    """Whether *volume* is big enough and of the right sort, and free or reserved for *claim*."""
-    if volume.size_bytes < claim.size_bytes or volume.volume_mode != claim.volume_mode:
-        return False
-    if volume.claim:
-        return volume.claim == claim.key and volume.claim_uid in ("", claim.uid)
-    return (
-        volume.storage_class == (claim.storage_class or "")
-        and (claim.selector is None or claim.selector.matches(volume.labels))
-        and set(claim.access_modes) <= set(volume.access_modes)
     )

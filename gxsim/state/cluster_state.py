@@ -532,7 +532,7 @@ class ClusterState(PodColumns):
         twin = copy.copy(self)
         for name, value in vars(self).items():
             if isinstance(value, (np.ndarray, list, dict)) and name not in self._columns:
-                setattr(twin, name, value.copy())
+                setattr(twin, name, copy.copy(value))  # an array keeps its order in memory
         if not same_owners:
             twin.owners = [owner.copy() for owner in self.owners]
         twin._templates = self._templates.copy()

@@ -29,8 +29,11 @@ class KnownServices:
                 if service.selector is not None:
                     self.index.file(place, self.index.headings_of_selector(service.namespace, service.selector))
         lists = self.index.under(headings_of_pod(template.namespace, template.labels))
-        selectors = [self.services[place].selector for place in sorted(chain(*lists))]
-        return [selector for selector in selectors if selector is not None and selector.matches(template.labels)]
+        return [
+            selector
+            for place in sorted(chain(*lists))
+            if (selector := self.services[place].selector) is not None and selector.matches(template.labels)
+        ]
 
 
 def default_selector(state: ClusterState, template: PodTemplate, owner: int) -> LabelSelector | None:

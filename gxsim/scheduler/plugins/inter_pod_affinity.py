@@ -13,6 +13,7 @@ from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugin import NODE_CHANGED, POD_ADDED, POD_REMOVED, Handle, Outlook, PodFilter, PodScore
 from gxsim.scheduler.requested_resources import Addend, RequestedResources, Tally
+from gxsim.scheduler.signatures import terms_of
 from gxsim.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict, first_of
 
 _MAX_PREPARED = 512
@@ -95,7 +96,8 @@ class Neighbours(Tally):
         self.existing_anti_affinity: dict[str, NDArray[np.int64]] = {}
         self.preference: dict[str, NDArray[np.int64]] = {}
         self._touched = np.zeros(2, np.int64)
-        super().__init__(requested_resources, requested_resources.signatures.for_affinity(template))
+        signatures = requested_resources.signatures
+        super().__init__(requested_resources, signatures.for_terms(terms_of(template)) + signatures.meaning(template))
 
     @property
     def touched(self) -> bool:
@@ -142,7 +144,10 @@ class InterPodAffinity(PodFilter, PodScore):
         self._neighbours.clear()
         self._terms.forget()
 
-    def prepare(self, demand: Demand) -> Neighbours:
+    def prepare(self, demand: Demand) -> Neighbours | None:
+        """None for a pod without terms that no term of another can mean."""
+        if not terms_of(demand.template) and not any(self._requested_resources.signatures.meaning(demand.template)):
+            return None
         if demand.signature not in self._neighbours:
             if len(self._neighbours) >= _MAX_PREPARED:
                 self._neighbours.clear()  # those in use live on in their demands

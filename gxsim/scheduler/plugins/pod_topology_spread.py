@@ -80,13 +80,15 @@ class Constraint(NamedTuple):
         """Whether the pods that have this constraint add to its counts."""
         return self.matches_itself and _counts(self.selector)
 
-    def crowding(self, domains: int, rows: Rows, further: NDArray[np.int64] | int | None) -> NDArray[np.float64]:
-        """(rows,) its part of the raw score, after *further* pods on each node if that is given."""
+    def crowding(
+        self, counted: NDArray[np.bool_], rows: Rows, further: NDArray[np.int64] | int | None
+    ) -> NDArray[np.float64]:
+        """(rows,) its part of the raw score among the *counted* nodes, after *further* pods on each if given."""
         layout, topology = self.layout, self.layout.topology
         matching = self.counts[:-1][rows] if layout.by_node else self.counts.take(topology.codes[rows])
         if further is not None and self.counts_itself:
             matching = matching + further * (layout.codes[rows] >= 0)
-        part = crowding(matching, domains, self.rule.max_skew)
+        part = crowding(matching, layout.domains_of(counted), self.rule.max_skew)
         if not topology.complete:
             part[topology.codes[rows] < 0] = 0.0
         return part
@@ -128,10 +130,9 @@ class Spread(Tally):
         self, counted: NDArray[np.bool_], rows: Rows = ALL, further: NDArray[np.int64] | int | None = None
     ) -> NDArray[np.int64]:
         """(rows,) the raw score where the *counted* nodes are compared; arguments as of ``Constraint.crowding``."""
-        first, *others = self.soft
-        total = first.crowding(first.layout.domains_of(counted), rows, further)
-        for constraint in others:
-            total += constraint.crowding(constraint.layout.domains_of(counted), rows, further)
+        total = self.soft[0].crowding(counted, rows, further)
+        for constraint in self.soft[1:]:
+            total += constraint.crowding(counted, rows, further)
         return rounded(total)
 
 
@@ -209,7 +210,7 @@ class PodTopologySpread(PodFilter, PodScore):
     # ---- preparation -------------------------------------------------------------------------------------------
 
     def _selections(self, demand: Demand) -> tuple[Selection, ...]:
-        """That of each constraint of the pod's own, or the one for all defaults, which hold for its controller's pods."""
+        """That of each of the pod's own constraints, or the one of all defaults: its controller's pods."""
         template = demand.template
         if template.topology_spread_constraints:
             selectors = [_resolved(rule, template) for rule in template.topology_spread_constraints]

@@ -124,11 +124,11 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         if not waiting:
             return Binding(problems, (), ())
         selected = tuple(c for c in waiting if c.selected_node)
-        elsewhere = np.zeros(self._nodes.count, bool)
-        for claim in selected:
-            elsewhere |= ~self._nodes.named([claim.selected_node])
         choices = tuple(self._finder.match([c for c in waiting if not c.selected_node]))
-        problems |= np.where(elsewhere, _UNMATCHED, self._provisioning(selected, choices)).astype(np.int8)
+        provisioning = self._provisioning(selected, choices)
+        for claim in selected:
+            provisioning[~self._nodes.named([claim.selected_node])] = _UNMATCHED
+        problems |= provisioning
         return Binding(problems, choices, selected)
 
     def _bound(self, claims: list[Claim]) -> NDArray[np.int8]:
@@ -145,14 +145,11 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
     def _provisioning(self, selected: tuple[Claim, ...], choices: tuple[Choice, ...]) -> NDArray[np.int8]:
         """(nodes,) the first problem with making a volume for a claim that matches none there."""
         problems = np.zeros(self._nodes.count, np.int8)
-        everywhere = np.ones(self._nodes.count, bool)
-        needed = [(claim, everywhere) for claim in selected] + [(c.claim, c.chosen < 0) for c in choices]
-        for claim, here in needed:
-            if here.any():
-                possible, room = self._finder.provisions(claim)
-                undecided = here & (problems == 0)
-                problems[undecided & ~possible] = _UNMATCHED
-                problems[undecided & possible & ~room] = _FULL
+        for claim, chosen in [(claim, -1) for claim in selected] + [(c.claim, c.chosen) for c in choices]:
+            possible, room = self._finder.provisions(claim)
+            if np.count_nonzero(provisioned := possible & room) < len(problems):
+                lacking = (chosen < 0) & ~provisioned & (problems == 0)
+                problems[lacking] = np.where(possible, _FULL, _UNMATCHED)[lacking]
         return problems
 
 
