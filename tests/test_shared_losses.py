@@ -23,8 +23,9 @@ from gxsim.plan.free_capacity import Room, RoomsAfterLosses, Search, held_by, ro
 from gxsim.plan.headroom import headroom_of
 from gxsim.plan.increments import OnePod
 from gxsim.plan.requested_increment import median_pod, replica_of
-from gxsim.plan.resource_measures import resource_measures
+from gxsim.plan.resource_measures import Recount, resource_measures
 from gxsim.scheduler import Profile
+from gxsim.scheduler.signatures import Signatures
 from gxsim.state import ClusterState
 from gxsim.state.node_lookup import NodeLookup
 from gxsim.study import each_loss
@@ -149,6 +150,16 @@ def calls_of_headroom(nodes: int) -> Counter[str]:
 def test_twice_the_nodes_and_losses_ask_twice_as_much() -> None:
     small, large = calls_of_headroom(8), calls_of_headroom(16)
     assert all(0 < large[name] < 2.3 * small[name] for name in ("amounts", "matches"))
+
+
+def test_losses_share_the_indexes_of_a_state_that_no_scheduler_has_seen() -> None:
+    workloads = tuple(deployment(name, 2, template(name, 100, 64)) for name in "xyz")
+    placed = running(Cluster(nodes=tuple(map(node, "abcd")), workloads=workloads))
+    state = Recount(resource_measures(MODEL)[1]).state(placed)  # bound like the pods of a snapshot
+    with patch.object(Signatures, "number", autospec=True, side_effect=Signatures.number) as numbered:
+        for lost in losses(state, 2):
+            lose(state, lost)
+    assert numbered.call_count == len(state.templates)
 
 
 def test_whatif_does_not_lose_a_node_again_for_its_difference(tmp_path: Path) -> None:

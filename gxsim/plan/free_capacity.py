@@ -15,7 +15,7 @@ from gxsim.model.denial import Denial
 from gxsim.model.pod import PodTemplate
 from gxsim.plan.increments import Increment, OneReplica
 from gxsim.plan.resource_measures import REQUESTS, Amounts, Counted, Recount, ResourceMeasure, free, only_moves_pods
-from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile
+from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
 from gxsim.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.scheduler.refused_before import RefusedBefore
 from gxsim.scheduler.registry import filters_of
@@ -205,7 +205,7 @@ def rules_of(state: ClusterState, template: PodTemplate, profile: Profile = DEFA
     admission.quotas.clear()  # which depend on what is used
     if denial := admission.refusal(template):
         return Rules(codes=np.zeros(len(state.nodes), np.int64), reasons=((denial.problem,),), fixed=True)
-    trial = state.copy(same_owners=True)
+    trial = trial_state(state)
     filters = tuple(name for name in filters_of(profile) if name != RESOURCES_FIT)
     pod = trial.create("one-more", template)
     diagnosis = Framework(trial, replace(profile, filters=filters, preemption=False)).explain(pod).diagnosis
@@ -268,7 +268,7 @@ class _Allowance:
 
     def __init__(self, state: ClusterState, template: PodTemplate):
         self._template, self._admission = template, Admission(state)
-        self._trial = state.copy(same_owners=True) if self._admission.quotas.get(template.namespace) else None
+        self._trial = trial_state(state) if self._admission.quotas.get(template.namespace) else None
         self._admitted = 0
         self._denial: Denial | None = None
 
@@ -288,7 +288,7 @@ class _Allowance:
 
 def admitted(state: ClusterState, increment: Increment, *, most: int = MOST) -> Room | None:
     """How many copies quotas let in, whether or not there is a node for them; None where no quota sees them."""
-    trial = state.copy(same_owners=True)
+    trial = trial_state(state)
     admission, recount = Admission(trial), Recount(REQUESTS)
     nowhere = np.zeros(len(state.nodes), np.int64)
     for number in range(1, most + 1):
@@ -318,7 +318,7 @@ def _copies(
     """The room in *trial*, whose pods request what *recount* says; *let_in* gives what quotas admit there."""
     if not search.by_node and isinstance(increment, OneReplica) and _are_alike(trial, increment):
         quota = let_in() if search.quotas and recount.counting.real else None
-        counted = _count_replicas(trial.copy(same_owners=True), increment, recount, search, lost, quota)
+        counted = _count_replicas(trial_state(trial), increment, recount, search, lost, quota)
         if counted is not None:
             return counted
     return _place_copies(trial, increment, recount, search, lost, held)

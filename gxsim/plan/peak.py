@@ -16,7 +16,7 @@ from gxsim.controllers.new_pods import NewPod
 from gxsim.model.autoscaler import Autoscaler
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.increments import pod_makers
-from gxsim.scheduler import DEFAULT_PROFILE, Framework, Profile
+from gxsim.scheduler import DEFAULT_PROFILE, Framework, Profile, trial_state
 from gxsim.state import NO_OWNER, ClusterState, roots
 
 AUTOSCALERS = TableSchema(
@@ -45,7 +45,7 @@ class Peak:
 
 def peak(state: ClusterState, profile: Profile = DEFAULT_PROFILE) -> Peak:
     """*state* at its peak. A rolling Deployment has ``maxSurge`` pods more than its autoscaler gave it."""
-    growth = _Growth(state.copy(), profile)
+    growth = _Growth(trial_state(state), profile)
     scaled = dict(_scaled(state))
     wanted = {row: autoscaler.most - state.owners[row].replicas for row, autoscaler in scaled.items()}
     growth.add(wanted)

@@ -13,7 +13,7 @@ from gxsim.model.cluster import Cluster
 from gxsim.model.model import Model, Usage
 from gxsim.model.node import Node
 from gxsim.model.pod import PodTemplate
-from gxsim.scheduler import provisioned_volume
+from gxsim.scheduler import provisioned_volume, trial_state
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, workload_of
 from gxsim.state.usage import PodUsage, host_usage
 from gxsim.state.volume_nodes import disk_nodes
@@ -162,7 +162,7 @@ class Recount:
         What a node takes by itself it does not offer. Pods that are over are left out.
         """
         if self.counting.real:
-            return state.copy(same_owners=True)
+            return trial_state(state)
         own = self.counting.beside_amounts(state)
         nodes = tuple(_without_own_usage(node, own.get(row, {})) for row, node in enumerate(state.nodes))
         twin = emptied(state, replace(state.cluster, nodes=nodes))
@@ -284,7 +284,7 @@ class Counted:
         before, after = self.state, loss.state
         if self.counting.real or not only_moves_pods(before, loss):
             return self.recount.state(after)
-        twin = self._twin.copy(same_owners=True)
+        twin = trial_state(self._twin)
         for row in np.flatnonzero(~after.pod_exists[np.flatnonzero(_holds_resources(before))]).tolist():
             twin.delete(row, keep_claims=True)
         populate(twin, after, partial(self.recount.template, after), first=len(before.pod_names))

@@ -5,6 +5,7 @@ from gxsim.scheduler.decision import Candidate, Decision, Diagnosis, Explanation
 from gxsim.scheduler.framework import Framework
 from gxsim.scheduler.place import place
 from gxsim.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal
+from gxsim.scheduler.trial_state import trial_state
 from gxsim.scheduler.volumes import PodVolumes, bind_volumes, provisioned_volume
 
 __all__ = [
@@ -24,4 +25,5 @@ __all__ = [
     "bind_volumes",
     "place",
     "provisioned_volume",
+    "trial_state",
 ]

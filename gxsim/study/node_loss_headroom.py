@@ -16,7 +16,7 @@ from gxsim.model.model import Model
 from gxsim.model.node import Taint
 from gxsim.observe.nodes import capacity
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile
+from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
 from gxsim.scheduler.plugin import POD_ADDED
 from gxsim.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.scheduler.registry import retry_on
@@ -79,7 +79,7 @@ def lose(
     victim is tried after it.
     """
     lost = tuple(nodes)
-    trial = state.copy(same_owners=True)
+    trial = trial_state(state)
     here = np.flatnonzero(trial.pod_active & np.isin(trial.pod_node, lost)).tolist()
     leaving = [pod for pod in here if may_move(trial, pod, lost)] if moving is None else moving
     for node in lost:

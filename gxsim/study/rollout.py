@@ -1,6 +1,6 @@
 """What manifests beside a snapshot change: applied, and rolled out as far as the controllers of the cluster get."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -128,6 +128,34 @@ def _sets(state: ClusterState) -> Counter[int]:
     return Counter(owner.parent for owner in state.owners if owner.kind == "ReplicaSet" and owner.replicas)
 
 
+def _children(state: ClusterState) -> defaultdict[int, list[int]]:
+    """The rows of owners by the row of their parent."""
+    children = defaultdict[int, list[int]](list)
+    for row, owner in enumerate(state.owners):
+        children[owner.parent].append(row)
+    return children
+
+
+def _by_root(pods: Sequence[int], root: NDArray[np.int64]) -> defaultdict[int, list[int]]:
+    """*pods* by their topmost owner."""
+    grouped = defaultdict[int, list[int]](list)
+    for pod in pods:
+        grouped[int(root[pod])].append(pod)
+    return grouped
+
+
+def _refusals(state: ClusterState) -> dict[int, str]:
+    """Why the cluster refuses pods that workloads lack, by the rows of these and of their ReplicaSets or Jobs."""
+    denials = {(event.kind, event.name): event.denial for event in state.events if event.reason == "FailedCreate"}
+    have, problems = Counter(state.pod_owner[state.pod_active].tolist()), _refused_sets(state)
+    for row, owner in enumerate(state.owners):
+        denial = denials.get((owner.kind, f"{owner.namespace}/{owner.name}"))
+        if denial and not owner.deleted and owner.replicas > have[row]:
+            problems.setdefault(row, denial.problem)
+            problems.setdefault(owner.parent, denial.problem)
+    return problems
+
+
 def _served(state: ClusterState) -> set[str]:
     """The Services that have a ready endpoint."""
     names = {f"{service.namespace}/{service.name}" for service in state.cluster.services}
@@ -179,20 +207,21 @@ class Rollout:
         for node, taints in self.taints.items():
             for taint in taints:
                 self.state.taint(node, taint, APPLIED_S)
+        children = _children(self.state)
         for row, workload in self.changed.items():
             self.state.apply(row, workload)
-            self._recognise_old_set(row)
+            self._recognise_old_set(row, children[row])
         for workload in self.added:
             self.changed[self.state.own(Owner.of(workload, created_s=APPLIED_S))] = workload
 
-    def _recognise_old_set(self, row: int) -> None:
-        """Give an old ReplicaSet of the Deployment in *row* its new template, if that is what its pods came of.
+    def _recognise_old_set(self, row: int, sets: Sequence[int]) -> None:
+        """Give an old one of the *sets* of the Deployment in *row* its new template, if that is what its pods came of.
 
         So a rollback keeps them. Where the snapshot has the ReplicaSet, its own template tells.
         """
         deployment = self.state.owners[row]
-        for owner in self.state.owners:
-            is_old = owner.parent == row and owner.revision_name != deployment.revision_name
+        for owner in (self.state.owners[index] for index in sets):
+            is_old = owner.revision_name != deployment.revision_name
             if is_old and owner.workload.kind != owner.kind and deployment.template.runs_like(owner.template):
                 labels = {**deployment.template.labels, HASH_LABEL: owner.template.labels[HASH_LABEL]}
                 owner.template = replace(deployment.template, labels=labels)
@@ -231,8 +260,9 @@ class Rollout:
             claims=tuple(claims),
             volumes=tuple(volumes),
         )
+        made_by, gone_by = _by_root(made, root), _by_root(gone, root)
         notes = [
-            *(self._note(row, root, made, gone) for row in self.changed),
+            *(self._note(row, root, made_by[row], gone_by[row]) for row in self.changed),
             *map(_service_note, (service for service in self.cluster.services if service.live)),
             *map(self._taint_note, self.taints),
             *(self._preemption(row, count) for row, count in preempted.items()),
@@ -332,15 +362,17 @@ class Rollout:
         """The new pods, with the labels that something set on those before them, such as ``role=primary``."""
         labels: dict[tuple[int, int], list[Mapping[str, str]]] = {}
         for row in gone:
-            labels.setdefault((int(root[row]), int(self.state.pod_ordinal[row])), []).append(self._set_labels(row))
+            labels.setdefault((int(root[row]), int(self.state.pod_ordinal[row])), []).append(
+                self._set_labels(row, int(root[row]))
+            )
         for row in made:
             before = labels.get((int(root[row]), int(self.state.pod_ordinal[row])))
             yield self._pod(row, before.pop(0) if before else {})
 
-    def _set_labels(self, row: int) -> dict[str, str]:
-        """Labels of a pod of the snapshot that its template lacks."""
+    def _set_labels(self, row: int, root: int) -> dict[str, str]:
+        """Labels of a pod of the snapshot, of the workload in row *root*, that its template lacks."""
         pod, owner = self.cluster.pods[row], self.state.owners[int(self.state.pod_owner[row])]
-        live = self.changed[int(roots(self.state)[row])].live if int(roots(self.state)[row]) in self.changed else None
+        live = self.changed[root].live if root in self.changed else None
         template = (live or owner.workload).template
         return {
             name: value
@@ -400,7 +432,7 @@ class Rollout:
         waiting = self.state.pod_active & ~self.state.pod_ready
         waiting[:first_new], root = False, roots(self.state)
         for row, workload in (self.changed | {row: self.state.owners[row].workload for row in self._completed}).items():
-            refusal, pods = self._refusal(row), np.flatnonzero(waiting & (root == row)).tolist()
+            refusal, pods = self._refused.get(row, ""), np.flatnonzero(waiting & (root == row)).tolist()
             if pods or refusal:
                 why = refusal or workload.template.why_never_ready
                 why = why or self._unattached(pods) or self._out_of_memory(row, root)
@@ -412,10 +444,9 @@ class Rollout:
             if _is_update(workload) and (why := _holds_back(workload)):
                 yield self.state.owners[row], why
 
-    def _note(self, row: int, root: NDArray[np.int64], made: Sequence[int], gone: Sequence[int]) -> Note:
-        """What the manifest changed, and how far its rollout got."""
+    def _note(self, row: int, root: NDArray[np.int64], own: Sequence[int], gone: Sequence[int]) -> Note:
+        """What the manifest changed, and how far its rollout got; *own* are its new pods, *gone* those that ended."""
         workload, live = self.changed[row], self.changed[row].live
-        own = [pod for pod in made if root[pod] == row]
         unready = sum(not self.state.pod_ready[pod] for pod in own)
         why = self._unattached(own)
         lacking = f", {unready} not ready{' as ' if why else ''}{why}" if unready else ""
@@ -428,7 +459,7 @@ class Rollout:
             reason = f"a manifest changes its pod template{scaled if live.replicas != workload.replicas else ''}"
             stuck = f"{lacking}: the rollout is stuck" if unready else ""
             reason += f": {counted(len(own), 'new pod')}{stuck}" if own else self._without_new_pods(row, root, gone)
-        if refusal := self._refusal(row):
+        if refusal := self._refused.get(row, ""):
             reason += f"; new ones are refused: {refusal}"
         return Note(category=ASSUMED, subject=f"{workload.kind} {workload.key}", reason=reason, source=workload.source)
 
@@ -436,7 +467,7 @@ class Rollout:
         """Why a changed pod template has led to no new pod, where one was to be expected."""
         if not self.changed[row].replicas and self.changed[row].kind != "DaemonSet":
             return ""
-        ended = sum(root[pod] == row for pod in gone)
+        ended = len(gone)
         active = np.flatnonzero(self.state.pod_active & (root == row)).tolist()
         if len(active) >= self.changed[row].replicas:
             updated = any(self.state.pod_owner[pod] != row and self._is_updated(pod) for pod in active)
@@ -462,6 +493,8 @@ class Rollout:
     def _unattached(self, pods: Sequence[int]) -> str:
         """That a volume keeps some of *pods* from starting; empty where none does."""
         waiting = {self.state.pod_key(pod) for pod in pods if not self.state.pod_running[pod]}
+        if not waiting:
+            return ""
         if any(event.reason == "FailedAttachVolume" and event.name in waiting for event in self.state.events):
             return "its volume is attached to another node"
         return next((e.message for e in self.state.events if e.reason == "FailedMount" and e.name in waiting), "")
@@ -477,20 +510,9 @@ class Rollout:
                 return f"{'evicted' if event.reason == 'Evicted' else 'OOMKilled'}: {event.message}"
         return ""
 
-    def _refusal(self, row: int) -> str:
-        """Why the cluster refuses pods that a changed workload still lacks; empty where it refuses none."""
-        state = self.state
-        if problem := _refused_sets(state).get(row):
-            return problem
-        for index, owner in enumerate(state.owners):
-            lacks = owner.replicas > np.count_nonzero(state.pod_active & (state.pod_owner == index))
-            if row not in (index, owner.parent) or owner.deleted or not lacks:
-                continue
-            key = owner.kind, f"{owner.namespace}/{owner.name}", "FailedCreate"
-            denials = [event.denial for event in state.events if (event.kind, event.name, event.reason) == key]
-            if denials and denials[-1]:
-                return denials[-1].problem
-        return ""
+    @cached_property
+    def _refused(self) -> dict[int, str]:
+        return _refusals(self.state)
 
 
 def _is_update(workload: Workload) -> bool:

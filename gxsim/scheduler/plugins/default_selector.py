@@ -21,13 +21,17 @@ class KnownServices:
     services: tuple[Service, ...] = ()
     index: LabelIndex = field(default_factory=LabelIndex)
 
-    def selectors(self, state: ClusterState, template: PodTemplate) -> list[LabelSelector]:
-        """The selectors of the Services of *state* that select pods of *template*."""
+    def catch_up(self, state: ClusterState) -> None:
+        """File the Services of *state* anew where they have changed."""
         if self.services is not state.cluster.services:
             self.services, self.index = state.cluster.services, LabelIndex()
             for place, service in enumerate(self.services):
                 if service.selector is not None:
                     self.index.file(place, self.index.headings_of_selector(service.namespace, service.selector))
+
+    def selectors(self, state: ClusterState, template: PodTemplate) -> list[LabelSelector]:
+        """The selectors of the Services of *state* that select pods of *template*."""
+        self.catch_up(state)
         lists = self.index.under(headings_of_pod(template.namespace, template.labels))
         return [
             selector
