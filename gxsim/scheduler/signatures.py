@@ -4,7 +4,7 @@ What plugins count depends on a pod's labels, affinity terms, ports and volumes 
 share a *signature*, so that thousands of templates that differ in size are counted as one.
 """
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
 
 import numpy as np
