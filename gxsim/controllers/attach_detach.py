@@ -1,6 +1,7 @@
 """Network volumes: attached to one node at a time, and slow to leave a node that does not answer (attachdetach)."""
 
 import math
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 
 from gxsim.controllers.informer import TOLERANCE_S, tick_s
@@ -21,6 +22,10 @@ class AttachedVolumes:
         self.attachments = attachments
         self.since_s = attachments.since_s
         self._attachable: dict[str, bool] = {}
+        self.on_node = defaultdict[int, set[str]](set)
+        for volume, nodes in self.since_s.items():
+            for node in nodes:
+                self.on_node[node].add(volume)
 
     @property
     def revision(self) -> int:
@@ -28,10 +33,12 @@ class AttachedVolumes:
 
     def put(self, volume: str, node: int, since_s: float) -> None:
         self.since_s.setdefault(volume, {})[node] = since_s
+        self.on_node[node].add(volume)
         self.attachments.revision += 1
 
     def remove(self, volume: str, node: int) -> None:
         del self.since_s[volume][node]
+        self.on_node[node].remove(volume)
         if not self.since_s[volume]:
             del self.since_s[volume]
         self.attachments.revision += 1
@@ -88,20 +95,18 @@ class AttachDetach:
         self.leases, self.status_s, self.status_period_s = leases, phases.status_s, status_period_s
         self._pods, self._wants = work.pods, work.wants
         self._unwanted_s, self._under_way = work.unwanted_s, work.under_way
-        self._compared: tuple[int, int] | None = None  # revisions of attachments and storage; None: pods have changed
+        self._users = Counter((volume, node) for node, volumes in self._wants.values() for volume in volumes)
+        self._lacking = dict.fromkeys(self._wants)  # pods that may wait for a volume, in the order of ``wants``
+        # Attachments that may have lost their last user.
+        self._loose = [(volume, node) for volume, nodes in attachments.since_s.items() for node in nodes]
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for pod in self._pods.news(state.touched):
             self._see(state, pod, now)
-        if not self._wants and not self.attachments.since_s:
+        if not (self._lacking or self._loose or self._under_way or self._unwanted_s):
             return False
         changed = self._finish(now)
-        revisions = self.attachments.revision, state.storage.revision
-        if revisions == self._compared:
-            self._detach(state, list(self._unwanted_s), now)
-            return changed
-        self._compared = revisions
-        self._detach(state, self._find_unwanted(), now)
+        self._detach(state, now)
         self._attach(state, now)
         return changed
 
@@ -116,16 +121,19 @@ class AttachDetach:
 
     def _see(self, state: ClusterState, pod: int, now: float) -> None:
         template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
-        self._wants.pop(pod, None)
-        if template.claims:
-            self._compared = None
+        if pod in self._wants:
+            before, volumes = self._wants.pop(pod)
+            self._lacking.pop(pod, None)
+            self._users.subtract((volume, before) for volume in volumes)
+            self._loose += [(volume, before) for volume in volumes]
         if not template.claims or node == PENDING or not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
             return
         volumes = self.attachments.volumes_of(state, template)
         if not volumes:
             return
-        self._wants[pod] = (node, volumes)
+        self._wants[pod], self._lacking[pod] = (node, volumes), None
         for volume in volumes:
+            self._users[volume, node] += 1
             if self.attachments.is_elsewhere(state, volume, node):
                 message = f'Multi-Attach error for volume "{volume}" Volume is already exclusively attached to one node'
                 state.emit(Event(now, "Pod", state.pod_key(pod), "FailedAttachVolume", message))
@@ -138,25 +146,25 @@ class AttachDetach:
             _, attached = self._under_way.pop((volume, node))
             if attached:
                 self.attachments.put(volume, node, now)
+                self._loose.append((volume, node))
             else:
                 self.attachments.remove(volume, node)
         return bool(over)
 
-    def _find_unwanted(self) -> list[tuple[str, int]]:
-        """The attachments that no pod needs; the others are not unwanted any more."""
-        needed = {(volume, node) for node, volumes in self._wants.values() for volume in volumes}
-        for attachment in self._unwanted_s.keys() & needed:
-            del self._unwanted_s[attachment]
-        attached = ((volume, node) for volume, nodes in self.attachments.since_s.items() for node in nodes)
-        return [attachment for attachment in attached if attachment not in needed]
-
-    def _detach(self, state: ClusterState, unwanted: list[tuple[str, int]], now: float) -> None:
-        for attachment in unwanted:
-            if attachment not in self._under_way:
+    def _detach(self, state: ClusterState, now: float) -> None:
+        for attachment in dict.fromkeys([*self._unwanted_s, *self._loose]):
+            if self._users[attachment]:
+                self._unwanted_s.pop(attachment, None)
+            elif self._is_attached(*attachment):
                 since_s = self._unwanted_s.setdefault(attachment, now)
                 if self._may_detach(state, attachment[1], since_s, now):
                     del self._unwanted_s[attachment]
                     self._under_way[attachment] = (now + self.control_plane.detach_s, False)
+        self._loose.clear()
+
+    def _is_attached(self, volume: str, node: int) -> bool:
+        """Whether *volume* is attached to *node*, and not about to leave it."""
+        return node in self.attachments.since_s.get(volume, ()) and (volume, node) not in self._under_way
 
     def _may_detach(self, state: ClusterState, node: int, since_s: float, now: float) -> bool:
         """A node that answers says when it has unmounted; of another one the volume is taken by force."""
@@ -175,9 +183,12 @@ class AttachDetach:
     def _attach(self, state: ClusterState, now: float) -> None:
         """Attach what is not yet: an exclusive volume once no other node has it or gets it."""
         coming = {volume for volume, _ in self._under_way}
-        for pod, (node, volumes) in self._wants.items():
+        for pod in list(self._lacking):
+            node, volumes = self._wants[pod]
+            if all(self._is_attached(volume, node) for volume in volumes):
+                del self._lacking[pod]
             for volume in volumes:
-                if node in self.attachments.since_s.get(volume, ()) or (volume, node) in self._under_way:
+                if self._is_attached(volume, node) or (volume, node) in self._under_way:
                     continue
                 taken = volume in coming or volume in self.attachments.since_s
                 if taken and self.attachments.is_exclusive(state, volume):

@@ -98,7 +98,7 @@ class DaemonSet:
         A pod that is refused ends the sync before that (updateDaemonSet).
         """
         open_nodes = state.records.take(DaemonNodes).open_nodes
-        by_node = _pods_by_node(state, owner, nodes if owner in open_nodes else None)
+        by_node = self._pods_by_node(state, owner, nodes if owner in open_nodes else None)
         if owner not in open_nodes and not self._outdated(state, by_node, revision_name(state.owners[owner])):
             open_nodes[owner] = set(range(len(state.nodes)))
         own = open_nodes.get(owner, set())
@@ -124,6 +124,14 @@ class DaemonSet:
             elif all(is_active(state, pod) for pod in present) and len(present) in (should_run, 1):
                 own.discard(node)
         return changed or (not refused and self._roll(state, owner, by_node, now))
+
+    def _pods_by_node(self, state: ClusterState, owner: int, nodes: Sequence[int] | None) -> dict[int, list[int]]:
+        """The pods of a DaemonSet for *nodes*, None for all; the ordinal of a daemon pod is its node."""
+        pods = self.informer.pods_of(owner) if nodes is None else self.informer.pods_for(owner, nodes)
+        by_node: dict[int, list[int]] = {}
+        for pod in pods:
+            by_node.setdefault(int(state.pod_ordinal[pod]), []).append(pod)
+        return by_node
 
     def _pods_to_delete(
         self, state: ClusterState, owner: int, node: int, pods: Iterable[int], now: float, *, should_stay: bool
@@ -247,19 +255,6 @@ class DaemonSet:
             return False
         self.queue.forget(owner)
         return True
-
-
-def _pods_by_node(state: ClusterState, owner: int, nodes: Sequence[int] | None) -> dict[int, list[int]]:
-    """The pods of a DaemonSet for *nodes*, None for all; the ordinal of a daemon pod is its node."""
-    pods = (state.pod_exists & (state.pod_owner == owner)).nonzero()[0]
-    if nodes is not None:
-        is_asked = np.zeros(len(state.nodes) + 1, bool)  # index -1: for no node
-        is_asked[nodes] = True
-        pods = pods[is_asked[state.pod_ordinal[pods]]]
-    by_node: dict[int, list[int]] = {}
-    for pod, node in zip(pods.tolist(), state.pod_ordinal[pods].tolist(), strict=True):
-        by_node.setdefault(node, []).append(pod)
-    return by_node
 
 
 def missing_daemons(

@@ -22,24 +22,28 @@ def tick_s(phase_s: NDArray | float, period_s: float, now: NDArray | float) -> N
 
 
 class Informer:
-    """Rows of the pods that exist, by owner and by node, in their order; a record of the state."""
+    """Rows of the pods that exist, by owner, ordinal and node, in their order; a record of the state."""
 
     def __init__(self) -> None:
         self.of_owner: dict[int, dict[int, None]] = defaultdict(dict)
         self.on_node: dict[int, dict[int, tuple[str, str]]] = defaultdict(dict)  # with the names of the pods
+        self.of_ordinal: dict[tuple[int, int], tuple[int, ...]] = {}  # by owner and ordinal, where they have one
         self._pods = Log()
 
     def copy(self) -> "Informer":
         twin = Informer()
         twin.of_owner.update((owner, pods.copy()) for owner, pods in self.of_owner.items())
         twin.on_node.update((node, pods.copy()) for node, pods in self.on_node.items())
-        twin._pods.seen = self._pods.seen
+        twin.of_ordinal, twin._pods.seen = self.of_ordinal.copy(), self._pods.seen
         return twin
 
     def follow(self, state: ClusterState) -> None:
         """Catch up with *state*."""
         for pod in self._pods.news(state.touched):
             owner, node = int(state.pod_owner[pod]), int(state.pod_node[pod])
+            if (ordinal := int(state.pod_ordinal[pod])) >= 0:
+                alike = (*self.of_ordinal.get((owner, ordinal), ()), pod)
+                self.of_ordinal[owner, ordinal] = tuple(row for row in sorted(set(alike)) if state.pod_exists[row])
             if not state.pod_exists[pod]:
                 self.of_owner[owner].pop(pod, None)
                 self.on_node[node].pop(pod, None)
@@ -51,6 +55,10 @@ class Informer:
 
     def pods_of(self, owner: int) -> list[int]:
         return list(self.of_owner[owner])
+
+    def pods_for(self, owner: int, ordinals: Iterable[int]) -> list[int]:
+        """Rows of the pods of *owner* with one of *ordinals*."""
+        return [pod for ordinal in ordinals for pod in self.of_ordinal.get((owner, ordinal), ())]
 
     def pods_on(self, node: int) -> list[int]:
         """Rows of the pods on *node* as the API lists them, by namespace and name."""

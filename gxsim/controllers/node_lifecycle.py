@@ -9,11 +9,13 @@ from numpy.typing import NDArray
 from gxsim.controllers.informer import TOLERANCE_S, Informer
 from gxsim.controllers.lease import Leases
 from gxsim.controllers.phases import Phases
+from gxsim.controllers.taint_eviction import execute_taints
 from gxsim.model.control_plane import ControlPlane
 from gxsim.model.node import Node, Taint
 from gxsim.state import NOT_READY, READY, UNKNOWN, ClusterState, Event
 from gxsim.state.columns import differ
 from gxsim.state.control_plane import HeldLease, MonitoredNodes, Zone
+from gxsim.state.records import NodeLog
 
 NOT_READY_KEY = "node.kubernetes.io/not-ready"
 UNREACHABLE_KEY = "node.kubernetes.io/unreachable"
@@ -49,6 +51,10 @@ class NodeLifecycle:
         rows = sorted(range(count), key=lambda row: places.get(state.nodes[row].name, len(places)))
         self.order = np.array(rows, np.int64)
         self.zone_of = [_zone(node) for node in state.nodes]
+        codes = {name: code for code, name in enumerate(dict.fromkeys(self.zone_of))}
+        self._zone_names, self._zone_codes = list(codes), np.array([codes[name] for name in self.zone_of], np.intp)
+        self._nodes, self._tainted = NodeLog(), set[int]()  # those with a NoExecute taint, as of the last pass
+        self._counts_for_zone, self._label_revision = np.empty(0, bool), -1
         self._degradations_seen = -1
 
     # ---- what it does -------------------------------------------------------------------------------------------
@@ -193,9 +199,11 @@ class NodeLifecycle:
 
     def _suspects(self, state: ClusterState) -> list[int]:
         """The nodes for which a pass may have something to do, in its order."""
-        nodes, ready = self.order[state.node_exists[self.order]].tolist(), (state.node_ready == READY).tolist()
-        waiting = {node for zone in self.seen.zones.values() for node in zone.waiting}
-        return [node for node in nodes if not ready[node] or state.taints[node] or node in waiting]
+        revised = self._nodes.news(state.revised_nodes, len(state.nodes))
+        self._tainted = {node for node in (*self._tainted, *revised) if execute_taints(state, node)}
+        is_suspect = state.node_ready != READY
+        is_suspect[[*self._tainted, *(node for zone in self.seen.zones.values() for node in zone.waiting)]] = True
+        return list(self.order[(is_suspect & state.node_exists)[self.order]].tolist())
 
     def _put_off_passes(self, now: float, next_pass_s: float) -> None:
         """Let passes follow from *next_pass_s*; renewals that have been seen keep the time of the pass that did."""
@@ -299,22 +307,27 @@ class NodeLifecycle:
 
     def _zone_states(self, state: ClusterState) -> dict[str, tuple[str, int]]:
         """Each zone's state and number of nodes (ComputeZoneState)."""
-        members: dict[str, list[bool]] = {}
-        is_ready = (state.node_ready == READY).tolist()
-        for node in np.flatnonzero(state.node_exists).tolist():
-            if EXCLUDED_LABEL not in state.nodes[node].labels:
-                members.setdefault(self.zone_of[node], []).append(is_ready[node])
+        if state.label_revision != self._label_revision:
+            self._label_revision = state.label_revision
+            self._counts_for_zone = np.array([EXCLUDED_LABEL not in node.labels for node in state.nodes], bool)
+        counted = state.node_exists & self._counts_for_zone
+        sizes, bad_ones = (self._by_zone(nodes) for nodes in (counted, counted & (state.node_ready != READY)))
         result = {}
-        for name, ready in members.items():
-            bad = len(ready) - sum(ready)
-            if bad == len(ready):
+        for name, size in sizes.items():
+            bad = bad_ones.get(name, 0)
+            if bad == size:
                 mode = FULL
-            elif bad > 2 and bad / len(ready) >= self.control_plane.unhealthy_zone_threshold:
+            elif bad > 2 and bad / size >= self.control_plane.unhealthy_zone_threshold:
                 mode = PARTIAL
             else:
                 mode = NORMAL
-            result[name] = (mode, len(ready))
+            result[name] = (mode, size)
         return result
+
+    def _by_zone(self, nodes: NDArray[np.bool_]) -> dict[str, int]:
+        """How many of *nodes*, a mask, each zone has that has any."""
+        counts = np.bincount(self._zone_codes[nodes]).tolist()
+        return {self._zone_names[code]: count for code, count in enumerate(counts) if count}
 
     def _handle_disruption(self, state: ClusterState, now: float) -> bool:
         """Give each zone the rate of its state; when a node answers again, also those still lost (handleDisruption).
@@ -324,8 +337,7 @@ class NodeLifecycle:
         states = self._zone_states(state)
         for name in states:
             self.seen.zones.setdefault(name, Zone(rate=self.control_plane.node_eviction_rate))
-        present = {self.zone_of[node] for node in np.flatnonzero(state.node_exists).tolist()}
-        for name in self.seen.zones.keys() - present:
+        for name in self.seen.zones.keys() - self._by_zone(state.node_exists):
             del self.seen.zones[name]
         all_full = all(mode == FULL for mode, _ in states.values())
         was_full = all(self.seen.zones[name].state == FULL for name in states)

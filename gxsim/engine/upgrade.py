@@ -128,9 +128,10 @@ class Upgrade:
     def _is_detached(self, node: int) -> bool:
         """Whether the volumes of the pods that have left *node* are detached; later it would take force and minutes."""
         state, attachments = self.run.state, self.run.components.attachments
-        here = state.pod_template[state.pod_exists & (state.pod_node == node)].tolist()
+        self.run.components.informer.follow(state)
+        here = state.pod_template[self.run.components.informer.pods_on(node)].tolist()
         used = {volume for index in here for volume in attachments.volumes_of(state, state.templates[index])}
-        return all(volume in used for volume, nodes in attachments.since_s.items() if node in nodes)
+        return attachments.on_node[node] <= used
 
     def _reboot(self, node: int) -> Process:
         """Returns whether *node* is Ready again, and an API server says so, within the time-out."""

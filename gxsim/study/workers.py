@@ -1,6 +1,7 @@
 """Calls that are played side by side in worker processes."""
 
 import functools
+import gc
 import os
 import pickle
 import signal
@@ -30,7 +31,7 @@ def in_workers(
     """
     if workers == 1:
         return (function(*shared, *arguments) for arguments in calls)
-    parent, packed = os.getpid(), bytes(dumps(shared))
+    parent, packed = os.getpid(), bytes(dumps((gc.get_threshold(), shared)))
     asked = (delayed(_called)(parent, function, packed, *arguments) for arguments in calls)
     with _without_ctrl_c():
         return Parallel(n_jobs=workers, return_as="generator")(asked)
@@ -62,7 +63,10 @@ def _called(parent: int, function: Callable[..., T], packed: bytes, *arguments: 
 
 @functools.lru_cache(maxsize=1)
 def _unpacked(packed: bytes) -> Any:
-    return pickle.loads(packed)
+    """The shared arguments; garbage is searched for as seldom as in the parent."""
+    threshold, shared = pickle.loads(packed)
+    gc.set_threshold(*threshold)
+    return shared
 
 
 @functools.cache
