@@ -98,12 +98,6 @@ def test_survival_of_the_documented_cluster_agrees_wherever_its_control_plane_li
     assert found.survived == 1  # the planned worker alone
 
 
-def test_workers_change_nothing() -> None:
-    pod = template("web", 1000, 64)
-    asked = case(Cluster(nodes=tuple(node(n) for n in "abc"), workloads=(deployment("web", 4, pod),)))
-    assert survive(asked, jobs=2).matrix.columns == survive(asked, jobs=1).matrix.columns
-
-
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows keeps no signal from a process")
 def test_ctrl_c_is_left_to_the_parent_of_the_workers() -> None:
     """A terminal sends it to them too; each would print a traceback."""

@@ -3,7 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from gxsim.api import limit_range
@@ -57,6 +57,16 @@ class Judgement:
     demands: Demands
 
 
+@dataclass(slots=True)
+class Judgements:
+    """Those made so far; a record of the state, whose copies share them until one gets other policies."""
+
+    of_template: dict[PodTemplate, Judgement] = field(default_factory=dict)
+
+    def copy(self) -> "Judgements":
+        return Judgements(self.of_template)
+
+
 class Admission:
     """PriorityClasses, LimitRanges, ResourceQuotas, and what the pods and claims that exist use of the quotas.
 
@@ -71,8 +81,9 @@ class Admission:
         sync_phase_s: float = 0.0,
         sync_period_s: float = 300.0,
         binds_named: bool = False,
+        judgements: Judgements | None = None,
     ):
-        self.binds_named = binds_named
+        self.binds_named, self._judgements = binds_named, judgements or Judgements()
         self.sync_phase_s, self.sync_period_s = sync_phase_s, sync_period_s
         self.used: dict[str, dict[str, Quantities]] = defaultdict(dict)
         self._bounds = state.records.take(QuotaBounds)
@@ -98,7 +109,6 @@ class Admission:
         self.priority_classes = {priority_class.name for priority_class in cluster.priority_classes}
         self.runtime_classes, self._has_new_defaults = cluster.runtime_classes, cluster.has_new_defaults
         self.context = defaults_of(cluster)
-        self._judgements: dict[PodTemplate, Judgement] = {}
         self._defaulted: dict[PodTemplate, PodTemplate] = {}
 
     def follow_policies(self, state: ClusterState, applied: Cluster) -> None:
@@ -107,6 +117,7 @@ class Admission:
         A controller of a snapshot that one of them refused is judged anew.
         """
         self._read_policies(state.cluster)
+        self._judgements.of_template = {}
         for quota in applied.quotas:
             self.set_quota(namespace_of(quota), name_of(quota), (quota.get("spec") or {}).get("hard") or {})
         limited = set(map(namespace_of, applied.limit_ranges))
@@ -127,7 +138,7 @@ class Admission:
             if (refused.namespace, refused.denial.exceeded_quota) != (namespace, name)
         }
         self._write_bounds(namespace, name, hard)
-        self._judgements.clear()
+        self._judgements.of_template = {}
         self.used.clear()
         self._counted.clear()
         self._stuck_s.clear()
@@ -237,7 +248,8 @@ class Admission:
             raise Refused(replace(denial, plural=plural, name=name))
 
     def _judge(self, template: PodTemplate) -> Judgement:
-        if template not in self._judgements:
+        judgements = self._judgements.of_template
+        if template not in judgements:
             manifest, namespace = dict(template.manifest) or _manifest(template), template.namespace
             quotas = list(self.quotas.get(namespace, {}).values())
             missing_class = missing_priority_class(template.priority_class_name, self.priority_classes)
@@ -249,8 +261,8 @@ class Admission:
                 or self._against_limits(manifest, namespace)
                 or unstated(quotas, manifest)
             )
-            self._judgements[template] = Judgement(refusal, demands(quotas, manifest))
-        return self._judgements[template]
+            judgements[template] = Judgement(refusal, demands(quotas, manifest))
+        return judgements[template]
 
     def _without_runtime_class(self, pod: dict[str, Any]) -> Denial | None:
         """Why *pod* is refused where the cluster is known to lack its class (plugin/pkg/admission/runtimeclass)."""

@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.consensus.lost_voters import LostVoters
 from gxsim.consensus.slow_disks import has_slow_disks, slow_commit_s
-from gxsim.controllers.admission import Admission
+from gxsim.controllers.admission import Admission, Judgements
 from gxsim.controllers.attach_detach import AttachDetach, AttachedVolumes
 from gxsim.controllers.autoscaler_load import StatedLoad
 from gxsim.controllers.cloud_nodes import CloudNodes
@@ -112,7 +112,11 @@ class Components:
         self.leases, self.informer = leases, take(Informer)
         self.attachments, self.images = AttachedVolumes(take(Attachments)), take(Images)
         self.admission = Admission(
-            state, sync_phase_s=phases.quota_s, sync_period_s=control_plane.quota_sync_s, binds_named=True
+            state,
+            sync_phase_s=phases.quota_s,
+            sync_period_s=control_plane.quota_sync_s,
+            binds_named=True,
+            judgements=take(Judgements),
         )
         self.etcd, self.etcd_outside = [state.node_index[name] for name in setup.etcd_members], setup.etcd_outside
         self.etcd_profile, self.lost_voters = setup.etcd_profile, LostVoters(voting_groups(state, setup.model))

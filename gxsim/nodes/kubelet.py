@@ -267,6 +267,8 @@ class Kubelet:
 
     def _plan(self, state: ClusterState, pod: int, now: float) -> Plan | None:
         """The next thing that will happen to *pod* if nothing else does."""
+        if _is_at_rest(state, pod):
+            return None
         timing = self.timings.of(state, pod)
         resumed_s = self._back_s(state, pod) + self.parameters.resync_s
         if state.pod_terminating[pod]:
@@ -548,6 +550,21 @@ class Kubelet:
         else:
             state.finish(pod, PHASE_SUCCEEDED)
         remove_pod(state, pod, now)
+
+
+def _is_at_rest(state: ClusterState, pod: int) -> bool:
+    """Whether *pod* is known to serve, as most pods do, and has nothing that would end that by itself."""
+    details, template = state.details, state.templates[state.pod_template[pod]]
+    serves = state.pod_ready[pod] and state.pod_running[pod] and state.pod_answering[pod] and not state.pod_stalled[pod]
+    return bool(
+        serves
+        and details.pod_seen_ready[pod]
+        and details.pod_seen_running[pod]
+        and not (state.pod_terminating[pod] or details.pod_lacks[pod])
+        and details.pod_crashes_after_s[pod] == details.pod_killed_s[pod] == math.inf
+        and template.restart_policy == "Always"
+        and template.active_deadline_s is None
+    )
 
 
 def _has_no_container(state: ClusterState, pod: int) -> bool:

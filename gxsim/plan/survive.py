@@ -1,5 +1,6 @@
 """What survives: every single and double loss of nodes, and of each region, played through on the clock."""
 
+import gc
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -219,6 +220,7 @@ def _regions(case: Case, label: str) -> tuple[dict[str, tuple[str, ...]], tuple[
 
 def _outcome(start: Start, nodes: tuple[str, ...], horizon_s: float, duration_s: float | None) -> Outcome:
     """What comes of the loss of *nodes*; of all tables of its run only what the columns need is worked out."""
+    gc.collect(1)  # the future before this one, whose parts refer to one another
     loss = Loss(faults=(node_stop(nodes, AT_S, duration_s),), horizon_s=horizon_s)
     timeline, state = next(play(start, (), [loss])).timeline, start.state
     run = RunTables(start.case, timeline)
