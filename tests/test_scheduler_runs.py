@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from benchmarks.clusters import cluster, templates
-from gxsim.model.cluster import Claim, Service, StorageClass, Volume
+from gxsim.model.cluster import Claim, Cluster, Service, StorageClass, Volume
 from gxsim.model.node import HOSTNAME
 from gxsim.model.pod import PodAffinity, PodAffinityTerm, PodTemplate, TopologySpreadConstraint
 from gxsim.model.scheduler_profile import DEFAULT_PROFILE, Profile, ScoringStrategy
@@ -20,6 +20,7 @@ from gxsim.scheduler.cached_scores import CachedScores
 from gxsim.scheduler.nodes import NodeIndex
 from gxsim.scheduler.signatures import Signatures
 from gxsim.state import PENDING, ClusterState
+from gxsim.state.applied_objects import store_objects
 from tests.worlds import MEBIBYTE, template, world
 
 SEEDS = 50
@@ -191,6 +192,14 @@ def test_a_later_pod_with_terms_counts_for_pods_that_were_asked_about_before() -
     apart = PodAffinity(required=(PodAffinityTerm(HOSTNAME, app("web"), ("default",)),))
     state.bind(state.create("alone", replace(plain, labels={}, pod_anti_affinity=apart)), 0)
     assert [framework.decide(pod).node for pod in (web, daemon)] == [PENDING, PENDING]
+
+
+def test_a_service_that_is_applied_spreads_the_pods_from_then_on() -> None:
+    state = ClusterState(cluster(2))
+    framework, web = Framework(state), state.create("web", templates(constrained=False)[0])
+    assert "PodTopologySpread" not in framework.explain(web).scores
+    store_objects(state, Cluster(services=(Service(namespace="default", name="web", selector=app("web")),)))
+    assert "PodTopologySpread" in framework.explain(web).scores
 
 
 def test_a_scheduler_on_a_copy_reads_only_what_concerns_its_pod(calls: Counter[str]) -> None:

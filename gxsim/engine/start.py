@@ -6,7 +6,7 @@ by the scheduler, running and Ready since long.
 
 from collections import defaultdict
 from dataclasses import replace
-from itertools import chain, groupby
+from itertools import groupby
 
 import numpy as np
 
@@ -330,9 +330,17 @@ class Start:
         for was_refused, group in groupby(pending, self._was_refused):
             pods = list(group)
             runs = map(self._decide_refused, pods) if was_refused else self.framework.decide_runs(pods)
-            for decision in chain.from_iterable(runs):
-                if decision.node != PENDING:
-                    self._bind(decision.pod, decision.node, ORIGIN_SCHEDULER)
+            for run in runs:
+                self._bind_run(run)
+
+    def _bind_run(self, run: list[Decision]) -> None:
+        """Bind the pods of *run* that have a node; several have no claims."""
+        if len(run) > 1:
+            pods = [decision.pod for decision in run]
+            self.state.bind_all(pods, [decision.node for decision in run])
+            self.state.details.pod_origin[pods] = ORIGIN_SCHEDULER
+        elif run[0].node != PENDING:
+            self._bind(run[0].pod, run[0].node, ORIGIN_SCHEDULER)
 
     def _decide_refused(self, pod: int) -> list[Decision]:
         self._keep_refused(pod)

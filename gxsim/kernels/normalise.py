@@ -17,7 +17,8 @@ def by_range(raw: NDArray[np.int64], low: int, high: int) -> NDArray[np.int64]:
     """``100 · (raw − low) / (high − low)`` in float, truncated; 0 everywhere when both bounds are equal."""
     if low == high:
         return np.zeros(len(raw), np.int64)
-    scaled = (raw - low) / (high - low)
+    scaled = (raw - low).astype(np.float64)
+    scaled /= high - low
     scaled *= MAX_SCORE
     return scaled.astype(np.int64)
 

@@ -21,6 +21,7 @@ from gxsim.scheduler.plugin import (
     PodFilter,
     PodScore,
     PreFilter,
+    ResourceScore,
     TemplateFilter,
     TemplateScore,
 )
@@ -32,7 +33,7 @@ from gxsim.scheduler.status import ALL, UNRESOLVABLE, Refusal, Rows, Verdict
 
 _PRUNED = Refusal("", UNRESOLVABLE, ("node(s) didn't satisfy plugin(s) [NodeAffinity]",))
 
-Weighted = tuple[str, int, NDArray[np.int64]]  # a plugin, its weight, and (nodes,) its scores
+Weighted = tuple[str, int, NDArray[np.int64] | int]  # a plugin, its weight, and (nodes,) its scores or one for all
 
 
 class ActivePlugins:
@@ -56,6 +57,7 @@ class ActivePlugins:
         self._template_scores = [plugin for plugin in scores if isinstance(plugin, TemplateScore)]
         self._normalised = {p.name: p for p in self._template_scores if isinstance(p, NormalisedTemplateScore)}
         self._node_scores = [plugin for plugin in scores if isinstance(plugin, NodeScore)]
+        self._not_by_load = {plugin for plugin in self._node_scores if not isinstance(plugin, ResourceScore)}
         self._pod_scores = [plugin for plugin in scores if isinstance(plugin, PodScore)]
         self._prepared = {plugin.name: plugin for plugin in (*self._pod_filters.values(), *self._pod_scores)}
         self._keyed = [
@@ -120,6 +122,10 @@ class ActivePlugins:
         demand.filters = tuple([p for name, p in self._pod_filters.items() if name in prepared and p is not self.fit])
         demand.node_scores = tuple([(p, weights[p.name]) for p in self._node_scores if not p.skips(demand)])
         demand.pod_scores = tuple([(p, weights[p.name]) for p in self._pod_scores if p.name in prepared])
+
+    def scores_by_load(self, demand: Demand) -> bool:
+        """Whether what each node scores for itself depends on nothing but what is requested."""
+        return self._not_by_load.isdisjoint(dict(demand.node_scores))
 
     # ---- filters -----------------------------------------------------------------------------------------------
 

@@ -12,7 +12,6 @@ from gxsim.model.pod import PodTemplate
 from gxsim.scheduler.active_plugins import ActivePlugins
 from gxsim.scheduler.cached_scores import CachedScores
 from gxsim.scheduler.demand import Constraints, Demand
-from gxsim.scheduler.plugin import ResourceScore
 from gxsim.scheduler.requested_resources import RequestedResources
 
 _MOST_KEPT = 512
@@ -105,13 +104,14 @@ class Demands:
         return constraints
 
     def _scores_of(self, demand: Demand) -> CachedScores:
-        by_size = all(isinstance(plugin, ResourceScore) for plugin, _ in demand.node_scores)
-        if not by_size or demand.mask is not demand.constraints.mask:
+        if not self._plugins.scores_by_load(demand) or demand.mask is not demand.constraints.mask:
             return CachedScores(self._plugins, self._requested_resources, demand)
         key = (demand.constraints, demand.requests.tobytes(), demand.scored_requests.tobytes(), demand.unknown)
-        if key not in self._scores:
-            _keep(self._scores, key, CachedScores(self._plugins, self._requested_resources, demand))
-        return self._scores[key]
+        cached = self._scores.get(key)
+        if cached is None:
+            cached = CachedScores(self._plugins, self._requested_resources, demand)
+            _keep(self._scores, key, cached)
+        return cached
 
 
 def _keep(kept: OrderedDict, key: Hashable, value: Any) -> None:

@@ -11,7 +11,7 @@ from gxsim.model.cluster import PodDisruptionBudget
 from gxsim.model.pod import PodTemplate
 from gxsim.model.scheduler_profile import DEFAULT_PROFILE, Profile
 from gxsim.rng import Streams
-from gxsim.scheduler.active_plugins import ActivePlugins
+from gxsim.scheduler.active_plugins import ActivePlugins, Weighted
 from gxsim.scheduler.cached_scores import INFEASIBLE, CachedScores
 from gxsim.scheduler.decision import Decision, Diagnosis, Explanation, Nomination
 from gxsim.scheduler.demand import Demand, Situation
@@ -34,7 +34,7 @@ _LONGEST_RUN = 1024  # that is decided at once
 
 
 class Framework:
-    """Decides for one pod at a time, on the state as it is.
+    """Decides for one pod at a time, or for a run of equal pods, on the state as it is.
 
     Ties go to the first node by name (byte-wise), or with *ties* to a random one as in the real scheduler. *budgets*
     returns the disruption budgets with what they allow now; without it, what the input says counts.
@@ -56,7 +56,7 @@ class Framework:
         self._ties = ties
         self._budgets = budgets or (lambda: state.cluster.disruption_budgets)
         self._read_labels()
-        self._node_revision = state.node_revision
+        self._node_revision, self._cluster = state.node_revision, state.cluster
         self._with_terms = 0  # signatures
 
     def _read_labels(self) -> None:
@@ -83,11 +83,11 @@ class Framework:
         feasible = self._feasible(pod, demand, cached)
         if not np.count_nonzero(feasible):
             return self._failed(pod, demand)
-        relative = self._relative(demand, cached, feasible)
-        node = self._choose(pod, _sum(cached.ranked, relative))
+        scores = self._plugins.relative_scores(demand, feasible)
+        node = self._choose(pod, self._ranked(cached, feasible, scores))
         if node in cached.overrated:
             cached.settle()
-            node = self._choose(pod, _sum(cached.ranked, relative))
+            node = self._choose(pod, self._ranked(cached, feasible, scores))
         return Decision(pod, node, self._nodes.names)
 
     def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
@@ -110,7 +110,7 @@ class Framework:
         feasible = self._feasible(pod, demand, cached)
         if not feasible.any():
             return Explanation(pod, diagnosis, feasible, {}, np.full(self._nodes.count, -1), ())
-        total = np.where(feasible, self._ranked(demand, cached, feasible) // self._nodes.count, -1)
+        total = np.where(feasible, self._settled(demand, cached, feasible) // self._nodes.count, -1)
         best = np.flatnonzero(total == total.max())
         by_name = best[np.argsort(self._nodes.rank[best])]
         scores = self._plugins.scores(demand, feasible)
@@ -192,7 +192,7 @@ class Framework:
         feasible = self._feasible(pods[0], demand, cached)
         if (run := run_of(self._plugins, demand, cached, feasible)) is None:
             return []
-        return run.nodes_for(pods, self._ranked(demand, cached, feasible), self._choose if self._ties else None)
+        return run.nodes_for(pods, self._settled(demand, cached, feasible), self._choose if self._ties else None)
 
     def _pinned_node(self, pod: int, template: PodTemplate) -> int:
         """The node to which *pod* is pinned, if it takes it; PENDING where all nodes have to be asked."""
@@ -231,19 +231,17 @@ class Framework:
                 feasible = np.arange(self._nodes.count) == own
         return feasible
 
-    def _ranked(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
-        """(nodes,) all scores with the node's place by name, as ``CachedScores.ranked``; feasible nodes only."""
-        cached.settle()
-        return _sum(cached.ranked, self._relative(demand, cached, feasible))
+    def _ranked(self, cached: CachedScores, feasible: NDArray[np.bool_], scores: list[Weighted]) -> NDArray[np.int64]:
+        """(nodes,) ``CachedScores.ranked`` with the *scores* that compare nodes; feasible nodes only."""
+        ranked = cached.ranked
+        for _, weight, score in scores:
+            ranked = ranked + score * (weight * self._nodes.count)
+        return ranked if feasible is cached.feasible else np.where(feasible, ranked, INFEASIBLE)
 
-    def _relative(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
-        """(nodes,) what filters and scores that look at all nodes add to ``CachedScores.ranked``; None for nothing."""
-        relative = None
-        for _, weight, score in self._plugins.relative_scores(demand, feasible):
-            relative = _sum(score * (weight * self._nodes.count), relative)
-        if feasible is cached.feasible:
-            return relative
-        return np.where(feasible, 0 if relative is None else relative, INFEASIBLE)
+    def _settled(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
+        """The same with all scores, and no node overrated."""
+        cached.settle()
+        return self._ranked(cached, feasible, self._plugins.relative_scores(demand, feasible))
 
     def _promised_away(self, pod: int, demand: Demand, feasible: NDArray[np.bool_]) -> dict[int, Refusal]:
         """Feasible nodes that lack room beside the pods they are promised to."""
@@ -311,13 +309,13 @@ class Framework:
         return self._demands.look_up(pod)
 
     def _notice_changes(self) -> None:
-        """Read the journal, and drop what changes of nodes or new affinity terms made stale."""
+        """Read the journal, and drop what changed nodes, applied objects or new affinity terms made stale."""
         state = self.state
         grown = state.node_revision != self._node_revision and len(self._requested_resources) > self._long
         if state.label_revision != self._label_revision or grown:  # a long history is dropped with the counts
             self._read_labels()
-        if state.node_revision != self._node_revision:
-            self._node_revision = state.node_revision
+        if state.node_revision != self._node_revision or state.cluster is not self._cluster:
+            self._node_revision, self._cluster = state.node_revision, state.cluster
             self._demands.forget(nodes_changed=True)
             self._pinned.forget()
             self._plugins.forget()
@@ -326,7 +324,3 @@ class Framework:
             self._with_terms = with_terms
             self._demands.forget(nodes_changed=False)
             self._pinned.forget()
-
-
-def _sum(ranks: NDArray[np.int64], more: NDArray[np.int64] | None) -> NDArray[np.int64]:
-    return ranks if more is None else ranks + more

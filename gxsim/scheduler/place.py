@@ -1,4 +1,4 @@
-"""Placing many pods, one after the other."""
+"""Placing many pods in the order of the queue."""
 
 from collections.abc import Iterable
 

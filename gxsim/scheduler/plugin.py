@@ -179,8 +179,8 @@ class PodScore(_OfPods, Score):
     """Scores nodes for the pods that run there or elsewhere."""
 
     @abstractmethod
-    def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
-        """(nodes,) 0..100 over the feasible nodes; None skips the pod."""
+    def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | int | None:
+        """(nodes,) 0..100 over the feasible nodes, or one number for all; None skips the pod."""
 
     def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
         """The score while pods of *demand* are placed, empty if it skips them; None where they change other nodes'."""

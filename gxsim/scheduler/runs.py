@@ -19,7 +19,7 @@ from gxsim.scheduler.active_plugins import ActivePlugins
 from gxsim.scheduler.cached_scores import INFEASIBLE, CachedScores
 from gxsim.scheduler.demand import Demand, Load
 from gxsim.scheduler.nodes import NodeTable
-from gxsim.scheduler.plugin import Outlook, ResourceScore
+from gxsim.scheduler.plugin import Outlook
 from gxsim.scheduler.status import ALL
 
 _MOST_PLACES = 2**16  # that are ranked at once, where a node may take many pods in a row
@@ -56,7 +56,7 @@ class Places(NamedTuple):
 
 def run_of(plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> "Run | None":
     """The run of pods of *demand*, whose first fits the *feasible* nodes; None where it cannot be seen ahead."""
-    if not np.count_nonzero(feasible) or not all(isinstance(plugin, ResourceScore) for plugin, _ in demand.node_scores):
+    if not np.count_nonzero(feasible) or not plugins.scores_by_load(demand):
         return None
     scales = []
     for plugin, weight in demand.pod_scores:

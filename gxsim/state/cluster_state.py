@@ -216,9 +216,9 @@ class ClusterState(PodColumns):
         if not self.node_exists[node]:
             raise InvariantError(f"pod {self.pod_names[pod]} is bound to a deleted node")
         self.pod_node[pod] = node
-        template = self.pod_template[pod]
-        self.requested[node] += self._templates.requests[template]
-        self.scored_requested[node] += self._templates.scored[template]
+        template, requested, scored = self.pod_template.item(pod), self.requested[node], self.scored_requested[node]
+        requested += self._templates.requests[template]
+        scored += self._templates.scored[template]
         self.journal.append(Binding(pod, node, 1))
 
     def bind_all(self, pods: list[int], nodes: list[int]) -> None:

@@ -1,7 +1,6 @@
 """Which pods belong together when a pod names no spread constraints of its own."""
 
 from dataclasses import dataclass, field
-from itertools import chain
 
 from gxsim.model.cluster import Service
 from gxsim.model.pod import PodTemplate
@@ -32,10 +31,9 @@ class KnownServices:
     def selectors(self, state: ClusterState, template: PodTemplate) -> list[LabelSelector]:
         """The selectors of the Services of *state* that select pods of *template*."""
         self.catch_up(state)
-        lists = self.index.under(headings_of_pod(template.namespace, template.labels))
         return [
             selector
-            for place in sorted(chain(*lists))
+            for place in self.index.numbers(headings_of_pod(template.namespace, template.labels))
             if (selector := self.services[place].selector) is not None and selector.matches(template.labels)
         ]
 

@@ -45,8 +45,8 @@ class Layout:
         topology = self.topology
         if self.by_node or topology.own:
             return int(np.count_nonzero(nodes))
-        if topology.complete and np.count_nonzero(nodes[self.members]) == topology.size:
-            return topology.size
+        if topology.complete and np.count_nonzero(nodes[self.members]) == len(self.members):
+            return len(self.members)
         there = np.zeros(topology.size + 1, bool)
         there[topology.codes[nodes]] = True
         return int(np.count_nonzero(there))
@@ -85,10 +85,13 @@ class Constraint(NamedTuple):
     ) -> NDArray[np.float64]:
         """(rows,) its part of the raw score among the *counted* nodes, after *further* pods on each if given."""
         layout, topology = self.layout, self.layout.topology
-        matching = self.counts[:-1][rows] if layout.by_node else self.counts.take(topology.codes[rows])
+        domains, max_skew = layout.domains_of(counted), self.rule.max_skew
         if further is not None and self.counts_itself:
-            matching = matching + further * (layout.codes[rows] >= 0)
-        part = crowding(matching, layout.domains_of(counted), self.rule.max_skew)
+            codes = layout.codes[rows] if layout.by_node else topology.codes[rows]
+            part = crowding(self.counts[codes] + further * (layout.codes[rows] >= 0), domains, max_skew)
+        else:
+            per_domain = crowding(self.counts, domains, max_skew)
+            part = per_domain[:-1][rows] if layout.by_node else per_domain.take(topology.codes[rows])
         if not topology.complete:
             part[topology.codes[rows] < 0] = 0.0
         return part
@@ -147,7 +150,6 @@ class PodTopologySpread(PodFilter, PodScore):
         self._profile = handle.profile
         self._layouts: dict[Hashable, tuple[list[Layout], NDArray[np.bool_] | None]] = {}
         self._prepared: dict[Hashable, Spread] = {}
-        self._best = np.full(self._nodes.count, MAX_SCORE)
 
     def forget(self) -> None:
         """Drop what was counted."""
@@ -182,16 +184,16 @@ class PodTopologySpread(PodFilter, PodScore):
             verdict[codes < 0] = 1
         return Verdict(verdict, (missing, uneven))
 
-    def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
+    def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | int | None:
         """(nodes,) 0..100 over the feasible nodes; None without a soft constraint."""
         spread: Spread = demand.prepared[self.name]
         if not spread.soft:
             return None
         if not spread.pods and spread.has_all_keys:  # the first pod of a workload: all nodes are alike
-            return self._best
+            return MAX_SCORE
         counted = feasible if spread.scored is None else feasible & spread.scored
         if spread.scored is not None and not counted.any():
-            return np.zeros(self._nodes.count, np.int64)
+            return 0
         raw = spread.raw(counted)
         score = inverted(raw, *bounds(raw, counted))
         return score if spread.scored is None else score * spread.scored
