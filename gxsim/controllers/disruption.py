@@ -1,8 +1,9 @@
 """Disruption budgets: what their status says of voluntary disruptions (pkg/controller/disruption)."""
 
 import math
+from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 
@@ -68,6 +69,17 @@ class Budgets:
         self._old = None
 
 
+@dataclass(slots=True)
+class BudgetIndex:
+    """The *budgets* of a cluster by their namespace; a record of the state."""
+
+    budgets: tuple[PodDisruptionBudget, ...] = ()
+    in_namespace: Mapping[str, list[PodDisruptionBudget]] = field(default_factory=dict)
+
+    def copy(self) -> "BudgetIndex":
+        return replace(self)
+
+
 def covering(state: ClusterState, pod: int) -> list[PodDisruptionBudget]:
     """The disruption budgets whose selector matches *pod*."""
     template = state.templates[state.pod_template[pod]]
@@ -76,22 +88,42 @@ def covering(state: ClusterState, pod: int) -> list[PodDisruptionBudget]:
 
 def selecting(state: ClusterState, namespace: str, labels: Mapping[str, str]) -> list[PodDisruptionBudget]:
     """The disruption budgets whose selector matches a pod with these *labels*."""
-    budgets = state.cluster.disruption_budgets
-    return [budget for budget in budgets if budget.namespace == namespace and _covers(budget, namespace, labels)]
+    index = state.records.take(BudgetIndex)
+    if index.budgets is not state.cluster.disruption_budgets:
+        in_namespace = defaultdict[str, list[PodDisruptionBudget]](list)
+        for budget in state.cluster.disruption_budgets:
+            in_namespace[budget.namespace].append(budget)
+        index.budgets, index.in_namespace = state.cluster.disruption_budgets, in_namespace
+    return [budget for budget in index.in_namespace.get(namespace, ()) if _covers(budget, namespace, labels)]
 
 
 def live_budgets(state: ClusterState) -> list[PodDisruptionBudget]:
     """The disruption budgets with what they allow now, for preemption."""
-    budgets = state.cluster.disruption_budgets
-    return [replace(b, disruptions_allowed=budget_status(state, b).disruptions_allowed) for b in budgets]
+    pods, of_template = np.flatnonzero(state.pod_exists), defaultdict[int, list[int]](list)
+    for pod, template in zip(pods.tolist(), state.pod_template[pods].tolist(), strict=True):
+        of_template[template].append(pod)
+    budgets = []
+    for budget in state.cluster.disruption_budgets:
+        rows = [pod for template in _covered(state, budget) for pod in of_template[template]]
+        budgets.append(replace(budget, disruptions_allowed=_status(state, budget, rows).disruptions_allowed))
+    return budgets
 
 
 def budget_status(state: ClusterState, budget: PodDisruptionBudget) -> Budget:
     """What the disruption controller computes for *budget* now."""
     covered = np.zeros(len(state.templates), bool)
-    for row in state.templates_in(budget.namespace):
-        covered[row] = _covers(budget, budget.namespace, state.templates[row].labels)
-    rows = np.flatnonzero(state.pod_exists & covered[state.pod_template]).tolist()
+    covered[_covered(state, budget)] = True
+    return _status(state, budget, np.flatnonzero(state.pod_exists & covered[state.pod_template]).tolist())
+
+
+def _covered(state: ClusterState, budget: PodDisruptionBudget) -> list[int]:
+    """Rows of the templates whose pods *budget* covers."""
+    namespace, templates = budget.namespace, state.templates
+    return [row for row in state.templates_in(namespace) if _covers(budget, namespace, templates[row].labels)]
+
+
+def _status(state: ClusterState, budget: PodDisruptionBudget, rows: list[int]) -> Budget:
+    """The status of *budget*, which covers the pods in *rows*."""
     healthy = sum(bool(state.pod_ready[pod] and not state.pod_terminating[pod]) for pod in rows)
     if budget.max_unavailable is None and not isinstance(budget.min_available, str):
         return Budget(healthy, budget.min_available or 0, len(rows))

@@ -23,7 +23,7 @@ _JSON = json.JSONEncoder(sort_keys=True, default=str, check_circular=False)
 ALPHABET = "bcdfghjklmnpqrstvwxz2456789"  # no vowels, no digits that look like them
 
 
-@lru_cache(maxsize=4096)  # templates are compared by identity, so a hit is the very same one
+@lru_cache(maxsize=1 << 14)  # templates are compared by identity, so a hit is the very same one
 def template_hash(template: PodTemplate) -> str:
     """The ``pod-template-hash`` of a template: 32 bits in decimal, each digit spelt in the safe alphabet.
 

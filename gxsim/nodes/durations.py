@@ -1,6 +1,7 @@
 """How long the containers of a pod take to start, answer, get ready and end, and by which probes that is seen."""
 
 import math
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -109,6 +110,10 @@ class Timings:
         The kubelet's own start time varies by *start_spread_s*.
         """
         self.parameters, self.pod_timings, self.recoveries_s = parameters, tuple(pod_timings), recoveries_s or {}
+        self._in_namespace = defaultdict[str, list[int]](list)  # places of the PodTimings; under "" those of all
+        for place, timing in enumerate(self.pod_timings):
+            for namespace in timing.namespaces or ("",):
+                self._in_namespace[namespace].append(place)
         self._known: dict[int, Timing] = {}
         self.draw, self.start_spread_s = draw, min(start_spread_s, parameters.start_s)
         self._drawn = dict[tuple[int, int], Timing]()  # by pod and its restarts
@@ -162,7 +167,8 @@ class Timings:
     def _pod_timing(self, template: PodTemplate) -> PodTiming:
         """The first PodTiming that is about pods of *template*."""
         namespace, labels, annotations = template.namespace, template.labels, template.annotations
-        return next((timing for timing in self.pod_timings if timing.selects(namespace, labels, annotations)), _UNTIMED)
+        near = (self.pod_timings[place] for place in sorted(self._in_namespace[namespace] + self._in_namespace[""]))
+        return next((timing for timing in near if timing.selects(namespace, labels, annotations)), _UNTIMED)
 
     def gives_start(self, template: PodTemplate) -> bool:
         """Whether the Model says how long the containers of *template* take to start."""
