@@ -32,7 +32,7 @@ def test_a_command_says_what_its_pods_will_cost_before_it_places_them(
     arguments = patch.object(sys, "argv", ["gxsim", "lose", "n1", "-f", str(tmp_path / "a.yaml")])
     with arguments, patch("gxsim.plan.lose.lose", side_effect=KeyboardInterrupt), pytest.raises(SystemExit):
         cli.main()
-    assert capsys.readouterr().err == "warning: 999,000 pods are to be placed; this can take 10m or more\nStopped.\n"
+    assert capsys.readouterr().err == "warning: 999,000 pods are to be placed; this can take 1m or more\nStopped.\n"
 
 
 @pytest.mark.parametrize(
