@@ -25,7 +25,7 @@ from gxsim.storage.drivers import Copies, Draws, Source, couplings, levels, seri
 from gxsim.storage.forecast import Forecast, forecast, forecast_of, moves, purchases, walk
 from gxsim.storage.moves import restarts_s
 from gxsim.storage.places import places
-from gxsim.storage.plan import Plan, Row, plan
+from gxsim.storage.plan import Disks, Plan, Row, plan
 from gxsim.storage.statements import judge
 from gxsim.study.case import load
 from gxsim.study.start import started
@@ -433,3 +433,14 @@ def test_rows_that_fill_alike_are_worked_out_once() -> None:
         found = forecast_of(planned.of_rows([0, 1] * 50), 30, 100)
     assert [len(call.args[0].rows) for call in walked.call_args_list] == [2]
     assert np.array_equal(found.dates[:, -2:], forecast_of(planned, 30, 100).dates[:, :2])
+
+
+def test_the_plan_of_one_node_has_the_rows_that_the_whole_has_for_it(case: Case, state: ClusterState) -> None:
+    disks = Disks.of(state)
+    around = disks.around(next(place for place in disks.places if place.claim == DATABASE))
+    whole, part = (plan(state, case.model, Draws(Streams(1), 100), disks=planned) for planned in (disks, around))
+    there = [[i for i, one in enumerate(planned.rows) if one.node == DISK] for planned in (whole, part)]
+    found = [forecast_of(planned.of_rows(rows), 400, 100) for planned, rows in zip((whole, part), there, strict=True)]
+    assert {one.node for one in part.rows} == {DISK, ""}
+    assert found[0].rows == found[1].rows
+    assert np.array_equal(found[0].dates, found[1].dates, equal_nan=True)

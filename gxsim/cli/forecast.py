@@ -52,7 +52,9 @@ def forecast(
         from gxsim.report.forecast_plot import draw
 
         draw(answer.levels, plot, first_day)
-    document = forecast_document(answer) | tables_document("ForecastResult", answer.tables.values())
+    document = {}
+    if output is Format.json:  # its table of levels has a row for each disk and month
+        document = forecast_document(answer) | tables_document("ForecastResult", answer.tables.values())
     show_grids(
         storage_grids(answer, first_day), document, output, answer.beginning, about=(ABOUT_ETCD,), verbose=verbose
     )

@@ -99,8 +99,8 @@ def pod_makers(state: ClusterState) -> list[int]:
     makers = list(range(len(state.owners)))
     for row, owner in enumerate(state.owners):
         if owner.kind == "ReplicaSet" and owner.parent != NO_OWNER and not owner.deleted:
-            is_current = revision_name(owner) == revision_name(state.owners[owner.parent])
-            if is_current or makers[owner.parent] == owner.parent:
+            is_first = makers[owner.parent] == owner.parent
+            if is_first or revision_name(owner) == revision_name(state.owners[owner.parent]):
                 makers[owner.parent] = row
     return makers
 

@@ -1,6 +1,6 @@
 """When volumes and disks are full: levels over months, dates of limits with their spread, what to buy and when."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -13,7 +13,7 @@ from gxsim.rng import Streams
 from gxsim.state import ClusterState
 from gxsim.storage.drivers import MONTH_DAYS, Draws, levels
 from gxsim.storage.moves import Move, move
-from gxsim.storage.plan import Plan, Row, plan
+from gxsim.storage.plan import Disks, Plan, Row, plan
 from gxsim.storage.standbys import slotted_stores
 
 QUANTILES = (0.1, 0.5, 0.9)
@@ -104,16 +104,9 @@ def forecast(
     horizon_days: int = 1096,
     paths: int = 10_000,
     from_traffic: bool = False,
-    only: Collection[str] | None = None,
 ) -> Forecast:
-    """Levels and dates of every volume, node disk and of the cluster over *paths* draws of the model's ranges.
-
-    With *only*, of the rows with these names.
-    """
-    planned = plan(state, model, Draws(streams, paths), from_traffic=from_traffic)
-    if only is not None:
-        planned = planned.of_rows([i for i, row in enumerate(planned.rows) if row.name in only])
-    return forecast_of(planned, horizon_days, paths)
+    """Levels and dates of every volume, node disk and of the cluster over *paths* draws of the model's ranges."""
+    return forecast_of(plan(state, model, Draws(streams, paths), from_traffic=from_traffic), horizon_days, paths)
 
 
 def forecast_of(planned: Plan, horizon_days: int, paths: int) -> Forecast:
@@ -162,21 +155,20 @@ def lost_standbys(
     state: ClusterState, model: Model, seed: int, *, horizon_days: int, paths: int, from_traffic: bool = False
 ) -> list[LostStandby]:
     """For every store with replication slots, the forecast of its primary with the WAL that a lost standby keeps."""
-    result = []
-    for slotted in slotted_stores(state, model, from_traffic=from_traffic):
+    stores, result = slotted_stores(state, model, from_traffic=from_traffic), list[LostStandby]()
+    if not stores:
+        return result
+    all_disks, draws = Disks.of(state), Draws(Streams(seed), paths)
+    for slotted in stores:
         claim, node = slotted.members[0].claim, slotted.members[0].node_name(state)
         days = {"volume": np.full(len(QUANTILES), np.nan), "node": np.full(len(QUANTILES), np.nan if node else np.inf)}
         if slotted.wal:
-            keeping = replace(model, growth=(*model.growth, slotted.kept_wal()))
-            ahead = forecast(
-                state,
-                keeping,
-                Streams(seed),
-                horizon_days=horizon_days,
-                paths=paths,
-                from_traffic=from_traffic,
-                only=(claim, node),
-            )
+            disks = all_disks.around(slotted.members[0])
+            namespaces = {place.namespace for place in disks.places}
+            growth = (*(entry for entry in model.growth if entry.namespace in namespaces), slotted.kept_wal())
+            planned = plan(state, replace(model, growth=growth), draws, from_traffic=from_traffic, disks=disks)
+            rows = [i for i, row in enumerate(planned.rows) if row.name in (claim, node)]
+            ahead = forecast_of(planned.of_rows(rows), horizon_days, paths)
             days |= {row.kind: ahead.dates[1, i] for i, row in enumerate(ahead.rows)}
         result.append(
             LostStandby(

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from gxsim.errors import ScenarioError
 from gxsim.model.model import Model, Monitoring
 from gxsim.model.storage import Backup, Growth, HostGrowth, SampleStore
-from gxsim.nodes.disks import disk_bytes
+from gxsim.nodes.disks import NETWORK, disk_bytes
 from gxsim.state import ClusterState
 from gxsim.storage.databases import prometheus_block_s
 from gxsim.storage.drivers import (
@@ -88,15 +88,44 @@ class Plan:
         )
 
 
-def plan(state: ClusterState, model: Model, draws: Draws | Middles, *, from_traffic: bool = False) -> Plan:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Disks:
+    """The ``places`` and the rows of the ``nodes`` to plan; of all nodes their sizes, and ``counts`` of what grows."""
+
+    places: Sequence[Place]
+    nodes: Sequence[int]
+    size_bytes: NDArray[np.float64]  # NaN: unknown
+    counts: Mapping[str, NDArray[np.int64]]  # by ``each`` of a hostGrowth
+
+    @classmethod
+    def of(cls, state: ClusterState) -> "Disks":
+        """All of *state*."""
+        return cls(
+            places=places(state, network=True),
+            nodes=range(len(state.nodes)),
+            size_bytes=np.array([size_bytes or np.nan for size_bytes in disk_bytes(state).tolist()]),
+            counts={"container": container_counts(state), "emptyDir": empty_dir_counts(state)},
+        )
+
+    def around(self, place: Place) -> "Disks":
+        """The node of *place* with all its volumes; a network volume alone."""
+        if place.node == NETWORK:
+            return dataclasses.replace(self, places=[place], nodes=[])
+        beside = [other for other in self.places if other.node == place.node]
+        return dataclasses.replace(self, places=beside, nodes=[place.node])
+
+
+def plan(
+    state: ClusterState, model: Model, draws: Draws | Middles, *, from_traffic: bool = False, disks: Disks | None = None
+) -> Plan:
     """Rows and drivers of the cluster as it stands; *from_traffic* takes growth per write wherever the model gives it.
 
-    Growth that is given per write alone follows the traffic anyway. Raises ScenarioError where no growth is
-    stated at all.
+    Growth that is given per write alone follows the traffic anyway. With *disks*, only these are planned. Raises
+    ScenarioError where no growth is stated at all.
     """
     if not (model.growth or model.host_growth):
         raise ScenarioError("model", "there is no growth to forecast; give 'growth' or 'hostGrowth'")
-    builder = _Builder(state, draws, model.control_plane.etcd_quota_bytes)
+    builder = _Builder(state, disks or Disks.of(state), draws, model.control_plane.etcd_quota_bytes)
     for growth in coupled(model, every=from_traffic).growth:
         builder.grow(growth)
     if model.monitoring is not None and model.monitoring.store is not None:
@@ -112,14 +141,12 @@ def plan(state: ClusterState, model: Model, draws: Draws | Middles, *, from_traf
 class _Builder:
     """Collects drivers and what they fill; copies come after all sources, places first among the rows."""
 
-    def __init__(self, state: ClusterState, draws: Draws | Middles, etcd_quota_bytes: int | None):
+    def __init__(self, state: ClusterState, disks: Disks, draws: Draws | Middles, etcd_quota_bytes: int | None):
         self.state, self.draws, self.etcd_quota_bytes = state, draws, etcd_quota_bytes
-        self.places = places(state, network=True)
+        self.disks, self.places, self.counts = disks, disks.places, disks.counts
         self._in_namespace = defaultdict[str, list[int]](list)
         for number, place in enumerate(self.places):
             self._in_namespace[place.namespace].append(number)
-        self.containers = container_counts(state)
-        self.counts = {"container": self.containers, "emptyDir": empty_dir_counts(state)}
         self._drivers: list[Source | Copies] = []
         self._sources = defaultdict[str, list[tuple[int, Source]]](list)  # those of the drivers, by their name
         self._reserved: list[Row] = []
@@ -146,7 +173,7 @@ class _Builder:
                 saved=growth.saved,
             )
         )
-        times = float(self.containers.sum()) if growth.each == "container" else 1.0
+        times = float(self.counts["container"].sum()) if growth.each == "container" else 1.0
         for number in self._in_namespace[growth.namespace]:
             if self.places[number].grows(growth):
                 self.fill(("place", number), driver, times)
@@ -164,8 +191,8 @@ class _Builder:
         )
         if host.is_etcd_database:
             self.fill(ETCD, driver)
-        for node, noun in enumerate(self.state.nodes):
-            if all(noun.labels.get(key) == value for key, value in host.node_selector.items()):
+        for node in self.disks.nodes:
+            if all(self.state.nodes[node].labels.get(key) == value for key, value in host.node_selector.items()):
                 times = float(self.counts[host.each][node]) if host.each in self.counts else 1.0
                 self.fill(("node", node), driver, times)
 
@@ -243,20 +270,21 @@ class _Builder:
         rows = [self._row(place, "volume", place.claim, place.size_bytes) for place in self.places] + self._reserved
         filled = [("place", i) for i in range(len(self.places))] + [("copies", i) for i in range(len(self._reserved))]
         weights = [self._weights(what) for what in filled]
-        on_nodes = np.zeros((len(self.state.nodes), len(self._drivers)))
-        for i in range(len(on_nodes)):
-            on_nodes[i] = self._weights(("node", i))
-        promised = np.zeros(len(self.state.nodes))
+        positions = {self.state.nodes[node].name: position for position, node in enumerate(self.disks.nodes)}
+        on_nodes, promised = np.zeros((len(positions), len(self._drivers))), np.zeros(len(positions))
+        for i, node in enumerate(self.disks.nodes):
+            on_nodes[i] = self._weights(("node", node))
         for row, row_weights in zip(rows, weights, strict=True):
             if not row.node:
                 continue
-            on_nodes[self.state.node_index[row.node]] += row_weights
-            promised[self.state.node_index[row.node]] += np.nan_to_num(row.size_bytes)
+            on_nodes[positions[row.node]] += row_weights
+            promised[positions[row.node]] += np.nan_to_num(row.size_bytes)
         unknown = {row.node for row, held in zip(rows, weights, strict=True) if row.node and not held.any()}
-        disks = np.array([size_bytes or np.nan for size_bytes in disk_bytes(self.state).tolist()])
-        for i, node in enumerate(self.state.nodes):
-            disk = _sum_row(node.name, "node", float(disks[i]), float(promised[i]), unknown=node.name in unknown)
-            rows.append(dataclasses.replace(disk, has_unknown_host=("node", i) not in self._filled))
+        disks = self.disks.size_bytes[list(self.disks.nodes)]
+        for i, node in enumerate(self.disks.nodes):
+            name = self.state.nodes[node].name
+            disk = _sum_row(name, "node", float(disks[i]), float(promised[i]), unknown=name in unknown)
+            rows.append(dataclasses.replace(disk, has_unknown_host=("node", node) not in self._filled))
         cluster = _sum_row("cluster", "cluster", float(disks.sum()), float(promised.sum()), unknown=bool(unknown))
         rows.append(dataclasses.replace(cluster, has_unknown_host=any(row.has_unknown_host for row in rows)))
         table = [*weights, *on_nodes, on_nodes.sum(axis=0)]

@@ -4,6 +4,7 @@ import math
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cache
 
 from gxsim.model.model import Model
 from gxsim.model.notes import ASSUMED, UNKNOWN, Note
@@ -81,11 +82,12 @@ def slotted_stores(state: ClusterState, model: Model, *, from_traffic: bool = Fa
         if number is not None and stores[number].replicas:
             by_store.setdefault(number, {}).setdefault((place.workload, place.ordinal), place)
     result = []
+    all_logs = cache(lambda: [growth for growth in coupled(model, every=from_traffic).growth if growth.is_wal])
     for number, by_pod in by_store.items():
         store, members = stores[number], [place for place in by_pod.values() if place.template]
         if len(members) < 2 or not _has_slots(store, members[0]):
             continue
-        logs = [growth for growth in coupled(model, every=from_traffic).growth if growth.is_wal]
+        logs = [growth for growth in all_logs() if growth.namespace == store.namespace]
         members.sort(key=lambda place: _rank(place, logs))
         result.append(
             SlottedStore(
