@@ -11,10 +11,26 @@ from gxsim.scheduler.decision import NO_VICTIMS, NOT_HELPFUL, Candidate, Diagnos
 from gxsim.scheduler.status import UNRESOLVABLE, Refusal
 from gxsim.scheduler.trial import Trial
 from gxsim.state import PENDING, PHASE_RUNNING, ClusterState
+from gxsim.state.label_index import headings_of_pod, index_of_selectors
 
 NAME = "DefaultPreemption"
 _NEVER = "not eligible due to preemptionPolicy=Never."
 _WAITING = "not eligible due to terminating pod on the nominated node."
+
+
+class Budgets:
+    """Disruption budgets by the pods that they cover; one with an empty selector covers none here."""
+
+    def __init__(self, budgets: Sequence[PodDisruptionBudget]):
+        self.allowed = [budget.disruptions_allowed for budget in budgets]
+        self._selectors = [budget.selector for budget in budgets]
+        self._index = index_of_selectors((budget.namespace, budget.selector) for budget in budgets)
+
+    def covering(self, template: PodTemplate) -> list[int]:
+        """The places of those that cover pods of *template*."""
+        places = self._index.numbers(headings_of_pod(template.namespace, template.labels)) if template.labels else []
+        selectors = ((place, self._selectors[place]) for place in places)
+        return [place for place, own in selectors if own and own.requirements and own.matches(template.labels)]
 
 
 class DefaultPreemption:
@@ -44,7 +60,7 @@ class DefaultPreemption:
         refused[NOT_HELPFUL] = diagnosis.node_count - len(resolvable)
         promising = [node for node in resolvable if node in lower]
         refused[NO_VICTIMS] = len(resolvable) - len(promising)
-        budgets = budgets_now() if promising else ()
+        budgets = Budgets(budgets_now() if promising else ())
         for node in promising:
             selected = self._select_victims(trial, node, lower[node], budgets)
             trial.undo()
@@ -85,9 +101,7 @@ class DefaultPreemption:
             lower_pods.setdefault(int(state.pod_node[pod]), []).append(pod)
         return lower_pods
 
-    def _select_victims(
-        self, trial: Trial, node: int, lower: list[int], budgets: Sequence[PodDisruptionBudget]
-    ) -> Candidate | Refusal:
+    def _select_victims(self, trial: Trial, node: int, lower: list[int], budgets: Budgets) -> Candidate | Refusal:
         """Remove all lower pods, then take back as many as possible: those with spent budgets first."""
         for pod in lower:
             trial.remove(pod, node)
@@ -107,25 +121,13 @@ class DefaultPreemption:
             return NO_VICTIMS
         return Candidate(node, tuple(sorted(victims, key=self._importance)), violations)
 
-    def _violating(self, pods: Iterable[int], budgets: Sequence[PodDisruptionBudget]) -> list[int]:
+    def _violating(self, pods: Iterable[int], budgets: Budgets) -> list[int]:
         """Pods whose eviction would overdraw a disruption budget, counted in order."""
-        allowed = [budget.disruptions_allowed for budget in budgets]
-        violating = []
+        evicted, violating = Counter[int](), []
         for pod in pods:
-            template = self._state.templates[self._state.pod_template[pod]]
-            overdrawn = False
-            for i, budget in enumerate(budgets):
-                selector = budget.selector
-                if (
-                    budget.namespace == template.namespace
-                    and template.labels
-                    and selector is not None
-                    and selector.requirements
-                    and selector.matches(template.labels)
-                ):
-                    allowed[i] -= 1
-                    overdrawn = overdrawn or allowed[i] < 0
-            if overdrawn:
+            places = budgets.covering(self._state.templates[self._state.pod_template[pod]])
+            evicted.update(places)
+            if any(evicted[place] > budgets.allowed[place] for place in places):
                 violating.append(pod)
         return violating
 
