@@ -13,7 +13,7 @@ from gxsim.model.model import Model
 from gxsim.units import human_duration
 
 LONG_S = 60.0  # what takes less needs no word
-PLACED_POD_S = 0.00007  # of one large workload; pods of many small ones take six times as long
+PLACED_POD_S = 0.00007  # of one large workload; pods of many small ones take up to twice as long
 ADMITTED_POD_S = 0.0001
 PENDING_POD_S = 0.002  # it is tried until the cluster is still, however long the run is
 JOB_S, POD_OF_JOB_S = 0.003, 0.0015
