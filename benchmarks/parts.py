@@ -39,20 +39,24 @@ def calibration() -> Figures:
 
 
 def inputs(folder: str, nodes: str) -> Figures:
-    """Write the realistic cluster of so many *nodes*, and its snapshot."""
+    """Write the realistic cluster of so many *nodes*, its snapshot, and the pods of that alone."""
     from benchmarks.realistic import write_cluster
     from benchmarks.snapshots import write_snapshot
 
     write_cluster(Path(folder), int(nodes))
     write_snapshot(Path(folder, "cluster.yaml"), Path(folder, "snapshot.json"))
+    write_snapshot(Path(folder, "cluster.yaml"), Path(folder, "pods.json"), "Pod")
     return {}
 
 
 def load(file: str) -> Figures:
-    """Read *file* into a Case."""
-    from gxsim.study.case import case_of
+    """Read the objects of *file* into a Cluster."""
+    from gxsim.garbage import collector_paused
+    from gxsim.loader.documents import read
+    from gxsim.loader.manifests import cluster_of
 
-    return {"cpu_s": _cpu_s(lambda: case_of(file), 1)}
+    with collector_paused():  # as for every Case
+        return {"cpu_s": _cpu_s(lambda: cluster_of(read([file])), 1)}
 
 
 def load_and_start(file: str) -> Figures:

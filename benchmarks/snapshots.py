@@ -55,12 +55,12 @@ DAEMON_TOLERATIONS = [
 ]
 
 
-def write_snapshot(manifests: Path, target: Path) -> None:
-    """Write the running cluster of the file *manifests* to *target*; the same file gives the same bytes."""
+def write_snapshot(manifests: Path, target: Path, kind: str = "") -> None:
+    """Write the running cluster of the file *manifests* to *target*, or one *kind* of it; always the same bytes."""
     objects = running([default_fields(document.value) for document in read([manifests])])
     with target.open("w") as file:
         file.write('{\n    "apiVersion": "v1",\n    "items": [\n')
-        for number, obj in enumerate(objects):
+        for number, obj in enumerate(obj for obj in objects if kind in ("", obj["kind"])):
             text = msgspec.json.format(msgspec.json.encode(obj, order="sorted"), indent=4).decode()
             file.write((",\n" if number else "") + " " * 8 + text.replace("\n", "\n" + " " * 8))
         end = json.dumps({"kind": "List", "metadata": {"resourceVersion": ""}}, indent=4)

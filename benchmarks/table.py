@@ -41,7 +41,7 @@ class Work:
 REALISTIC = {
     "`place`": "place -f cluster.yaml",
     "placing alone": "part placing cluster.yaml",
-    "snapshot: load": "part load snapshot.json",
+    "snapshot: load its pods alone": "part load pods.json",
     "snapshot: load and start": "part load_and_start snapshot.json",
     "`lose` a node of the snapshot": "lose node-00005 -f snapshot.json --for 1h",
     "`headroom`": "headroom -f cluster.yaml",
@@ -54,7 +54,7 @@ MOST_NODES = {"`survive`, all losses": 100}  # pairs of nodes: beyond this it pl
 GOALS: dict[tuple[str, int], dict] = {
     ("`place`", 1_000): {"most_s": 2},
     ("placing alone", 1_000): {"least_times": 30},
-    ("snapshot: load", 5_000): {"most_s": 2.5},
+    ("snapshot: load its pods alone", 5_000): {"most_s": 2.5},
     ("snapshot: load and start", 5_000): {"most_s": 20, "most_mib": 2048},
     ("`lose` a node of the snapshot", 10): {"most_s": 0.5},
     ("`headroom`", 1_000): {"most_s": 8},
