@@ -80,13 +80,13 @@ def placing(file: str) -> Figures:
     return {"cpu_s": sum(times_s), "count": len(state.pod_names)}
 
 
-def templates(nodes: str, pods: str, run: str) -> Figures:
+def templates(nodes: str, pods: str, run: str, spread: str = "") -> Figures:
     """Place *pods* of 35 templates on empty nodes; each *run* pods in a row are equal."""
     from benchmarks import clusters
     from gxsim.scheduler import place
     from gxsim.state import ClusterState
 
-    state, shapes = ClusterState(clusters.cluster(int(nodes))), clusters.templates(constrained=False)
+    state, shapes = ClusterState(clusters.cluster(int(nodes))), clusters.templates(constrained=bool(spread))
     for number in range(int(pods)):
         state.create(f"pod-{number}", shapes[number // int(run) % len(shapes)])
     cpu_s = _cpu_s(lambda: place(state), 1)

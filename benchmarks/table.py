@@ -17,10 +17,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).parent.parent
-# On the reference machine: the SimPy M/M/1 loop, and the scheduling framework of Kubernetes v1.34.1, in process, with
-# plain pods and all nodes scored.
+# On the reference machine: the SimPy M/M/1 loop, and the scheduling framework of Kubernetes v1.34.1, in process, all
+# nodes scored; with plain pods, and with pods that spread over hosts and prefer not to share one.
 SIMPY_REQUESTS_PER_S = 137_000
 SCHEDULER_PODS_PER_S = {100: 4_400, 1_000: 660, 5_000: 160}
+SCHEDULER_SPREAD_PODS_PER_S = {100: 1_900, 1_000: 240, 5_000: 106}
 SIZES = (10, 100, 1_000, 5_000)
 MOST_ROUNDS, ENOUGH_S = 5, 4.0
 COLUMNS = {"work": -37, "nodes": 5, "CPU s": 6, "ref. s": 6, "MiB": 5, "growth": 6, "× peer": 6, "goal": -19}
@@ -63,6 +64,7 @@ GOALS: dict[tuple[str, int], dict] = {
 OTHERS = (
     Work("5 000 pods of 35 templates in turn", "part templates 1000 5000 1", 1_000),
     Work("5 000 pods of 35 templates in turn", "part templates 5000 5000 1", 5_000, least_times=200),
+    Work("the same, spread over hosts", "part templates 5000 5000 1 spread", 5_000),
     Work("20 000 pods in runs of 500 equal ones", "part templates 5000 20000 500", 5_000, least_times=1_000),
     Work("`--help`", "--help", most_s=0.1),
     Work("`run gx/node-loss --no-report`", "run gx/node-loss --no-report --out out", most_s=0.5),
@@ -119,7 +121,8 @@ def cells(work: Work, figures: dict[str, float], speed: float, smaller: tuple[Wo
     if "peer_per_s" in figures:
         times = figures["count"] / figures["cpu_s"] / figures["peer_per_s"]
     elif "count" in figures and work.nodes in SCHEDULER_PODS_PER_S:
-        times = figures["count"] / reference_s / SCHEDULER_PODS_PER_S[work.nodes]
+        peer_per_s = SCHEDULER_SPREAD_PODS_PER_S if work.command.endswith("spread") else SCHEDULER_PODS_PER_S
+        times = figures["count"] / reference_s / peer_per_s[work.nodes]
     sizes = (work.nodes, figures["cpu_s"], reference_s, round(figures["mib"]))
     goal = verdict(work, reference_s=reference_s, mib=figures["mib"], times=times)
     return [work.name, *(number(size) if size else "" for size in sizes), growth, number(times) if times else "", goal]

@@ -14,17 +14,14 @@ import pytest
 
 from benchmarks.clusters import cluster, different_sizes, in_runs, templates
 from benchmarks.simpy_loop import simpy_requests_per_s
+from benchmarks.table import SCHEDULER_PODS_PER_S, SCHEDULER_SPREAD_PODS_PER_S, SIMPY_REQUESTS_PER_S
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler import place
 from gxsim.state import ClusterState
 
 SIZES = [(4, 60), (100, 1_000), (1_000, 5_000), (5_000, 5_000)]
 LIMIT = (5_000, 150_000)  # the documented limit of Kubernetes
-REAL_PODS_PER_S = {
-    False: {100: 4_400, 1_000: 660, 5_000: 160},
-    True: {100: 1_900, 1_000: 240, 5_000: 106},
-}
-REAL_SIMPY_REQUESTS_PER_S = 137_000  # of simpy_loop, on the machine of REAL_PODS_PER_S
+REAL_PODS_PER_S = {False: SCHEDULER_PODS_PER_S, True: SCHEDULER_SPREAD_PODS_PER_S}
 ROUNDS = 3
 pytestmark = pytest.mark.benchmark(timer=time.process_time)
 
@@ -32,7 +29,7 @@ pytestmark = pytest.mark.benchmark(timer=time.process_time)
 @cache
 def machine_speed() -> float:
     """How fast this machine is, as a multiple of the one that REAL_PODS_PER_S was measured on."""
-    return simpy_requests_per_s() / REAL_SIMPY_REQUESTS_PER_S
+    return simpy_requests_per_s() / SIMPY_REQUESTS_PER_S
 
 
 @pytest.mark.parametrize("constrained", [False, True], ids=["plain", "spread-and-anti-affinity"])
