@@ -182,7 +182,7 @@ def test_a_year_in_which_no_decision_changes_takes_no_turn_of_the_clock(
     profile = [{"at": f"{hour}:00", "factor": 1 + hour / 500} for hour in range(24)]
     given = case(tmp_path, scaler(RATE), users={"rate": 20, "profile": profile}, horizon="365d")
     times_s, settle = list[float](), Simulation.settle
-    monkeypatch.setattr(Simulation, "settle", lambda run: (times_s.append(run.env.now), settle(run)))
+    monkeypatch.setattr(Simulation, "settle", lambda run, **why: (times_s.append(run.env.now), settle(run, **why)))
     assert sizes(given) == []
     assert max(times_s) < 600
 

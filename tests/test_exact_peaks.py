@@ -132,4 +132,4 @@ def test_the_most_that_a_node_had_requested_is_the_highest_of_all_moments() -> N
     timeline = result.timeline
     times_s = np.unique(np.concatenate([timeline.changes(q).times_s for q in ("pod_node", "pod_exists", "pod_phase")]))
     load = node_load(timeline, result.case.model, times_s)
-    np.testing.assert_array_equal(load.most_requests, np.maximum.accumulate(load.loads["requests"][..., :2]))
+    np.testing.assert_array_equal(load.most_requests(), np.maximum.accumulate(load.loads["requests"][..., :2]))

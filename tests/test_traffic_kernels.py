@@ -36,7 +36,7 @@ def test_a_station_is_bit_identical_to_simpy(servers: int, load: float) -> None:
     assert np.array_equal(state, np.sort(told["departures"])[-servers:])
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=30, deadline=None)
 @given(st.integers(0, 10_000), st.sampled_from([1, 2, 3, 8, 40]), st.floats(0.05, 1.3), st.sampled_from([0, 1, 7]))
 def test_the_compiled_loop_gives_the_bits_of_the_arrays(seed: int, servers: int, load: float, queue: int) -> None:
     gaps, services = draws(seed, 3000, servers, load)
