@@ -1,6 +1,7 @@
 """What losses of nodes share is worked out once, and gives what each loss would give alone."""
 
 import dataclasses
+import json
 import os
 import weakref
 from collections import Counter
@@ -169,6 +170,36 @@ def test_whatif_does_not_lose_a_node_again_for_its_difference(tmp_path: Path) ->
     with patch.object(diff_module, "lose") as again:
         found = gxsim.whatif(tmp_path, node_shapes="count=3,cpu=4,memory=8Gi", add_node="cpu=4,memory=8Gi")
     assert (len(found.difference.survival), again.call_count) == (4, 0)
+
+
+@pytest.mark.parametrize(("ignored", "pending"), [([], 1), (["example.com/gpu"], 0)])
+def test_losses_follow_the_configuration_of_the_scheduler(tmp_path: Path, ignored: list[str], pending: int) -> None:
+    """Each of two nodes has one GPU and a pod that uses it."""
+    pod = {"containers": [{"name": "a", "image": "a", "resources": {"limits": {"example.com/gpu": 1}}}]}
+    labels = {"app": "web"}
+    web = {
+        "replicas": 2,
+        "selector": {"matchLabels": labels},
+        "template": {"metadata": {"labels": labels}, "spec": pod},
+    }
+    size = {"allocatable": {"cpu": 4, "memory": "8Gi", "pods": 9, "example.com/gpu": 1}}
+    profile = {"pluginConfig": [{"name": "NodeResourcesFit", "args": {"ignoredResources": ignored}}]}
+    documents = [
+        *({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": size} for name in "ab"),
+        {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": web},
+    ]
+    cluster, scheduler = tmp_path / "cluster.yaml", tmp_path / "scheduler.yaml"
+    cluster.write_text("\n---\n".join(map(json.dumps, documents)))
+    header = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    scheduler.write_text(json.dumps({**header, "profiles": [profile]}))
+    changed = gxsim.whatif(cluster, scheduler=scheduler, add_node="cpu=4,memory=8Gi").tables
+    found = [
+        (gxsim.diff(cluster, cluster, scheduler=scheduler).survival, "new_pending"),
+        (changed["survival"], "old_pending"),
+        (changed["emptying"], "pending"),
+        (gxsim.simulate(gxsim.load(cluster, scheduler=scheduler)).tables["headroom"], "pending"),
+    ]
+    assert [max(row[column] or 0 for row in table.rows()) for table, column in found] == [pending] * 4
 
 
 @pytest.mark.slow

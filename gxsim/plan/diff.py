@@ -26,7 +26,6 @@ from gxsim.plan.rollouts import (
     RolledOut,
     still_waiting,
 )
-from gxsim.scheduler import DEFAULT_PROFILE
 from gxsim.study.beginning import Beginning, notes_of
 from gxsim.study.case import Input, case_of
 from gxsim.study.each_loss import Nodes, for_each_loss
@@ -225,11 +224,10 @@ def _nodes(old: Placed, new: Placed) -> Table:
 
 def _pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int]:
     """Pods that would be Pending if a node were lost, by its name; those of some losses are *known*."""
-    state = placed.state
-    known = known if placed.framework.profile == DEFAULT_PROFILE else {}  # which is the one asked here
+    state, profile = placed.state, placed.framework.profile
     asked = single_losses(state)
     others = [lost for lost in asked if lost not in known]
-    counts = for_each_loss(lambda lost: len(lose(state, lost).pending), others)
+    counts = for_each_loss(lambda lost: len(lose(state, lost, profile).pending), others)
     pending = {**known, **dict(zip(others, counts, strict=True))}
     return {state.nodes[lost[0]].name: pending[lost] for lost in asked}
 

@@ -28,6 +28,7 @@ from gxsim.plan.replacements import refused_replacements
 from gxsim.plan.requested_increment import median_pod
 from gxsim.plan.rollouts import RolledOut, in_the_end
 from gxsim.plan.scale_down import keeps_node
+from gxsim.scheduler import DEFAULT_PROFILE, Profile
 from gxsim.state import PENDING, ClusterState, kind_of
 from gxsim.state.usage import PodUsage, UsageCoverage, host_usage, usage_coverage
 from gxsim.study.arguments import takes_case
@@ -162,7 +163,7 @@ def whatif(
             {"figure": figure, **dict(zip(names, values, strict=True))} for figure, values in rows.items()
         ),
         steps=STEPS.table(steps),
-        emptying=emptying(placed[-1].state, placed[-1].case.model),
+        emptying=emptying(placed[-1].state, placed[-1].case.model, placed[-1].framework.profile),
         usage=usage_coverage(placed[-1].state, placed[-1].case.model.usage),
         difference=difference(
             placed[0],
@@ -187,7 +188,7 @@ def _step(name: str, moves: Table) -> dict[str, Any]:
     return {"change": name, "moved": moved, "new": new, "gone": gone, "newly_pending": newly_pending(moves)}
 
 
-def emptying(state: ClusterState, model: Model | None = None) -> Table:
+def emptying(state: ClusterState, model: Model | None = None, profile: Profile = DEFAULT_PROFILE) -> Table:
     """One row per node: whether its pods fit on the others, so that it can be taken away.
 
     ``together`` marks nodes that can go one after the other, emptiest first, all of them at the end. Of very many nodes
@@ -198,23 +199,28 @@ def emptying(state: ClusterState, model: Model | None = None) -> Table:
     there = np.flatnonzero(state.node_exists).tolist()
     refused, model = refused_replacements(state), model or Model()
     emptiest = sorted(sorted(there, key=lambda n: (pods[n], n))[:MOST_LOSSES])
-    alone = for_each_loss(lambda lost: _emptying_row(state, lost[0], refused, model), [(node,) for node in emptiest])
+    alone = for_each_loss(
+        lambda lost: _emptying_row(state, lost[0], irreplaceable=refused, model=model, profile=profile),
+        [(node,) for node in emptiest],
+    )
     rows = dict(zip(emptiest, alone, strict=True))
     gone: list[int] = []
     for node in sorted((node for node, row in rows.items() if row["can"]), key=lambda node: (rows[node]["pods"], node)):
-        loss = lose(state, (*gone, node))
+        loss = lose(state, (*gone, node), profile)
         stays = loss.pending or _bound_by_volumes(state, (*gone, node)) or _out_of_memory(loss, model)
         if len(gone) + 1 < len(there) and not stays:
             gone.append(node)
     return EMPTYING.table({**row, "together": node in gone} for node, row in rows.items())
 
 
-def _emptying_row(state: ClusterState, node: int, irreplaceable: Container[int], model: Model) -> dict[str, Any]:
+def _emptying_row(
+    state: ClusterState, node: int, *, irreplaceable: Container[int], model: Model, profile: Profile
+) -> dict[str, Any]:
     here = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
     daemons = [pod for pod in here if kind_of(state, pod) == "DaemonSet" or state.pod_static[pod]]
     bare = [pod for pod in here if kind_of(state, pod) == "Pod" and not state.pod_static[pod]]
     staying = _bound_by_volumes(state, (node,))
-    loss = lose(state, (node,))
+    loss = lose(state, (node,), profile)
     pending, full = len(loss.pending), _out_of_memory(loss, model)
     refused = sum(pod in irreplaceable for pod in here if pod not in daemons)
     return {

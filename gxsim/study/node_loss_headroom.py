@@ -200,7 +200,7 @@ def _cost(state: ClusterState) -> NDArray[np.float64]:
     return ((offered + state.requested[:, [CPU, MEMORY, PODS]]) / total).max(axis=1)
 
 
-def node_loss_headroom(state: ClusterState, model: Model | None = None) -> Table:
+def node_loss_headroom(state: ClusterState, model: Model | None = None, profile: Profile = DEFAULT_PROFILE) -> Table:
     """One row per node: what the scheduler does with its pods when that node is gone.
 
     Of very many nodes only those that cost most. Shares are the largest request over allocatable on any remaining node.
@@ -209,7 +209,7 @@ def node_loss_headroom(state: ClusterState, model: Model | None = None) -> Table
     control_plane = ControlPlaneLosses(state, model) if model else None
 
     def row_of(lost: Nodes) -> dict[str, Any]:
-        loss = lose(state, lost)
+        loss = lose(state, lost, profile)
         if control_plane and (cause := control_plane.cause(lost)):
             return _row(replace(loss, state=state, moved=(), pending=())) | {"first_refusal": cause}
         return _row(loss)

@@ -123,7 +123,7 @@ def _future(start: Start, progress: Callable[[float], None] | None) -> Future:
 
 def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None) -> Result:
     start = Start(case, seed)
-    at_start = [node_loss_headroom(start.state, case.model)]
+    at_start = [node_loss_headroom(start.state, case.model, case.profile)]
     if case.placement is not None:
         scratch, _ = started(case, None, tie_breaker(case, Streams(seed)))
         at_start.append(placement_table(start.state, scratch))
