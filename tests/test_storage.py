@@ -427,6 +427,19 @@ def test_a_forecast_holds_no_more_than_its_blocks(monkeypatch: pytest.MonkeyPatc
         assert np.array_equal(getattr(in_blocks, name), getattr(whole, name))
 
 
+def test_copies_that_many_rows_share_are_worked_out_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    planned = many_volumes(2, 100)
+    weights = np.arange(1.0, 10.0)[:, None] * [1, 2, 3, 0] + [0, 0, 0, 1]
+    planned = dataclasses.replace(planned, rows=planned.rows[:1] * 9, weights=weights)
+    alone = [forecast_of(planned.of_rows([row]), 100, 100) for row in range(9)]
+    monkeypatch.setattr("gxsim.storage.forecast.BLOCK_BYTES", 8 * 100 * 20)  # three rows, or two copies and nine rows
+    with patch("gxsim.storage.forecast.walk", side_effect=walk) as walked:
+        found = forecast_of(planned, 100, 100)
+    assert walked.call_count == 1
+    assert np.array_equal(found.levels_bytes, np.concatenate([each.levels_bytes for each in alone]))
+    assert np.array_equal(found.dates, np.concatenate([each.dates for each in alone], axis=1))
+
+
 def test_rows_that_fill_alike_are_worked_out_once() -> None:
     planned = many_volumes(2, 100)
     with patch("gxsim.storage.forecast.walk", side_effect=walk) as walked:

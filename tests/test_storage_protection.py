@@ -1,18 +1,28 @@
 """What losses cost: closed forms, the rule for each kind of loss, variants, and a second disk."""
 
 import dataclasses
+import math
 
 import numpy as np
 import pytest
 
 from gxsim.loader.case import Case
 from gxsim.model.cluster import Cluster
-from gxsim.model.model import Model
+from gxsim.model.model import FailureRate, Model
 from gxsim.model.storage import Backup, Store
 from gxsim.rng import Streams
 from gxsim.state import ClusterState
 from gxsim.storage.drivers import Draws, Ends
-from gxsim.storage.protection import LOSSES, Exposure, exposures, in_force, second_losses
+from gxsim.storage.protection import (
+    LOSSES,
+    MOST_HOLDERS,
+    MOST_NODES,
+    Exposure,
+    SecondLosses,
+    exposures,
+    in_force,
+    second_losses,
+)
 from gxsim.study.case import load
 from gxsim.study.start import started
 from tests.plan_clusters import LOCAL_PATH, node, running, stateful_set, template
@@ -155,7 +165,7 @@ def test_every_stateful_workload_of_the_documented_cluster_has_a_store(case: Cas
 
 def test_a_second_disk_takes_what_the_first_left_and_both_majorities(case: Case, state: ClusterState) -> None:
     found = exposures(state, case.model, Draws(Streams(1), 500))
-    losses = {(one.first, one.second): one for one in second_losses(state, case.model, found)}
+    losses = {(one.first, one.second): one for one in second_losses(state, case.model, found).listed}
     assert len(losses) == 3
     for one in losses.values():
         assert one.gone_together == ()  # the ledger is on all three
@@ -168,13 +178,43 @@ def test_a_second_disk_takes_what_the_first_left_and_both_majorities(case: Case,
 def test_data_with_two_copies_is_gone_when_both_disks_are(case: Case, state: ClusterState) -> None:
     pair = Store(name="pair", namespace="fabric", workload="peer*-org2", replicas=1, source="test")
     model = dataclasses.replace(case.model, stores=(pair,))
-    losses = second_losses(state, model, exposures(state, model, Ends()))
+    losses = second_losses(state, model, exposures(state, model, Ends())).listed
     assert [(one.first, one.second, one.gone_together) for one in losses] == [
         ("srv1089624", "srv1092158", ())  # the snapshots away from both
     ]
     nowhere = dataclasses.replace(model, backups=(), stores=(dataclasses.replace(pair, no_backup=True),))
-    losses = second_losses(state, nowhere, exposures(state, nowhere, Ends()))
+    losses = second_losses(state, nowhere, exposures(state, nowhere, Ends())).listed
     assert losses[0].gone_together == ("fabric/peer*-org2",)
+
+
+def pairs_of(replicas: dict[str, int], nodes: int) -> SecondLosses:
+    """Of replicated stores with so many members, on nodes that take one pod each."""
+    workloads = tuple(stateful_set(name, 1, template(name, 100, 64)) for name in replicas)
+    workloads = tuple(
+        dataclasses.replace(each, replicas=replicas[each.name], pod_management_policy="Parallel") for each in workloads
+    )
+    hosts = tuple(node(f"node-{i:03}", pods=1) for i in range(nodes))
+    state = running(Cluster(nodes=hosts, workloads=workloads, storage_classes=(LOCAL_PATH,)))
+    stores = tuple(
+        Store(name=name, namespace="default", workload=name, replicas=count - 1, no_backup=True, source="test")
+        for name, count in replicas.items()
+    )
+    disk = FailureRate(target="disk", mtbf_s=1e8, mttr_s=(60.0, 120.0), source="test")
+    model = Model(stores=stores, failure_rates=(disk,))
+    return second_losses(state, model, exposures(state, model, Ends()))
+
+
+def test_every_pair_of_few_nodes_is_listed() -> None:
+    found = pairs_of({"wide": MOST_NODES}, MOST_NODES)
+    assert (len(found.listed), found.left_out, found.notes()) == (math.comb(MOST_NODES, 2), 0, [])
+
+
+def test_of_many_nodes_the_pairs_that_share_data_are_listed_the_worst_first() -> None:
+    found = pairs_of({"wide": 50, "three": 3, "two": 2, "one": 1}, 56)
+    assert len(found.listed) == math.comb(MOST_HOLDERS, 2) + 3 + 1
+    assert found.listed[0].gone_together == ("default/two",)
+    assert found.left_out == math.comb(56, 2) - len(found.listed)
+    assert [note.subject for note in found.notes()] == ["second disk failure of 1,491 pairs of nodes"]
 
 
 def test_every_redis_of_the_documented_environments_keeps_a_file_that_a_crash_leaves() -> None:

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gxsim.kernels.growth import accumulated, copied, oldest_kept, passages, spread
+from gxsim.kernels.growth import accumulated, copied, first_days, oldest_kept, spread
 from gxsim.storage.protection import age_of_last_copy, youngest
 
 DAYS = np.arange(0.0, 1097.0)
@@ -106,32 +106,30 @@ def test_copies_of_linear_growth_lag_by_half_their_reach() -> None:
 def test_linear_growth_meets_a_limit_on_the_day_that_division_says() -> None:
     rates = np.array([100.0, 130.0, 170.0, 0.5])
     drivers = (rates[:, None] * DAYS)[None]
-    found = passages(drivers, np.array([[1.0]]), np.array([[50_000.0]]), np.array([0, 10]))
-    assert found.first[0, 0].tolist() == [500, 385, 295, len(DAYS)]  # the last one never does
-    assert found.shown[0, 1].tolist() == [1000, 1300, 1700, 5]
+    found = first_days(drivers, np.array([[1.0]]), np.array([[50_000.0]]))
+    assert found[0, 0].tolist() == [500, 385, 295, len(DAYS)]  # the last one never does
 
 
 def test_exponential_growth_meets_a_limit_on_the_day_that_the_logarithm_says() -> None:
     limit, trend = 1e6, 0.01
     drivers = accumulated(*path(100.0, trend), DAYS)[None]
     day = int(np.ceil(np.log1p(limit * trend / 100.0) / np.log1p(trend)))
-    assert passages(drivers, np.ones((1, 1)), np.array([[limit]]), np.array([0])).first.item() == day
+    assert first_days(drivers, np.ones((1, 1)), np.array([[limit]])).item() == day
 
 
-@given(st.integers(0, 2**32 - 1))
-def test_passages_agree_with_the_matrix_product_and_the_obvious_search(seed: int) -> None:
+@given(st.integers(0, 2**32 - 1), st.sampled_from([1, 30, 64, 150]))
+def test_first_days_agree_with_the_matrix_product_and_the_obvious_search(seed: int, days: int) -> None:
     rng = np.random.default_rng(seed)
-    drivers = rng.normal(1.0, 3.0, (3, 4, 30)).cumsum(axis=2)
+    drivers = rng.normal(0.2, 3.0, (3, 4, days)).cumsum(axis=2)
     weights = rng.choice([0.0, 1.0, 2.5], (5, 3))
     limits = rng.uniform(0, 60, (2, 5))
     levels = np.einsum("rd,dpt->rpt", weights, drivers)
-    found = passages(drivers, weights, limits, np.array([3, 29]))
+    found = first_days(drivers, weights, limits)
     for number in range(2):
         for row in range(5):
             for one in range(4):
                 met = np.flatnonzero(levels[row, one] >= limits[number, row])
-                assert found.first[number, row, one] == (met[0] if len(met) else 30)
-    assert np.allclose(found.shown, levels[:, :, [3, 29]].transpose(0, 2, 1))
+                assert found[number, row, one] == (met[0] if len(met) else days)
 
 
 # ---- what a loss costs ----------------------------------------------------------------------------------------------

@@ -4,18 +4,14 @@ A driver is something that grows; a row is a weighted sum of drivers, such as a 
 that one path's days lie side by side: a comparison and a search along them cost a third of a nanosecond per level.
 """
 
+from collections.abc import Iterable
 from statistics import NormalDist
-from typing import NamedTuple
 
 import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-
-class Passages(NamedTuple):
-    """When rows first reach limits, and their levels on some days."""
-
-    first: NDArray[np.int32]  # (limits, rows, paths) index of the first day at the limit; the number of days if never
-    shown: NDArray[np.float64]  # (rows, shown days, paths)
+WINDOW_DAYS = 32  # about the root of a usual horizon: as many windows as days in one
 
 
 def spread(uniform: NDArray, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
@@ -36,8 +32,10 @@ def spread(uniform: NDArray, ends: tuple[float, float], distribution: str = "uni
     return low + (high - low) * share
 
 
-def accumulated(per_day: NDArray, trend: NDArray, days: NDArray, age: float = 0.0) -> NDArray:
-    """(paths, days) what has grown since day 0 less *age*; nothing before that.
+def accumulated(
+    per_day: NDArray, trend: NDArray, days: NDArray, age: float = 0.0, *, out: NDArray | None = None
+) -> NDArray:
+    """(paths, days) what has grown since day 0 less *age*, in *out* if that is given; nothing before that.
 
     *per_day* and *trend* are (paths,): the amount per day up to day 0, and the share by which a day's amount exceeds
     that of the day before from then on. Day d adds per_day · (1 + trend)^(d − 1), so that d days add the geometric sum
@@ -46,11 +44,11 @@ def accumulated(per_day: NDArray, trend: NDArray, days: NDArray, age: float = 0.
     before = np.clip(days + age, 0.0, age)
     after = np.maximum(days, 0.0)
     if not np.any(trend):
-        return per_day[:, None] * (before + after)
+        return np.multiply(per_day[:, None], before + after, out=out)
     exact = np.expm1(np.log1p(trend)[:, None] * after)
     with np.errstate(invalid="ignore", divide="ignore"):
         exact = np.where(trend[:, None] != 0, exact / trend[:, None], after)
-    return per_day[:, None] * (before + exact)
+    return np.multiply(per_day[:, None], before + exact, out=out)
 
 
 def oldest_kept(days: NDArray, retention: float | None, purge_every: float = 1.0) -> NDArray:
@@ -74,53 +72,56 @@ def copied(levels: NDArray, days: NDArray, *, every: float, keep: int) -> NDArra
     first = int(np.ceil(days[0] / every - 1e-9))
     moment = np.arange(first, last[-1] + 1) * every - days[0]
     before = np.floor(moment + 1e-9).astype(int)
-    sizes = levels[:, before]
+    sizes = levels.take(before, axis=1)
     if np.any(moment != before):
         after = np.minimum(before + 1, len(days) - 1)
-        sizes += (moment - before) * (levels[:, after] - sizes)
+        sizes += (moment - before) * (levels.take(after, axis=1) - sizes)
     sums = np.zeros((len(levels), len(moment) + 1))
     np.cumsum(sizes, axis=1, out=sums[:, 1:])
     count = last - first + 1
-    return sums[:, count] - sums[:, np.maximum(count - keep, 0)]
+    kept = sums.take(count, axis=1)
+    kept -= sums.take(np.maximum(count - keep, 0), axis=1)
+    return kept
 
 
-def passages(drivers: NDArray, weights: NDArray, limits: NDArray, shown: NDArray[np.intp]) -> Passages:
-    """First days at *limits* (limits, rows), and the levels on the days *shown*, of weighted sums of drivers.
+def first_days(drivers: NDArray, weights: NDArray, limits: NDArray) -> NDArray[np.int32]:
+    """(limits, rows, paths) the first day of weighted sums of drivers at *limits*; the number of days if never.
 
-    *drivers* (drivers, paths, days), *weights* (rows, drivers), none below 0. Levels are never stored as a whole: 60
-    rows over three years of 10 000 paths are 657 million (benchmarks/test_growth.py). The days of a row are searched
-    only where the highest levels of its drivers add up to a limit.
+    *drivers* (drivers, paths, days), *weights* (rows, drivers), none below 0, *limits* (limits, rows). Levels are never
+    worked out as a whole: 60 rows over three years of 10 000 paths are 657 million (benchmarks/test_growth.py). Only
+    those windows of days are searched in which the highest levels of a row's drivers add up to a limit.
     """
     _, paths, days = drivers.shape
-    rows = len(weights)
-    first = np.full((len(limits), rows, paths), days, np.int32)
-    seen = np.empty((rows, len(shown), paths))
-    level, scratch, met = np.empty((paths, days)), np.empty((paths, days)), np.empty((paths, days), bool)
-    marks = np.concatenate([drivers[:, :, shown], drivers.max(axis=2, keepdims=True)], axis=2)
-    marked, marked_scratch = np.empty((2, *marks.shape[1:]))
-    path = np.arange(paths)
-    for row in range(rows):
-        _weighted_sum(marks, weights[row], marked, marked_scratch)
-        seen[row] = marked[:, :-1].T
-        within_reach = np.flatnonzero(~(marked[:, -1].max() < limits[:, row]))
-        if len(within_reach):
-            _weighted_sum(drivers, weights[row], level, scratch)
-        for number in within_reach:
-            np.greater_equal(level, limits[number, row], out=met)
-            day = met.argmax(axis=1)
-            first[number, row] = np.where(met[path, day], day, days)
-    return Passages(first, seen)
+    first = np.full((len(limits), len(weights), paths), days, np.int32)
+    width = min(WINDOW_DAYS, days)
+    starts = np.arange(0, days, width)
+    highest = np.maximum.reduceat(drivers, starts, axis=2)
+    starts[-1] = days - width  # the last window is as wide as the others
+    windows = sliding_window_view(drivers, width, axis=2)
+    for row, row_weights in enumerate(weights):
+        used = np.flatnonzero(row_weights)
+        times = row_weights[used].tolist()
+        bound = weighted_sum((highest[driver] for driver in used), times, highest.shape[1:])
+        to_search = ~(bound < limits[:, row, None, None])  # (limits, paths, windows)
+        limit, path = np.nonzero(to_search.any(axis=2))
+        while len(path):
+            window = to_search[limit, path].argmax(axis=1)
+            start = starts[window]
+            level = weighted_sum((windows[driver, path, start] for driver in used), times, (len(path), width))
+            met = level >= limits[limit, row, None]
+            found = met.any(axis=1)
+            first[limit, row, path] = np.where(found, start + met.argmax(axis=1), days)
+            if found.all():
+                break
+            to_search[limit, path, window] = False
+            going_on = ~found & to_search[limit, path].any(axis=1)
+            limit, path = limit[going_on], path[going_on]
+    return first
 
 
-def _weighted_sum(drivers: NDArray, weights: NDArray, out: NDArray, scratch: NDArray) -> None:
-    """Write weights · drivers to *out*; most weights are 0, so a matrix product would do many times the work."""
-    used = np.flatnonzero(weights)
-    if len(used) == 0:
-        out.fill(0.0)
-        return
-    np.multiply(drivers[used[0]], weights[used[0]], out=out)
-    for driver in used[1:]:
-        if weights[driver] == 1.0:
-            out += drivers[driver]
-        else:
-            out += np.multiply(drivers[driver], weights[driver], out=scratch)
+def weighted_sum(levels: Iterable[NDArray], weights: Iterable[float], shape: tuple[int, ...]) -> NDArray:
+    """The sum of *levels* of this *shape*, each times its weight, added in their order."""
+    total = np.zeros(shape)
+    for level, weight in zip(levels, weights, strict=True):
+        total += level if weight == 1.0 else level * weight
+    return total

@@ -195,7 +195,8 @@ class StorageForecast(Answer):
 
     ``growth`` compares what the traffic writes with what is stated per day; ``from_traffic`` says which was taken.
     ``assumes`` has the inputs that decide the dates of the headline, by row; ``left_out`` what is not counted;
-    ``without_store`` the workloads of which it is unknown what a loss costs.
+    ``without_store`` the workloads of which it is unknown what a loss costs; ``pairs_left_out`` how many pairs of
+    nodes with volumes ``second_losses`` does not have.
     """
 
     levels: Forecast
@@ -212,6 +213,7 @@ class StorageForecast(Answer):
     assumes: Mapping[int, Sequence[str]] = field(default_factory=dict)
     left_out: Sequence[str] = ()
     without_store: Sequence[str] = ()
+    pairs_left_out: int = 0
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -250,16 +252,18 @@ def forecast(
     levels = storage.forecast(state, model, streams, horizon_days=whole_days, paths=paths, from_traffic=from_traffic)
     restarts = restarts_s(state, model)
     exposed = exposures(state, model, Draws(streams, paths), levels.claim_levels_bytes())
+    pairs = second_losses(state, model, exposed)
     return StorageForecast(
         levels=levels,
         purchases=storage.purchases(levels, restarts),
         moves=storage.moves(levels, restarts),
         exposures=exposed,
-        second_losses=second_losses(state, model, exposed),
+        second_losses=pairs.listed,
+        pairs_left_out=pairs.left_out,
         statements=judge(state, model),
         growth=couplings(model),
         from_traffic=from_traffic,
-        beginning=replace(placed.beginning, notes=(*placed.beginning.notes, *repair_notes(model))),
+        beginning=replace(placed.beginning, notes=(*placed.beginning.notes, *repair_notes(model), *pairs.notes())),
         outages=outages(state, model, levels),
         lost_standbys=storage.lost_standbys(
             state, model, case.scenario.seed, horizon_days=whole_days, paths=paths, from_traffic=from_traffic

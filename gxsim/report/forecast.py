@@ -28,7 +28,7 @@ from gxsim.storage.failing_services import Outage
 from gxsim.storage.forecast import ALERT_SHARE, QUANTILES, Forecast, LostStandby, Purchase
 from gxsim.storage.moves import COPY_RATE_BYTES, Move
 from gxsim.storage.plan import Row
-from gxsim.storage.protection import LOSSES, Exposure, SecondLoss
+from gxsim.storage.protection import LOSSES, WHICH_PAIRS, Exposure, SecondLoss
 from gxsim.storage.statements import Finding
 from gxsim.units import human_duration
 
@@ -50,7 +50,7 @@ def storage_grids(answer: StorageForecast, start: date | None) -> list[Grid]:
         coupling_grid(answer.growth, from_traffic=answer.from_traffic),
         move_grid(answer.moves),
         exposure_grid(answer.exposures, answer.without_store),
-        second_loss_grid(answer.second_losses),
+        second_loss_grid(answer.second_losses, answer.pairs_left_out),
         statement_grid(answer.statements),
     ]
     return [grid for grid in grids if grid.rows]
@@ -280,8 +280,8 @@ def exposure_grid(exposures: Sequence[Exposure], without_store: Sequence[str] = 
     return Grid(name="exposures", title=title, note=note, columns=columns, rows=tuple(rows))
 
 
-def second_loss_grid(losses: Sequence[SecondLoss]) -> Grid:
-    """A second disk that fails before the first is restored."""
+def second_loss_grid(losses: Sequence[SecondLoss], left_out: int = 0) -> Grid:
+    """A second disk that fails before the first is restored; so many other pairs are *left_out*."""
     rows = [
         row(
             f"{loss.first} and {loss.second}",
@@ -303,6 +303,8 @@ def second_loss_grid(losses: Sequence[SecondLoss]) -> Grid:
         "Restore time: until all data of the first disk is restored (P90). Probability: that the second disk fails "
         "in that time. Lost with one of them: data without a copy on another disk."
     )
+    if left_out:
+        note += f" {left_out:,} pairs are left out: {WHICH_PAIRS}."
     title = "Second disk failure during a restore"
     return Grid(name="second_losses", title=title, note=note, columns=columns, rows=tuple(rows))
 

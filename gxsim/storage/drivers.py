@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
-from gxsim.kernels.growth import accumulated, copied, oldest_kept, spread
+from gxsim.kernels.growth import accumulated, copied, oldest_kept, spread, weighted_sum
 from gxsim.model.model import Model, Monitoring
 from gxsim.model.storage import Growth, Series
 from gxsim.rng import Streams
@@ -31,16 +31,19 @@ class Source:
     purge_days: float = 1.0
     saved: bool = True
 
-    def levels(self, days: NDArray, paths: slice) -> NDArray:
-        """(paths, days) what is there on *days*."""
+    def levels(self, days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
+        """(paths, days) what is there on *days*, in *out* if that is given."""
         per_day, trend, besides = self.per_day[paths], self.trend[paths], self.level[paths, None]
+        level = np.empty((len(per_day), len(days))) if out is None else out
         if not per_day.any():
-            return np.broadcast_to(besides, (len(per_day), len(days)))
-        level = accumulated(per_day, trend, days, self.age_days)
+            level[:] = besides
+            return level
+        accumulated(per_day, trend, days, self.age_days, out=level)
         if self.retention_days is not None:
             cut = oldest_kept(days, self.retention_days, self.purge_days)
             level -= accumulated(per_day, trend, cut, self.age_days)
-        level += besides
+        if besides.any():
+            level += besides
         return level
 
     def is_like(self, other: "Source") -> bool:
@@ -63,21 +66,20 @@ class Copies:
     ratio: NDArray  # (paths,) size of a copy over that of the data
     away: bool
 
-    def levels(self, days: NDArray, paths: slice, drivers: NDArray) -> NDArray:
+    def levels(self, days: NDArray, paths: slice, drivers: NDArray, out: NDArray | None = None) -> NDArray:
         """(paths, days) what the copies take on consecutive whole *days*; *drivers* are (drivers, paths, days)."""
-        data = np.zeros(drivers.shape[1:])
-        for driver, times in self.of:
-            data += drivers[driver] * times
-        return copied(data, days, every=self.every_days, keep=self.keep) * self.ratio[paths, None]
+        data = weighted_sum((drivers[of] for of, _ in self.of), (times for _, times in self.of), drivers.shape[1:])
+        return np.multiply(copied(data, days, every=self.every_days, keep=self.keep), self.ratio[paths, None], out=out)
 
 
 def levels(drivers: Sequence[Source | Copies], days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
     """(drivers, paths, days) the level of every driver on consecutive whole *days*, in *out* if that is given."""
     result = np.empty((len(drivers), paths.stop - paths.start, len(days))) if out is None else out
     for number, driver in enumerate(drivers):
-        result[number] = (
-            driver.levels(days, paths) if isinstance(driver, Source) else driver.levels(days, paths, result)
-        )
+        if isinstance(driver, Source):
+            driver.levels(days, paths, result[number])
+        else:
+            driver.levels(days, paths, result, result[number])
     return result
 
 

@@ -1,17 +1,17 @@
 """When volumes and disks are full: levels over months, dates of limits with their spread, what to buy and when."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kernels.growth import Passages, passages
+from gxsim.kernels.growth import first_days, weighted_sum
 from gxsim.model.model import Model
 from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams
 from gxsim.state import ClusterState
-from gxsim.storage.drivers import MONTH_DAYS, Draws, levels
+from gxsim.storage.drivers import MONTH_DAYS, Copies, Draws, Source, levels
 from gxsim.storage.moves import Move, move
 from gxsim.storage.plan import Disks, Plan, Row, plan
 from gxsim.storage.standbys import slotted_stores
@@ -19,7 +19,8 @@ from gxsim.storage.standbys import slotted_stores
 QUANTILES = (0.1, 0.5, 0.9)
 ALERT_SHARE, FULL_SHARE = 0.85, 1.0  # of a size: where a disk alert usually stands, and where nothing can be written
 PATHS_AT_ONCE = 128  # fits the second-level cache; benchmarks/test_growth.py
-BLOCK_BYTES = 64 << 20  # of the levels of rows in all paths that are held at once, and the same of those of drivers
+BLOCK_BYTES = 64 << 20  # of what is kept of a block of rows in all paths, and the same of the daily levels of drivers
+MOST_DRIVERS = 100  # of a block of many rows: with more, few paths are worked out at once
 SPARE_LEVELS = 8  # arrays as large as the levels of a driver that working them out takes besides
 
 
@@ -116,20 +117,19 @@ def forecast_of(planned: Plan, horizon_days: int, paths: int) -> Forecast:
     count = len(planned.rows)
     shown_levels = np.full((count, len(shown), len(QUANTILES)), np.nan)
     dates, reached = np.full((2, count, len(QUANTILES)), np.nan), np.full((2, count), np.nan)
-    alike = _alike(planned)
-    size = max(1, BLOCK_BYTES // (8 * (len(shown) + 1) * paths))  # two dates take as much as a level
+    alike, done = _alike(planned), 0
     with step(SIMULATE, "disks and volumes") as walking:
-        for start in range(0, len(alike), size):
-            block = alike[start : start + size]
-            result = walk(planned.of_rows([rows[0] for rows in block]), horizon_days, paths, shown)
-            for i, rows in enumerate(block):
-                shown_levels[rows] = np.quantile(result.shown[i], QUANTILES, axis=1).T
+        for block in _blocks(planned, alike, len(shown), paths):
+            walked = walk(planned.of_rows([rows[0] for rows in block]), horizon_days, paths, shown)
+            for rows, (first, level) in zip(block, walked, strict=True):
+                shown_levels[rows] = np.quantile(level, QUANTILES, axis=1).T
                 if not np.isnan(planned.rows[rows[0]].size_bytes):
-                    first = np.where(result.first[:, i] > horizon_days, np.inf, result.first[:, i])
+                    first = np.where(first > horizon_days, np.inf, first)
                     dates[:, rows] = np.quantile(first, QUANTILES, axis=1, method="inverted_cdf").T[:, None]
                     reached[:, rows] = np.isfinite(first).mean(axis=1, keepdims=True)
-            del result  # before the next block is made
-            walking.advance(start + len(block), len(alike))
+            del first, level  # before the next block is made
+            done += len(block)
+            walking.advance(done, len(alike))
     return Forecast(
         rows=planned.rows,
         horizon_days=horizon_days,
@@ -142,13 +142,33 @@ def forecast_of(planned: Plan, horizon_days: int, paths: int) -> Forecast:
 
 
 def _alike(planned: Plan) -> list[list[int]]:
-    """The rows whose growth is known, those of the same size and drivers together, and near those that share some."""
+    """The rows whose growth is known, those of the same size and drivers together.
+
+    Rows that share their last drivers are near each other: these are copies, which cost most.
+    """
     groups: dict[tuple[tuple[int, ...], bytes, str], list[int]] = {}
     for i, (row, weights) in enumerate(zip(planned.rows, planned.weights, strict=True)):
         if not row.is_growth_unknown:
-            drivers = np.flatnonzero(weights)
+            drivers = np.flatnonzero(weights)[::-1]
             groups.setdefault((tuple(drivers.tolist()), weights[drivers].tobytes(), str(row.size_bytes)), []).append(i)
     return [groups[key] for key in sorted(groups)]
+
+
+def _blocks(planned: Plan, alike: list[list[int]], shown: int, paths: int) -> Iterator[list[list[int]]]:
+    """*alike* in blocks that are as long as what ``walk`` keeps of them allows: each works out its drivers anew."""
+    most = BLOCK_BYTES // (8 * paths)  # numbers of a path; the two dates of a row take as much as a level
+    is_copies = np.array([isinstance(driver, Copies) for driver in planned.drivers], bool)
+    block, used = list[list[int]](), np.zeros(len(is_copies), bool)
+    for rows in alike:
+        own, count = planned.weights[rows[0]] != 0, len(block) + 1
+        used |= own
+        kept = min(count, (used & is_copies).sum()) if used.sum() <= MOST_DRIVERS else count
+        if block and kept * shown + count > most:
+            yield block
+            block, used = [], own
+        block.append(rows)
+    if block:
+        yield block
 
 
 def lost_standbys(
@@ -183,21 +203,49 @@ def lost_standbys(
     return result
 
 
-def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Passages:
-    """First days at 85 % and full and levels on the days *shown* of every row and path."""
-    lead = planned.lead_days
-    days = np.arange(-lead, horizon_days + 1, dtype=float)
+def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterator[tuple[NDArray, NDArray]]:
+    """For each row its (2, paths) first days at 85 % and full, and its (shown, paths) levels on the days *shown*.
+
+    The level of a source on a day is a formula; that of copies takes all days before it. So the levels of the copies
+    are kept from the search for the first days, or those of the rows where these are fewer.
+    """
     sizes = np.nan_to_num([row.size_bytes for row in planned.rows], nan=np.inf, posinf=np.inf)
     limits = np.stack([ALERT_SHARE * sizes, FULL_SHARE * sizes])
-    result = Passages(np.empty((len(limits), len(sizes), paths), np.int32), np.empty((len(sizes), len(shown), paths)))
+    used = [np.flatnonzero(weights).tolist() for weights in planned.weights]
+    copies = sorted({number for row in used for number in row if isinstance(planned.drivers[number], Copies)})
+    keeps_rows = len(sizes) <= len(copies)
+    first = np.empty((len(limits), len(sizes), paths), np.int32)
+    kept = np.empty((min(len(sizes), len(copies)), paths, len(shown)))
+    for at, drivers in _daily_levels(planned, horizon_days, paths):
+        first[:, :, at] = first_days(drivers, planned.weights, limits)
+        if keeps_rows:
+            seen = drivers[:, :, shown]
+            for row, numbers in enumerate(used):
+                kept[row, at] = weighted_sum((seen[n] for n in numbers), planned.weights[row, numbers], seen.shape[1:])
+        else:
+            for place, number in enumerate(copies):
+                kept[place, at] = drivers[number][:, shown]
+
+    def level_of(number: int) -> NDArray:
+        driver = planned.drivers[number]
+        if isinstance(driver, Source):
+            return driver.levels(shown.astype(float), slice(None))
+        return kept[copies.index(number)]
+
+    for row, numbers in enumerate(used):
+        times = planned.weights[row, numbers]
+        level = kept[row] if keeps_rows else weighted_sum(map(level_of, numbers), times, kept.shape[1:])
+        yield first[:, row], np.ascontiguousarray(level.T)
+
+
+def _daily_levels(planned: Plan, horizon_days: int, paths: int) -> Iterator[tuple[slice, NDArray]]:
+    """Some paths at a time, with the (drivers, paths, days) levels from day 0 on, which the next ones overwrite."""
+    days = np.arange(-planned.lead_days, horizon_days + 1, dtype=float)
     at_once = min(PATHS_AT_ONCE, max(1, BLOCK_BYTES // (8 * len(days) * (len(planned.drivers) + SPARE_LEVELS))))
     room = np.empty((len(planned.drivers), min(at_once, paths), len(days)))  # new memory would cost a third more
     for start in range(0, paths, at_once):
         at = slice(start, min(start + at_once, paths))
-        drivers = levels(planned.drivers, days, at, room[:, : at.stop - start])
-        part = passages(drivers[:, :, lead:], planned.weights, limits, shown)
-        result.first[:, :, at], result.shown[:, :, at] = part
-    return result
+        yield at, levels(planned.drivers, days, at, room[:, : at.stop - start])[:, :, planned.lead_days :]
 
 
 def moves(forecast: Forecast, restarts_s: Mapping[str, float], days: float = 365.0) -> list[Move]:

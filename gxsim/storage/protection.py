@@ -1,11 +1,13 @@
 """What a loss costs: how much data (RPO) and how long (RTO), over the moment at which it strikes."""
 
+import heapq
+import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
 from itertools import combinations
-from typing import Literal, TypeVar
+from typing import Literal, NamedTuple, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,7 +15,7 @@ from numpy.typing import NDArray
 from gxsim.consensus.members import member_nodes
 from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
-from gxsim.model.notes import ASSUMED, Note
+from gxsim.model.notes import ASSUMED, NOT_MODELLED, Note
 from gxsim.model.storage import Backup, Store
 from gxsim.state import PENDING, ClusterState
 from gxsim.storage import databases
@@ -28,6 +30,12 @@ LOSSES: tuple[Loss, ...] = ("pod crash", "node lost, disk kept", "claim deleted"
 NO_BACKUPS = "unknown: the Model has no backups; give them, or noBackup"
 POD_RESTART_S = (1.0, 10.0)  # from a container's end until its process starts again: the first restart is at once
 UNSTATED_REPAIR_S = (4 * 3600.0, 8 * 3600.0)  # where the model has no time to repair for a node or a disk
+MOST_NODES = 50  # with volumes, of which every pair is listed: 1 225 rows
+MOST_HOLDERS = 10  # of the same data, whose pairs are listed where there are more nodes than that
+WHICH_PAIRS = (
+    f"of more than {MOST_NODES} nodes with volumes only the pairs are listed that hold copies of the same data "
+    f"or voters of one group, the worst first; of more than {MOST_HOLDERS} such nodes, the slowest to restore"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -332,21 +340,40 @@ class SecondLoss:
     perhaps_gone: tuple[str, ...] = ()
 
 
-def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposure]) -> list[SecondLoss]:
-    """Each pair of nodes with volumes; none where the model has no failure rate of disks."""
+class SecondLosses(NamedTuple):
+    """The pairs of nodes with volumes that are ``listed``, and how many others are ``left_out``."""
+
+    listed: list[SecondLoss]
+    left_out: int = 0
+
+    def notes(self) -> list[Note]:
+        """What is left out, if anything is."""
+        subject = f"second disk failure of {self.left_out:,} pairs of nodes"
+        return [Note(category=NOT_MODELLED, subject=subject, reason=WHICH_PAIRS)] if self.left_out else []
+
+
+def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposure]) -> SecondLosses:
+    """Each pair of nodes with volumes, of many as WHICH_PAIRS says; none without a failure rate of disks."""
     mtbf_s = next((rate.mtbf_s for rate in model.failure_rates if rate.target == "disk"), None)
     if mtbf_s is None:
-        return []
+        return SecondLosses([])
     sets = _data_sets(places(state), exposures)
-    voters = _voters(state, model)
+    voters = list(_voters(state, model).items())
     on_node = defaultdict[int, dict[str, DataSet]](dict)
     for name, data_set in sets.items():
         for node in data_set.nodes:
             on_node[node][name] = data_set
     restored_s = {node: np.max([data_set.exposed_s for data_set in there.values()]) for node, there in on_node.items()}
     order = {name: position for position, name in enumerate(sets)}
+    voting = defaultdict[int, set[int]](set)  # the groups with a voter on each node
+    for group, (_, at) in enumerate(voters):
+        for node in at:
+            voting[node].add(group)
+    is_small = len(on_node) <= MOST_NODES
+    holders = [*(data_set.nodes for data_set in sets.values()), *(at for _, at in voters)]
     losses = []
-    for first, second in combinations(sorted(on_node), 2):
+    for first, second in combinations(sorted(on_node), 2) if is_small else _sharing(holders, restored_s):
+        groups = (voters[group] for group in sorted(voting[first] | voting[second]))
         pair, met = {first, second}, on_node[first] | on_node[second]
         exposed = float(np.maximum(restored_s[first], restored_s[second]))
         perhaps = [name for name, data_set in met.items() if data_set.nodes <= pair and data_set.elsewhere is None]
@@ -359,11 +386,38 @@ def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposur
                 gone_together=_lost_data(on_node[first], pair),
                 gone_with_first=_lost_data(on_node[first], {first}),
                 gone_with_second=_lost_data(on_node[second], {second}),
-                quorums=tuple(name for name, at in voters.items() if not _goes_on(at, pair)),
+                quorums=tuple(name for name, at in groups if not _goes_on(at, pair)),
                 perhaps_gone=tuple(sorted(perhaps, key=order.__getitem__)),
             )
         )
-    return losses
+    if is_small:
+        return SecondLosses(losses)
+    return SecondLosses(sorted(losses, key=_harm, reverse=True), math.comb(len(on_node), 2) - len(losses))
+
+
+def _sharing(holders: Iterable[Iterable[int]], restored_s: Mapping[int, float]) -> list[tuple[int, int]]:
+    """Pairs of nodes of *restored_s* that are among the same *holders*; of many, the slowest to restore."""
+    pairs = set[tuple[int, int]]()
+    for nodes in holders:
+        there = sorted({node for node in nodes if node in restored_s})
+        slowest = heapq.nlargest(MOST_HOLDERS, there, key=lambda node: _longest_if_unknown(restored_s[node]))
+        pairs.update(combinations(sorted(slowest), 2))
+    return sorted(pairs)
+
+
+def _harm(loss: SecondLoss) -> tuple[float, ...]:
+    alone = len(loss.gone_with_first) + len(loss.gone_with_second)
+    return (
+        len(loss.gone_together),
+        len(loss.quorums),
+        len(loss.perhaps_gone),
+        alone,
+        _longest_if_unknown(loss.exposed_s),
+    )
+
+
+def _longest_if_unknown(time_s: float) -> float:
+    return math.inf if math.isnan(time_s) else time_s
 
 
 def _lost_data(sets: Mapping[str, "DataSet"], nodes: set[int]) -> tuple[str, ...]:
@@ -373,17 +427,16 @@ def _lost_data(sets: Mapping[str, "DataSet"], nodes: set[int]) -> tuple[str, ...
 
 def _voters(state: ClusterState, model: Model) -> dict[str, list[int]]:
     """The node of each voter of every consensus group."""
-    by_group = {}
+    by_group, in_namespace = {}, defaultdict[str, list[tuple[int, Mapping[str, str]]]](list)
+    for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist():
+        template = state.templates[state.pod_template[pod]]
+        in_namespace[template.namespace].append((int(state.pod_node[pod]), template.labels))
     for group in model.consensus_groups:
         if not group.namespace:
             by_group[group.name] = [*member_nodes(state, group), *[PENDING] * group.outside]
             continue
-        pods = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
-        templates = [(int(pod), state.templates[state.pod_template[pod]]) for pod in pods]
         by_group[group.name] = [
-            int(state.pod_node[pod])
-            for pod, template in templates
-            if template.namespace == group.namespace and _selects(group.pod_selector, template.labels)
+            node for node, labels in in_namespace[group.namespace] if _selects(group.pod_selector, labels)
         ]
     return by_group
 
