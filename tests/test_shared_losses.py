@@ -5,7 +5,9 @@ import json
 import os
 import weakref
 from collections import Counter
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -13,16 +15,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import gxsim
+from gxsim.controllers.stateful_set import POD_NAME_LABEL
 from gxsim.garbage import collector_paused
-from gxsim.model.cluster import Cluster
+from gxsim.model.cluster import Claim, Cluster, CSINode, Volume, Workload
 from gxsim.model.measured import Measured
 from gxsim.model.model import HostUsage, Model, Usage
-from gxsim.model.pod import PodTemplate
-from gxsim.model.selectors import NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.model.pod import PodAffinity, PodAffinityTerm, PodTemplate
+from gxsim.model.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.plan import diff as diff_module
 from gxsim.plan.free_capacity import Room, RoomsAfterLosses, Search, held_by, room
 from gxsim.plan.headroom import headroom_of
-from gxsim.plan.increments import OnePod
+from gxsim.plan.increments import OneMember, OnePod
 from gxsim.plan.requested_increment import median_pod, replica_of
 from gxsim.plan.resource_measures import Recount, resource_measures
 from gxsim.scheduler import Profile
@@ -48,6 +51,7 @@ from tests.plan_clusters import (
 
 USAGE = Usage(namespace="default", workload="app-0", cpu_milli=300, memory_bytes=2**28, source="test")
 MODEL = Model(usage=(USAGE,), host_usage=(HostUsage(cpu_milli=200, memory_bytes=2**27, source="test"),))
+EBS = "ebs.csi.aws.com"
 QUOTA = {"metadata": {"name": "quota", "namespace": "default"}, "spec": {"hard": {"pods": "12"}}}
 
 
@@ -75,19 +79,56 @@ def test_room_after_a_loss_is_that_of_its_state_alone(cluster: Cluster, pod: Pod
         assert [*map(answer, shared.after(loss))] == [*map(answer, alone)]
 
 
-@settings(max_examples=25, deadline=None, derandomize=True)
-@given(clusters(), templates("web"), st.booleans(), st.sampled_from([3, 30]), st.sampled_from([(), ("cpu",)]))
-def test_replicas_that_are_counted_are_as_many_as_are_placed(
-    cluster: Cluster, pod: PodTemplate, has_quota: bool, most: int, ignored: tuple[str, ...]
+@st.composite
+def with_web(draw: st.DrawFn) -> Cluster:
+    """A cluster with the workload ``web``, and perhaps something that tells its later replicas from the first."""
+    cluster = draw(clusters())
+    by_name = PodAffinityTerm(HOSTNAME, LabelSelector((Requirement(POD_NAME_LABEL, "In", ("web-2",)),)), ("default",))
+    odd = template("web", 100, 64, pod_anti_affinity=PodAffinity(required=(by_name,)))
+    by_zone = template("web", 100, 64, pod_anti_affinity=apart("web", ZONE))
+    pod = draw(templates("web") | templates("web") | st.sampled_from([odd, by_zone]))
+    web = draw(st.sampled_from([deployment, stateful_set, stateful_set]))("web", 1, pod)
+    network = dataclasses.replace(LOCAL_PATH, provisioner=EBS)
+    limits = tuple(CSINode(name=each.name, limits={EBS: draw(st.sampled_from([1, 2, 25]))}) for each in cluster.nodes)
+    free = Volume(name="free", storage_class="local", size_bytes=2**30, access_modes=("ReadWriteOnce",))
+    variants: list[dict[str, Any]] = [
+        {},
+        {"storage_classes": (network,), "csi_nodes": limits},
+        {"storage_classes": (dataclasses.replace(network, binding_mode="Immediate"),)},
+        {"storage_classes": (dataclasses.replace(network, provisioner="nfs.csi.k8s.io", binding_mode="Immediate"),)},
+        {
+            "storage_classes": (dataclasses.replace(LOCAL_PATH, provisioner="kubernetes.io/no-provisioner"),),
+            "volumes": tuple(dataclasses.replace(free, name=f"free-{i}") for i in range(6)),
+        },
+        {"claims": (Claim(namespace="default", name="data-web-3", storage_class="gone", size_bytes=2**30),)},
+    ]
+    return dataclasses.replace(cluster, workloads=(*cluster.workloads, web), **draw(st.sampled_from(variants)))
+
+
+@settings(max_examples=80, deadline=None, derandomize=True)
+@given(with_web(), st.booleans(), st.sampled_from([3, 30]), st.sampled_from([(), (), ("cpu",)]))
+def test_copies_that_are_counted_are_as_many_as_are_placed(
+    cluster: Cluster, has_quota: bool, most: int, ignored: tuple[str, ...]
 ) -> None:
-    workloads = (*cluster.workloads, deployment("web", 1, pod))
-    state = running(dataclasses.replace(cluster, workloads=workloads, quotas=(QUOTA,) * has_quota))
-    replica, measures = replica_of(state, "web"), resource_measures(MODEL)[:2]
+    state = running(dataclasses.replace(cluster, quotas=(QUOTA,) * has_quota))
+    web, measures = cluster.workloads[-1], resource_measures(MODEL)
     search = Search(profile=Profile(ignored_resources=frozenset(ignored)), most=most)
-    counted = RoomsAfterLosses(state, replica, measures, dataclasses.replace(search, by_node=False))
-    for loss in (lose(state, lost) for lost in losses(state, 1, 2)):
-        placed = [room(loss.state, replica, counting, search, lost=loss.nodes) for counting in measures]
+    other = OneMember(name="web", workload=web) if web.claim_templates else OnePod(name="web", single=web.template)
+    loss = lose(state, losses(state, 1, 1)[0])
+    for increment in (replica_of(state, "web"), other):
+        counted = RoomsAfterLosses(state, increment, measures, dataclasses.replace(search, by_node=False))
+        placed = [room(loss.state, increment, counting, search, lost=loss.nodes) for counting in measures]
         assert [answer(found)[:2] for found in counted.after(loss)] == [answer(found)[:2] for found in placed]
+
+
+@pytest.mark.parametrize("make", [deployment, stateful_set])
+def test_replicas_with_volumes_or_hosts_of_their_own_are_not_placed_after_a_loss(make: Callable[..., Workload]) -> None:
+    web = make("web", 1, template("web", 100, 64, pod_anti_affinity=apart("web")))
+    state = running(Cluster(nodes=tuple(map(node, "abcd")), workloads=(web,), storage_classes=(LOCAL_PATH,)))
+    rooms = RoomsAfterLosses(state, replica_of(state, "web"), resource_measures(MODEL), Search(by_node=False))
+    with patch("gxsim.plan.free_capacity._place_copies") as placed:
+        found = rooms.after(lose(state, (3,)))
+    assert ([each.fits for each in found], placed.call_count) == ([2] * 4, 0)
 
 
 def test_the_state_after_a_loss_goes_with_the_loss() -> None:

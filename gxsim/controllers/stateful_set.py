@@ -19,6 +19,8 @@ from gxsim.model.pod import PodTemplate
 from gxsim.state import PHASE_RUNNING, ClusterState, Owner
 from gxsim.state.workloads import ScaledDown
 
+ORDINAL_LABELS = POD_NAME_LABEL, POD_INDEX_LABEL = "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"
+
 
 class StatefulSet:
     """OrderedReady waits for each ordinal, Parallel only for rolling updates."""
@@ -210,8 +212,8 @@ def _ordinal_template(stateful_set: Owner, ordinal: int, template: PodTemplate) 
         return stateful_set.pod_templates[ordinal]
     labels = {
         REVISION_LABEL: revision_label(stateful_set, template),
-        "statefulset.kubernetes.io/pod-name": stateful_set.pod_name(ordinal),
-        "apps.kubernetes.io/pod-index": str(ordinal),
+        POD_NAME_LABEL: stateful_set.pod_name(ordinal),
+        POD_INDEX_LABEL: str(ordinal),
     }
     claims = _claim_names(stateful_set, ordinal)
     # What set the labels of a role sets them again: they are not the controller's.

@@ -1,5 +1,6 @@
 """How often an increment fits into one state of a cluster, and what stops the next one."""
 
+import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
@@ -10,20 +11,18 @@ from numpy.typing import NDArray
 
 from gxsim.controllers.admission import Admission, Refused
 from gxsim.controllers.attach_detach import VolumeHolders
-from gxsim.controllers.refused_pods import refused_template
 from gxsim.model.denial import Denial
 from gxsim.model.pod import PodTemplate
-from gxsim.plan.increments import Increment, OneReplica
+from gxsim.plan.alike_copies import attachable_copies, stands_for_all
+from gxsim.plan.increments import Increment, Tenant
 from gxsim.plan.resource_measures import REQUESTS, Amounts, Counted, Recount, ResourceMeasure, free, only_moves_pods
 from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
 from gxsim.scheduler.plugins.priority_sort import sorted_queue
-from gxsim.scheduler.refused_before import RefusedBefore
 from gxsim.scheduler.registry import filters_of
-from gxsim.state import NO_OWNER, PENDING, ClusterState
-from gxsim.state.control_plane import Promises
+from gxsim.state import PENDING, ClusterState
 from gxsim.study.node_loss_headroom import Loss
 
-RESOURCES_FIT = "NodeResourcesFit"
+RESOURCES_FIT, VOLUME_LIMITS = "NodeResourcesFit", "NodeVolumeLimits"
 MOST = 10_000
 SEARCH_LIMIT = "the limit of the search"
 MULTI_ATTACH = "node(s) would get the pod, and cannot attach its ReadWriteOnce volume"
@@ -119,7 +118,7 @@ def room(
     single = plain_pod(increment, search.profile)
     if single is None:
         recount = Recount(counting)
-        let_in = partial(admitted, state, increment, most=search.most)
+        let_in = partial(admitted, state, increment)
         return _copies(recount.state(state), increment, recount, search, lost=lost, held=held, let_in=let_in)
     amounts = counting.amounts(state, single, f"{single.namespace}/{increment.name}")
     rules = rules_of(state, single, search.profile)
@@ -156,9 +155,9 @@ class RoomsAfterLosses:
         increment, search, lost = self._increment, self._search, loss.nodes
         held = held_by(self._state, lost)
 
-        def let_in() -> Room | None:
+        def let_in(*, most: int) -> Room | None:
             same = only_moves_pods(self._state, loss)
-            return self._let_in if same else admitted(loss.state, increment, most=search.most)
+            return self._let_in if same else admitted(loss.state, increment, most=most)
 
         return [
             _copies(counted.state_after(loss), increment, counted.recount, search, lost=lost, held=held, let_in=let_in)
@@ -313,64 +312,77 @@ def _copies(
     *,
     lost: Collection[int],
     held: Mapping[str, int] | None,
-    let_in: Callable[[], Room | None],
+    let_in: Callable[..., Room | None],
 ) -> Room:
-    """The room in *trial*, whose pods request what *recount* says; *let_in* gives what quotas admit there."""
-    if not search.by_node and isinstance(increment, OneReplica) and _are_alike(trial, increment):
-        quota = let_in() if search.quotas and recount.counting.real else None
-        counted = _count_replicas(trial_state(trial), increment, recount, search, lost, quota)
+    """The room in *trial*, whose pods request what *recount* says.
+
+    *let_in* gives what quotas admit there; it may stop counting at ``most``.
+    """
+    if not search.by_node and not isinstance(increment, Tenant):
+        counted = _count_copies(trial_state(trial), increment, recount, search, lost, let_in)
         if counted is not None:
             return counted
     return _place_copies(trial, increment, recount, search, lost, held)
 
 
-def _are_alike(state: ClusterState, replica: OneReplica) -> bool:
-    """Whether all further replicas have one template, and nothing in *state* tells the first from later ones."""
-    if replica.maker == NO_OWNER:
-        return False
-    owner, promises = state.owners[replica.maker], state.records.take(Promises)
-    remembered = promises.nominated or promises.assumed or state.records.take(RefusedBefore).requested
-    return owner.kind == "ReplicaSet" and not (
-        owner.role_templates or remembered or refused_template(state, replica.maker)
-    )
-
-
-def _count_replicas(
+def _count_copies(
     trial: ClusterState,
-    replica: OneReplica,
+    increment: Increment,
     recount: Recount,
     search: Search,
     lost: Collection[int],
-    quota: Room | None,
+    let_in: Callable[..., Room | None],
 ) -> Room | None:
-    """What ``_place_copies`` finds for plain replicas, but for where they go; None where it has to be asked.
+    """What ``_place_copies`` finds for copies of one pod, but for where they go; None where it has to be asked.
 
-    Each node that takes the first takes as many as it has room for. The scheduler says what binds when all are full.
+    Each node that takes the first takes as many as it has room for, or one where they keep each other off a node.
     """
     admission, profile = Admission(trial), replace(search.profile, preemption=False)
     admission.quotas.clear()
     try:
-        [pod] = replica.create(trial, admission, 1, recount)
+        [pod] = increment.create(trial, admission, 1, recount)
+        if not stands_for_all(trial, pod, profile):
+            return None
+        if trial.pod_ordinal[pod] >= 0 and search.most > 1:  # the last has the longest name, which may be too long
+            increment.create(trial, admission, search.most, recount)
     except Refused:
         return None
-    if not is_plain(trial.templates[trial.pod_template[pod]], profile):
-        return None
-    feasible = Framework(trial, profile).explain(pod).feasible
-    if feasible[list(lost)].any():
+    framework = Framework(trial, profile)
+    by_filter, attachable = framework.pods_per_node(pod), np.full(len(trial.nodes), math.inf)
+    if by_filter.pop(VOLUME_LIMITS, None) is not None:
+        attachable = attachable_copies(trial, trial.templates[trial.pod_template[pod]])
+    per_node = min(by_filter.values(), default=math.inf)
+    if not per_node or (feasible := framework.feasible(pod))[list(lost)].any():
         return None
     request = trial.template_requests[trial.pod_template[pod]]
     asked = np.flatnonzero(request > 0)
     times = np.maximum((trial.allocatable - trial.requested)[:, asked] // request[asked], 0).min(axis=1) * feasible
-    nowhere = np.zeros(len(trial.nodes), np.int64)
+    times = np.minimum(times, per_node).astype(np.int64)
+    fits, nowhere = int(times.sum()), np.zeros(len(trial.nodes), np.int64)
+    quota = let_in(most=min(search.most, fits + 1)) if search.quotas and recount.counting.real else None
     bound = quota or Room(fits=search.most, by_node=nowhere, codes=nowhere - 1, limited=True)
-    if bound.fits <= times.sum():
+    if bound.fits <= np.minimum(times, attachable).sum():
         return bound
-    trial.allocatable -= times[:, None] * request
-    decision = Framework(trial, profile).decide(pod)
+    if (times >= attachable)[feasible].any():
+        return None
+    if per_node == 1:
+        _put_one_on_each(trial, pod, np.flatnonzero(times).tolist())
+    else:
+        trial.allocatable -= times[:, None] * request
+        framework = Framework(trial, profile)
+    decision = framework.decide(pod)  # which says what binds when all are full
     if decision.scheduled:  # as the profile leaves a resource out
         return None
     reasons, codes = _reasons_against(decision, nowhere - 1, lost)
-    return Room(fits=int(times.sum()), by_node=nowhere, codes=codes, reasons=reasons)
+    return Room(fits=fits, by_node=nowhere, codes=codes, reasons=reasons)
+
+
+def _put_one_on_each(trial: ClusterState, pod: int, nodes: list[int]) -> None:
+    """Give each of *nodes* a new pod like *pod*."""
+    first = len(trial.pod_names)
+    trial.create_like(trial, np.full(len(nodes), pod), [int(trial.pod_template[pod])] * len(nodes))
+    if nodes:
+        trial.bind_all(list(range(first, first + len(nodes))), nodes)
 
 
 def _place_copies(

@@ -120,6 +120,15 @@ class Framework:
         """What *plugin* has counted for *pod*, as of now; None where it has nothing to count."""
         return self._look_up(pod)[0].prepared.get(plugin)
 
+    def feasible(self, pod: int) -> NDArray[np.bool_]:
+        """(nodes,) True where *pod* fits."""
+        return self._feasible(pod, *self._look_up(pod))
+
+    def pods_per_node(self, pod: int) -> dict[str, float]:
+        """``PodFilter.pods_per_node`` for *pod*, by the filters that look at other pods for it."""
+        demand, _ = self._look_up(pod)
+        return {plugin.name: plugin.pods_per_node(demand) for plugin in demand.filters}
+
     def preempt(self, pod: int, decision: Decision) -> Nomination | None:
         """The nomination found with *decision*; None when preemption does not help, or was not needed."""
         nomination = decision.nomination
