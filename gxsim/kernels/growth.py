@@ -72,16 +72,22 @@ def copied(levels: NDArray, days: NDArray, *, every: float, keep: int) -> NDArra
     first = int(np.ceil(days[0] / every - 1e-9))
     moment = np.arange(first, last[-1] + 1) * every - days[0]
     before = np.floor(moment + 1e-9).astype(int)
-    sizes = levels.take(before, axis=1)
+    sizes = _columns(levels, before)
     if np.any(moment != before):
         after = np.minimum(before + 1, len(days) - 1)
-        sizes += (moment - before) * (levels.take(after, axis=1) - sizes)
-    sums = np.zeros((len(levels), len(moment) + 1))
-    np.cumsum(sizes, axis=1, out=sums[:, 1:])
+        sizes = sizes + (moment - before) * (_columns(levels, after) - sizes)
+    keep = min(keep, len(moment))
+    sums = np.empty((len(levels), keep + 1 + len(moment)))  # of the copies so far, from *keep* before the first
+    sums[:, : keep + 1] = 0.0
+    np.cumsum(sizes, axis=1, out=sums[:, keep + 1 :])
     count = last - first + 1
-    kept = sums.take(count, axis=1)
-    kept -= sums.take(np.maximum(count - keep, 0), axis=1)
-    return kept
+    return _columns(sums, count + keep) - _columns(sums, count)
+
+
+def _columns(table: NDArray, columns: NDArray) -> NDArray:
+    """Those *columns* of *table*; a view where they are consecutive, as with daily copies."""
+    is_run = len(columns) and (np.diff(columns) == 1).all()
+    return table[:, columns[0] : columns[-1] + 1] if is_run else table.take(columns, axis=1)
 
 
 def first_days(drivers: NDArray, weights: NDArray, limits: NDArray) -> NDArray[np.int32]:

@@ -19,7 +19,7 @@ from gxsim.storage.standbys import slotted_stores
 QUANTILES = (0.1, 0.5, 0.9)
 ALERT_SHARE, FULL_SHARE = 0.85, 1.0  # of a size: where a disk alert usually stands, and where nothing can be written
 PATHS_AT_ONCE = 128  # fits the second-level cache; benchmarks/test_growth.py
-BLOCK_BYTES = 64 << 20  # of what is kept of a block of rows in all paths, and the same of the daily levels of drivers
+BLOCK_BYTES = 64 << 20  # of the daily levels of drivers that are held at once; twice that is kept of a block of rows
 MOST_DRIVERS = 100  # of a block of many rows: with more, few paths are worked out at once
 SPARE_LEVELS = 8  # arrays as large as the levels of a driver that working them out takes besides
 
@@ -156,7 +156,7 @@ def _alike(planned: Plan) -> list[list[int]]:
 
 def _blocks(planned: Plan, alike: list[list[int]], shown: int, paths: int) -> Iterator[list[list[int]]]:
     """*alike* in blocks that are as long as what ``walk`` keeps of them allows: each works out its drivers anew."""
-    most = BLOCK_BYTES // (8 * paths)  # numbers of a path; the two dates of a row take as much as a level
+    most = 2 * BLOCK_BYTES // (8 * paths)  # numbers of a path; the two dates of a row take as much as a level
     is_copies = np.array([isinstance(driver, Copies) for driver in planned.drivers], bool)
     block, used = list[list[int]](), np.zeros(len(is_copies), bool)
     for rows in alike:
