@@ -3,11 +3,13 @@
 import math
 from collections.abc import Callable, Sequence
 
+import numpy as np
+
 from gxsim.controllers.admission import Admission
 from gxsim.controllers.count_quotas import admit_owner
 from gxsim.controllers.informer import TOLERANCE_S, Informer, WorkQueue
 from gxsim.controllers.names import revision_name, template_hash
-from gxsim.controllers.replica_set import available_s, is_active, is_available, replica_set_of
+from gxsim.controllers.replica_set import available_s, is_available, replica_set_of
 from gxsim.model.control_plane import ControlPlane
 from gxsim.state import PHASE_RUNNING, ClusterState, Event, Owner
 from gxsim.state.control_plane import Processes
@@ -104,7 +106,7 @@ class Deployment:
         """Remove the oldest of the ReplicaSets that are empty, but for those kept for an undo (cleanupDeployment)."""
         limit = controller.workload.revision_history_limit
         limit = self.control_plane.revision_history_limit if limit is None else limit
-        empty = [s for s in old if state.owners[s].replicas == 0 and not self.informer.pods_of(s)]
+        empty = [s for s in old if state.owners[s].replicas == 0 and not self.informer.of_owner[s]]
         empty.sort(key=lambda row: last_revision(state, row))
         over = empty[: max(0, len(empty) - limit)]
         for row in over:
@@ -276,15 +278,15 @@ class Deployment:
 
     def _available(self, state: ClusterState, replica_set: int, deployment: int, now: float) -> int:
         min_ready_s = state.owners[deployment].workload.min_ready_s
-        count = 0
-        for pod in self.informer.pods_of(replica_set):
-            if not is_active(state, pod) or not state.pod_ready[pod]:
-                continue
-            if is_available(state, pod, now, min_ready_s):
-                count += 1
-            else:
-                self.queue.add([deployment], available_s(state, pod, min_ready_s))
-        return count
+        ready = self.informer.replicas_of(state, replica_set).ready
+        if not min_ready_s:
+            return len(ready)
+        rows = np.fromiter(ready, np.intp, len(ready))
+        lately = rows[state.pod_ready_since_s[rows] + min_ready_s > now - 1.0].tolist()  # times are whole seconds
+        waiting = [pod for pod in lately if not is_available(state, pod, now, min_ready_s)]
+        for pod in waiting:
+            self.queue.add([deployment], available_s(state, pod, min_ready_s))
+        return len(ready) - len(waiting)
 
 
 def last_revision(state: ClusterState, replica_set: int) -> int:

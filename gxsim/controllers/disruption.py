@@ -6,10 +6,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.controllers.deployment import resolve
 from gxsim.model.cluster import PodDisruptionBudget
-from gxsim.state import NO_OWNER, ClusterState, root_of
+from gxsim.state import NO_OWNER, ClusterState
+from gxsim.state.names import top_owner
 
 # Kinds that own pods and have no scale subresource, with their resources; a static pod belongs to its Node.
 WITHOUT_SCALE = {"DaemonSet": "daemonsets.apps", "Job": "jobs.batch", "Node": "nodes"}
@@ -104,7 +106,7 @@ def live_budgets(state: ClusterState) -> list[PodDisruptionBudget]:
         of_template[template].append(pod)
     budgets = []
     for budget in state.cluster.disruption_budgets:
-        rows = [pod for template in _covered(state, budget) for pod in of_template[template]]
+        rows = np.array([pod for template in _covered(state, budget) for pod in of_template[template]], np.intp)
         budgets.append(replace(budget, disruptions_allowed=_status(state, budget, rows).disruptions_allowed))
     return budgets
 
@@ -113,7 +115,7 @@ def budget_status(state: ClusterState, budget: PodDisruptionBudget) -> Budget:
     """What the disruption controller computes for *budget* now."""
     covered = np.zeros(len(state.templates), bool)
     covered[_covered(state, budget)] = True
-    return _status(state, budget, np.flatnonzero(state.pod_exists & covered[state.pod_template]).tolist())
+    return _status(state, budget, np.flatnonzero(state.pod_exists & covered[state.pod_template]))
 
 
 def _covered(state: ClusterState, budget: PodDisruptionBudget) -> list[int]:
@@ -122,35 +124,34 @@ def _covered(state: ClusterState, budget: PodDisruptionBudget) -> list[int]:
     return [row for row in state.templates_in(namespace) if _covers(budget, namespace, templates[row].labels)]
 
 
-def _status(state: ClusterState, budget: PodDisruptionBudget, rows: list[int]) -> Budget:
+def _status(state: ClusterState, budget: PodDisruptionBudget, rows: NDArray[np.intp]) -> Budget:
     """The status of *budget*, which covers the pods in *rows*."""
-    healthy = sum(bool(state.pod_ready[pod] and not state.pod_terminating[pod]) for pod in rows)
+    healthy = int(np.count_nonzero(state.pod_ready[rows] & ~state.pod_terminating[rows]))
     if budget.max_unavailable is None and not isinstance(budget.min_available, str):
         return Budget(healthy, budget.min_available or 0, len(rows))
-    failure = _without_scale(state, rows)
+    owners = set(np.unique(state.pod_owner[rows]).tolist()) - {NO_OWNER}
+    failure = _without_scale(state, owners, any_static=bool(state.details.pod_static[rows].any()))
     if failure:
         return Budget(healthy, 0, 0, failure=failure)
-    expected = _scale(state, rows)
+    expected = _scale(state, owners)
     if budget.max_unavailable is not None:
         return Budget(healthy, max(0, expected - resolve(budget.max_unavailable, expected, math.ceil)), expected)
     assert isinstance(budget.min_available, str)
     return Budget(healthy, resolve(budget.min_available, expected, math.ceil), expected)
 
 
-def _scale(state: ClusterState, pods: list[int]) -> int:
-    """Replicas that the controllers of *pods* want, each counted once (getExpectedScale)."""
-    owners = {root_of(state, pod) for pod in pods} - {NO_OWNER}
-    return sum(state.owners[owner].replicas for owner in owners)
+def _scale(state: ClusterState, owners: set[int]) -> int:
+    """Replicas that the topmost controllers of *owners* want, each counted once (getExpectedScale)."""
+    return sum(state.owners[top].replicas for top in {top_owner(state, owner) for owner in owners})
 
 
-def _without_scale(state: ClusterState, pods: list[int]) -> str:
-    """Which controller of *pods* has no number of replicas to read, in the words of getScaleController; empty: none.
+def _without_scale(state: ClusterState, owners: set[int], *, any_static: bool) -> str:
+    """Which of *owners* has no number of replicas to read, in the words of getScaleController; empty: none.
 
-    One such pod is enough for a budget to fail its sync, and to allow no disruption from then on (failSafe).
+    One pod of it is enough for a budget to fail its sync, and to allow no disruption from then on (failSafe).
     """
-    owners = {int(state.pod_owner[pod]) for pod in pods} - {NO_OWNER}
     kinds = {state.owners[owner].kind for owner in owners}
-    kinds |= {"Node"} if state.details.pod_static[pods].any() else set()
+    kinds |= {"Node"} if any_static else set()
     resource = next((WITHOUT_SCALE[kind] for kind in sorted(kinds & WITHOUT_SCALE.keys())), "")
     return f"{resource} does not implement the scale subresource" if resource else ""
 

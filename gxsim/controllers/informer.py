@@ -4,12 +4,13 @@ import heapq
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.control_plane import ControlPlane
-from gxsim.state import NO_OWNER, PENDING, ClusterState
+from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
 from gxsim.state.records import TOLERANCE_S, Log, Queue
 from gxsim.state.repeats import Tries
 
@@ -21,13 +22,36 @@ def tick_s(phase_s: NDArray | float, period_s: float, now: NDArray | float) -> N
     return phase_s + np.ceil((np.asarray(now, float) - TOLERANCE_S - phase_s) / period_s) * period_s
 
 
+@dataclass(slots=True)
+class Replicas:
+    """Rows of the pods of one owner that are neither over nor being deleted, in their order, and the ready of these."""
+
+    active: dict[int, None] = field(default_factory=dict)
+    ready: set[int] = field(default_factory=set)
+
+    def see(self, state: ClusterState, pod: int) -> None:
+        """Take note of how *pod* is now."""
+        self.ready.discard(pod)
+        if not state.pod_exists[pod] or state.pod_terminating[pod] or state.pod_phase[pod] > PHASE_RUNNING:
+            self.active.pop(pod, None)
+            return
+        self.active[pod] = None
+        if state.pod_ready[pod]:
+            self.ready.add(pod)
+
+
 class Informer:
-    """Rows of the pods that exist, by owner, ordinal and node, in their order; a record of the state."""
+    """Rows of the pods that exist, by owner, ordinal and node, in their order; a record of the state.
+
+    Those that are not over are kept apart from the first question for them on, so that a copy need not have them.
+    """
 
     def __init__(self) -> None:
         self.of_owner: dict[int, dict[int, None]] = defaultdict(dict)
         self.on_node: dict[int, dict[int, tuple[str, str]]] = defaultdict(dict)  # with the names of the pods
         self.of_ordinal: dict[tuple[int, int], tuple[int, ...]] = {}  # by owner and ordinal, where they have one
+        self._replicas: dict[int, Replicas] = {}  # by owner
+        self._live: dict[int, set[int]] = {}  # by node
         self._pods = Log()
 
     def copy(self) -> "Informer":
@@ -44,6 +68,10 @@ class Informer:
             if (ordinal := int(state.pod_ordinal[pod])) >= 0:
                 alike = (*self.of_ordinal.get((owner, ordinal), ()), pod)
                 self.of_ordinal[owner, ordinal] = tuple(row for row in sorted(set(alike)) if state.pod_exists[row])
+            if owner in self._replicas:
+                self._replicas[owner].see(state, pod)
+            if node in self._live:
+                (self._live[node].add if _lives(state, pod) else self._live[node].discard)(pod)
             if not state.pod_exists[pod]:
                 self.of_owner[owner].pop(pod, None)
                 self.on_node[node].pop(pod, None)
@@ -56,14 +84,33 @@ class Informer:
     def pods_of(self, owner: int) -> list[int]:
         return list(self.of_owner[owner])
 
+    def replicas_of(self, state: ClusterState, owner: int) -> Replicas:
+        if owner not in self._replicas:
+            replicas = self._replicas[owner] = Replicas()
+            for pod in self.of_owner[owner]:
+                replicas.see(state, pod)
+        return self._replicas[owner]
+
     def pods_for(self, owner: int, ordinals: Iterable[int]) -> list[int]:
         """Rows of the pods of *owner* with one of *ordinals*."""
         return [pod for ordinal in ordinals for pod in self.of_ordinal.get((owner, ordinal), ())]
 
     def pods_on(self, node: int) -> list[int]:
         """Rows of the pods on *node* as the API lists them, by namespace and name."""
+        return self._listed(node, self.on_node[node])
+
+    def live_on(self, state: ClusterState, node: int) -> list[int]:
+        """The same without the pods that are over."""
+        pods = self._live[node] = {pod for pod in self._live.get(node, self.on_node[node]) if _lives(state, pod)}
+        return self._listed(node, pods)
+
+    def _listed(self, node: int, pods: Iterable[int]) -> list[int]:
         names = self.on_node[node]
-        return sorted(names, key=lambda pod: (names[pod], pod))
+        return sorted(pods, key=lambda pod: (names[pod], pod))
+
+
+def _lives(state: ClusterState, pod: int) -> bool:
+    return bool(state.pod_exists[pod] and state.pod_phase[pod] <= PHASE_RUNNING)
 
 
 class WorkQueue:

@@ -42,13 +42,13 @@ class ReplicaSet:
 
     def _sync(self, state: ClusterState, owner: int, now: float) -> bool:
         desired = 0 if state.owners[owner].deleted else state.owners[owner].replicas
-        active = [pod for pod in self.informer.pods_of(owner) if is_active(state, pod)]
-        missing = min(desired - len(active), self.control_plane.burst_replicas)
+        replicas = self.informer.replicas_of(state, owner)
+        missing = min(desired - len(replicas.active), self.control_plane.burst_replicas)
         if missing > 0:
-            status = (len(active), sum(bool(state.pod_ready[pod]) for pod in active))
-            return self._create(state, owner, missing, now, status)
+            return self._create(state, owner, missing, now, (len(replicas.active), len(replicas.ready)))
         if missing < 0:
-            for pod in self._victims(state, owner, active, now)[: min(-missing, self.control_plane.burst_replicas)]:
+            victims = self._victims(state, owner, list(replicas.active), now)
+            for pod in victims[: min(-missing, self.control_plane.burst_replicas)]:
                 delete_pod(state, pod, now)
         self.queue.forget(owner)
         return missing < 0
@@ -90,7 +90,7 @@ class ReplicaSet:
             return
         for row, controller in enumerate(state.owners):
             if row == owner or (parent != NO_OWNER and controller.parent == parent):
-                yield from self.informer.pods_of(row)
+                yield from self.informer.replicas_of(state, row).active
 
 
 def is_active(state: ClusterState, pod: int) -> bool:

@@ -16,7 +16,7 @@ from gxsim.kernels.pressure import collected_bytes, eviction_order, starved, thr
 from gxsim.model.control_plane import Kubelet as Parameters
 from gxsim.nodes.disks import Disks
 from gxsim.nodes.pressure import DISK_PRESSURE, NodePressure
-from gxsim.state import PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
+from gxsim.state import PHASE_FAILED, ClusterState, Event
 from gxsim.state.node_resources import Pressures
 from gxsim.state.repeats import Tries
 
@@ -145,7 +145,7 @@ class DiskPressure:
 
     def _evict(self, state: ClusterState, node: int, now: float) -> bool:
         """Put out the first pod in order; the next look comes as soon as it is gone."""
-        pods = [pod for pod in self.informer.pods_on(node) if state.pod_phase[pod] <= PHASE_RUNNING]
+        pods = self.informer.live_on(state, node)
         pods = [pod for pod in pods if not state.pod_terminating[pod] and pod not in self.pressure.arrived]
         templates = [state.templates[state.pod_template[pod]] for pod in pods]
         written_bytes = np.array([self.disks.written_bytes(pod, now) for pod in pods])

@@ -38,7 +38,7 @@ class NoSpace:
         self._turn(state, now)
         changed = False
         for node in np.flatnonzero(~self.writable).tolist():
-            for pod in self.informer.pods_on(node):
+            for pod in self.informer.live_on(state, node):
                 if state.pod_running[pod] and state.pod_phase[pod] == PHASE_RUNNING:
                     changed |= meet_full_disk(state, pod, float(self.since_s[node]), now)
         return changed

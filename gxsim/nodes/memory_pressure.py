@@ -22,7 +22,7 @@ from gxsim.model.control_plane import Kubelet as Parameters
 from gxsim.model.pod import PodTemplate
 from gxsim.nodes.memory import NodeMemory, service_of
 from gxsim.nodes.pressure import MEMORY_PRESSURE, NodePressure
-from gxsim.state import PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
+from gxsim.state import PHASE_FAILED, ClusterState, Event
 from gxsim.state.node_resources import Pressures
 from gxsim.state.repeats import Tries
 
@@ -110,8 +110,7 @@ class MemoryPressure:
 
     def _evict(self, state: ClusterState, node: int, now: float, available_bytes: float) -> bool:
         """Put out the first pod in the kubelet's order (rankMemoryPressure); whether there was one."""
-        pods = [pod for pod in self.informer.pods_on(node) if state.pod_phase[pod] <= PHASE_RUNNING]
-        pods = [pod for pod in pods if pod not in self.pressure.arrived]
+        pods = [pod for pod in self.informer.live_on(state, node) if pod not in self.pressure.arrived]
         templates = [state.templates[state.pod_template[pod]] for pod in pods]
         used = self.memory.pods_bytes(state, node, now)
         order = eviction_order(

@@ -115,9 +115,8 @@ class ReplicationSlots:
         if member.node == NETWORK:
             return bool(serving[self.volumes.users(state, self.volumes.rows[member.claim])].any())
         namespace, _, claim = member.claim.partition("/")
-        templates = (
-            state.templates[state.pod_template[pod]] for pod in self.informer.pods_on(member.node) if serving[pod]
-        )
+        pods = self.informer.live_on(state, member.node)
+        templates = (state.templates[state.pod_template[pod]] for pod in pods if serving[pod])
         return any(template.namespace == namespace and claim in template.claims for template in templates)
 
     def _keep(
