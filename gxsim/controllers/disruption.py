@@ -46,9 +46,15 @@ class Budgets:
     """
 
     _old: dict[str, Budget] | None = None
+    _last: tuple[tuple, Budget] = ((), NO_STATUS)  # a drain asks for many pods while nothing changes
 
     def status(self, state: ClusterState, budget: PodDisruptionBudget) -> Budget:
-        return budget_status(state, budget) if self._old is None else self._old.get(key(budget), NO_STATUS)
+        if self._old is not None:
+            return self._old.get(key(budget), NO_STATUS)
+        question = (len(state.touched), len(state.revised), budget)
+        if question != self._last[0]:
+            self._last = question, budget_status(state, budget)
+        return self._last[1]
 
     def outdate(self, budget: PodDisruptionBudget) -> None:
         """Note that *budget* has another spec: its old status allows nothing (checkAndDecrement in eviction.go)."""

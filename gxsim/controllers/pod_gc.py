@@ -9,7 +9,7 @@ from gxsim.controllers.informer import TOLERANCE_S, Informer
 from gxsim.model.control_plane import ControlPlane
 from gxsim.state import PHASE_FAILED, PHASE_RUNNING, READY, ClusterState, Event
 from gxsim.state.control_plane import CollectedPods
-from gxsim.state.records import NodeLog
+from gxsim.state.records import Log, NodeLog
 
 OUT_OF_SERVICE_KEY = "node.kubernetes.io/out-of-service"
 
@@ -38,6 +38,8 @@ class PodGC:
         self._nodes = NodeLog()
         self._off: list[int] = []  # nodes declared out of service
         self._gone: list[int] = []  # nodes without a Node object
+        self._pods: Log | None = None  # from when on there can be more finished pods than the threshold
+        self._finished: set[int] = set()
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         begins = now >= self._seen.next_pass_s - TOLERANCE_S and self._tick(now) <= now + TOLERANCE_S
@@ -83,13 +85,21 @@ class PodGC:
         threshold = self.control_plane.terminated_pod_gc_threshold
         if not 0 < threshold < len(state.pod_names):
             return 0
-        return int(np.count_nonzero(state.pod_exists & (state.pod_phase > PHASE_RUNNING))) - threshold
+        if self._pods is None:
+            self._pods = Log(len(state.touched))
+            self._finished = set(np.flatnonzero(state.pod_exists & (state.pod_phase > PHASE_RUNNING)).tolist())
+        for pod in self._pods.news(state.touched):
+            if not state.pod_exists[pod]:
+                self._finished.discard(pod)
+            elif state.pod_phase[pod] > PHASE_RUNNING:
+                self._finished.add(pod)
+        return len(self._finished) - threshold
 
     def _collect_finished(self, state: ClusterState) -> bool:
         """Delete the oldest finished pods beyond the threshold."""
         surplus = self._surplus(state)
         if surplus > 0:
-            for pod in np.flatnonzero(state.pod_exists & (state.pod_phase > PHASE_RUNNING))[:surplus].tolist():
+            for pod in sorted(self._finished)[:surplus]:
                 state.delete(pod)
         return surplus > 0
 

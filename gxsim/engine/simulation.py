@@ -14,6 +14,7 @@ from gxsim.engine.fault_kind import FaultContext, FaultKind
 from gxsim.engine.fault_kinds import kind_of
 from gxsim.engine.fault_parameters import read_parameters
 from gxsim.engine.faults import Faults
+from gxsim.engine.rejections import Rejections
 from gxsim.engine.setup import Setup
 from gxsim.engine.stillness import Stillness
 from gxsim.errors import InvariantError
@@ -71,6 +72,7 @@ class Simulation:
         )
         self._checker = Checker(state)
         self._stillness = Stillness(self.components)
+        self._rejections = Rejections(state, faults, start_s, self.kubelet)
         self._wake = self.env.event()
         self._taints: dict[int, set[Taint]] = {}  # by node, all that it has had
         self._nodes = NodeLog()
@@ -123,7 +125,7 @@ class Simulation:
         *is_over*, asked once a minute, may end the run earlier.
         """
         self.settle()
-        self.env.process(self._heart())
+        self.env.process(self._heart(until_s))
         self.faults.start()
         if progress:
             self.env.process(self._report(until_s, progress))
@@ -170,7 +172,7 @@ class Simulation:
                     levels[key] = float(taint in state.taints[node])
         return levels
 
-    def _heart(self) -> Generator[Any, Any, None]:
+    def _heart(self, until_s: float) -> Generator[Any, Any, None]:
         """Sleep until a controller has something to do (process)."""
         instant, rounds = -1.0, 0
         while True:
@@ -191,6 +193,7 @@ class Simulation:
                 raise InvariantError(f"a controller is due at {instant} s again and again")
             if rounds or not self._stillness.leap(instant, self.env.peek()):
                 self.settle(is_disturbed=turn_s <= instant + TOLERANCE_S)
+                self._rejections.look(instant, until_s)
 
     def _report(self, until_s: float, progress: Callable[[float], None]) -> Generator[Any, Any, None]:
         """Tell *progress* the time a hundred times (process)."""

@@ -17,6 +17,7 @@ PLACED_POD_S = 0.00007  # of one large workload; pods of many small ones take up
 ADMITTED_POD_S = 0.0001
 PENDING_POD_S = 0.002  # it is tried until the cluster is still, however long the run is
 JOB_S, POD_OF_JOB_S = 0.003, 0.0015
+REJECTED_POD_S = 0.001
 REQUEST_S = 1e-6
 RESTART_S, BACK_OFF_S = 0.001, 300.0  # MaxContainerBackOff in kubernetes pkg/kubelet/kubelet.go
 DAY_S = 86_400.0

@@ -1,12 +1,12 @@
 """What became of each pod that a fault touched: moved, back in place, stuck or no longer wanted, and why."""
 
 import math
-from bisect import bisect_right
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.kernels.intervals import at, combine, count, steps
 from gxsim.observe.causes import NO_CAUSE, Cause, Causes, pinned, stays
@@ -75,7 +75,7 @@ def pod_fates(timeline: Timeline, causes: Causes) -> Table:
     successors, ends = Successors(timeline.state), job_ends(timeline)
     added, removed = scaled_pods(timeline.state)
     deleted_s = timeline.state.pod_deleted_s
-    successors.taken |= added
+    successors.taken[list(added)] = True
     losses = [(lost_s, pod) for lost_s, pod in losses if pod not in removed or lost_s < deleted_s[pod]]
     fates = [_fate(timeline, causes, pod, lost_s, successors, ends) for lost_s, pod in sorted(losses)]
     return PODS.table(fate for fate in fates if not _was_relieved(fate))
@@ -175,15 +175,34 @@ class Successors:
 
     def __init__(self, state: ClusterState):
         self.state, self.root = state, roots(state)
-        self.taken: set[int] = set()
+        self.taken = np.zeros(len(self.root), bool)
+        self._active = state.pod_active
+        self._never_ran = ~self._active & np.isnan(state.pod_started_s)  # over or deleted without having started
+        self._active_of_root = Counter(self.root[self._active].tolist())
         self._of_root = pods_by_root(state)
-        self._places: dict[tuple[int, int], list[int]] = defaultdict(list)
+        self._places: dict[tuple[int, int], NDArray[np.intp]] = {}
 
-    def _rows(self, pod: int) -> list[int]:
+    def _rows(self, pod: int) -> NDArray[np.intp]:
         """All pods of the place of *pod*; those of a workload are sorted into their places when it is first asked."""
+        places = defaultdict[tuple[int, int], list[int]](list)
         for row in self._of_root.pop(int(self.root[pod]), ()):
-            self._places[self._place(row)].append(row)
+            places[self._place(row)].append(row)
+        self._places |= {place: np.array(rows, np.intp) for place, rows in places.items()}
         return self._places[self._place(pod)]
+
+    def _free_after(self, pod: int) -> NDArray[np.intp]:
+        """The later pods of the place of *pod* that no loss has claimed."""
+        rows = self._rows(pod)
+        later = rows[rows.searchsorted(pod, "right") :]
+        return later[~self.taken[later]]
+
+    def _claim(self, rows: NDArray[np.intp], better: NDArray[np.bool_]) -> int:
+        """Take the first of *rows* that is *better*, else the first; PENDING if there is none."""
+        if not len(rows):
+            return PENDING
+        row = int(rows[better.argmax()])
+        self.taken[row] = True
+        return row
 
     def _place(self, pod: int) -> tuple[int, int]:
         """Pods of any ReplicaSet of a Deployment follow each other, else those of one owner and ordinal."""
@@ -199,17 +218,14 @@ class Successors:
         """
         if self.root[pod] == NO_OWNER:
             return PENDING
-        rows = self._rows(pod)
-        created_s, taken = self.state.pod_created_s, self.taken
-        later = [row for row in rows[bisect_right(rows, pod) :] if created_s[row] >= lost_s and row not in taken]
-        surge = self._surge(pod, lost_s, rows)
-        ahead = [row for row in surge if 0 <= created_s[row] < lost_s and self._is_of_other_set(row, pod)]
-        later = [*ahead, *later] or surge
-        if not later:
-            return PENDING
-        row = next((row for row in later if not self._never_ran(row)), later[0])
-        self.taken.add(row)
-        return row
+        state, free = self.state, self._free_after(pod)
+        created_s = state.pod_created_s[free]
+        # Pods of another template that a rollout made before it deleted the pod.
+        is_surge = (state.pod_template[free] != state.pod_template[pod]) & (state.pod_deleted_s[pod] == lost_s)
+        is_ahead = is_surge & (created_s >= 0) & (created_s < lost_s) & (state.pod_owner[free] != state.pod_owner[pod])
+        rows = np.concatenate([free[is_ahead], free[created_s >= lost_s]])
+        rows = rows if len(rows) else free[is_surge]
+        return self._claim(rows, ~self._never_ran[rows])
 
     def take_next(self, successor: int, lost_s: float) -> int:
         """The pod in the place of a *successor* that is over without having answered, as after an undo; else PENDING.
@@ -217,27 +233,15 @@ class Successors:
         A ReplicaSet's pod that comes much later takes another place: that one was scaled away.
         """
         state = self.state
-        if state.pod_active[successor]:
+        if self._active[successor]:
             return PENDING
-        rows, latest_s = self._rows(successor), math.inf
+        free, latest_s = self._free_after(successor), math.inf
         if state.pod_ordinal[successor] < 0 and kind_of(state, successor) not in ("Job", "CronJob"):
             latest_s = float(np.nan_to_num(state.pod_deleted_s[successor], nan=math.inf)) + FOLLOWS_WITHIN_S
-        later = (row for row in rows[bisect_right(rows, successor) :] if row not in self.taken)
-        in_time = (row for row in later if lost_s <= state.pod_created_s[row] <= latest_s)
-        row, template = next(in_time, PENDING), state.pod_template[successor]
-        if state.pod_template[row] == template and (state.pod_template[rows] != template).any():
-            # A surge pod of the same release is no better.
-            row = next((other for other in in_time if state.pod_template[other] != template), row)
-        self.taken.add(row)
-        return row
-
-    def _surge(self, pod: int, lost_s: float, rows: list[int]) -> list[int]:
-        """Pods of another template that a rollout made before it deleted *pod*."""
-        state = self.state
-        if state.pod_deleted_s[pod] != lost_s:
-            return []
-        newer = (row for row in rows[bisect_right(rows, pod) :] if row not in self.taken)
-        return [row for row in newer if state.pod_template[row] != state.pod_template[pod]]
+        created_s = state.pod_created_s[free]
+        rows = free[(created_s >= lost_s) & (created_s <= latest_s)]
+        # A surge pod of the same release is no better.
+        return self._claim(rows, state.pod_template[rows] != state.pod_template[successor])
 
     def is_needed(self, pod: int) -> bool:
         """Whether the place of a pod without a successor is still one at the end.
@@ -246,7 +250,7 @@ class Successors:
         Job is deleted, or the node of a DaemonSet's pod is.
         """
         state, root = self.state, int(self.root[pod])
-        if state.pod_active[pod] or root == NO_OWNER:
+        if self._active[pod] or root == NO_OWNER:
             return True
         controller = state.owners[root]
         if state.owners[state.pod_owner[pod]].kind == "Job":
@@ -258,15 +262,7 @@ class Successors:
             return not controller.deleted and int(state.pod_ordinal[pod]) in controller.ordinals
         if controller.kind not in ("Deployment", "ReplicaSet"):
             return True
-        active = int(np.count_nonzero(state.pod_active & (self.root == root)))
-        return not controller.deleted and active < controller.replicas
-
-    def _is_of_other_set(self, row: int, pod: int) -> bool:
-        return bool(self.state.pod_owner[row] != self.state.pod_owner[pod])
-
-    def _never_ran(self, row: int) -> bool:
-        """Whether a pod is over or deleted without ever having started."""
-        return not self.state.pod_active[row] and bool(np.isnan(self.state.pod_started_s[row]))
+        return not controller.deleted and self._active_of_root[root] < controller.replicas
 
 
 def _bound_s(timeline: Timeline, pod: int) -> float | None:

@@ -56,7 +56,7 @@ def evictions(future: Future, begin_s: float, uncordoned: Future | None = None) 
     later = fates_since(uncordoned, begin_s) if uncordoned else {}
     back = {key for key, fate in later.items() if fate["serving_s"] is not None}
     successors, taken = Successors(state), {key_of_pod(row, "successor") for row in fates.values()}
-    successors.taken.update(pod for pod in range(len(state.pod_names)) if state.pod_key(pod) in taken)
+    successors.taken[:] = [state.pod_key(pod) in taken for pod in range(len(state.pod_names))]
     rows = []
     for pod, evicted_s in evicted_pods(future).items():
         key = state.pod_key(pod), evicted_s - begin_s
