@@ -57,7 +57,8 @@ def test_a_drain_of_one_workload_with_one_budget_costs_its_evictions(tmp_path: P
         gxsim.upgrade(tmp_path / "cluster.yaml")
 
     drain(2)  # imports
-    assert calls(partial(drain, 16)) < 2.2 * calls(partial(drain, 8))
+    first, second, third = (calls(partial(drain, nodes)) for nodes in (4, 8, 12))
+    assert 0 < third - second < 1.05 * (second - first)
 
 
 def test_rejected_pods_beyond_the_threshold_are_collected_oldest_first(tmp_path: Path) -> None:
