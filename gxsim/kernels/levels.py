@@ -43,9 +43,8 @@ class Levels:
     def frees_only_s(self, free: NDArray | float, now: float) -> NDArray[np.float64]:
         """(levels,) when no more than *free* is left: now where it is so already, inf where it will not be."""
         over = self.free(now) - free
-        with np.errstate(divide="ignore", invalid="ignore"):
-            reached_s = np.where(self.rate > 0, now + over / self.rate, np.inf)
-        return np.where(over <= 0, now, reached_s)
+        left_s = np.divide(over, self.rate, out=np.full(len(over), np.inf), where=self.rate > 0)
+        return np.where(over <= 0, now, now + left_s)
 
     def clock(self, row: int, now: float) -> float:
         """What the clock of one level shows."""
@@ -84,8 +83,7 @@ def amounts(ramps: Ramps, now: float) -> NDArray[np.float64]:
 
 def reaches_s(ramps: Ramps, bound: float, now: float) -> float:
     """The first time from *now* on at which the sum of *ramps* is *bound* or more; inf if never."""
-    turns = np.concatenate([[now], ramps.begins_s, ramps.ends_s])
-    turns = np.unique(turns[(turns >= now) & np.isfinite(turns)])
+    turns = sorted(s for s in {now, *ramps.begins_s.tolist(), *ramps.ends_s.tolist()} if now <= s < np.inf)
     for begin_s, end_s in zip(turns, [*turns[1:], np.inf], strict=True):
         total = float(amounts(ramps, begin_s).sum())
         if total >= bound:

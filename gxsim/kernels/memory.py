@@ -14,10 +14,8 @@ ADJ_BURSTABLE = (3, 999)  # lowest and highest of a Burstable container
 def oom_score_adj(service: NDArray, requested_bytes: NDArray, capacity_bytes: float) -> NDArray[np.int64]:
     """(pods,) what the kubelet writes to oom_score_adj, by quality of service class and memory request."""
     burstable = 1000 - (1000 * np.asarray(requested_bytes, np.int64)) // int(capacity_bytes)
-    burstable = np.clip(burstable, *ADJ_BURSTABLE)
-    return np.select(
-        [service == BEST_EFFORT, service == GUARANTEED], [ADJ_BEST_EFFORT, ADJ_GUARANTEED], default=burstable
-    ).astype(np.int64)
+    adj = np.minimum(np.maximum(burstable, ADJ_BURSTABLE[0]), ADJ_BURSTABLE[1])
+    return np.where(service == BEST_EFFORT, ADJ_BEST_EFFORT, np.where(service == GUARANTEED, ADJ_GUARANTEED, adj))
 
 
 def badness(usage_bytes: NDArray, adj: NDArray, capacity_bytes: float) -> NDArray[np.float64]:
