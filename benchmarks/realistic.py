@@ -33,10 +33,11 @@ def write_cluster(folder: Path, nodes: int) -> None:
     objects = json.loads(json.dumps(list(_objects(nodes))))  # without shared parts, which YAML would write as aliases
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     (folder / "cluster.yaml").write_text(yaml.dump_all(objects, Dumper=dumper, sort_keys=False))
+    namespaces = [each["metadata"]["name"] for each in objects if each["kind"] == "Namespace"]
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": [LOST_NODE]}, "at": "10m"}
     scenario = {"manifests": ["cluster.yaml"], "model": "model.yaml", "horizon": "3h"}
     scenario["faults"] = [fault | {"duration": "1h"}]
-    for file, kind, spec in (("model.yaml", "Model", _model()), ("run.yaml", "Scenario", scenario)):
+    for file, kind, spec in (("model.yaml", "Model", _model(namespaces)), ("run.yaml", "Scenario", scenario)):
         (folder / file).write_text(json.dumps(_object(f"gxsim/v1alpha1/{kind}", "realistic", spec=spec), indent=1))
 
 
@@ -115,16 +116,16 @@ def _stateful_set(name: str, namespace: str, rng: random.Random) -> Object:
     return _object("apps/v1/StatefulSet", name, namespace, spec=spec)
 
 
-def _model() -> Object:
+def _model(namespaces: list[str]) -> Object:
     """etcd on the servers, the first StatefulSet as a replicated database, and growth on every volume."""
     regions = [{"name": f"region-{zone}", "latitude": 50 + i, "longitude": 8 + i} for i, zone in enumerate(ZONES)]
     groups = [
         {"name": "etcd", "nodeSelector": {CONTROL_PLANE: "true"}, "controlPlane": True},
         {"name": "database", "namespace": "team-0000", "podSelector": {"app": "app-00000"}},
     ]
-    growth = {"name": "rows", "namespace": "*", "workload": "*", "perDay": ["1M", "10M"]}
+    growth = [{"name": "rows", "namespace": name, "workload": "*", "perDay": ["1M", "20M"]} for name in namespaces]
     network = {"sameNodeDelay": "100us", "sameRegionDelay": "500us", "regions": _chosen(*regions)}
-    return {"network": _chosen(network)[0], "consensusGroups": _chosen(*groups), "growth": _chosen(growth)}
+    return {"network": _chosen(network)[0], "consensusGroups": _chosen(*groups), "growth": _chosen(*growth)}
 
 
 def _chosen(*entries: Object) -> list[Object]:
