@@ -16,7 +16,6 @@ from gxsim.storage.drivers import Draws, Ends
 from gxsim.storage.protection import (
     LOSSES,
     MOST_HOLDERS,
-    MOST_NODES,
     Exposure,
     SecondLosses,
     exposures,
@@ -205,11 +204,12 @@ def pairs_of(replicas: dict[str, int], nodes: int) -> SecondLosses:
 
 
 def test_every_pair_of_few_nodes_is_listed() -> None:
-    found = pairs_of({"wide": MOST_NODES}, MOST_NODES)
-    assert (len(found.listed), found.left_out, found.notes()) == (math.comb(MOST_NODES, 2), 0, [])
+    found = pairs_of({"wide": 50}, 50)
+    assert (len(found.listed), found.left_out, found.notes()) == (math.comb(50, 2), 0, [])
 
 
-def test_of_many_nodes_the_pairs_that_share_data_are_listed_the_worst_first() -> None:
+def test_of_many_nodes_the_pairs_that_share_data_are_listed_the_worst_first(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gxsim.storage.protection.MOST_NODES", 50)
     found = pairs_of({"wide": 50, "three": 3, "two": 2, "one": 1}, 56)
     assert len(found.listed) == math.comb(MOST_HOLDERS, 2) + 3 + 1
     assert found.listed[0].gone_together == ("default/two",)

@@ -30,7 +30,7 @@ LOSSES: tuple[Loss, ...] = ("pod crash", "node lost, disk kept", "claim deleted"
 NO_BACKUPS = "unknown: the Model has no backups; give them, or noBackup"
 POD_RESTART_S = (1.0, 10.0)  # from a container's end until its process starts again: the first restart is at once
 UNSTATED_REPAIR_S = (4 * 3600.0, 8 * 3600.0)  # where the model has no time to repair for a node or a disk
-MOST_NODES = 50  # with volumes, of which every pair is listed: 1 225 rows
+MOST_NODES = 200  # with volumes, of which every pair is listed: 19 900 rows
 MOST_HOLDERS = 10  # of the same data, whose pairs are listed where there are more nodes than that
 WHICH_PAIRS = (
     f"of more than {MOST_NODES} nodes with volumes only the pairs are listed that hold copies of the same data "
