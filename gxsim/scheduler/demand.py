@@ -25,6 +25,11 @@ class PodCounts(ABC):
     @abstractmethod
     def inert(self) -> bool: ...
 
+    @property
+    def filters(self) -> bool:
+        """Whether some pod changes which nodes pass, and not only their scores."""
+        return not self.inert
+
     @abstractmethod
     def catch_up(self) -> None:
         """Count the pods that came or left since the last time."""

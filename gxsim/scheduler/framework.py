@@ -57,7 +57,7 @@ class Framework:
         self._budgets = budgets or (lambda: state.cluster.disruption_budgets)
         self._read_labels()
         self._node_revision, self._cluster = state.node_revision, state.cluster
-        self._with_terms = 0  # signatures
+        self._terms = 0  # affinity terms that are known
 
     def _read_labels(self) -> None:
         """Build what holds node labels as codes."""
@@ -329,7 +329,7 @@ class Framework:
             self._pinned.forget()
             self._plugins.forget()
         self._requested_resources.catch_up()
-        if (with_terms := len(self._requested_resources.signatures.with_terms)) != self._with_terms:
-            self._with_terms = with_terms
+        if (terms := len(self._requested_resources.signatures.terms)) != self._terms:
+            self._terms = terms
             self._demands.forget(nodes_changed=False)
             self._pinned.forget()

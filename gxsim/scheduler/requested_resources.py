@@ -10,7 +10,6 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.model.pod import PodTemplate
 from gxsim.scheduler.demand import PodCounts
 from gxsim.scheduler.signatures import KnownSignatures
 from gxsim.state import PENDING, PHASE_RUNNING, ClusterState
@@ -105,8 +104,8 @@ class Tally(PodCounts):
         self.pods = 0  # on nodes now that add something
 
     @abstractmethod
-    def addends(self, other: PodTemplate) -> Iterable[Addend]:
-        """What one pod of *other* adds; it is asked once for each signature."""
+    def addends(self, signature: int) -> Iterable[Addend]:
+        """What one pod of *signature* adds; it is asked once for each."""
 
     @property
     def inert(self) -> bool:
@@ -138,7 +137,7 @@ class Tally(PodCounts):
         unseen = {number for numbers in self._among for number in numbers[bisect_left(numbers, self._learned) :]}
         self._learned = len(self._templates)
         for number in sorted(unseen):
-            if addends := tuple(self.addends(self._templates[number])):
+            if addends := tuple(self.addends(number)):
                 self._addends[number] = addends
 
     def _count(self, signature: int, node: int, sign: int) -> None:
@@ -157,3 +156,30 @@ class Tally(PodCounts):
         self.pods += int(signs.sum())
         for counts, codes, weight in self._addends[signature]:
             np.add.at(counts, codes[nodes], weight * signs)
+
+
+class Tallies(PodCounts):
+    """The tallies that one demand reads; all demands that count the same pods in the same places share one."""
+
+    def __init__(self, tallies: Iterable[Tally]):
+        self.tallies = list(dict.fromkeys(tallies))
+
+    @property
+    def inert(self) -> bool:
+        return all(tally.inert for tally in self.tallies)
+
+    @property
+    def pods(self) -> int:
+        """The sum of ``Tally.pods``."""
+        pods = 0
+        for tally in self.tallies:
+            pods += tally.pods
+        return pods
+
+    def catch_up(self) -> None:
+        for tally in self.tallies:
+            tally.catch_up()
+
+    def suppose(self, signature: int, node: int, sign: int) -> None:
+        for tally in self.tallies:
+            tally.suppose(signature, node, sign)

@@ -5,17 +5,26 @@ share a *signature*, so that thousands of templates that differ in size are coun
 """
 
 from collections.abc import Hashable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.pod import PodAffinityTerm, PodTemplate
-from gxsim.model.selectors import LabelSelector
+from gxsim.model.selectors import LabelSelector, Requirement
 from gxsim.state import ClusterState
 from gxsim.state.label_index import LabelIndex, headings_of_pod
 
 DISKS = frozenset({"gcePersistentDisk", "awsElasticBlockStore", "iscsi", "rbd"})  # sources that pods may fight over
+
+
+class HeldTerm(NamedTuple):
+    """A pod's term, with the pod's values of its label keys in its selector; *sign* is −1 for anti-affinity."""
+
+    term: PodAffinityTerm
+    sign: int
+    required: bool
 
 
 class Signatures:
@@ -23,21 +32,25 @@ class Signatures:
 
     def __init__(self) -> None:
         self.templates: list[PodTemplate] = []  # one of each signature
-        self.with_terms: list[int] = []
+        self.terms: list[HeldTerm] = []  # each once, whichever signatures have it
+        self.holders: list[list[int]] = []  # for each of the terms
+        self.terms_of: list[list[int]] = []  # for each signature, places in ``terms``
         self.with_ports: list[int] = []
         self.with_disks: list[int] = []
         self.with_claims: list[int] = []
         self._numbers: dict[Hashable, int] = {}
+        self._places: dict[HeldTerm, int] = {}
         self._by_labels, self._by_terms = LabelIndex(), LabelIndex()
 
     def number(self, template: PodTemplate) -> int:
         """The number of the signature of *template*, which is taken in when it is new."""
-        terms = terms_of(template)
+        near, apart = template.pod_affinity, template.pod_anti_affinity
+        has_terms = near.required or near.preferred or apart.required or apart.preferred
         has_disks = not all(map(DISKS.isdisjoint, template.volumes))
         signature = (
             template.namespace,
             frozenset(template.labels.items()),
-            (template.pod_affinity, template.pod_anti_affinity) if terms else None,
+            (near, apart) if has_terms else None,
             template.host_ports,
             template.claims,
             template if has_disks else None,  # volume sources are rarely equal
@@ -46,9 +59,7 @@ class Signatures:
         if number == len(self.templates):
             self.templates.append(template)
             self._by_labels.file(number, headings_of_pod(template.namespace, template.labels))
-            if terms:
-                self.with_terms.append(number)
-                self._by_terms.file(number, self._by_terms.headings_of_terms(terms))
+            self.terms_of.append([self._hold(held, number) for held in held_terms(template)] if has_terms else [])
             if template.host_ports:
                 self.with_ports.append(number)
             if has_disks:
@@ -56,6 +67,16 @@ class Signatures:
             if template.claims:
                 self.with_claims.append(number)
         return number
+
+    def _hold(self, held: HeldTerm, signature: int) -> int:
+        """Note that *signature* has the term *held*; returns the place of the term."""
+        place = self._places.setdefault(held, len(self.terms))
+        if place == len(self.terms):
+            self.terms.append(held)
+            self.holders.append([])
+            self._by_terms.file(place, dict.fromkeys(self._by_terms.headings_of_terms([held.term])))
+        self.holders[place].append(signature)
+        return place
 
     def for_selector(self, namespace: str, selector: LabelSelector) -> list[list[int]]:
         """Lists that have every signature in *namespace* that *selector* matches, and few others."""
@@ -66,7 +87,7 @@ class Signatures:
         return self._by_labels.under(self._by_labels.headings_of_terms(terms))
 
     def meaning(self, template: PodTemplate) -> list[list[int]]:
-        """Lists that have every signature with a term that means pods of *template*."""
+        """Lists that have, once, the place of every term that means pods of *template*."""
         return self._by_terms.under(headings_of_pod(template.namespace, template.labels))
 
 
@@ -87,7 +108,25 @@ class KnownSignatures:
         return self.numbers
 
 
-def terms_of(template: PodTemplate) -> tuple[PodAffinityTerm, ...]:
+def held_terms(template: PodTemplate) -> list[HeldTerm]:
     """All terms of *template* about other pods."""
-    near, apart = template.pod_affinity, template.pod_anti_affinity
-    return (*near.required, *near.preferred, *apart.required, *apart.preferred)
+    return [
+        HeldTerm(_resolved(term, template), sign, required)
+        for sign, affinity in ((1, template.pod_affinity), (-1, template.pod_anti_affinity))
+        for required, terms in ((True, affinity.required), (False, affinity.preferred))
+        for term in terms
+    ]
+
+
+def _resolved(term: PodAffinityTerm, template: PodTemplate) -> PodAffinityTerm:
+    """*term* with its label keys as part of its selector; keys that the pod lacks are ignored."""
+    if term.selector is None or not (term.match_label_keys or term.mismatch_label_keys):
+        return term
+    own = [
+        Requirement(key, operator, (template.labels[key],))
+        for operator, keys in (("In", term.match_label_keys), ("NotIn", term.mismatch_label_keys))
+        for key in keys
+        if key in template.labels
+    ]
+    selector = LabelSelector((*term.selector.requirements, *own))
+    return replace(term, selector=selector, match_label_keys=(), mismatch_label_keys=())

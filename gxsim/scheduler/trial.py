@@ -1,11 +1,15 @@
 """Supposing pods away from nodes, or onto them, to see whether another pod would then fit."""
 
 from collections.abc import Mapping, Sequence
+from functools import cached_property
+
+import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.scheduler.active_plugins import ActivePlugins
 from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.requested_resources import RequestedResources
-from gxsim.scheduler.status import Refusal
+from gxsim.scheduler.status import ALL, Refusal
 
 
 class Trial:
@@ -28,7 +32,8 @@ class Trial:
         self._requested_resources = requested_resources
         self.demand = demand
         self._promised = promised
-        self._arithmetic = "NodeVolumeLimits" not in demand.prepared and all(part.inert for part in demand.counts)
+        self._counts = [part for part in demand.counts if part.filters]
+        self._arithmetic = not self._counts and "NodeVolumeLimits" not in demand.prepared
         self._requested = self._state.requested.copy()
         self._supposed: dict[int, tuple[int, int]] = {}  # pod → node and +1 or −1
 
@@ -41,13 +46,21 @@ class Trial:
         self._suppose(pod, node, 1)
 
     def admits(self, node: int) -> bool:
-        """Whether the demand would fit on *node* without removed pods; quick where that changes resources only."""
-        if self._arithmetic and node not in self._promised and self._plugins.fit.name in self._plugins.filters:
-            return bool(self.demand.mask[node]) and self._plugins.fit.fits(self.demand, node, self._requested)
-        return self.refusal(node) is None
+        """Whether the demand would fit on *node* without removed pods."""
+        if not self._arithmetic:
+            return self.refusal(node) is None
+        promised = self._promised.get(node, ())
+        for pod in promised:  # they only take room: what fits with them fits without
+            self.add(pod, node)
+        fits = self._plugins.fit.fits(self.demand, node, self._requested)
+        for pod in promised:
+            self.remove(pod, node)
+        return fits and self._passing.item(node)
 
     def refusal(self, node: int) -> Refusal | None:
         """Why *node* would still refuse; None when it would not."""
+        if self._arithmetic and self.admits(node):
+            return None
         promised = self._promised.get(node, ())
         for pod in promised:
             self.add(pod, node)
@@ -55,6 +68,15 @@ class Trial:
         for pod in promised:
             self.remove(pod, node)
         return self._refusal(node) if promised and refusal is None else refusal
+
+    @cached_property
+    def _passing(self) -> NDArray[np.bool_]:
+        """(nodes,) True where all filters pass but that for resources; only where no pod changes their answers."""
+        passing = self.demand.mask
+        for plugin in self.demand.filters:
+            if (verdict := plugin.refuse(self.demand, ALL, Situation(self._requested))) is not None:
+                passing = passing & verdict.passes
+        return passing
 
     def _refusal(self, node: int) -> Refusal | None:
         gone = frozenset(pod for pod, (_, sign) in self._supposed.items() if sign < 0)
@@ -67,11 +89,13 @@ class Trial:
             self._suppose(pod, node, -sign)
 
     def _suppose(self, pod: int, node: int, sign: int) -> None:
-        template = int(self._state.pod_template[pod])
-        self._requested[node] += sign * self._state.template_requests[template]
-        signature = self._requested_resources.signature_of(template)
-        for counts in self.demand.counts:
-            counts.suppose(signature, node, sign)
+        template = self._state.pod_template.item(pod)
+        requested = self._requested
+        for resource, amount in enumerate(self._state.template_requests[template].tolist()):
+            if amount:
+                requested[node, resource] = requested.item(node, resource) + sign * amount
+        for counts in self._counts:
+            counts.suppose(self._requested_resources.signature_of(template), node, sign)
         if pod in self._supposed:
             del self._supposed[pod]
         else:

@@ -1,7 +1,7 @@
 """InterPodAffinity: terms for and against other pods in a topology domain, required and preferred."""
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Hashable, Iterable, Iterator
 from typing import NamedTuple
 
 import numpy as np
@@ -10,10 +10,9 @@ from numpy.typing import NDArray
 from gxsim.kernels.normalise import bounds, by_range
 from gxsim.model.pod import PodAffinityTerm, PodTemplate
 from gxsim.scheduler.demand import Demand, Situation
-from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugin import NODE_CHANGED, POD_ADDED, POD_REMOVED, Handle, Outlook, PodFilter, PodScore
-from gxsim.scheduler.requested_resources import Addend, RequestedResources, Tally
-from gxsim.scheduler.signatures import terms_of
+from gxsim.scheduler.requested_resources import Addend, Tallies, Tally
+from gxsim.scheduler.signatures import HeldTerm
 from gxsim.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict, first_of
 
 _MAX_PREPARED = 512
@@ -29,11 +28,13 @@ class Codes(NamedTuple):
 class Terms:
     """Which pods the terms mean, and where these count.
 
-    It stands apart from the plugin, which holds all Neighbours: a cycle would keep each state that was tried in memory.
+    It stands apart from the plugin, which holds all tallies: a cycle would keep each state that was tried in memory.
     """
 
     def __init__(self, handle: Handle):
         self._nodes, self._profile = handle.nodes, handle.profile
+        self.journal = handle.requested_resources
+        self.signatures = handle.requested_resources.signatures
         self._codes: dict[str, Codes] = {}
 
     def forget(self) -> None:
@@ -47,24 +48,24 @@ class Terms:
             self._codes[key] = Codes(domains, np.minimum(domains, 0))
         return self._codes[key]
 
-    def matches(self, term: PodAffinityTerm, template: PodTemplate, other: PodTemplate) -> bool:
-        """Whether a pod of *other* is meant by a *term* of *template*."""
-        return self._in_namespaces(term, other.namespace) and term.selects(template.labels, other.labels)
+    def zeros(self, key: str) -> NDArray[np.int64]:
+        """(domains + 1,) no pods in the domains of *key*."""
+        return np.zeros(self._nodes.topology(key).size + 1, np.int64)
 
-    def preferences(self, template: PodTemplate, other: PodTemplate) -> Iterator[tuple[str, int]]:
-        """(topology key, weight) of each term of either pod that means the other, *other*'s required ones included."""
-        for sign, affinity in ((1, template.pod_affinity), (-1, template.pod_anti_affinity)):
-            for term in affinity.preferred:
-                if self.matches(term, template, other):
-                    yield term.topology_key, sign * term.weight
-        if self._profile.hard_pod_affinity_weight > 0:
-            for term in other.pod_affinity.required:
-                if self.matches(term, other, template):
-                    yield term.topology_key, self._profile.hard_pod_affinity_weight
-        for sign, affinity in ((1, other.pod_affinity), (-1, other.pod_anti_affinity)):
-            for term in affinity.preferred:
-                if self.matches(term, other, template):
-                    yield term.topology_key, sign * term.weight
+    def of(self, signature: int) -> list[HeldTerm]:
+        """The terms that pods of *signature* have."""
+        return [self.signatures.terms[place] for place in self.signatures.terms_of[signature]]
+
+    def matches(self, term: PodAffinityTerm, other: PodTemplate) -> bool:
+        """Whether a pod of *other* is meant by the *term* of a ``HeldTerm``."""
+        return self._in_namespaces(term, other.namespace) and term.selects({}, other.labels)
+
+    def weight(self, held: HeldTerm) -> int | None:
+        """What a pod on a node adds to the score of pods that its term means; None where the term is not scored."""
+        if not held.required:
+            return held.sign * held.term.weight
+        weight = self._profile.hard_pod_affinity_weight
+        return weight if held.sign > 0 and weight > 0 else None
 
     def _in_namespaces(self, term: PodAffinityTerm, namespace: str) -> bool:
         if namespace in term.namespaces:
@@ -73,58 +74,84 @@ class Terms:
         return selector is not None and selector.matches(self._nodes.state.cluster.namespaces.get(namespace, {}))
 
 
-class Neighbours(Tally):
-    """Pods on nodes that terms of one signature match, or whose terms match it, per topology key and domain.
+class DomainTally(Tally):
+    """``counts`` (domains + 1,) by topology key; a key is there once a signature is known that counts for it."""
 
-    ``affinity`` counts pods that match all required affinity terms, once per term; ``anti_affinity`` pods that match a
-    required anti-affinity term; ``existing_anti_affinity`` pods whose own required anti-affinity matches the signature;
-    ``preference`` sums the weights of preferred terms in both directions. ``touched`` says whether any term matched.
+    def __init__(self, terms: Terms, among: list[list[int]]):
+        super().__init__(terms.journal, among)
+        self._terms = terms
+        self.counts: dict[str, NDArray[np.int64]] = {}
+        self._keyed = np.zeros(2, np.int64)
+
+    @property
+    def touched(self) -> bool:
+        """Whether a pod is counted in some domain."""
+        return bool(self._keyed[0])
+
+    def _add(self, key: str, weight: int) -> tuple[Addend, Addend]:
+        if key not in self.counts:
+            self.counts[key] = self._terms.zeros(key)
+        domains, keyed = self._terms.codes(key)
+        return Addend(self.counts[key], domains, weight), Addend(self._keyed, keyed, 1)
+
+
+class Meant(DomainTally):
+    """The pods that all of the terms *meaning* mean, once for each term."""
+
+    def __init__(self, terms: Terms, meaning: tuple[PodAffinityTerm, ...]):
+        super().__init__(terms, terms.signatures.for_terms(meaning))
+        self._meaning = meaning
+
+    def addends(self, signature: int) -> Iterator[Addend]:
+        if all(self._terms.matches(term, self._templates[signature]) for term in self._meaning):
+            for term in self._meaning:
+                yield from self._add(term.topology_key, 1)
+
+
+class Holders(DomainTally):
+    """The pods that have certain terms, each with a weight; *weights* has these by the places of the terms."""
+
+    def __init__(self, terms: Terms, weights: dict[int, int]):
+        super().__init__(terms, [terms.signatures.holders[place] for place in weights])
+        self._weights = weights
+
+    def addends(self, signature: int) -> Iterator[Addend]:
+        signatures = self._terms.signatures
+        for place in signatures.terms_of[signature]:
+            if place in self._weights:
+                yield from self._add(signatures.terms[place].term.topology_key, self._weights[place])
+
+
+class Neighbours(Tallies):
+    """Pods on nodes that terms of one signature match, or whose terms match it.
+
+    ``affinity`` counts pods that match all required affinity terms; ``anti_affinity`` pods that match a required
+    anti-affinity term; ``existing_anti_affinity`` pods whose own required anti-affinity matches the signature;
+    ``preference`` has the scored terms of both directions, each tally with a factor.
     """
 
     def __init__(
         self,
-        terms: Terms,
-        requested_resources: RequestedResources,
-        nodes: NodeTable,
-        template: PodTemplate,
+        *,
+        affinity: Meant | None,
+        anti_affinity: list[Meant],
+        existing_anti_affinity: list[Holders],
+        preference: list[tuple[DomainTally, int]],
     ):
-        self._terms = terms
-        self._nodes = nodes
-        self._template = template
-        self.affinity: dict[str, NDArray[np.int64]] = {}
-        self.anti_affinity: dict[str, NDArray[np.int64]] = {}
-        self.existing_anti_affinity: dict[str, NDArray[np.int64]] = {}
-        self.preference: dict[str, NDArray[np.int64]] = {}
-        self._touched = np.zeros(2, np.int64)
-        signatures = requested_resources.signatures
-        super().__init__(requested_resources, signatures.for_terms(terms_of(template)) + signatures.meaning(template))
+        self.affinity, self.preference = affinity, preference
+        self.anti_affinity, self.existing_anti_affinity = anti_affinity, existing_anti_affinity
+        near = [affinity] if affinity else []
+        super().__init__([*near, *anti_affinity, *existing_anti_affinity, *[tally for tally, _ in preference]])
+
+    @property
+    def filters(self) -> bool:
+        required = (self.affinity, *self.anti_affinity, *self.existing_anti_affinity)
+        return any(tally and not tally.inert for tally in required)
 
     @property
     def touched(self) -> bool:
-        return bool(self._touched[0])
-
-    def addends(self, other: PodTemplate) -> Iterator[Addend]:
-        """What one pod of *other* adds."""
-        template, matches = self._template, self._terms.matches
-        required = template.pod_affinity.required
-        if required and all(matches(term, template, other) for term in required):
-            for term in required:
-                yield self._add(self.affinity, term.topology_key, 1)
-        for term in template.pod_anti_affinity.required:
-            if matches(term, template, other):
-                yield self._add(self.anti_affinity, term.topology_key, 1)
-        for term in other.pod_anti_affinity.required:
-            if matches(term, other, template):
-                yield self._add(self.existing_anti_affinity, term.topology_key, 1)
-        for key, weight in self._terms.preferences(template, other):
-            yield self._add(self.preference, key, weight)
-            yield Addend(self._touched, self._terms.codes(key).keyed, 1)
-
-    def _add(self, counts: dict[str, NDArray[np.int64]], key: str, weight: int) -> Addend:
-        topology = self._nodes.topology(key)
-        if key not in counts:
-            counts[key] = np.zeros(topology.size + 1, np.int64)
-        return Addend(counts[key], self._terms.codes(key).domains, weight)
+        """Whether any scored term met a pod."""
+        return any(tally.touched for tally, _ in self.preference)
 
 
 class InterPodAffinity(PodFilter, PodScore):
@@ -134,46 +161,50 @@ class InterPodAffinity(PodFilter, PodScore):
 
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
-        self._requested_resources = handle.requested_resources
         self._profile = handle.profile
-        self._neighbours: dict[int, Neighbours] = {}
+        self._neighbours: dict[tuple[int, int], Neighbours] = {}  # by signature, and how many terms were known
+        self._meant: dict[tuple[PodAffinityTerm, ...], Meant] = {}
+        self._holders: dict[Hashable, Holders] = {}
         self._terms = Terms(handle)
 
     def forget(self) -> None:
         """Drop what was counted: the nodes changed."""
         self._neighbours.clear()
+        self._meant.clear()
+        self._holders.clear()
         self._terms.forget()
 
     def prepare(self, demand: Demand) -> Neighbours | None:
         """None for a pod without terms that no term of another can mean."""
-        if not terms_of(demand.template) and not any(self._requested_resources.signatures.meaning(demand.template)):
+        signatures = self._terms.signatures
+        if not signatures.terms:
             return None
-        if demand.signature not in self._neighbours:
-            if len(self._neighbours) >= _MAX_PREPARED:
-                self._neighbours.clear()  # those in use live on in their demands
-            self._neighbours[demand.signature] = Neighbours(
-                self._terms, self._requested_resources, self._nodes, demand.template
-            )
-        return self._neighbours[demand.signature]
+        meaning = signatures.meaning(demand.template)
+        if not signatures.terms_of[demand.signature] and not any(meaning):
+            return None
+        key = (demand.signature, len(signatures.terms))
+        if key not in self._neighbours:
+            for kept in (self._neighbours, self._meant, self._holders):
+                if len(kept) >= _MAX_PREPARED:
+                    kept.clear()  # those in use live on in their demands
+            self._neighbours[key] = self._neighbours_of(demand, meaning)
+        return self._neighbours[key]
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         neighbours: Neighbours = demand.prepared[self.name]
-        terms = demand.template.pod_affinity.required
-        if neighbours.inert and not terms:
-            return None
-        if not terms and not neighbours.anti_affinity and not neighbours.existing_anti_affinity:
+        if not (neighbours.affinity or neighbours.anti_affinity or neighbours.existing_anti_affinity):
             return None
         refused: dict[Refusal, NDArray[np.bool_]] = {}
-        if terms:
+        if neighbours.affinity:
             reason = "node(s) didn't match pod affinity rules"
-            refused[Refusal(self.name, UNRESOLVABLE, (reason,))] = self._unmet(demand, terms, neighbours, rows)
-        if neighbours.anti_affinity:
-            reason = "node(s) didn't match pod anti-affinity rules"
-            refused[Refusal(self.name, UNSCHEDULABLE, (reason,))] = self._any(neighbours.anti_affinity, rows)
-        if neighbours.existing_anti_affinity:
-            reason = "node(s) didn't satisfy existing pods anti-affinity rules"
-            refused[Refusal(self.name, UNSCHEDULABLE, (reason,))] = self._any(neighbours.existing_anti_affinity, rows)
-        return first_of(refused)
+            refused[Refusal(self.name, UNRESOLVABLE, (reason,))] = self._unmet(demand, neighbours.affinity, rows)
+        for tallies, reason in (
+            (neighbours.anti_affinity, "node(s) didn't match pod anti-affinity rules"),
+            (neighbours.existing_anti_affinity, "node(s) didn't satisfy existing pods anti-affinity rules"),
+        ):
+            if not all(tally.inert for tally in tallies):
+                refused[Refusal(self.name, UNSCHEDULABLE, (reason,))] = self._any(tallies, rows)
+        return first_of(refused) if refused else None
 
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
         """(nodes,) 0..100 over the feasible nodes; None when no term met a pod."""
@@ -184,20 +215,18 @@ class InterPodAffinity(PodFilter, PodScore):
         return by_range(raw, *bounds(raw, feasible))
 
     def pods_per_node(self, demand: Demand) -> float:
-        template = demand.template
-        near, apart = (
-            [term.topology_key for term in affinity.required if self._terms.matches(term, template, template)]
-            for affinity in (template.pod_affinity, template.pod_anti_affinity)
-        )
+        required = [held for held in self._about_itself(demand) if held.required]
+        near, apart = ([held.term.topology_key for held in required if held.sign == sign] for sign in (1, -1))
         if near or not all(self._nodes.topology(key).own for key in apart):
             return 0
         return 1 if apart else math.inf
 
     def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
         neighbours: Neighbours = demand.prepared[self.name]
-        own = [
-            (self._nodes.topology(key), weight)
-            for key, weight in self._terms.preferences(demand.template, demand.template)
+        own = [  # a preferred term counts in both directions
+            (self._nodes.topology(held.term.topology_key), weight if held.required else 2 * weight)
+            for held in self._about_itself(demand)
+            if (weight := self._terms.weight(held)) is not None
         ]
         if self._skips(demand.template) or not (own or neighbours.touched):
             return ()
@@ -208,6 +237,54 @@ class InterPodAffinity(PodFilter, PodScore):
             step += weight * (topology.codes >= 0)
         return (Outlook(feasible, lambda rows, further: raw[rows] + further * step[rows], by_range),)
 
+    def _neighbours_of(self, demand: Demand, meaning: list[list[int]]) -> Neighbours:
+        """The terms of others are counted together where they stand in one list of *meaning*.
+
+        So a pod reads few tallies, and one on a label that many workloads share serves them all.
+        """
+        terms, own = self._terms, self._terms.of(demand.signature)
+        near = tuple([term for term, sign, required in own if required and sign > 0])
+        preference: list[tuple[DomainTally, int]] = [
+            (self._meant_by(term), sign * term.weight) for term, sign, required in own if not required
+        ]
+        existing = []
+        for places in filter(None, meaning):
+            apart, scored = {}, {}
+            for place in places:
+                held = terms.signatures.terms[place]
+                if not terms.matches(held.term, demand.template):
+                    continue
+                if held.required and held.sign < 0:
+                    apart[place] = 1
+                elif (weight := terms.weight(held)) is not None:
+                    scored[place] = weight
+            if apart:
+                existing.append(self._holders_of(apart))
+            if scored:
+                preference.append((self._holders_of(scored), 1))
+        return Neighbours(
+            affinity=self._meant_by(*near) if near else None,
+            anti_affinity=[self._meant_by(term) for term, sign, required in own if required and sign < 0],
+            existing_anti_affinity=existing,
+            preference=preference,
+        )
+
+    def _meant_by(self, *meaning: PodAffinityTerm) -> Meant:
+        meant = self._meant.get(meaning)
+        if meant is None:
+            meant = self._meant[meaning] = Meant(self._terms, meaning)
+        return meant
+
+    def _holders_of(self, weights: dict[int, int]) -> Holders:
+        key = tuple(weights)
+        if key not in self._holders:
+            self._holders[key] = Holders(self._terms, weights)
+        return self._holders[key]
+
+    def _about_itself(self, demand: Demand) -> list[HeldTerm]:
+        """The terms of *demand* that mean its own pods."""
+        return [held for held in self._terms.of(demand.signature) if self._terms.matches(held.term, demand.template)]
+
     def _skips(self, template: PodTemplate) -> bool:
         own = template.pod_affinity.preferred or template.pod_anti_affinity.preferred
         return self._profile.ignore_preferred_terms_of_existing_pods and not own
@@ -215,38 +292,38 @@ class InterPodAffinity(PodFilter, PodScore):
     def _raw(self, neighbours: Neighbours) -> NDArray[np.int64]:
         """(nodes,) the weights of all preferred terms that are met in the domains of each node."""
         raw = np.zeros(self._nodes.count, np.int64)
-        for key, weights in neighbours.preference.items():
-            topology = self._nodes.topology(key)
-            part = topology.spread_out(weights)
-            raw += part if topology.complete else np.where(topology.codes < 0, 0, part)
+        for tally, factor in neighbours.preference:
+            for key, weights in tally.counts.items():
+                topology = self._nodes.topology(key)
+                part = topology.spread_out(weights if factor == 1 else factor * weights)
+                raw += part if topology.complete else np.where(topology.codes < 0, 0, part)
         return raw
 
-    def _any(self, counts: Mapping[str, NDArray[np.int64]], rows: Rows) -> NDArray[np.bool_]:
+    def _any(self, tallies: Iterable[DomainTally], rows: Rows) -> NDArray[np.bool_]:
         """(rows,) True where the domain of some key holds a counted pod."""
         matching = np.zeros(len(self._nodes.rank[rows]), bool)
-        for key, per_domain in counts.items():
-            occupied = per_domain > 0
-            occupied[-1] = False
-            matching |= occupied[self._nodes.topology(key).codes[rows]]
+        for tally in tallies:
+            for key, per_domain in tally.counts.items():
+                occupied = per_domain > 0
+                occupied[-1] = False
+                matching |= occupied[self._nodes.topology(key).codes[rows]]
         return matching
 
-    def _unmet(
-        self, demand: Demand, terms: tuple[PodAffinityTerm, ...], neighbours: Neighbours, rows: Rows
-    ) -> NDArray[np.bool_]:
+    def _unmet(self, demand: Demand, affinity: Meant, rows: Rows) -> NDArray[np.bool_]:
         """(rows,) True where a required term has no pod in the domain, or the node lacks the key.
 
         The first pod of a series with affinity to itself passes: no pod matches yet, and it matches its own terms.
         """
         matching = np.ones(len(self._nodes.rank[rows]), bool)
         keyed = np.ones(len(matching), bool)
+        terms = [term for term, sign, required in self._terms.of(demand.signature) if required and sign > 0]
         for term in terms:
             codes = self._nodes.topology(term.topology_key).codes[rows]
             keyed &= codes >= 0
-            if term.topology_key in neighbours.affinity:
-                matching &= neighbours.affinity[term.topology_key][codes] > 0
+            if term.topology_key in affinity.counts:
+                matching &= affinity.counts[term.topology_key][codes] > 0
             else:
                 matching[:] = False
-        no_match = not any(counts[:-1].any() for counts in neighbours.affinity.values())
-        if no_match and all(self._terms.matches(term, demand.template, demand.template) for term in terms):
+        if not affinity.touched and all(self._terms.matches(term, demand.template) for term in terms):
             return ~keyed
         return ~(keyed & matching)

@@ -44,7 +44,8 @@ class Collisions(Tally):
         self._codes = nodes.rows
         super().__init__(requested_resources, [requested_resources.signatures.with_ports])
 
-    def addends(self, other: PodTemplate) -> tuple[Addend, ...]:
+    def addends(self, signature: int) -> tuple[Addend, ...]:
+        other = self._templates[signature]
         if any(collide(port, taken) for port in self._template.host_ports for taken in other.host_ports):
             return (Addend(self._all, self._codes, 1),)
         return ()

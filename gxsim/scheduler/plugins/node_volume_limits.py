@@ -25,7 +25,8 @@ class Claims(Tally):
         self._codes = handle.nodes.rows
         super().__init__(handle.requested_resources, [handle.requested_resources.signatures.with_claims])
 
-    def addends(self, other: PodTemplate) -> tuple[Addend, ...]:
+    def addends(self, signature: int) -> tuple[Addend, ...]:
+        other = self._templates[signature]
         return (Addend(self.counts, self._codes, len(other.claims)),)
 
 

@@ -4,7 +4,6 @@ import math
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import cycle
 from typing import NamedTuple, TypeGuard
 
 import numpy as np
@@ -21,7 +20,7 @@ from gxsim.scheduler.plugin import NODE_CHANGED, POD_ADDED, POD_REMOVED, Handle,
 from gxsim.scheduler.plugins.default_selector import default_selector
 from gxsim.scheduler.plugins.node_affinity import required_nodes
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.scheduler.requested_resources import Addend, RequestedResources, Tally
+from gxsim.scheduler.requested_resources import Addend, RequestedResources, Tallies, Tally
 from gxsim.scheduler.status import ALL, UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict
 
 _MAX_PREPARED = 512
@@ -30,15 +29,16 @@ _MISMATCH = "node(s) didn't match pod topology spread constraints"
 Selection = tuple[LabelSelector | None, bool]  # the selector of a constraint, and whether it matches the pod itself
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Layout:
-    """Where a constraint counts pods, whatever it selects; all workloads with the same rules about nodes share it."""
+    """Where a constraint counts pods, whatever it selects; all that count on the same nodes share it."""
 
     topology: Topology
     domains: NDArray[np.bool_]  # (size,) True for those with an eligible node
     codes: NDArray[np.intp]  # (nodes,) where the pods of each node count; −1 for nowhere
     by_node: bool  # whether that is the node itself, not its domain
     members: NDArray[np.intp]  # (size,) a node of each domain
+    slots: int  # of its counts, with the spare one
 
     def domains_of(self, nodes: NDArray[np.bool_]) -> int:
         """How many domains have one of *nodes*; those without the key are one domain more."""
@@ -97,8 +97,26 @@ class Constraint(NamedTuple):
         return part
 
 
-class Spread(Tally):
-    """A template's constraints, which count the pods of one namespace; pods being deleted are left out.
+class Selected(Tally):
+    """The pods that a selector matches, less those being deleted, as ``counts`` for each of *layouts*."""
+
+    def __init__(
+        self, journal: RequestedResources, namespace: str, selector: LabelSelector | None, layouts: Sequence[Layout]
+    ):
+        self._selector = selector
+        self._layouts = layouts
+        self.counts = [np.zeros(layout.slots, np.int64) for layout in layouts]
+        among = journal.signatures.for_selector(namespace, selector) if _counts(selector) else []
+        super().__init__(journal, among, staying=True)
+
+    def addends(self, signature: int) -> list[Addend]:
+        if self._selector is None or not self._selector.matches(self._templates[signature].labels):
+            return []
+        return [Addend(self.counts[place], layout.codes, 1) for place, layout in enumerate(self._layouts)]
+
+
+class Spread(Tallies):
+    """A template's constraints, and the *tallies* that keep their counts.
 
     ``scored`` (nodes,) is True where a node takes part in the score, None if all do. Such a node has every key that a
     soft constraint names; with the default constraints of the system it needs none.
@@ -106,28 +124,19 @@ class Spread(Tally):
 
     def __init__(
         self,
-        requested_resources: RequestedResources,
-        namespace: str,
+        tallies: list[Selected],
         *,
         hard: list[Constraint],
         soft: list[Constraint],
         scored: NDArray[np.bool_] | None,
+        has_all_keys: bool,
     ):
-        self.hard, self.soft, self.scored = hard, soft, scored
-        self.has_all_keys = True
-        self._selecting: list[tuple[LabelSelector, list[Addend]]] = []  # the default constraints share their selector
-        among: list[list[int]] = []
-        for _, selector, _, layout, counts in hard + soft:
-            self.has_all_keys &= layout.topology.complete
-            if _counts(selector):
-                if not self._selecting or self._selecting[-1][0] is not selector:
-                    self._selecting.append((selector, []))
-                    among += requested_resources.signatures.for_selector(namespace, selector)
-                self._selecting[-1][1].append(Addend(counts, layout.codes, 1))
-        super().__init__(requested_resources, among, staying=True)
+        super().__init__(tallies)
+        self.hard, self.soft, self.scored, self.has_all_keys = hard, soft, scored, has_all_keys
 
-    def addends(self, other: PodTemplate) -> list[Addend]:
-        return [addend for selector, addends in self._selecting if selector.matches(other.labels) for addend in addends]
+    @property
+    def filters(self) -> bool:
+        return bool(self.hard) and not self.inert
 
     def raw(
         self, counted: NDArray[np.bool_], rows: Rows = ALL, further: NDArray[np.int64] | int | None = None
@@ -148,27 +157,24 @@ class PodTopologySpread(PodFilter, PodScore):
         self._nodes = handle.nodes
         self._requested_resources = handle.requested_resources
         self._profile = handle.profile
-        self._layouts: dict[Hashable, tuple[list[Layout], NDArray[np.bool_] | None]] = {}
-        self._prepared: dict[Hashable, Spread] = {}
+        self._layouts: dict[Hashable, tuple[tuple[Layout, ...], NDArray[np.bool_] | None]] = {}
+        self._distinct: dict[Hashable, Layout] = {}
+        self._selected: dict[Hashable, dict[tuple[Layout, ...], Selected]] = {}  # by namespace and selector
 
     def forget(self) -> None:
         """Drop what was counted."""
         self._layouts.clear()
-        self._prepared.clear()
+        self._distinct.clear()
+        self._selected.clear()
 
     def prepare(self, demand: Demand) -> Spread | None:
-        """The constraints of *demand*, shared by all that count the same pods in the same domains."""
-        template = demand.template
+        """The constraints of *demand*; all that count the same pods in the same domains share a tally."""
         selections = self._selections(demand)
         if not selections:
             return None
-        if len(self._prepared) >= _MAX_PREPARED:
+        if max(len(self._selected), len(self._layouts)) >= _MAX_PREPARED:
             self.forget()  # those in use live on in their demands
-        key = (template.topology_spread_constraints, template.namespace, selections, demand.constraints)
-        spread = self._prepared.get(key)
-        if spread is None:
-            spread = self._prepared[key] = self._spread(demand, selections)
-        return spread
+        return self._spread(demand, selections)
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """The first constraint, in the pod's order, that a node breaks."""
@@ -189,8 +195,8 @@ class PodTopologySpread(PodFilter, PodScore):
         spread: Spread = demand.prepared[self.name]
         if not spread.soft:
             return None
-        if not spread.pods and spread.has_all_keys:  # the first pod of a workload: all nodes are alike
-            return MAX_SCORE
+        if spread.has_all_keys and not spread.pods:
+            return MAX_SCORE  # the first pod of a workload: all nodes are alike
         counted = feasible if spread.scored is None else feasible & spread.scored
         if spread.scored is not None and not counted.any():
             return 0
@@ -228,12 +234,22 @@ class PodTopologySpread(PodFilter, PodScore):
         hard: list[Constraint] = []
         soft: list[Constraint] = []
         layouts, scored = self._layouts_of(demand)
-        for rule, layout, selection in zip(rules, layouts, cycle(selections)):
-            counts = np.zeros((self._nodes.count if layout.by_node else layout.topology.size) + 1, np.int64)
-            (hard if _is_hard(rule) else soft).append(Constraint(rule, *selection, layout, counts))
-        return Spread(self._requested_resources, demand.template.namespace, hard=hard, soft=soft, scored=scored)
+        tallies, has_all_keys = [], True
+        for place, (selector, matches_itself) in enumerate(selections):
+            part = slice(place, place + 1) if own else slice(None)  # the default constraints share their selector
+            tallies.append(self._selected_by(demand.template.namespace, selector, layouts[part]))
+            for rule, layout, counts in zip(rules[part], layouts[part], tallies[-1].counts, strict=True):
+                (hard if _is_hard(rule) else soft).append(Constraint(rule, selector, matches_itself, layout, counts))
+                has_all_keys &= layout.topology.complete
+        return Spread(tallies, hard=hard, soft=soft, scored=scored, has_all_keys=has_all_keys)
 
-    def _layouts_of(self, demand: Demand) -> tuple[list[Layout], NDArray[np.bool_] | None]:
+    def _selected_by(self, namespace: str, selector: LabelSelector | None, layouts: tuple[Layout, ...]) -> Selected:
+        known = self._selected.setdefault((namespace, selector), {})
+        if layouts not in known:
+            known[layouts] = Selected(self._requested_resources, namespace, selector, layouts)
+        return known[layouts]
+
+    def _layouts_of(self, demand: Demand) -> tuple[tuple[Layout, ...], NDArray[np.bool_] | None]:
         """The layout of each constraint, and ``Spread.scored``; only nodes with all keys of its sort are eligible."""
         own = demand.template.topology_spread_constraints
         shapes = [(r.topology_key, r.when_unsatisfiable, r.node_affinity_policy, r.node_taints_policy) for r in own]
@@ -243,7 +259,7 @@ class PodTopologySpread(PodFilter, PodScore):
             for_hard = self._has_keys([rule for rule in rules if _is_hard(rule)])
             for_soft = self._has_keys([rule for rule in rules if not _is_hard(rule) and not lenient])
             layouts = [self._layout(rule, demand.template, for_hard if _is_hard(rule) else for_soft) for rule in rules]
-            self._layouts[key] = layouts, None if for_soft.all() else for_soft
+            self._layouts[key] = tuple(layouts), None if for_soft.all() else for_soft
         return self._layouts[key]
 
     def _layout(self, rule: TopologySpreadConstraint, template: PodTemplate, keyed: NDArray[np.bool_]) -> Layout:
@@ -253,13 +269,15 @@ class PodTopologySpread(PodFilter, PodScore):
         codes = np.where(nodes.state.node_exists & keyed & self._included(rule, template), topology.codes, -1)
         domains, members = np.zeros(topology.size + 1, bool), np.zeros(topology.size + 1, np.intp)
         domains[codes], members[topology.codes] = True, nodes.rows
-        return Layout(
+        layout = Layout(
             topology=topology,
             domains=domains[:-1],
             codes=nodes.rows if by_node else codes,
             by_node=by_node,
             members=members[:-1],
+            slots=(nodes.count if by_node else topology.size) + 1,
         )
+        return self._distinct.setdefault((rule.topology_key, by_node, codes.tobytes()), layout)
 
     def _has_keys(self, rules: Sequence[TopologySpreadConstraint]) -> NDArray[np.bool_]:
         mask = np.ones(self._nodes.count, bool)

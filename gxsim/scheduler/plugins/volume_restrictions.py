@@ -46,7 +46,8 @@ class Conflicts(Tally):
     def claims_in_use(self) -> bool:
         return bool(self._in_use[0])
 
-    def addends(self, other: PodTemplate) -> Iterator[Addend]:
+    def addends(self, signature: int) -> Iterator[Addend]:
+        other = self._templates[signature]
         if any(same_disk(disk, volume) for disk in self._disks for volume in other.volumes):
             yield Addend(self._on_node, self._nodes, 1)
         if other.namespace == self._namespace:
