@@ -9,15 +9,18 @@ import numpy as np
 import pytest
 
 from benchmarks.clusters import cluster, templates
-from gxsim.model.cluster import Claim, Cluster, Service, StorageClass, Volume
+from gxsim.model.cluster import Claim, Cluster, PodDisruptionBudget, Service, StorageClass, Volume
 from gxsim.model.node import HOSTNAME
 from gxsim.model.pod import PodAffinity, PodAffinityTerm, PodTemplate, TopologySpreadConstraint
 from gxsim.model.scheduler_profile import DEFAULT_PROFILE, Profile, ScoringStrategy
 from gxsim.model.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
+from gxsim.model.volume_drivers import ZONE
 from gxsim.rng import Streams
 from gxsim.scheduler import Framework, free_volumes, place
+from gxsim.scheduler.active_plugins import ActivePlugins
 from gxsim.scheduler.cached_scores import CachedScores
 from gxsim.scheduler.nodes import NodeIndex
+from gxsim.scheduler.requested_resources import Tally
 from gxsim.scheduler.signatures import Signatures
 from gxsim.state import PENDING, ClusterState
 from gxsim.state.applied_objects import store_objects
@@ -129,7 +132,7 @@ def test_pinned_pods_go_where_they_go_when_all_nodes_are_asked() -> None:
 
 @pytest.fixture
 def calls(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
-    """How often selectors are matched, nodes are scored or read, and signatures are worked out."""
+    """How often selectors are matched, nodes are scored, read or asked alone, signatures made, and pods counted."""
     counter = Counter[str]()
 
     def count(kind: type, name: str) -> None:
@@ -140,6 +143,8 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     count(CachedScores, "rank")
     count(NodeIndex, "__init__")
     count(Signatures, "number")
+    count(Tally, "_count")
+    count(ActivePlugins, "first_refusal")
     return counter
 
 
@@ -161,6 +166,44 @@ def test_a_workload_is_not_held_against_the_others(calls: Counter[str]) -> None:
     few = calls.pop("LabelSelector")
     place(with_workloads(40))
     assert calls["LabelSelector"] == 4 * few
+
+
+def with_common_rules(count: int) -> ClusterState:
+    """*count* pods with labels of their own, and rules about their own name and about a label that all have."""
+    state, plain = ClusterState(cluster(count)), templates(constrained=False)[0]
+    for name in [f"pod-{number}" for number in range(count)]:
+        selectors = (app("web"), LabelSelector((Requirement("name", "In", (name,)),)))
+        terms = tuple(PodAffinityTerm(HOSTNAME, selector, ("default",), weight=10) for selector in selectors)
+        spread = tuple(TopologySpreadConstraint(ZONE, 1, "DoNotSchedule", selector) for selector in selectors)
+        shape = replace(plain, labels={"app": "web", "name": name}, topology_spread_constraints=spread)
+        state.create(name, replace(shape, pod_anti_affinity=PodAffinity(terms, terms)))
+    return state
+
+
+def test_equal_rules_are_counted_once_whichever_templates_have_them(calls: Counter[str]) -> None:
+    place(with_common_rules(12))
+    few = calls.copy()
+    calls.clear()
+    assert all(decision.scheduled for decision in place(with_common_rules(48)))
+    assert calls["LabelSelector"] <= 4 * few["LabelSelector"]
+    assert calls["Tally"] < 5 * few["Tally"]
+
+
+def test_preemption_for_room_asks_no_filter_node_by_node_and_each_budget_once(calls: Counter[str]) -> None:
+    budget = PodDisruptionBudget(namespace="default", name="web", selector=app("web"), disruptions_allowed=0)
+    service = Service(namespace="default", name="web", selector=app("web"))
+    state = ClusterState(replace(cluster(30), disruption_budgets=(budget,), services=(service,)))
+    plain = templates(constrained=False)[0]
+    for number, node in enumerate(state.nodes):
+        whole = replace(plain, requests={"cpu": node.allocatable["cpu"]})
+        state.bind(state.create(f"low-{number}", whole), number)
+    framework, high = Framework(state), state.create("high", replace(plain, priority=9))
+    framework.decide(high)
+    calls.clear()
+    nomination = framework.decide(high).nomination
+    assert nomination is not None
+    assert [candidate.violations for candidate in nomination.candidates] == [1] * 30
+    assert (calls["ActivePlugins"], calls["LabelSelector"]) == (0, 0)
 
 
 def test_each_free_volume_is_asked_once_for_all_equal_claims(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -220,3 +263,16 @@ def test_nodes_are_not_scored_for_each_pinned_pod_nor_for_each_pod_of_a_run(call
         state.create(f"web-{number}", plain)
     assert all(decision.scheduled for decision in place(state))
     assert calls["CachedScores"] < 5
+
+
+@pytest.mark.parametrize("keys", ["match_label_keys", "mismatch_label_keys"])
+def test_equal_terms_with_label_keys_mean_other_pods_for_other_values(keys: str) -> None:
+    state, plain = ClusterState(cluster(1)), templates(constrained=False)[0]
+    term = replace(PodAffinityTerm(HOSTNAME, app("web"), ("default",)), **{keys: ("tenant", "lacking")})
+    apart = replace(plain, pod_anti_affinity=PodAffinity((term,)))
+    state.bind(state.create("there", replace(apart, labels={"app": "web", "tenant": "a"})), 0)
+    framework = Framework(state)
+    for shape, name in ((apart, "other"), (plain, "web")):  # refused for its own term, and for that of the pod there
+        pods = [state.create(name + own, replace(shape, labels={"app": name, "tenant": own})) for own in "ab"]
+        fits = [framework.decide(pod).scheduled for pod in pods]
+        assert fits == [keys == "mismatch_label_keys", keys == "match_label_keys"]

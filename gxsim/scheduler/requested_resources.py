@@ -118,7 +118,7 @@ class Tally(PodCounts):
             self._learn()
         journal, first = self._journal, self._seen
         self._seen = end = len(journal.node)
-        if not self._addends:
+        if not self._addends or end == first:
             return
         if end - first <= 2:
             for line in range(first, end):

@@ -87,8 +87,8 @@ class Signatures:
         return self._by_labels.under(self._by_labels.headings_of_terms(terms))
 
     def meaning(self, template: PodTemplate) -> list[list[int]]:
-        """Lists that have, once, the place of every term that means pods of *template*."""
-        return self._by_terms.under(headings_of_pod(template.namespace, template.labels))
+        """Lists that have, once, the place of every term so far that means pods of *template*; none is empty."""
+        return self._by_terms.filled(headings_of_pod(template.namespace, template.labels))
 
 
 @dataclass(slots=True)

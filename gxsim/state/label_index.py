@@ -23,9 +23,13 @@ class LabelIndex:
         """The numbers under each of *headings*; the lists grow with what is filed later."""
         return [self._numbers[heading] for heading in headings]
 
+    def filled(self, headings: Iterable[Heading]) -> list[list[int]]:
+        """The same for those that have numbers now."""
+        return list(filter(None, map(self._numbers.get, headings)))
+
     def numbers(self, headings: Iterable[Heading]) -> list[int]:
         """The numbers that stand under any of *headings* now, in order."""
-        return sorted({number for heading in headings for number in self._numbers.get(heading, ())})
+        return sorted(set().union(*self.filled(headings)))
 
     def headings_of_selector(self, namespace: str, selector: LabelSelector) -> list[Heading]:
         """Those of the ``In`` of *selector* with the fewest numbers so far; without any, that of the namespace."""
@@ -35,7 +39,7 @@ class LabelIndex:
             if requirement.operator == "In"
         ]
         if len(choices) > 1:
-            return min(choices, key=lambda headings: sum(map(len, self.under(headings))))
+            return min(choices, key=lambda headings: sum(map(len, self.filled(headings))))
         return choices[0] if choices else [(namespace,)]
 
     def headings_of_terms(self, terms: Iterable[PodAffinityTerm]) -> list[Heading]:

@@ -1,5 +1,6 @@
 """DefaultPreemption: which pods of lower priority would have to go, and from which node."""
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 
@@ -7,11 +8,12 @@ import numpy as np
 
 from gxsim.model.cluster import PodDisruptionBudget
 from gxsim.model.pod import PodTemplate
+from gxsim.model.selectors import LabelSelector
 from gxsim.scheduler.decision import NO_VICTIMS, NOT_HELPFUL, Candidate, Diagnosis, Nomination, unavailable
 from gxsim.scheduler.status import UNRESOLVABLE, Refusal
 from gxsim.scheduler.trial import Trial
 from gxsim.state import PENDING, PHASE_RUNNING, ClusterState
-from gxsim.state.label_index import headings_of_pod, index_of_selectors
+from gxsim.state.label_index import LabelIndex, headings_of_pod, index_of_selectors
 
 NAME = "DefaultPreemption"
 _NEVER = "not eligible due to preemptionPolicy=Never."
@@ -21,22 +23,36 @@ _WAITING = "not eligible due to terminating pod on the nominated node."
 class Budgets:
     """Disruption budgets by the pods that they cover; one with an empty selector covers none here."""
 
-    def __init__(self, budgets: Sequence[PodDisruptionBudget]):
-        self.allowed = [budget.disruptions_allowed for budget in budgets]
-        self._selectors = [budget.selector for budget in budgets]
-        self._index = index_of_selectors((budget.namespace, budget.selector) for budget in budgets)
+    def __init__(self, state: ClusterState):
+        self._state = state
+        self.allowed: list[int] = []
+        self._selectors: list[tuple[str, LabelSelector | None]] = []  # each with its namespace
+        self._index = LabelIndex()
+        self._covering: dict[int, list[int]] = {}
 
-    def covering(self, template: PodTemplate) -> list[int]:
-        """The places of those that cover pods of *template*."""
-        places = self._index.numbers(headings_of_pod(template.namespace, template.labels)) if template.labels else []
-        selectors = ((place, self._selectors[place]) for place in places)
-        return [place for place, own in selectors if own and own.requirements and own.matches(template.labels)]
+    def read(self, budgets: Sequence[PodDisruptionBudget]) -> None:
+        """Take in what *budgets* allow now; whom they cover is worked out anew only if their selectors changed."""
+        self.allowed = [budget.disruptions_allowed for budget in budgets]
+        selectors = [(budget.namespace, budget.selector) for budget in budgets]
+        if selectors != self._selectors:
+            self._selectors, self._index, self._covering = selectors, index_of_selectors(selectors), {}
+
+    def covering(self, pod: int) -> list[int]:
+        """The places of those that cover *pod*."""
+        number = self._state.pod_template.item(pod)
+        if number not in self._covering:
+            namespace, labels = self._state.templates[number].namespace, self._state.templates[number].labels
+            places = self._index.numbers(headings_of_pod(namespace, labels)) if labels else []
+            selectors = ((place, self._selectors[place][1]) for place in places)
+            self._covering[number] = [at for at, own in selectors if own and own.requirements and own.matches(labels)]
+        return self._covering[number]
 
 
 class DefaultPreemption:
     def __init__(self, state: ClusterState):
         self._state = state
         self._priorities = np.zeros(0, np.int64)  # (templates,) as far as seen
+        self._budgets = Budgets(state)
 
     def nominate(
         self,
@@ -60,9 +76,10 @@ class DefaultPreemption:
         refused[NOT_HELPFUL] = diagnosis.node_count - len(resolvable)
         promising = [node for node in resolvable if node in lower]
         refused[NO_VICTIMS] = len(resolvable) - len(promising)
-        budgets = Budgets(budgets_now() if promising else ())
+        if promising:
+            self._budgets.read(budgets_now())
         for node in promising:
-            selected = self._select_victims(trial, node, lower[node], budgets)
+            selected = self._select_victims(trial, node, lower[node])
             trial.undo()
             if isinstance(selected, Candidate):
                 candidates.append(selected)
@@ -98,10 +115,10 @@ class DefaultPreemption:
         there = (state.pod_node >= 0) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
         lower_pods: dict[int, list[int]] = {}
         for pod in np.flatnonzero(there & lower[state.pod_template]).tolist():
-            lower_pods.setdefault(int(state.pod_node[pod]), []).append(pod)
+            lower_pods.setdefault(state.pod_node.item(pod), []).append(pod)
         return lower_pods
 
-    def _select_victims(self, trial: Trial, node: int, lower: list[int], budgets: Budgets) -> Candidate | Refusal:
+    def _select_victims(self, trial: Trial, node: int, lower: list[int]) -> Candidate | Refusal:
         """Remove all lower pods, then take back as many as possible: those with spent budgets first."""
         for pod in lower:
             trial.remove(pod, node)
@@ -109,7 +126,7 @@ class DefaultPreemption:
         if refusal is not None:
             return refusal
         ordered = sorted(lower, key=self._importance)
-        violating = self._violating(ordered, budgets)
+        violating = self._violating(ordered)
         victims, violations = [], 0
         for pod in (*violating, *(p for p in ordered if p not in violating)):
             trial.add(pod, node)
@@ -121,20 +138,23 @@ class DefaultPreemption:
             return NO_VICTIMS
         return Candidate(node, tuple(sorted(victims, key=self._importance)), violations)
 
-    def _violating(self, pods: Iterable[int], budgets: Budgets) -> list[int]:
+    def _violating(self, pods: Iterable[int]) -> list[int]:
         """Pods whose eviction would overdraw a disruption budget, counted in order."""
-        evicted, violating = Counter[int](), []
+        left: dict[int, int] = {}
+        violating = []
         for pod in pods:
-            places = budgets.covering(self._state.templates[self._state.pod_template[pod]])
-            evicted.update(places)
-            if any(evicted[place] > budgets.allowed[place] for place in places):
+            places = self._budgets.covering(pod)
+            for place in places:
+                left[place] = left.get(place, self._budgets.allowed[place]) - 1
+            if any(left[place] < 0 for place in places):
                 violating.append(pod)
         return violating
 
     def _cheapest(self, candidates: list[Candidate]) -> list[Candidate]:
         """The candidates that no rule tells apart, by node name."""
-        best = min(self._cost(c) for c in candidates)
-        tied = [c for c in candidates if self._cost(c) == best]
+        costs = [self._cost(candidate) for candidate in candidates]
+        best = min(costs)
+        tied = [candidate for candidate, cost in zip(candidates, costs, strict=True) if cost == best]
         return sorted(tied, key=lambda c: self._state.nodes[c.node].name.encode())
 
     def _cost(self, candidate: Candidate) -> tuple[float, ...]:
@@ -149,9 +169,9 @@ class DefaultPreemption:
         return (-self._priority(pod), self._start(pod), pod)
 
     def _priority(self, pod: int) -> int:
-        return self._state.templates[self._state.pod_template[pod]].priority
+        return self._state.templates[self._state.pod_template.item(pod)].priority
 
     def _start(self, pod: int) -> float:
         """Start time; a pod that has not started counts as started now."""
-        started = float(self._state.pod_started_s[pod])
-        return np.inf if np.isnan(started) else started
+        started = self._state.pod_started_s.item(pod)
+        return math.inf if math.isnan(started) else started

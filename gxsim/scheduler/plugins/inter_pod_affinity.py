@@ -180,7 +180,7 @@ class InterPodAffinity(PodFilter, PodScore):
         if not signatures.terms:
             return None
         meaning = signatures.meaning(demand.template)
-        if not signatures.terms_of[demand.signature] and not any(meaning):
+        if not signatures.terms_of[demand.signature] and not meaning:
             return None
         key = (demand.signature, len(signatures.terms))
         if key not in self._neighbours:
@@ -248,7 +248,7 @@ class InterPodAffinity(PodFilter, PodScore):
             (self._meant_by(term), sign * term.weight) for term, sign, required in own if not required
         ]
         existing = []
-        for places in filter(None, meaning):
+        for places in meaning:
             apart, scored = {}, {}
             for place in places:
                 held = terms.signatures.terms[place]

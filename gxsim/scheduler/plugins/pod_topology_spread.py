@@ -160,12 +160,14 @@ class PodTopologySpread(PodFilter, PodScore):
         self._layouts: dict[Hashable, tuple[tuple[Layout, ...], NDArray[np.bool_] | None]] = {}
         self._distinct: dict[Hashable, Layout] = {}
         self._selected: dict[Hashable, dict[tuple[Layout, ...], Selected]] = {}  # by namespace and selector
+        self._last: tuple[Hashable, Spread] | None = None  # each pod of a StatefulSet has a demand of its own
 
     def forget(self) -> None:
         """Drop what was counted."""
         self._layouts.clear()
         self._distinct.clear()
         self._selected.clear()
+        self._last = None
 
     def prepare(self, demand: Demand) -> Spread | None:
         """The constraints of *demand*; all that count the same pods in the same domains share a tally."""
@@ -174,7 +176,11 @@ class PodTopologySpread(PodFilter, PodScore):
             return None
         if max(len(self._selected), len(self._layouts)) >= _MAX_PREPARED:
             self.forget()  # those in use live on in their demands
-        return self._spread(demand, selections)
+        template = demand.template
+        key = (demand.constraints, selections, template.namespace, template.topology_spread_constraints)
+        if self._last is None or self._last[0] != key:
+            self._last = key, self._spread(demand, selections)
+        return self._last[1]
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """The first constraint, in the pod's order, that a node breaks."""
