@@ -119,7 +119,8 @@ class ActivePlugins:
                 demand.prepared[plugin.name] = part
         prepared, weights = demand.prepared, self._weights
         demand.counts = tuple([part for part in prepared.values() if isinstance(part, PodCounts)])
-        demand.filters = tuple([p for name, p in self._pod_filters.items() if name in prepared and p is not self.fit])
+        filters = [p for name, p in self._pod_filters.items() if name in prepared and p is not self.fit]
+        demand.filters = tuple([p for p in filters if p.may_refuse(demand)])
         demand.node_scores = tuple([(p, weights[p.name]) for p in self._node_scores if not p.skips(demand)])
         demand.pod_scores = tuple([(p, weights[p.name]) for p in self._pod_scores if p.name in prepared])
 

@@ -77,7 +77,7 @@ class Demand:
     mask: NDArray[np.bool_]  # (nodes,) True where all of these pass
     rejection: Refusal | None
     prepared: dict[str, Any] = field(default_factory=dict)
-    filters: tuple["PodFilter", ...] = ()  # those with a prepared part, but the one for resources
+    filters: tuple["PodFilter", ...] = ()  # those that may refuse it, but the one for resources
     node_scores: tuple[tuple["NodeScore", int], ...] = ()  # those that do not skip the pod, with their weights
     pod_scores: tuple[tuple["PodScore", int], ...] = ()  # the same
     counts: tuple[PodCounts, ...] = ()  # prepared parts that follow the pods on nodes

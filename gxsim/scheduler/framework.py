@@ -74,7 +74,7 @@ class Framework:
 
     def decide(self, pod: int) -> Decision:
         """One scheduling attempt; binds nothing. What fails is diagnosed, and preemption tried, at once."""
-        template = self.state.templates[self.state.pod_template[pod]]
+        template = self.state.templates[self.state.pod_template.item(pod)]
         if template.scheduling_gates and self.profile.scheduling_gates:
             return self._gated(pod, template)
         if template.node_affinity is not None and (node := self._pinned_node(pod, template)) != PENDING:
@@ -149,12 +149,12 @@ class Framework:
 
     def volumes_for(self, pod: int, node: int) -> PodVolumes:
         """The claims that binding *pod* to *node* would bind, and the volumes it would make."""
-        template = self.state.templates[self.state.pod_template[pod]]
+        template = self.state.templates[self.state.pod_template.item(pod)]
         return self._plugins.binding.volumes_for(template, node) if template.claims else PodVolumes()
 
     def bind_volumes(self, pod: int, node: int) -> None:
         """Bind the claims *pod* waits for as its going to *node* does."""
-        if self.state.templates[self.state.pod_template[pod]].claims:
+        if self.state.templates[self.state.pod_template.item(pod)].claims:
             bind_volumes(self.state, self.volumes_for(pod, node), node)
 
     def nominate(self, pod: int, node: int) -> None:
@@ -270,7 +270,7 @@ class Framework:
         return others
 
     def _priority(self, pod: int) -> int:
-        return self.state.templates[self.state.pod_template[pod]].priority
+        return self.state.templates[self.state.pod_template.item(pod)].priority
 
     def _choose(self, pod: int, ranked: NDArray[np.int64], nodes: NDArray[np.intp] | None = None) -> int:
         """A node with the highest score: the first by name, or the one with the lowest draw for this pod.

@@ -43,7 +43,7 @@ class PinnedPods:
         requested = self._state.requested
         if demand is None or not demand.mask[node] or not self._plugins.fit.fits(demand, node, requested):
             return False
-        for counts in demand.counts:
+        for counts in demand.counts if demand.filters else ():
             counts.catch_up()
         for plugin in demand.filters:
             verdict = plugin.refuse(demand, slice(node, node + 1), Situation(requested))
@@ -52,7 +52,7 @@ class PinnedPods:
         return True
 
     def _unpinned(self, pod: int, demand_of: Callable[[int, PodTemplate], Demand]) -> Demand | None:
-        template, owner = self._state.templates[self._state.pod_template[pod]], self._state.pod_owner.item(pod)
+        template, owner = self._state.templates[self._state.pod_template.item(pod)], self._state.pod_owner.item(pod)
         rest, known = _all_but_the_pin(template), self._demands.get(owner)
         if known is None or known[0] != rest:
             demand = demand_of(pod, replace(template, node_affinity=None)) if self._only_prunes(template) else None

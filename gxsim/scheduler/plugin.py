@@ -162,6 +162,10 @@ class PodFilter(_OfPods, Filter):
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """The answer for *rows* of the nodes; None where all pass."""
 
+    def may_refuse(self, demand: Demand) -> bool:
+        """False where what is prepared for *demand* is only for its score."""
+        return True
+
     def pods_per_node(self, demand: Demand) -> float:
         """How many pods of *demand* in a row a passing node passes; 0 where they change the answer for other nodes."""
         return 0

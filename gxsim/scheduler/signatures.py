@@ -103,7 +103,8 @@ class KnownSignatures:
 
     def of_templates(self, state: ClusterState) -> NDArray[np.int64]:
         """(templates,) the number of each template's signature."""
-        if unseen := state.templates[len(self.numbers) :]:
+        if len(state.templates) > len(self.numbers):
+            unseen = state.templates[len(self.numbers) :]
             self.numbers = np.append(self.numbers, [self.signatures.number(template) for template in unseen])
         return self.numbers
 

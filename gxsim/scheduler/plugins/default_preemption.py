@@ -31,7 +31,7 @@ class Budgets:
         self._covering: dict[int, list[int]] = {}
 
     def read(self, budgets: Sequence[PodDisruptionBudget]) -> None:
-        """Take in what *budgets* allow now; whom they cover is worked out anew only if their selectors changed."""
+        """Note what *budgets* allow now; the pods that they cover are kept while their selectors stay."""
         self.allowed = [budget.disruptions_allowed for budget in budgets]
         selectors = [(budget.namespace, budget.selector) for budget in budgets]
         if selectors != self._selectors:

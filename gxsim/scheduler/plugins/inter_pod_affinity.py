@@ -190,10 +190,12 @@ class InterPodAffinity(PodFilter, PodScore):
             self._neighbours[key] = self._neighbours_of(demand, meaning)
         return self._neighbours[key]
 
+    def may_refuse(self, demand: Demand) -> bool:
+        neighbours: Neighbours = demand.prepared[self.name]
+        return bool(neighbours.affinity or neighbours.anti_affinity or neighbours.existing_anti_affinity)
+
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         neighbours: Neighbours = demand.prepared[self.name]
-        if not (neighbours.affinity or neighbours.anti_affinity or neighbours.existing_anti_affinity):
-            return None
         refused: dict[Refusal, NDArray[np.bool_]] = {}
         if neighbours.affinity:
             reason = "node(s) didn't match pod affinity rules"

@@ -71,8 +71,11 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         """The same for a single node."""
         if not self._filters or demand.unknown:
             return not self._filters
-        taken, offered, asked = requested.item, self._state.allocatable.item, demand.requests.item
-        return not [r for r in demand.requested if taken(node, r) + asked(r) > offered(node, r)]
+        offered, asked = self._state.allocatable, demand.requests
+        for resource in demand.requested:
+            if requested.item(node, resource) + asked.item(resource) > offered.item(node, resource):
+                return False
+        return True
 
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """All that is lacking; what even an empty node lacks cannot be resolved."""

@@ -182,6 +182,9 @@ class PodTopologySpread(PodFilter, PodScore):
             self._last = key, self._spread(demand, selections)
         return self._last[1]
 
+    def may_refuse(self, demand: Demand) -> bool:
+        return bool(demand.prepared[self.name].hard)
+
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """The first constraint, in the pod's order, that a node breaks."""
         spread: Spread = demand.prepared[self.name]
