@@ -189,6 +189,14 @@ def test_equal_rules_are_counted_once_whichever_templates_have_them(calls: Count
     assert calls["Tally"] < 5 * few["Tally"]
 
 
+def test_a_scheduler_on_a_copy_counts_the_pods_of_a_common_rule_at_once(calls: Counter[str]) -> None:
+    state = with_common_rules(40)
+    place(state, range(39))
+    calls.clear()
+    assert place(state.copy())[0].scheduled
+    assert calls["Tally"] == 0
+
+
 def test_preemption_for_room_asks_no_filter_node_by_node_and_each_budget_once(calls: Counter[str]) -> None:
     budget = PodDisruptionBudget(namespace="default", name="web", selector=app("web"), disruptions_allowed=0)
     service = Service(namespace="default", name="web", selector=app("web"))

@@ -105,7 +105,7 @@ class Tally(PodCounts):
 
     @abstractmethod
     def addends(self, signature: int) -> Iterable[Addend]:
-        """What one pod of *signature* adds; it is asked once for each."""
+        """What one pod of *signature* adds; it is asked once for each. Those that get one tuple count together."""
 
     @property
     def inert(self) -> bool:
@@ -125,8 +125,11 @@ class Tally(PodCounts):
                 self._count(journal.signature[line], journal.node[line], self._signs[line])
             return
         is_long = end - first > len(self._addends)
+        alike: dict[int, list[int]] = {}  # the lines of the signatures that have one and the same addends
         for signature in self._addends if is_long else self._addends.keys() & journal.signature[first:]:
-            self._count_lines(signature, journal.lines_of(signature, first))
+            alike.setdefault(id(self._addends[signature]), []).extend(journal.lines_of(signature, first))
+        for lines in alike.values():
+            self._count_lines(lines)
 
     def suppose(self, signature: int, node: int, sign: int) -> None:
         """Count a pod as there (+1) or gone (−1) that is not; take it back with the opposite sign."""
@@ -146,15 +149,17 @@ class Tally(PodCounts):
             for counts, codes, weight in self._addends[signature]:
                 counts[codes[node]] += weight * sign
 
-    def _count_lines(self, signature: int, lines: list[int]) -> None:
+    def _count_lines(self, lines: list[int]) -> None:
+        """Count *lines* whose signatures have the same addends."""
+        journal = self._journal
         if len(lines) <= _FEW_LINES:
             for line in lines:
-                self._count(signature, self._journal.node[line], self._signs[line])
+                self._count(journal.signature[line], journal.node[line], self._signs[line])
             return
-        nodes = np.array([self._journal.node[line] for line in lines])
-        signs = np.array([self._signs[line] for line in lines])
+        rows = np.array(lines)
+        nodes, signs = np.asarray(journal.node)[rows], np.asarray(self._signs)[rows].astype(np.int64)
         self.pods += int(signs.sum())
-        for counts, codes, weight in self._addends[signature]:
+        for counts, codes, weight in self._addends[journal.signature[lines[0]]]:
             np.add.at(counts, codes[nodes], weight * signs)
 
 

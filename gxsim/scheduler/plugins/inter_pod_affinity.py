@@ -1,7 +1,8 @@
 """InterPodAffinity: terms for and against other pods in a topology domain, required and preferred."""
 
 import math
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable
+from itertools import chain
 from typing import NamedTuple
 
 import numpy as np
@@ -101,11 +102,15 @@ class Meant(DomainTally):
     def __init__(self, terms: Terms, meaning: tuple[PodAffinityTerm, ...]):
         super().__init__(terms, terms.signatures.for_terms(meaning))
         self._meaning = meaning
+        self._each: tuple[Addend, ...] = ()
 
-    def addends(self, signature: int) -> Iterator[Addend]:
-        if all(self._terms.matches(term, self._templates[signature]) for term in self._meaning):
-            for term in self._meaning:
-                yield from self._add(term.topology_key, 1)
+    def addends(self, signature: int) -> tuple[Addend, ...]:
+        for term in self._meaning:
+            if not self._terms.matches(term, self._templates[signature]):
+                return ()
+        if not self._each:
+            self._each = tuple([addend for term in self._meaning for addend in self._add(term.topology_key, 1)])
+        return self._each
 
 
 class Holders(DomainTally):
@@ -114,12 +119,15 @@ class Holders(DomainTally):
     def __init__(self, terms: Terms, weights: dict[int, int]):
         super().__init__(terms, [terms.signatures.holders[place] for place in weights])
         self._weights = weights
+        self._by_places: dict[tuple[int, ...], tuple[Addend, ...]] = {}
 
-    def addends(self, signature: int) -> Iterator[Addend]:
-        signatures = self._terms.signatures
-        for place in signatures.terms_of[signature]:
-            if place in self._weights:
-                yield from self._add(signatures.terms[place].term.topology_key, self._weights[place])
+    def addends(self, signature: int) -> tuple[Addend, ...]:
+        signatures, weights = self._terms.signatures, self._weights
+        places = tuple([place for place in signatures.terms_of[signature] if place in weights])
+        if places not in self._by_places:
+            pairs = [self._add(signatures.terms[place].term.topology_key, weights[place]) for place in places]
+            self._by_places[places] = tuple(chain(*pairs))
+        return self._by_places[places]
 
 
 class Neighbours(Tallies):

@@ -104,15 +104,13 @@ class Selected(Tally):
         self, journal: RequestedResources, namespace: str, selector: LabelSelector | None, layouts: Sequence[Layout]
     ):
         self._selector = selector
-        self._layouts = layouts
         self.counts = [np.zeros(layout.slots, np.int64) for layout in layouts]
+        self._each = tuple([Addend(self.counts[place], layout.codes, 1) for place, layout in enumerate(layouts)])
         among = journal.signatures.for_selector(namespace, selector) if _counts(selector) else []
         super().__init__(journal, among, staying=True)
 
-    def addends(self, signature: int) -> list[Addend]:
-        if self._selector is None or not self._selector.matches(self._templates[signature].labels):
-            return []
-        return [Addend(self.counts[place], layout.codes, 1) for place, layout in enumerate(self._layouts)]
+    def addends(self, signature: int) -> tuple[Addend, ...]:
+        return self._each if self._selector and self._selector.matches(self._templates[signature].labels) else ()
 
 
 class Spread(Tallies):
