@@ -127,7 +127,8 @@ class Tally(PodCounts):
         is_long = end - first > len(self._addends)
         alike: dict[int, list[int]] = {}  # the lines of the signatures that have one and the same addends
         for signature in self._addends if is_long else self._addends.keys() & journal.signature[first:]:
-            alike.setdefault(id(self._addends[signature]), []).extend(journal.lines_of(signature, first))
+            if lines := journal.lines_of(signature, first):
+                alike.setdefault(id(self._addends[signature]), []).extend(lines)
         for lines in alike.values():
             self._count_lines(lines)
 

@@ -172,8 +172,10 @@ class PodTopologySpread(PodFilter, PodScore):
         selections = self._selections(demand)
         if not selections:
             return None
-        if max(len(self._selected), len(self._layouts)) >= _MAX_PREPARED:
+        if len(self._layouts) >= _MAX_PREPARED:
             self.forget()  # those in use live on in their demands
+        elif len(self._selected) >= _MAX_PREPARED:
+            self._selected.clear()
         template = demand.template
         key = (demand.constraints, selections, template.namespace, template.topology_spread_constraints)
         if self._last is None or self._last[0] != key:
