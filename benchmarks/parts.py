@@ -31,13 +31,6 @@ def _cpu_s(work: Callable[[], object], rounds: int = ROUNDS) -> float:
     return min(times_s)
 
 
-def calibration() -> Figures:
-    """The SimPy loop that says how fast this machine is now."""
-    from benchmarks.simpy_loop import simpy_requests_per_s
-
-    return {"peer_per_s": simpy_requests_per_s()}
-
-
 def inputs(folder: str, nodes: str) -> Figures:
     """Write the realistic cluster of so many *nodes*, its snapshot, and the pods of that alone."""
     from benchmarks.realistic import write_cluster
@@ -137,7 +130,7 @@ def path(servers: str, feeds_back: str) -> Figures:
     return {"cpu_s": _cpu_s(play), "count": requests, "peer_per_s": _simpy_per_s(5, int(servers))}
 
 
-PARTS = (calibration, inputs, load, load_and_start, placing, templates, kernel, path)
+PARTS = (inputs, load, load_and_start, placing, templates, kernel, path)
 
 if __name__ == "__main__":
     gc.set_threshold(100_000, 20, 20)  # as the command line does

@@ -10,12 +10,12 @@ REQUESTS = 10_000
 ROUNDS = 3
 
 
-def simpy_requests_per_s() -> float:
-    """Requests that the SimPy loop serves per second of CPU time, the fastest of three rounds."""
-    draws = np.random.default_rng(1).standard_exponential((2, REQUESTS))
+def simpy_requests_per_s(requests: int = REQUESTS, rounds: int = ROUNDS) -> float:
+    """Requests that the SimPy loop serves per second of CPU time, the fastest of some *rounds*."""
+    draws = np.random.default_rng(1).standard_exponential((2, requests))
     fastest_s = float("inf")
-    for _ in range(ROUNDS):
+    for _ in range(rounds):
         start_s = time.process_time()
         stations.tandem(draws[0] / 0.8, draws[1:], 1)
         fastest_s = min(fastest_s, time.process_time() - start_s)
-    return REQUESTS / fastest_s
+    return requests / fastest_s

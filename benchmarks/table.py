@@ -2,19 +2,25 @@
 
 python -m benchmarks.table [--nodes 10,100] [--only TEXT]
 
-Every measurement is a process of its own. This one imports nothing large, as a child's peak memory begins at its own.
+Every measurement is a process of its own. Five times a second it is stopped for a short SimPy loop, which says how fast
+the machine is just then.
 """
 
 import argparse
 import json
 import math
 import os
+import signal
+import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+
+from benchmarks.simpy_loop import simpy_requests_per_s
 
 ROOT = Path(__file__).parent.parent
 # On the reference machine: the SimPy M/M/1 loop, and the scheduling framework of Kubernetes v1.34.1, in process, all
@@ -24,6 +30,7 @@ SCHEDULER_PODS_PER_S = {100: 4_400, 1_000: 660, 5_000: 160}
 SCHEDULER_SPREAD_PODS_PER_S = {100: 1_900, 1_000: 240, 5_000: 106}
 SIZES = (10, 100, 1_000, 5_000)
 MOST_ROUNDS, ENOUGH_S = 5, 4.0
+LOOP_REQUESTS, LOOP_EVERY_S = 1_500, 0.2
 COLUMNS = {"work": -37, "nodes": 5, "CPU s": 6, "ref. s": 6, "MiB": 5, "growth": 6, "× peer": 6, "goal": -19}
 
 
@@ -51,7 +58,7 @@ REALISTIC = {
     "`run` of a node loss, with page": "run run.yaml --out out",
     "`survive`, all losses": "survive -f cluster.yaml",
 }
-MOST_NODES = {"`survive`, all losses": 100}  # pairs of nodes: beyond this it plays the worst only
+MOST_NODES = {"`whatif` without a node": 1_000, "`survive`, all losses": 100}  # so that the table takes ten minutes
 GOALS: dict[tuple[str, int], dict] = {
     ("`place`", 1_000): {"most_s": 2},
     ("placing alone", 1_000): {"least_times": 30},
@@ -96,26 +103,47 @@ def measure(command: str, folder: Path) -> dict[str, float]:
     environment.pop("PYTHONDONTWRITEBYTECODE", None)
     with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
         process = subprocess.Popen(arguments, cwd=folder, env=environment, stdout=output, stderr=errors)
-        _, status, usage = os.wait4(process.pid, 0)
+        rates = [simpy_requests_per_s(LOOP_REQUESTS, 1)]
+        while not (ended := os.wait4(process.pid, os.WNOHANG))[0]:
+            rates.append(rate_in_place_of(process.pid))
+            time.sleep(LOOP_EVERY_S)
+        _, status, usage = ended
         process.returncode = os.waitstatus_to_exitcode(status)
         output.seek(0), errors.seek(0)
         if process.returncode not in ((0,) if is_part else (0, 1)):  # 1 is an answer: a Service fails
             sys.exit(f"{command} ends with {process.returncode}:\n{errors.read().decode()}")
         mib = usage.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10)
-        return {"cpu_s": usage.ru_utime + usage.ru_stime, "mib": mib} | (json.load(output) if is_part else {})
+        figures = {"cpu_s": usage.ru_utime + usage.ru_stime, "mib": mib, "simpy_per_s": statistics.mean(rates)}
+        figures |= json.load(output) if is_part else {}
+    return figures | {"reference_s": figures["cpu_s"] * figures["simpy_per_s"] / SIMPY_REQUESTS_PER_S}
 
 
-def fastest(command: str, folder: Path) -> dict[str, float]:
-    """The figures of the fastest of several rounds; what takes long has one."""
-    rounds, began_s = [], os.times().elapsed
-    while len(rounds) < MOST_ROUNDS and os.times().elapsed - began_s < ENOUGH_S:
+def rate_in_place_of(pid: int) -> float:
+    """The rate of the SimPy loop while the process *pid* waits; on Linux on its core, as shared cores differ."""
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        if sys.platform != "linux":
+            return simpy_requests_per_s(LOOP_REQUESTS, 1)
+        cores, fields = os.sched_getaffinity(0), Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        os.sched_setaffinity(0, {int(fields[36])})  # "processor", field 39 of proc_pid_stat(5)
+        rate = simpy_requests_per_s(LOOP_REQUESTS, 1)
+        os.sched_setaffinity(0, cores)
+        return rate
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def typical(command: str, folder: Path) -> dict[str, float]:
+    """The figures of the middle one of several rounds; what takes long has one."""
+    rounds, began_s = [], time.monotonic()
+    while len(rounds) < MOST_ROUNDS and time.monotonic() - began_s < ENOUGH_S:
         rounds.append(measure(command, folder))
-    return min(rounds, key=lambda figures: figures["cpu_s"])
+    return sorted(rounds, key=lambda figures: figures["reference_s"])[(len(rounds) - 1) // 2]
 
 
-def cells(work: Work, figures: dict[str, float], speed: float, smaller: tuple[Work, float] | None) -> list[str]:
-    """The row of *work* on a machine that is *speed* times the reference; *smaller* is the row above with its time."""
-    reference_s, growth, times = figures["cpu_s"] * speed, "", 0.0
+def cells(work: Work, figures: dict[str, float], smaller: tuple[Work, float] | None) -> list[str]:
+    """The row of *work*; *smaller* is the row above with its time."""
+    reference_s, growth, times = figures["reference_s"], "", 0.0
     if smaller is not None and smaller[0].name == work.name and work.name in REALISTIC:
         growth = f"{math.log(reference_s / smaller[1], work.nodes / smaller[0].nodes):.2f}"
     if "peer_per_s" in figures:
@@ -158,21 +186,22 @@ def main() -> None:
     parser.add_argument("--only", default="", help="measure the rows whose name holds this text")
     options = parser.parse_args()
     chosen = [work for work in works(sorted(map(int, options.nodes.split(",")))) if options.only in work.name]
+    if not chosen:
+        parser.error(f"no row has {options.only!r} in its name")
     print(line(list(COLUMNS)))
     print(line(["-" * -width or "-" * (width - 1) + ":" for width in COLUMNS.values()]), flush=True)
     with tempfile.TemporaryDirectory() as temporary:
-        rates, smaller = [measure("part calibration", ROOT)["peer_per_s"]], None
+        rates, smaller = [], None
         for work in chosen:
             folder = Path(temporary, str(work.nodes))
             folder.mkdir(exist_ok=True)
             if work.name in REALISTIC and not (folder / "cluster.yaml").exists():
                 measure(f"part inputs . {work.nodes}", folder)
-            figures = fastest(work.command, folder)
-            rates.append(measure("part calibration", ROOT)["peer_per_s"])
-            speed = max(rates[-2:]) / SIMPY_REQUESTS_PER_S
-            print(line(cells(work, figures, speed, smaller)), flush=True)
-            smaller = work, figures["cpu_s"] * speed
-    print(f"\nThe SimPy loop served {number(min(rates))} to {number(max(rates))} requests a second between the rows.")
+            figures = typical(work.command, folder)
+            rates.append(figures["simpy_per_s"])
+            print(line(cells(work, figures, smaller)), flush=True)
+            smaller = work, figures["reference_s"]
+    print(f"\nThe SimPy loop served {number(min(rates))} to {number(max(rates))} requests a second beside these rows.")
 
 
 if __name__ == "__main__":
