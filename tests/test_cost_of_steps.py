@@ -5,11 +5,13 @@ import pstats
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
+from unittest import mock
 
 import numpy as np
 import pytest
 
 import gxsim
+from benchmarks.realistic import write_cluster
 from gxsim.controllers.informer import Informer
 from gxsim.controllers.replica_set import is_active
 from gxsim.engine import rejections
@@ -17,11 +19,12 @@ from gxsim.engine.setup import Setup
 from gxsim.engine.simulation import Simulation
 from gxsim.engine.start import start
 from gxsim.errors import ScenarioError
+from gxsim.nodes.disks import Disks
 from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import PHASE_FAILED, PHASE_RUNNING, ClusterState
 from gxsim.study.case import case_of
-from gxsim.study.play import Loss, play
+from gxsim.study.play import Loss, Start, play
 from tests.small_runs import app, node, write
 from tests.test_stillness import ON_A, named, on_a
 from tests.test_swarm import SMALL, USAGE, random_cluster, random_faults
@@ -106,3 +109,11 @@ def test_the_informer_has_the_pods_that_a_search_finds(monkeypatch: pytest.Monke
     start(state, framework := Framework(state))
     faults, setup = random_faults(rng, [node.name for node in state.nodes]), Setup(usage=USAGE)
     Simulation(state, framework=framework, streams=Streams(seed), setup=setup, faults=faults).run(SMALL.faults_s)
+
+
+def test_growing_network_volumes_cost_a_step_only_where_their_use_changes(tmp_path: Path) -> None:
+    write_cluster(tmp_path, 30)
+    grown = Start(case_of(tmp_path / "run.yaml"))
+    with mock.patch.object(Disks, "fill_at", autospec=True, side_effect=Disks.fill_at) as fill_at:
+        next(play(grown, (), [Loss(faults=grown.case.scenario.faults, horizon_s=1200)]))
+    assert 0 < fill_at.call_count < 5 * len(grown.contents.network_volumes)

@@ -32,15 +32,28 @@ class NetworkVolumes:
         self.full = state.records.take(
             FullDisks, lambda: FullDisks(watched=True, writable=none == 0, since_s=none - math.inf), name=RECORD
         )
-        self._uses = np.zeros((0, len(volumes)), bool)  # (templates, volumes)
+        self._rate_bytes = np.array([volume.rate_bytes for volume in volumes], float)
+        self._last_rates_bytes = np.full(len(volumes), np.nan)  # at which each was last told to fill
+        self._templates = 0  # that have been looked at
+        self._uses = np.zeros((0, 2), np.int64)  # pairs of a template and a volume
+
+    def _follow_templates(self, state: ClusterState) -> None:
+        new = enumerate(state.templates[self._templates :], self._templates)
+        claims = ((number, f"{template.namespace}/{claim}") for number, template in new for claim in template.claims)
+        if uses := [(number, self.rows[claim]) for number, claim in claims if claim in self.rows]:
+            self._uses = np.vstack([self._uses, uses])
+        self._templates = len(state.templates)
 
     def users(self, state: ClusterState, row: int) -> NDArray[np.bool_]:
         """(pods,) True for those that use the volume in *row*."""
-        new = state.templates[len(self._uses) :]
-        if new:
-            claims = [{f"{template.namespace}/{claim}" for claim in template.claims} for template in new]
-            self._uses = np.vstack([self._uses, [[claim in own for claim in self.rows] for own in claims]])
-        return self._uses[state.pod_template, row]
+        self._follow_templates(state)
+        return np.isin(state.pod_template, self._uses[self._uses[:, 1] == row, 0])
+
+    def _in_use(self, state: ClusterState, pods: NDArray[np.bool_]) -> NDArray[np.bool_]:
+        """(volumes,) True for those that one of *pods* uses."""
+        self._follow_templates(state)
+        has_pods = np.bincount(state.pod_template[pods], minlength=self._templates) > 0
+        return np.bincount(self._uses[has_pods[self._uses[:, 0]], 1], minlength=len(self.volumes)) > 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Let running pods write, and end what cannot write or was started since on a full volume."""
@@ -53,10 +66,13 @@ class NetworkVolumes:
             )
             state.emit(Event(now, "PersistentVolumeClaim", self.volumes[row].claim, reason, message))
         running, changed = state.pod_running & (state.pod_phase == PHASE_RUNNING), False
-        for row, volume in enumerate(self.volumes):
-            pods, writable = np.flatnonzero(self.users(state, row) & running).tolist(), self.full.writable[row]
-            self.disks.fill_at(DATA, row, volume.rate_bytes if pods and writable else 0.0, now)
-            for pod in () if writable else pods:
+        in_use = self._in_use(state, running)
+        rates_bytes = np.where(in_use & self.full.writable, self._rate_bytes, 0.0)
+        for row in np.flatnonzero(rates_bytes != self._last_rates_bytes).tolist():
+            self.disks.fill_at(DATA, row, float(rates_bytes[row]), now)
+        self._last_rates_bytes = rates_bytes
+        for row in np.flatnonzero(in_use & ~self.full.writable).tolist():
+            for pod in np.flatnonzero(self.users(state, row) & running).tolist():
                 if state.pod_running[pod]:  # it may have ended on another of its volumes
                     changed |= meet_full_disk(state, pod, float(self.full.since_s[row]), now)
         return changed
