@@ -33,7 +33,7 @@ class NetworkVolumes:
             FullDisks, lambda: FullDisks(watched=True, writable=none == 0, since_s=none - math.inf), name=RECORD
         )
         self._rate_bytes = np.array([volume.rate_bytes for volume in volumes], float)
-        self._last_rates_bytes = np.full(len(volumes), np.nan)  # at which each was last told to fill
+        self._last_rates_bytes = np.full(len(volumes), np.nan)  # at which each has filled since the last step
         self._templates = 0  # that have been looked at
         self._uses = np.zeros((0, 2), np.int64)  # pairs of a template and a volume
 
