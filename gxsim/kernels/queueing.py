@@ -124,19 +124,19 @@ def fifo_lanes(
     ``free[lane]`` is brought up to date.
     """
     starts = np.empty(len(arrivals))
-    for number, customers in by_lane(lane, len(free)):
+    for number, customers in by_replica(lane, len(free)):
         starts[customers], free[number] = fifo_any_order(
             arrivals[customers], services[customers], free[number], compiled
         )
     return starts
 
 
-def by_lane(lane: NDArray, lanes: int) -> list[tuple[int, NDArray | slice]]:
-    """Each of the *lanes* that has customers, with their positions in *lane* (customers,), in the listed order."""
-    if len(lane) and lane.min() == lane.max():
-        return [(int(lane[0]), slice(None))]
-    order = np.argsort(lane.astype(np.min_scalar_type(lanes)), kind="stable")  # up to 16 bits are sorted by radix
-    parts = np.split(order, np.cumsum(np.bincount(lane, minlength=lanes))[:-1])
+def by_replica(replica: NDArray, replicas: int) -> list[tuple[int, NDArray | slice]]:
+    """Each of the *replicas* that has customers, with their positions in *replica* (customers,), as listed."""
+    if len(replica) and replica.min() == replica.max():
+        return [(int(replica[0]), slice(None))]
+    order = np.argsort(replica.astype(np.min_scalar_type(replicas)), kind="stable")  # up to 16 bits are sorted by radix
+    parts = np.split(order, np.cumsum(np.bincount(replica, minlength=replicas))[:-1])
     return [(number, customers) for number, customers in enumerate(parts) if len(customers)]
 
 

@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 from gxsim.kernels.balancing import chain_pick, turn_pick
 from gxsim.kernels.disruption import Disrupted, customers
 from gxsim.kernels.keyed import salt_of, service_times_of, uniforms
-from gxsim.kernels.queueing import Loop, bounded_any_order, by_lane, fifo_lanes, idle_servers
+from gxsim.kernels.queueing import Loop, bounded_any_order, by_replica, fifo_lanes, idle_servers
 from gxsim.kernels.sharing import Sharing
 from gxsim.rng import Streams
 from gxsim.traffic.batches import Batch
@@ -255,7 +255,7 @@ def _queued(stage: Stage, at_s: NDArray, services: NDArray, replica: NDArray) ->
         starts = fifo_lanes(at_s, services, replica, free, stage.compiled)
         return starts, starts + services
     starts, departures = np.empty(len(at_s)), np.empty(len(at_s))
-    for number, visits in by_lane(replica, len(free)):
+    for number, visits in by_replica(replica, len(free)):
         starts[visits], departures[visits], free[number] = bounded_any_order(
             at_s[visits], services[visits], free[number], station.servers, stage.compiled
         )
