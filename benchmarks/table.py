@@ -58,7 +58,7 @@ REALISTIC = {
     "`run` of a node loss, with page": "run run.yaml --out out",
     "`survive`, all losses": "survive -f cluster.yaml",
 }
-MOST_NODES = {"`whatif` without a node": 1_000, "`survive`, all losses": 100}  # so that the table takes ten minutes
+MOST_NODES = {"`whatif` without a node": 1_000, "`survive`, all losses": 100}  # larger sizes would take minutes each
 GOALS: dict[tuple[str, int], dict] = {
     ("`place`", 1_000): {"most_s": 2},
     ("placing alone", 1_000): {"least_times": 30},
