@@ -72,7 +72,8 @@ def test_pods_of_one_workload_hold_what_they_have_in_common_once(folders: dict[i
 
 def test_objects_that_share_their_parts_are_those_of_the_file(folders: dict[int, Path]) -> None:
     file = folders[SMALL] / "snapshot.json"
-    assert json.dumps([one.value for one in read([file])]) == json.dumps(json.loads(file.read_text())["items"])
+    objects = [one.value for one in read([file], whole=True)]
+    assert json.dumps(objects) == json.dumps(json.loads(file.read_text())["items"])
 
 
 def test_manifests_keep_no_nodes_of_yaml(folders: dict[int, Path]) -> None:

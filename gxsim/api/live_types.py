@@ -6,7 +6,7 @@ A server of another version may know more fields, so that unknown ones are right
 import re
 from collections.abc import Mapping
 from functools import cache
-from typing import Annotated, Any, TypedDict
+from typing import Annotated, Any
 
 import msgspec
 
@@ -34,54 +34,54 @@ _WORDS = {
 }
 
 
-class _Condition(TypedDict, total=False):
-    type: str | None
-    status: str | None
-    reason: str | None
-    message: str | None
-    lastTransitionTime: str | None
-    lastUpdateTime: str | None
-    lastHeartbeatTime: str | None
+class _Condition(msgspec.Struct, gc=False):
+    type: str | None = None
+    status: str | None = None
+    reason: str | None = None
+    message: str | None = None
+    lastTransitionTime: str | None = None
+    lastUpdateTime: str | None = None
+    lastHeartbeatTime: str | None = None
 
 
-class _ContainerStatus(TypedDict, total=False):
-    name: str | None
-    ready: bool | None
-    restartCount: _WHOLE | None
-    state: dict[str, dict[str, Any] | None] | None
-    lastState: dict[str, dict[str, Any] | None] | None
+class _ContainerStatus(msgspec.Struct, gc=False):
+    name: str | None = None
+    ready: bool | None = None
+    restartCount: _WHOLE | None = None
+    state: dict[str, dict[str, Any] | None] | None = None
+    lastState: dict[str, dict[str, Any] | None] | None = None
 
 
-class _Address(TypedDict):
+class _Address(msgspec.Struct, gc=False):
     type: str
     address: str
 
 
-class _Image(TypedDict, total=False):
-    names: list[str] | None
-    sizeBytes: _WHOLE | None
+class _Image(msgspec.Struct, gc=False):
+    names: list[str] | None = None
+    sizeBytes: _WHOLE | None = None
 
 
-class _Status(TypedDict, total=False):
+class _Status(msgspec.Struct, gc=False):
     """What gxsim reads of the status of any kind."""
 
-    phase: str | None
-    conditions: list[_Condition] | None
-    containerStatuses: list[_ContainerStatus] | None
-    initContainerStatuses: list[_ContainerStatus] | None
-    addresses: list[_Address] | None
-    images: list[_Image] | None
-    nodeInfo: dict[str, Any] | None
-    capacity: dict[str, _QUANTITY] | None
-    allocatable: dict[str, _QUANTITY] | None
-    hostIP: str | None
-    podIP: str | None
-    startTime: str | None
-    completionTime: str | None
-    lastScheduleTime: str | None
-    observedGeneration: _WHOLE | None
-    replicas: _WHOLE | None
-    updatedReplicas: _WHOLE | None
+    phase: str | None = None
+    conditions: list[_Condition] | None = None
+    containerStatuses: list[_ContainerStatus] | None = None
+    initContainerStatuses: list[_ContainerStatus] | None = None
+    addresses: list[_Address] | None = None
+    images: list[_Image] | None = None
+    nodeInfo: dict[str, Any] | None = None
+    capacity: dict[str, _QUANTITY] | None = None
+    allocatable: dict[str, _QUANTITY] | None = None
+    hostIP: str | None = None
+    podIP: str | None = None
+    startTime: str | None = None
+    completionTime: str | None = None
+    lastScheduleTime: str | None = None
+    observedGeneration: _WHOLE | None = None
+    replicas: _WHOLE | None = None
+    updatedReplicas: _WHOLE | None = None
 
 
 def wrong_type(obj: Mapping[str, Any]) -> Violation | None:
@@ -108,7 +108,7 @@ def _type_of(kind: str) -> Any:
         fields = {name: _type_of(inner) | None for name, inner in structs()[kind].items()}
         if "status" in fields and "metadata" in fields:
             fields["status"] = _Status | None
-        return TypedDict(kind, fields, total=False)  # type: ignore[operator]
+        return msgspec.defstruct(kind, [(name, inner, None) for name, inner in fields.items()], gc=False)
     return _SCALARS.get(kind, Any)
 
 

@@ -61,10 +61,14 @@ def last_applied(live: Mapping[str, Any]) -> Any:
             return None
     for entry in metadata.get("managedFields") or ():
         fields = entry.get("fieldsV1") or {}
-        applies = entry.get("operation") == "Apply" or entry.get("manager") == "helm"
-        if applies and _is_whole(live, fields):
+        if is_of_applier(entry) and _is_whole(live, fields):
             return _owned(live, fields)
     return None
+
+
+def is_of_applier(entry: Mapping[str, Any]) -> bool:
+    """Whether an *entry* of ``managedFields`` is that of a tool that applies manifests."""
+    return entry.get("operation") == "Apply" or entry.get("manager") == "helm"
 
 
 def _is_whole(live: Mapping[str, Any], fields: Mapping[str, Any]) -> bool:

@@ -21,7 +21,7 @@ def exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[di
     kinds that gxsim does not read only with their metadata, as custom resources may hold passwords. Raises
     ScenarioError for what is no object, and for files of two clusters.
     """
-    inputs = Inputs({})
+    inputs = Inputs({}, whole=True)
     inputs.add(paths)
     if not inputs.objects:
         raise ScenarioError(", ".join(map(str, paths)), "there is no object of a cluster in it; name an export of one")

@@ -16,10 +16,11 @@ from gxsim.api.kinds import KINDS, kind_of
 from gxsim.api.live_types import wrong_type
 from gxsim.api.violations import Violation
 from gxsim.errors import ScenarioError
-from gxsim.loader.files import STDIN, SUFFIXES, Text, skipped, texts
+from gxsim.loader.files import STDIN, SUFFIXES, Passage, Text, skipped, texts
 from gxsim.loader.origins import origin_of
 from gxsim.loader.pages import Pages
-from gxsim.loader.sharing import share_equal_parts
+from gxsim.loader.sharing import SharedParts
+from gxsim.loader.unread import drop_unread
 from gxsim.model.export_command import SNAPSHOT
 from gxsim.model.notes import LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.origin import Origin
@@ -79,7 +80,7 @@ class Document:
         node: Any = None,
         line: int = 1,
         *,
-        raw: msgspec.Raw | None = None,
+        raw: msgspec.Raw | Passage | None = None,
         named: bool = True,
         origin: Origin | None = None,
     ):
@@ -108,7 +109,8 @@ class Document:
     def at(self, path: Sequence[str | int]) -> str:
         """``file:line`` of the field at *path*, or of the nearest parent that has one."""
         if self._raw is not None:
-            return f"{self.file}:{self.line + _lines_before(bytes(self._raw).decode(), path)}"
+            text = bytes(self._raw).decode()
+            return f"{self.file}:{self.line + (_lines_before(text, path) if text else 0)}"
         nodes = self._nodes(path)
         return f"{self.file}:{self.line + nodes[-1].start_mark.line - nodes[0].start_mark.line if nodes else self.line}"
 
@@ -155,18 +157,21 @@ def read(
     digests: dict[str, str] | None = None,
     variables: Mapping[str, str] | None = None,
     notes: list[Note] | None = None,
+    *,
+    whole: bool = False,
 ) -> list[Document]:
     """All documents of *paths*: files, folders (recursively, in name order), archives, or ``-`` for standard input.
 
     Lists (``kind: List``, typed lists, bare arrays) are opened. *digests*, if given, receives the SHA-256 of each file,
     *notes* what was skipped and what has no effect. *variables* replace ``${NAME}`` in the text, as envsubst does; a
-    name that is not among them stays. A live object with a value of a wrong type is left out, a Node is refused. Raises
-    ScenarioError for a path that is not there or text that is neither YAML nor JSON.
+    name that is not among them stays. A live object with a value of a wrong type is left out, a Node is refused. Live
+    objects hold what gxsim reads, unless they are to be *whole*. Raises ScenarioError for a path that is not there or
+    text that is neither YAML nor JSON.
     """
     noted = [] if notes is None else notes
     documents: list[Document] = []
     damaged: list[tuple[Document, Violation]] = []
-    pages, previous = Pages(), dict[str, Any]()  # the last live object of each kind
+    pages, shared = Pages(), SharedParts()
     for path in paths:
         for text in texts(path, noted):
             if (not text.data or text.data.isspace()) and str(path) != os.devnull:
@@ -179,12 +184,14 @@ def read(
             if digests is not None:
                 digests[text.name] = hashlib.sha256(text.data).hexdigest()
             for document in _documents(text, variables or {}, noted, pages):
-                if _is_returned(document.value) and (kind := kind_of(document.value)):
+                if _is_returned(document.value):
                     if problem := wrong_type(document.value):
                         damaged.append((document, problem))
                         continue
-                    share_equal_parts(document.value, previous.get(kind.name, {}))
-                    previous[kind.name] = document.value
+                    if not whole:
+                        drop_unread(document.value)
+                    if kind_of(document.value):
+                        shared.add(document.value)
                 documents.append(document)
     pages.check()
     for document, problem in damaged:
@@ -470,7 +477,8 @@ def _json_documents(
             inner = _json_value(bytes(raw), 0, len(raw), line)
             yield from _json_documents(text, bytes(raw), inner, header, pages, origin)
         else:
-            yield _json_document(text, raw, value, line, header, origin)
+            place = Passage(text.stored, begin, end) if text.stored and data is text.data else raw
+            yield _json_document(text, place, value, line, header, origin)
         at = _after_space(data, end)
 
 
@@ -484,7 +492,7 @@ def _first_item(data: bytes, whole: _JsonValue) -> int:
 
 
 def _json_document(
-    text: Text, raw: msgspec.Raw, value: Any, line: int, header: Mapping[str, Any], origin: Origin | None
+    text: Text, raw: msgspec.Raw | Passage, value: Any, line: int, header: Mapping[str, Any], origin: Origin | None
 ) -> Document:
     """The document of *value*, with apiVersion and kind of the *header* of its typed list, or of its file."""
     if isinstance(value, dict):

@@ -6,11 +6,12 @@ import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from difflib import get_close_matches
 from functools import partial
 from io import BytesIO
 from pathlib import Path, PurePosixPath
+from typing import NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.skipped_files import recorded
@@ -18,6 +19,7 @@ from gxsim.model.notes import NO_EFFECT, Note
 
 SUFFIXES = (".yaml", ".yml", ".json")
 STDIN = "-"
+LARGE_BYTES = 1 << 20
 _ARCHIVES = (".tar", ".tgz", ".zip", ".tar.gz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
 _COMPRESSED = (".gz", ".bz2", ".xz")
 _TEXT = ".txt"  # what editors of Windows add
@@ -30,17 +32,42 @@ _NO_INPUT = (".md", ".adoc", ".rst", ".html")  # texts that show manifests
 _COMPRESSED_MAGIC = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ")
 
 
+class StoredFile(NamedTuple):
+    """A file as it was when it was read."""
+
+    path: Path
+    size_bytes: int
+    modified_ns: int
+
+
+class Passage(NamedTuple):
+    """The bytes from *begin* to *end* of a large file, which is not held: they are read again for an error's line."""
+
+    file: StoredFile
+    begin: int
+    end: int
+
+    def __bytes__(self) -> bytes:
+        """Empty where the file has gone or changed."""
+        with suppress(OSError), self.file.path.open("rb") as stream:
+            if _stored(self.file.path) == self.file:
+                stream.seek(self.begin)
+                return stream.read(self.end - self.begin)
+        return b""
+
+
 @dataclass(frozen=True, slots=True)
 class Text:
     """One text in UTF-8, without byte-order mark.
 
     ``name`` is the file's, with an archive's name before it; ``named`` says that the user named the file itself, not a
-    folder or archive around it.
+    folder or archive around it. ``stored`` is the file of a large text that stands there byte for byte.
     """
 
     name: str
     data: bytes
     named: bool
+    stored: StoredFile | None = None
 
 
 def texts(path: str | Path, notes: list[Note]) -> Iterator[Text]:
@@ -56,7 +83,8 @@ def texts(path: str | Path, notes: list[Note]) -> Iterator[Text]:
     if location.is_dir():
         yield from _of_folder(location, notes)
     elif location.exists():
-        yield from _unpacked(str(location), _bytes_of(location), notes)
+        content = _bytes_of(location)
+        yield from (_in_file(text, location, content) for text in _unpacked(str(location), content, notes))
     else:
         if str(path).startswith(("http:/", "https:/")):
             raise ScenarioError(str(path), "addresses are not read; expected for example: curl -sL URL | gxsim … -f -")
@@ -131,7 +159,19 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
 
             packed_bytes, unpacked_bytes = packed_bytes + len(packed), unpacked_bytes + len(data)
             check_growth(str(folder), packed_bytes, unpacked_bytes)
-        yield Text(str(file), _utf8(str(file), data), named=False)
+        yield _in_file(Text(str(file), _utf8(str(file), data), named=False), file, packed)
+
+
+def _in_file(text: Text, file: Path, content: bytes) -> Text:
+    """*text*, which knows its *file* if it is large and the very *content* of that; a pipe cannot be read again."""
+    if text.data is not content or len(content) < LARGE_BYTES or not file.is_file():
+        return text
+    return replace(text, stored=_stored(file.absolute()))
+
+
+def _stored(file: Path) -> StoredFile:
+    status = file.stat()
+    return StoredFile(file, status.st_size, status.st_mtime_ns)
 
 
 def _why_not_followed(parts: tuple[str, ...], *, is_folder: bool) -> str:

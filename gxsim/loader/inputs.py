@@ -34,7 +34,8 @@ class Inputs:
     """What an input consists of: the objects of the cluster, and the documents of each kind that says more.
 
     ``needs`` are the Models that only list needs.
-    ``notes`` says what was skipped, ``digests`` maps each file to its SHA-256.
+    ``notes`` says what was skipped, ``digests`` maps each file to its SHA-256. *whole* objects keep what gxsim does not
+    read.
     """
 
     variables: Mapping[str, str]
@@ -44,13 +45,14 @@ class Inputs:
     digests: dict[str, str] = field(default_factory=dict)
     notes: list[Note] = field(default_factory=list)
     named_files: set[str] = field(default_factory=set)
+    whole: bool = False
 
     def add(self, paths: Sequence[Input]) -> None:
         """Read *paths*, each file once, and sort their documents; raises ScenarioError."""
         strangers: dict[str, None] = {}
         for path in paths:
             digests: dict[str, str] = {}
-            documents = read([path_of(path)], digests, self.variables, self.notes)
+            documents = read([path_of(path)], digests, self.variables, self.notes, whole=self.whole)
             known = {_normal(name) for name in self.digests}
             for document in documents:
                 if document.named:
