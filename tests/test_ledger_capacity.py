@@ -8,14 +8,15 @@ import pytest
 
 from gxsim.fabric.capacity import COMMIT, limits, without_faults
 from gxsim.fabric.capacity_tables import limit_table, stage_capacities
-from gxsim.fabric.channel import Channel, poisson
+from gxsim.fabric.channel import Channel, Passage, poisson
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.pace import CFS_PERIOD_S, pace_at
 from gxsim.fabric.peers import Peers
-from gxsim.fabric.pipeline import passages
+from gxsim.fabric.pipeline import Stages, passages
 from gxsim.fabric.ranges import cost_range
 from gxsim.fabric.resources import Resources
 from gxsim.fabric.saturation import measure, saturation_sweep
+from gxsim.fabric.slots import Slots
 from gxsim.model.ledger import Ledger, LedgerCosts
 from tests.reference import ledger as reference
 
@@ -189,7 +190,7 @@ def columns(one: Channel, created_s: np.ndarray, horizon_s: float, *names: str) 
 
 
 @pytest.mark.parametrize(
-    ("most", "size", "rate"), [(1, 500, 2), (3, 500, 2.5), (20, 7, 300), (50, 500, 45), (10, 10, 40)]
+    ("most", "size", "rate"), [(1, 500, 2), (3, 500, 2.5), (20, 7, 300), (50, 500, 45), (10, 10, 40), (10, 10, 200)]
 )
 def test_commands_with_a_limit_are_committed_as_a_loop_would(most: int, size: int, rate: float) -> None:
     costs = {"endorse_s": 0.0, "hop_s": 0.0, "write_s": 0.0, "write_rate_bytes": 10**18, "block_s": 0.1}
@@ -203,6 +204,49 @@ def test_commands_with_a_limit_are_committed_as_a_loop_would(most: int, size: in
     expected_s = reference.committed_with_a_limit(taken_s, most, size, 0.983, lambda count: 0.1 + 0.002 * count)
     assert len(committed_s) > 80
     np.testing.assert_allclose(committed_s[committed_s < 95], [one for one in expected_s if one < 95], atol=1e-6)
+
+
+STALL = LeaderTerms.of([(-np.inf, 20.0, 20.0), (200.0, np.inf, np.inf)], 0.004)
+LOST_AGAIN = LeaderTerms.of([(-np.inf, 20.0, 20.0), (200.0, 310.0, 311.0), (320.0, np.inf, np.inf)], 0.004)
+SLOW = {"gateway_limit": 50, "max_message_count": 50, "batch_timeout_s": 0.9837}
+SLOWER = dict.fromkeys(LEDGER.peers, ((-math.inf, cpus(0.3)), (370.0, cpus(0.2))))
+BACKLOGS = {
+    "runs out": replace(channel(cpus(0.3), **SLOW), leader_terms=STALL),
+    "two blocks a round": replace(channel(cpus(0.3), **SLOW | {"max_message_count": 25}), leader_terms=STALL),
+    "leader lost meanwhile": replace(channel(cpus(0.3), **SLOW), leader_terms=LOST_AGAIN),
+    "peer slower meanwhile": replace(channel(cpus(0.3), **SLOW), leader_terms=STALL, resources=SLOWER),
+    "submitters wait": replace(
+        channel(costs={"submitters": 40, "submit_s": 0.003}, waits_for_commit=True, batch_timeout_s=0.5837),
+        leader_terms=STALL,
+    ),
+}
+
+
+@pytest.mark.parametrize("one", BACKLOGS.values(), ids=BACKLOGS)
+def test_foreseen_rounds_give_the_times_of_block_by_block(one: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
+    names = ("created_s", "taken_s", "proposed_s", "ordered_s", "committed_s", "attempts")
+    created_s = np.concatenate(list(poisson(30, 700, np.random.default_rng(1))))
+    checks, were_free_at = [], Slots.were_free_at
+    monkeypatch.setattr(Slots, "were_free_at", lambda *given: checks.append(were_free_at(*given)) or checks[-1])
+    foreseen = columns(one, created_s, 700, *names)
+    assert set(checks) == {True, False}
+    monkeypatch.setattr(Slots, "round_s", None)
+    np.testing.assert_allclose(foreseen, columns(one, created_s, 700, *names), rtol=0, atol=1e-8)
+
+
+def test_no_long_span_is_played_in_vain_at_the_end_of_a_stall(monkeypatch: pytest.MonkeyPatch) -> None:
+    void_s, advance = [], Stages.advance
+
+    def noting(stages: Stages, until_s: float) -> Passage | None:
+        from_s, was_full, passage = stages.now_s, stages.is_full, advance(stages, until_s)
+        if passage is None and not was_full:
+            void_s.append(until_s - from_s)
+        return passage
+
+    monkeypatch.setattr(Stages, "advance", noting)
+    one = replace(channel(**SLOW), leader_terms=LeaderTerms.of([(500.0, np.inf, np.inf)], 0.004))
+    columns(one, np.arange(0.0, 900.0, 0.2), 900)
+    assert void_s == [one.ledger.patience.commit_timeout_s / 2]
 
 
 def test_no_more_are_under_way_than_the_gateway_takes_also_after_an_outage() -> None:

@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.kernels.batching import Cutter, Cutting, cut_blocks, polled
+from gxsim.kernels.intervals import MANY, at, running_max
 from gxsim.kernels.mvcc import unconflicted
 from gxsim.kernels.uptime import ALWAYS, UpTime, both, either, in_turn, windows_of, within
 from gxsim.traffic.servers import Servers
@@ -216,3 +217,19 @@ def test_a_few_arrivals_leave_at_the_very_times_that_the_arrays_give(
     one_by_one = departures()
     monkeypatch.setattr("gxsim.traffic.servers.FEW", 0)
     assert departures() == one_by_one
+
+
+TIMES = st.lists(st.sampled_from([-np.inf, 0.0, 1.0, 1.5, 2.0, 3.0, np.inf, np.nan]), min_size=1, max_size=4)
+
+
+@given(TIMES)
+def test_the_level_of_many_times_is_that_of_each(when_s: list[float]) -> None:
+    times_s, levels = np.array([1.0, 2.0]), np.array([10.0, 20.0])
+    each = [at(times_s, levels, one) for one in when_s]
+    np.testing.assert_array_equal(at(times_s, levels, np.repeat(when_s, MANY)), np.repeat(each, MANY))
+
+
+@given(TIMES, st.sampled_from([(-1,), (-1, 8)]))
+def test_the_running_maximum_of_many_values_is_that_of_numpy(values: list[float], shape: tuple[int, ...]) -> None:
+    many = np.repeat(values, MANY).reshape(shape)
+    np.testing.assert_array_equal(running_max(many), np.maximum.accumulate(many))

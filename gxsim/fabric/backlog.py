@@ -56,7 +56,11 @@ class Backlog:
 
     def see(self, came_s: NDArray, left_s: NDArray) -> None:
         """Follow the next span of time; both are sorted."""
-        levels = self.level + np.arange(1, len(came_s) + 1) - np.searchsorted(left_s, came_s, side="right")
+        if not len(came_s) and not len(left_s):
+            return
+        order = np.argsort(np.concatenate([left_s, came_s]), kind="stable")  # merges the two; at a tie one has left
+        places = np.flatnonzero(order >= len(left_s))  # of each that came: how many came or left before it
+        levels = self.level + 1 + 2 * np.arange(len(came_s)) - places
         bins, first, counts = self._by_bin(came_s)
         self.came[bins] += counts
         self._peaks[bins] = np.maximum(self._peaks[bins], np.maximum.reduceat(levels, first))

@@ -7,6 +7,7 @@ from gxsim.fabric.channel import Channel
 from gxsim.fabric.pace import Paces, keeping_up_s
 from gxsim.fabric.periods import periods_of, through_periods
 from gxsim.fabric.silence import Callees
+from gxsim.kernels.intervals import at, running_max
 from gxsim.kernels.uptime import Windows, both, window_end, windows_of
 from gxsim.model.ledger import GATEWAY
 from gxsim.traffic.servers import Servers
@@ -45,13 +46,12 @@ class Organisation:
 
     def answered_s(self, arrival_s: NDArray) -> NDArray:
         """(proposals,) of those that arrive in order; what it is not asked for is answered once it is asked again."""
-        change = np.searchsorted(self.times_s, arrival_s, side="right") - 1
-        amounts = self.is_asked[change].astype(float)
-        turn_s = through_periods(self.turns, self.turn_periods, arrival_s, amounts) + self.rest_s[change]
+        amounts, rest_s = at(self.times_s, self.is_asked, arrival_s, 0.0), at(self.times_s, self.rest_s, arrival_s)
+        turn_s = through_periods(self.turns, self.turn_periods, arrival_s, amounts) + rest_s
         if self.keeps_up:
             return turn_s
         kept_up_s = through_periods(self.blocks, self.block_periods, arrival_s, amounts)
-        return np.maximum(turn_s, kept_up_s - self.ahead_s[np.searchsorted(self.times_s, kept_up_s, side="right") - 1])
+        return np.maximum(turn_s, kept_up_s - at(self.times_s, self.ahead_s, kept_up_s))
 
 
 class Endorsers:
@@ -91,7 +91,7 @@ class Endorsers:
 
     def _answered_s(self, organisation: str, way: str, sent_s: NDArray) -> NDArray:
         delay_s = self.channel.delay_s(f"{way}/{organisation}", sent_s)
-        return self.organisations[organisation].answered_s(np.maximum.accumulate(sent_s + delay_s)) + delay_s
+        return self.organisations[organisation].answered_s(running_max(sent_s + delay_s)) + delay_s
 
     def _past_vanished_peers(self, proposed_s: NDArray) -> NDArray:
         """When proposals go to peers that answer; each organisation is asked as often as the policy needs it."""

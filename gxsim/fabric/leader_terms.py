@@ -6,6 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.consensus.history import LeaderHistory
+from gxsim.kernels.intervals import at
 from gxsim.kernels.uptime import Windows
 
 
@@ -61,8 +62,7 @@ class LeaderTerms:
 
     def reached(self, time_s: NDArray) -> NDArray[np.bool_]:
         """Whether there is a leader that orders."""
-        term = np.searchsorted(self.from_s, time_s, side="right") - 1
-        return (term >= 0) & (time_s < self.to_s[np.maximum(term, 0)])
+        return time_s < at(self.from_s, self.to_s, time_s, -np.inf)
 
 
 def leader_terms_of(history: LeaderHistory) -> LeaderTerms:

@@ -35,10 +35,13 @@ def through_periods(station: Station[Speed], periods: Periods[Speed], arrival_s:
     while len(amounts):
         period = min(bisect_right(ends_s, max(arrival_s[0], station.done_s)), len(speeds) - 1)
         speed, end_s, count = speeds[period], ends_s[period], len(amounts)
+        before = None
         if end_s < np.inf and count > 1:
-            count = int(np.searchsorted(arrival_s, end_s))
-            trial_s = copy.deepcopy(station).work(speed, arrival_s[:count], amounts[:count])
-            count = min(count, int(np.searchsorted(trial_s, end_s)) + 1)
-        parts.append(station.work(speed, arrival_s[:count], amounts[:count]))
+            count, before = int(np.searchsorted(arrival_s, end_s)), copy.deepcopy(vars(station))
+        done_s = station.work(speed, arrival_s[:count], amounts[:count])
+        if before and (begun := int(np.searchsorted(done_s, end_s)) + 1) < count:  # the others have a later speed
+            vars(station).update(before)
+            count, done_s = begun, station.work(speed, arrival_s[:begun], amounts[:begun])
+        parts.append(done_s)
         arrival_s, amounts = arrival_s[count:], amounts[count:]
     return parts[0] if len(parts) == 1 else np.concatenate([np.empty(0), *parts])

@@ -1,7 +1,8 @@
 """Transactions on their way through a channel: outbox, endorsement, ordering, commit, projection.
 
 Each stage is evaluated for many transactions at once, which keep their order all the way, and remembers what it needs
-for the next span of time. While as many are under way as may be, each block has to be known before the next can be.
+for the next span of time. While as many are under way as may be, each block has to be known before the next can be;
+once the rounds of the slots repeat, those of a span are foreseen, played at once, and checked.
 """
 
 import copy
@@ -20,7 +21,7 @@ from gxsim.fabric.slots import Slots
 from gxsim.fabric.submitters import Submitters
 from gxsim.fabric.waiting import NONE, Waiting, joined
 from gxsim.kernels.batching import Blocks, Cutter, cut_blocks
-from gxsim.kernels.intervals import at
+from gxsim.kernels.intervals import at, running_max
 from gxsim.kernels.mvcc import unconflicted
 from gxsim.kernels.uptime import ALWAYS, next_up
 from gxsim.model.ledger import ENVELOPE, LOST, PERSISTENT
@@ -78,11 +79,12 @@ class Stages:
         self.project = Servers(channel.projector)
 
     def advance(self, until_s: float) -> Passage | None:
-        """Go on to *until_s*, and return what got into blocks; None if too many were under way: this is void then."""
+        """Go on to *until_s*, and return what got into blocks; None if slots were not free: this is void then."""
         self.lost, self.held_up, self.left_outbox_s = 0, 0, [np.empty(0)]
         self.submitters.begin_span(self.now_s)
         if self.is_full:
-            parts = list(self._block_by_block(until_s))
+            round_s = self.slots.round_s
+            parts = list(self._block_by_block(until_s)) if round_s is None else self._in_rounds(round_s, until_s)
             self.is_full = bool(self.held_up or len(self.submitters.ready))
         else:
             self.submitters.prepare_all(until_s)
@@ -90,11 +92,37 @@ class Stages:
             parts = [self._commit(until_s)]
             if self.has_slots and not self.slots.were_enough(begun_s):
                 return None
-            self.slots.take(len(begun_s))
+            self.slots.take(self.slots.free_s[: len(begun_s)])
+            self.slots.forget_rounds()
         self.now_s = until_s
-        return self._passage(parts)
+        return self._passage(parts) if parts else None
+
+    def rush_s(self) -> float:
+        """When a stall ends that leaves more commands in the outbox than there are slots; inf outside such a stall."""
+        end_s = float(next_up(np.array([self.now_s]), self.submitters.looking)[0])
+        is_long = end_s > self.now_s and 0 < self.slots.count < self.submitters.outbox_s.searchsorted(end_s)
+        return end_s if is_long else np.inf
 
     # ---- while slots are short --------------------------------------------------------------------------------------
+
+    def _in_rounds(self, round_s: float, end_s: float) -> list[Committed]:
+        """Send and order all until *end_s* as if each slot were free every *round_s*; nothing if one was not.
+
+        When a slot is free depends on earlier commands only, so times that bear themselves out are the right ones.
+        """
+        submitters, foreseen_s = self.submitters, self.slots.foreseen_s(round_s, end_s)
+        submitters.prepare(len(foreseen_s), end_s)
+        ready_s = submitters.ready.proposed_s[: len(foreseen_s)]
+        free_s = next_up(np.maximum(ready_s, foreseen_s[: len(ready_s)]), submitters.servers.windows)
+        begin_s = self._sent_again_s(copy.deepcopy(self.retries), free_s)
+        sent = int(np.searchsorted(begin_s, end_s))
+        begun = self._send_in_slots(begin_s[:sent])
+        self._sent_again_s(self.retries, free_s[:sent])
+        committed = self._commit(end_s)
+        if begun < sent or not submitters.calm or not self.slots.were_free_at(foreseen_s, sent):
+            return []
+        self.slots.take(foreseen_s[:sent])
+        return [committed]
 
     def _block_by_block(self, end_s: float) -> Iterator[Committed]:
         """Send what has a slot, and order for as long as no further command can come; in turn until *end_s*.
@@ -108,7 +136,9 @@ class Stages:
             begin_s = self._sent_again_s(copy.deepcopy(self.retries), free_s)
             first_s = begin_s[0] + timeout_s if len(begin_s) and not self._pending else self._timer_s()
             until_s = min(max(first_s, ordered_s), end_s)
-            sent = self._send_in_slots(begin_s[: np.searchsorted(begin_s, until_s)])
+            sent = int(np.searchsorted(begin_s, until_s))
+            begun = self._send_in_slots(begin_s[:sent])
+            self.slots.take(self.slots.free_s[:begun])
             self._sent_again_s(self.retries, free_s[:sent])
             if not len(self.slots.free_s):
                 until_s = min(self._next_cut_s(), end_s)
@@ -146,15 +176,15 @@ class Stages:
         return min(self._timer_s(), float(handled_s) + ROUNDING_S)
 
     def _send_in_slots(self, begin_s: NDArray) -> int:
-        """Send the first commands that are ready, at *begin_s*; returns how many these are."""
-        if len(begin_s):
-            rows, ledger = self.submitters.take(len(begin_s)), self.channel.ledger
-            self.held_up += int((begin_s > rows.proposed_s).sum())
-            taken_s = rows.taken_s
-            if ledger.waits_for_commit:  # a submitter takes a command when it is done with the one before
-                taken_s = np.maximum(taken_s, begin_s - ledger.costs.submit_s)
-            self.slots.take(len(self._send(replace(rows, taken_s=taken_s, proposed_s=begin_s))))
-        return len(begin_s)
+        """Send the first commands that are ready, at *begin_s*; returns how many were still necessary."""
+        if not len(begin_s):
+            return 0
+        rows, ledger = self.submitters.take(len(begin_s)), self.channel.ledger
+        self.held_up += int((begin_s > rows.proposed_s).sum())
+        taken_s = rows.taken_s
+        if ledger.waits_for_commit:  # a submitter takes a command when it is done with the one before
+            taken_s = np.maximum(taken_s, begin_s - ledger.costs.submit_s)
+        return len(self._send(replace(rows, taken_s=taken_s, proposed_s=begin_s)))
 
     def _release(self, rows: Waiting, heard_s: NDArray | float = np.inf) -> None:
         """Free the slots of commands whose clients hear of the commit at *heard_s*, or stop waiting for it before."""
@@ -171,7 +201,7 @@ class Stages:
         rows = rows if unknown.all() else rows.pick(unknown)
         begun_s, rows = rows.proposed_s, self._endorsed(rows)
         delays_s = self.channel.delay_s("submit", rows.endorsed_s) + self.channel.delay_s("forward", rows.endorsed_s)
-        rows, sent_s = self._past_old_leader(rows, np.maximum.accumulate(rows.endorsed_s + delays_s))
+        rows, sent_s = self._past_old_leader(rows, running_max(rows.endorsed_s + delays_s))
         arrival_s = self._taken(sent_s)
         acknowledged_s, attempts = self._acknowledge(rows, arrival_s), rows.attempts + 1
         rows = replace(
@@ -191,9 +221,12 @@ class Stages:
     def _endorsed(self, rows: Waiting) -> Waiting:
         """With when enough organisations have answered, and when they read; an old envelope is not sent to any."""
         anew = (rows.attempts == 0) | (self.channel.ledger.resubmission != ENVELOPE)
-        endorsed_s, read_s = rows.proposed_s.copy(), rows.read_s.copy()
-        endorsed_s[anew] = read_s[anew] = self.endorsers.endorsed_s(rows.proposed_s[anew])
-        return replace(rows, endorsed_s=np.maximum.accumulate(endorsed_s), read_s=read_s)
+        if anew.all():
+            endorsed_s = read_s = self.endorsers.endorsed_s(rows.proposed_s)
+        else:
+            endorsed_s, read_s = rows.proposed_s.copy(), rows.read_s.copy()
+            endorsed_s[anew] = read_s[anew] = self.endorsers.endorsed_s(rows.proposed_s[anew])
+        return replace(rows, endorsed_s=running_max(endorsed_s), read_s=read_s)
 
     def _past_old_leader(self, rows: Waiting, sent_s: NDArray) -> tuple[Waiting, NDArray]:
         """All but those that a leader without a majority acknowledges; they are lost, and submitted again."""
@@ -302,7 +335,7 @@ class Stages:
             delivered_s=np.repeat(delivered_s[self.peers.event], sizes),
             committed_s=each_s,
             projected_s=self.project.pass_through(
-                np.maximum.accumulate(each_s + self.channel.delay_s("event", each_s)), ledger.costs.project_s
+                running_max(each_s + self.channel.delay_s("event", each_s)), ledger.costs.project_s
             ),
             again=ordered.original_s < np.inf,
             valid=self._valid(ordered, np.repeat(self.peers.known_s(peer_s), sizes)),
@@ -333,7 +366,8 @@ def passages(
 
     What is still under way at *horizon_s* is left out. *rng* picks orderers and draws the keys, for a channel that has
     some. Spans end on multiples of half the commit time-out, so that what is submitted again is so in a later one; a
-    long span is taken back and cut where one was within it, or where too many commands were under way.
+    long span is taken back and cut where one was within it, or where too many commands were under way. One whose
+    rounds were not as foreseen is played again block by block.
     """
     cell_s = channel.ledger.patience.commit_timeout_s / 2
     stages = Stages(channel, rng or np.random.default_rng(0))
@@ -343,14 +377,21 @@ def passages(
         last = int(np.ceil(until_s / cell_s)) if until_s == horizon_s else int(until_s // cell_s)
         while cell < last:
             cells = min(step, last - cell, MOST_CELLS_BY_BLOCK if stages.is_full else step)
-            before = _copy_of(stages) if cells > 1 or not stages.is_full else stages
+            rush_s = stages.rush_s()
+            if meets_rush := rush_s <= (cell + cells) * cell_s:  # a long span across it would be taken back
+                cells = max(1, int(rush_s // cell_s) - cell)
+            before = _copy_of(stages) if cells > 1 or not stages.is_full or stages.slots.round_s else stages
             passage = stages.advance(min((cell + cells) * cell_s, horizon_s))
+            if passage is None and before.is_full:
+                stages = before
+                stages.slots.forget_rounds()
+                continue
             if passage is None or (cells > 1 and not stages.submitters.calm):
                 stages, step = before, max(1, cells // 8)
                 stages.is_full |= cells == 1
                 continue
             yield passage
-            cell, step = cell + cells, 2 * cells if stages.submitters.calm else 1
+            cell, step = cell + cells, 2 * cells if stages.submitters.calm and not meets_rush else 1
 
 
 def _copy_of(stages: Stages) -> Stages:

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.waiting import NONE, Waiting, joined
 from gxsim.kernels.batching import polled
-from gxsim.kernels.uptime import within
+from gxsim.kernels.uptime import both, within
 from gxsim.traffic.servers import Servers
 
 AT_ONCE = 2000  # commands or looks, where only a few are asked for: a long backlog stays a single column
@@ -25,6 +25,7 @@ class Submitters:
         self.came_back = False
         self.looks = 0  # at the outbox so far
         self.servers = Servers(channel.submitting, channel.ledger.costs.submitters)
+        self.looking = both(both(channel.submitting, channel.leader_terms.accepting), channel.reach("submit"))
 
     @property
     def calm(self) -> bool:
@@ -62,7 +63,7 @@ class Submitters:
         while len(self.ready) < count:
             while len(self.queued) < AT_ONCE and self.looks < last:
                 self._look(min(self.looks + AT_ONCE, last))
-            if not self._propose(AT_ONCE, until_s):
+            if not self._propose(max(AT_ONCE, count - len(self.ready)), until_s):
                 return
 
     def take(self, count: int) -> Waiting:
@@ -75,12 +76,11 @@ class Submitters:
 
     def _look(self, last: int) -> None:
         """Take from the outbox, up to the *last* look: the oldest first, counted from when each came or came back."""
-        channel, ledger = self.channel, self.channel.ledger
+        ledger = self.channel.ledger
         if last <= self.looks:
             return
         looks_s, self.looks = np.arange(self.looks + 1, last + 1) * ledger.poll_s, last
-        windows = (self.servers.windows, channel.leader_terms.accepting, channel.reach("submit"))
-        batch = np.where(np.all([within(looks_s, one) for one in windows], axis=0), ledger.costs.outbox_batch, 0)
+        batch = np.where(within(looks_s, self.looking), ledger.costs.outbox_batch, 0)
         most = int(batch.sum())  # no more than so many need to be merged
         created = min(most, int(np.searchsorted(self.outbox_s, looks_s[-1], side="right")))
         oldest = self.again.pick(slice(0, most)).merged(Waiting.fresh(self.outbox_s[:created]))
@@ -95,7 +95,7 @@ class Submitters:
         if not len(self.queued):
             return 0
         submit_s, taken_s, trial = self.channel.ledger.costs.submit_s, self.queued.taken_s, copy.deepcopy(self.servers)
-        proposed_s = trial.pass_through(taken_s[:most], submit_s)
+        proposed_s = trial.pass_through(taken_s[: min(most, int(taken_s.searchsorted(until_s)))], submit_s)
         count = int(np.searchsorted(proposed_s, until_s))
         if count == len(proposed_s):
             self.servers = trial

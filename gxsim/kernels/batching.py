@@ -123,13 +123,14 @@ def _next_cut(
 ) -> tuple[int, float, float, bool]:
     """End and instant of the block that starts at *first*; the timer and whether a message is pending after it."""
     taken = arrivals[first] if pending else max(arrivals[first], floor)
-    fits = bisect_right(sums, sums[first] + rules.preferred_max_bytes) - 1  # messages before this one fit
+    full, most_bytes = first + rules.max_message_count, sums[first] + rules.preferred_max_bytes
+    last = full if full < len(arrivals) else len(arrivals)  # no block goes further
+    fits = last if sums[last] <= most_bytes else bisect_right(sums, most_bytes, first, last) - 1  # those before it fit
     if fits == first:
         return first + 1, taken, np.inf, False
     timer = min(timer, taken + rules.batch_timeout_s)
-    expiry = first + 1 if timer < floor else max(bisect_right(arrivals, timer), first + 1)
-    full = first + rules.max_message_count
-    if full <= min(fits, expiry):
+    expiry = first + 1 if timer < floor else bisect_right(arrivals, timer, first + 1, last)
+    if fits == expiry == full:
         return full, max(arrivals[full - 1], floor, taken), np.inf, False
     if fits < expiry:
         oversize = sums[fits + 1] - sums[fits] > rules.preferred_max_bytes

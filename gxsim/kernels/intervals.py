@@ -4,6 +4,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 Changes = tuple[NDArray, NDArray, NDArray]  # times_s, rows, values; each sorted by time
+MANY = 1000  # values, from which on a quick look at all of them costs little beside the pass that it may spare
 
 
 def combine(changes: list[Changes], blanks: list[float]) -> tuple[NDArray, NDArray, NDArray]:
@@ -52,7 +53,23 @@ def count(times_s: NDArray, step: NDArray) -> tuple[NDArray, NDArray]:
 
 def at(times_s: NDArray, levels: NDArray, when_s: NDArray | float, blank: float = 0) -> NDArray:
     """The level that holds at each of *when_s*; *blank* before the first change."""
-    return np.concatenate(([blank], levels))[np.searchsorted(times_s, when_s, side="right")]
+    return looked_up(times_s, np.concatenate(([blank], levels)), when_s)
+
+
+def looked_up(times_s: NDArray, levels: NDArray, when_s: NDArray | float) -> NDArray:
+    """For each of *when_s* the entry of *levels* (changes + 1,) whose index is how many *times_s* are not after it."""
+    if isinstance(when_s, np.ndarray) and when_s.size >= MANY and (low_s := when_s.min()) <= (high_s := when_s.max()):
+        first, last = np.searchsorted(times_s, (low_s, high_s), side="right")
+        if first == last:
+            return np.full(when_s.shape, levels[first])
+    return levels[np.searchsorted(times_s, when_s, side="right")]
+
+
+def running_max(values: NDArray) -> NDArray:
+    """The highest so far along the first axis; that may be *values* itself, if they never fall."""
+    if values.size >= MANY and (values[1:] >= values[:-1]).all():
+        return values
+    return np.maximum.accumulate(values)
 
 
 def durations(times_s: NDArray, end_s: float) -> NDArray:

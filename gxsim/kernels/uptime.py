@@ -5,6 +5,8 @@ from bisect import bisect_right
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kernels.intervals import looked_up, running_max
+
 Windows = NDArray  # (windows, 2) from and to of each stretch of up time, sorted and apart; no rows: never
 
 ALWAYS = np.array([[-np.inf, np.inf]])
@@ -107,7 +109,7 @@ def in_turn(
     if width > 1:
         arrival_s, service_s = arrival_s.reshape(-1, width), service_s.reshape(-1, width)  # (turns, servers)
     busy_s = np.add.accumulate(service_s)
-    departure_s = np.maximum.accumulate(np.maximum(arrival_s, free_s[:width]) - busy_s + service_s) + busy_s
+    departure_s = running_max(np.maximum(arrival_s, free_s[:width]) - busy_s + service_s) + busy_s
     free_s[:width] = departure_s[-1]
     if turn := count % servers:  # the next arrival meets the server whose turn it is
         free_s[:] = np.concatenate((free_s[turn:], free_s[:turn]))
@@ -118,7 +120,7 @@ def next_up(times_s: NDArray, windows: Windows) -> NDArray:
     """The first moment at or after each time that lies in a window; inf when none follows."""
     if _always(windows):
         return np.maximum(times_s, -np.inf)
-    return np.maximum(times_s, np.concatenate((windows[:, 0], _LAST))[windows[:, 1].searchsorted(times_s, "right")])
+    return np.maximum(times_s, looked_up(windows[:, 1], np.concatenate((windows[:, 0], _LAST)), times_s))
 
 
 def window_end(times_s: NDArray, windows: Windows) -> NDArray:
@@ -135,7 +137,7 @@ def _latest_end(times_s: NDArray, windows: Windows) -> NDArray | float:
     """The end of the last window that has begun at each time; -inf where none has."""
     if _always(windows):
         return np.inf
-    return np.concatenate((_FIRST, windows[:, 1]))[windows[:, 0].searchsorted(times_s, "right")]
+    return looked_up(windows[:, 0], np.concatenate((_FIRST, windows[:, 1])), times_s)
 
 
 def _always(windows: Windows) -> bool:
