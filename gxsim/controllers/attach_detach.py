@@ -1,8 +1,10 @@
 """Network volumes: attached to one node at a time, and slow to leave a node that does not answer (attachdetach)."""
 
+import heapq
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
+from itertools import count
 
 from gxsim.controllers.informer import TOLERANCE_S, tick_s
 from gxsim.controllers.lease import Leases
@@ -12,7 +14,7 @@ from gxsim.model.control_plane import ControlPlane
 from gxsim.model.pod import PodTemplate
 from gxsim.model.volume_drivers import is_attached_first, is_exclusive
 from gxsim.state import PENDING, PHASE_RUNNING, READY, ClusterState, Event
-from gxsim.state.control_plane import Attachments, VolumeWork
+from gxsim.state.control_plane import Attachment, Attachments, VolumeWork
 
 
 class AttachedVolumes:
@@ -23,6 +25,7 @@ class AttachedVolumes:
         self.since_s = attachments.since_s
         self._attachable: dict[str, bool] = {}
         self.on_node = defaultdict[int, set[str]](set)
+        self._changed_nodes: list[int] = []  # of the latest revisions, one each
         for volume, nodes in self.since_s.items():
             for node in nodes:
                 self.on_node[node].add(volume)
@@ -31,17 +34,26 @@ class AttachedVolumes:
     def revision(self) -> int:
         return self.attachments.revision
 
+    def nodes_changed_since(self, revision: int) -> set[int] | None:
+        """The nodes whose volumes have changed after *revision*; None where that is not known."""
+        first = len(self._changed_nodes) - (self.revision - revision)
+        return set(self._changed_nodes[first:]) if first >= 0 else None
+
     def put(self, volume: str, node: int, since_s: float) -> None:
         self.since_s.setdefault(volume, {})[node] = since_s
         self.on_node[node].add(volume)
-        self.attachments.revision += 1
+        self._revise(node)
 
     def remove(self, volume: str, node: int) -> None:
         del self.since_s[volume][node]
         self.on_node[node].remove(volume)
         if not self.since_s[volume]:
             del self.since_s[volume]
+        self._revise(node)
+
+    def _revise(self, node: int) -> None:
         self.attachments.revision += 1
+        self._changed_nodes.append(node)
 
     def volumes_of(self, state: ClusterState, template: PodTemplate) -> list[str]:
         """Names of the bound volumes of *template* that have to be attached."""
@@ -96,16 +108,27 @@ class AttachDetach:
         self._pods, self._wants = work.pods, work.wants
         self._unwanted_s, self._under_way = work.unwanted_s, work.under_way
         self._users = Counter((volume, node) for node, volumes in self._wants.values() for volume in volumes)
-        self._lacking = dict.fromkeys(self._wants)  # pods that may wait for a volume, in the order of ``wants``
+        self._turns = count()
+        self._lacking = {pod: next(self._turns) for pod in self._wants}  # pods that may wait for a volume, in turn
+        self._woken = set(self._lacking)  # those of them for which something has changed
+        self._waiting = defaultdict[str, set[int]](set)  # the others, by their volumes
+        self._revision = attachments.revision  # as this controller has left it
         # Attachments that may have lost their last user.
         self._loose = [(volume, node) for volume, nodes in attachments.since_s.items() for node in nodes]
+        self._ends = sorted((time_s, next(self._turns), one) for one, (time_s, _) in self._under_way.items())  # a heap
+        self._moving = Counter(volume for volume, _ in self._under_way)
+        self._releases: list[tuple[float, float, Attachment]] = []  # a heap: when it may go, since when it is unwanted
+        self._nodes: tuple[object, ...] = ()  # what these times were worked out from
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for pod in self._pods.news(state.touched):
             self._see(state, pod, now)
         if not (self._lacking or self._loose or self._under_way or self._unwanted_s):
             return False
+        if self._revision != self.attachments.revision:
+            self._woken.update(self._lacking)
         changed = self._finish(now)
+        self._revision = self.attachments.revision
         self._detach(state, now)
         self._attach(state, now)
         return changed
@@ -113,11 +136,8 @@ class AttachDetach:
     def due(self, state: ClusterState, now: float) -> float:
         if not (self._under_way or self._unwanted_s):
             return math.inf
-        finished_s = min((time_s for time_s, _ in self._under_way.values()), default=math.inf)
-        waiting = [item for item in self._unwanted_s.items() if item[0] not in self._under_way]
-        timeout_s = min((since_s for _, since_s in waiting), default=math.inf) + self.control_plane.detach_timeout_s
-        dropped_s = (self._dropped_s(state, node, since_s) for (_, node), since_s in waiting)
-        return min([finished_s, *(time_s for time_s in (timeout_s, *dropped_s) if time_s > now + TOLERANCE_S)])
+        release_s = self._first_release_s(state)
+        return min(self._ends[0][0] if self._ends else math.inf, max(release_s, now))
 
     def _see(self, state: ClusterState, pod: int, now: float) -> None:
         template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
@@ -131,19 +151,30 @@ class AttachDetach:
         volumes = self.attachments.volumes_of(state, template)
         if not volumes:
             return
-        self._wants[pod], self._lacking[pod] = (node, volumes), None
+        self._wants[pod], self._lacking[pod] = (node, volumes), next(self._turns)
+        self._woken.add(pod)
         for volume in volumes:
             self._users[volume, node] += 1
+            self._unwanted_s.pop((volume, node), None)
             if self.attachments.is_elsewhere(state, volume, node):
                 message = f'Multi-Attach error for volume "{volume}" Volume is already exclusively attached to one node'
                 state.emit(Event(now, "Pod", state.pod_key(pod), "FailedAttachVolume", message))
             elif state.pod_running[pod] and node not in self.attachments.since_s.get(volume, ()):
                 self.attachments.put(volume, node, -math.inf)  # it runs, so it was attached before the start
 
+    def _begin(self, attachment: Attachment, until_s: float, *, attaches: bool) -> None:
+        self._under_way[attachment] = (until_s, attaches)
+        self._moving[attachment[0]] += 1
+        heapq.heappush(self._ends, (until_s, next(self._turns), attachment))
+
     def _finish(self, now: float) -> bool:
-        over = [attachment for attachment, (time_s, _) in self._under_way.items() if time_s <= now + TOLERANCE_S]
-        for volume, node in over:
+        over = []
+        while self._ends and self._ends[0][0] <= now + TOLERANCE_S:
+            over.append(heapq.heappop(self._ends)[1:])
+        for _, (volume, node) in sorted(over):
             _, attached = self._under_way.pop((volume, node))
+            self._moving[volume] -= 1
+            self._woken |= self._waiting.pop(volume, set())
             if attached:
                 self.attachments.put(volume, node, now)
                 self._loose.append((volume, node))
@@ -152,26 +183,40 @@ class AttachDetach:
         return bool(over)
 
     def _detach(self, state: ClusterState, now: float) -> None:
-        for attachment in dict.fromkeys([*self._unwanted_s, *self._loose]):
-            if self._users[attachment]:
-                self._unwanted_s.pop(attachment, None)
-            elif self._is_attached(*attachment):
-                since_s = self._unwanted_s.setdefault(attachment, now)
-                if self._may_detach(state, attachment[1], since_s, now):
-                    del self._unwanted_s[attachment]
-                    self._under_way[attachment] = (now + self.control_plane.detach_s, False)
+        for attachment in self._loose:
+            if not self._users[attachment] and self._is_attached(*attachment) and attachment not in self._unwanted_s:
+                self._unwanted_s[attachment] = now
+                heapq.heappush(self._releases, (self._release_s(state, attachment[1], now), now, attachment))
         self._loose.clear()
+        while self._unwanted_s and self._first_release_s(state) <= now + TOLERANCE_S:
+            attachment = heapq.heappop(self._releases)[2]
+            del self._unwanted_s[attachment]
+            self._begin(attachment, now + self.control_plane.detach_s, attaches=False)
+
+    def _first_release_s(self, state: ClusterState) -> float:
+        """When the next unwanted volume may be detached, as the nodes are now; it is the first of ``_releases``."""
+        nodes = state.node_revision, self.leases.online.tobytes(), self.leases.since_s.tobytes()
+        if nodes != self._nodes:
+            unwanted = self._unwanted_s.items()
+            self._releases = sorted(
+                (self._release_s(state, one[1], since_s), since_s, one) for one, since_s in unwanted
+            )
+            self._nodes = nodes
+        while self._releases and self._unwanted_s.get(self._releases[0][2]) != self._releases[0][1]:
+            heapq.heappop(self._releases)  # a pod has come that needs it
+        return self._releases[0][0] if self._releases else math.inf
 
     def _is_attached(self, volume: str, node: int) -> bool:
         """Whether *volume* is attached to *node*, and not about to leave it."""
         return node in self.attachments.since_s.get(volume, ()) and (volume, node) not in self._under_way
 
-    def _may_detach(self, state: ClusterState, node: int, since_s: float, now: float) -> bool:
-        """A node that answers says when it has unmounted; of another one the volume is taken by force."""
-        if is_out_of_service(state, node) or now >= self._dropped_s(state, node, since_s) - TOLERANCE_S:
-            return True
-        forced = state.node_ready[node] != READY or not state.node_exists[node]
-        return forced and now >= since_s + self.control_plane.detach_timeout_s - TOLERANCE_S
+    def _release_s(self, state: ClusterState, node: int, since_s: float) -> float:
+        """When a volume may leave *node*, which says when it has unmounted; of a silent one it is taken by force."""
+        if is_out_of_service(state, node):
+            return since_s
+        is_forced = state.node_ready[node] != READY or not state.node_exists[node]
+        forced_s = since_s + self.control_plane.detach_timeout_s if is_forced else math.inf
+        return min(self._dropped_s(state, node, since_s), forced_s)
 
     def _dropped_s(self, state: ClusterState, node: int, since_s: float) -> float:
         """When *node* posts that it no longer uses a volume that no pod needs *since_s*; inf while it cannot."""
@@ -182,19 +227,20 @@ class AttachDetach:
 
     def _attach(self, state: ClusterState, now: float) -> None:
         """Attach what is not yet: an exclusive volume once no other node has it or gets it."""
-        coming = {volume for volume, _ in self._under_way}
-        for pod in list(self._lacking):
+        woken, self._woken = self._woken, set()
+        for pod in sorted(filter(self._lacking.__contains__, woken), key=self._lacking.__getitem__):
             node, volumes = self._wants[pod]
             if all(self._is_attached(volume, node) for volume in volumes):
                 del self._lacking[pod]
+                continue
             for volume in volumes:
+                self._waiting[volume].add(pod)
                 if self._is_attached(volume, node) or (volume, node) in self._under_way:
                     continue
-                taken = volume in coming or volume in self.attachments.since_s
+                taken = self._moving[volume] or volume in self.attachments.since_s
                 if taken and self.attachments.is_exclusive(state, volume):
                     continue
-                coming.add(volume)
-                self._under_way[volume, node] = (now + self.control_plane.attach_s, True)
+                self._begin((volume, node), now + self.control_plane.attach_s, attaches=True)
                 message = f'AttachVolume.Attach succeeded for volume "{volume}"'
                 state.emit(Event(now, "Pod", state.pod_key(pod), "SuccessfulAttachVolume", message))
 

@@ -35,15 +35,9 @@ class Deployment:
         self.control_plane, self.informer, self.admission = control_plane, informer, admission
         self.processes = processes or Processes()
         self.queue = WorkQueue("Deployment", control_plane)
-        self._sets: dict[int, list[int]] = {}  # deployment: its ReplicaSets, oldest first
-        self._seen_owners = 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
-        for owner in range(self._seen_owners, len(state.owners)):
-            if state.owners[owner].kind == "ReplicaSet":
-                self._sets.setdefault(state.owners[owner].parent, []).append(owner)
-        self._seen_owners = len(state.owners)
         return self.queue.work(state, now, self._sync)
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -51,7 +45,8 @@ class Deployment:
 
     def _sync(self, state: ClusterState, deployment: int, now: float) -> bool:
         controller = state.owners[deployment]
-        sets = [s for s in self._sets.get(deployment, ()) if not state.owners[s].deleted]
+        children = self.informer.children_of(state, deployment)
+        sets = [s for s in children if state.owners[s].kind == "ReplicaSet" and not state.owners[s].deleted]
         if controller.deleted:
             for row in sets:
                 state.disown(row)

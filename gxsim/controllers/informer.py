@@ -53,6 +53,8 @@ class Informer:
         self._replicas: dict[int, Replicas] = {}  # by owner
         self._live: dict[int, set[int]] = {}  # by node
         self._pods = Log()
+        self._children: dict[int, list[int]] = defaultdict(list)  # rows of owners by that of their parent
+        self._seen_owners = 0
 
     def copy(self) -> "Informer":
         twin = Informer()
@@ -83,6 +85,13 @@ class Informer:
 
     def pods_of(self, owner: int) -> list[int]:
         return list(self.of_owner[owner])
+
+    def children_of(self, state: ClusterState, parent: int) -> list[int]:
+        """Rows of the owners that *parent* has made, oldest first."""
+        for row in range(self._seen_owners, len(state.owners)):
+            self._children[state.owners[row].parent].append(row)
+        self._seen_owners = len(state.owners)
+        return self._children.get(parent, [])
 
     def replicas_of(self, state: ClusterState, owner: int) -> Replicas:
         if owner not in self._replicas:
@@ -120,6 +129,7 @@ class WorkQueue:
         self.kind = kind
         self.control_plane = control_plane
         self._queue: Queue | None = None  # the state's, from the first look at it on
+        self._later: set[tuple[float, int]] = set()  # what its heap holds
 
     def work(self, state: ClusterState, now: float, sync: Callable[[ClusterState, int, float], bool]) -> bool:
         """Let *sync* put every owner right that wants it now; whether it changed anything."""
@@ -129,6 +139,7 @@ class WorkQueue:
         """Owners to sync now, in the order in which they or their pods changed; then those whose pause is over."""
         if self._queue is None:
             self._queue = state.records.take(Queue, name=self.kind)
+            self._later = set(self._queue.later)
         queue = self._queue
         has_news = queue.owners.seen != len(state.revised) or queue.pods.seen != len(state.touched)
         if not (has_news or queue.busy_s or self.due_s <= now + TOLERANCE_S):
@@ -140,6 +151,7 @@ class WorkQueue:
             self._climb(state, owner, keys)
         later = []
         while queue.later and queue.later[0][0] <= now + TOLERANCE_S:
+            self._later.discard(queue.later[0])
             later.append(heapq.heappop(queue.later)[1])
         for owner in sorted(later, key=state.owner_draw_key.__getitem__):  # chance, but not that of the input's order
             keys[owner] = None
@@ -159,7 +171,8 @@ class WorkQueue:
         """Sync *owners* again at *time_s*."""
         assert self._queue is not None
         for owner in owners:
-            if (time_s, owner) not in self._queue.later:
+            if (time_s, owner) not in self._later:
+                self._later.add((time_s, owner))
                 heapq.heappush(self._queue.later, (time_s, owner))
 
     def hold(self, owner: int, until_s: float) -> None:
@@ -190,6 +203,8 @@ class WorkQueue:
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
         """When the next sync is due that is not idle (``engine.stillness``)."""
         idle = self._idle(still_s)
+        if not idle:
+            return self.due_s
         later = self._queue.later if self._queue else ()
         return min((time_s for time_s, owner in later if idle.get(owner) != time_s), default=math.inf)
 
@@ -206,6 +221,7 @@ class WorkQueue:
                 queue.failures[owner] += tries.times * len(queue.refused[owner])
                 queue.retry_s[owner] = tries.last_s + pause_s
         queue.later[:] = sorted((queue.retry_s[o] if idle.get(o) == time_s else time_s, o) for time_s, o in queue.later)
+        self._later = set(queue.later)
 
     def _idle(self, still_s: float) -> dict[int, float]:
         """The next syncs of the owners that were refused after *still_s*, and whose pauses grow no more."""

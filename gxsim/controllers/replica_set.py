@@ -88,9 +88,8 @@ class ReplicaSet:
         parent = state.owners[owner].parent
         if parent == NO_OWNER and state.owners[owner].workload.owner is None:
             return
-        for row, controller in enumerate(state.owners):
-            if row == owner or (parent != NO_OWNER and controller.parent == parent):
-                yield from self.informer.replicas_of(state, row).active
+        for row in [owner] if parent == NO_OWNER else self.informer.children_of(state, parent):
+            yield from self.informer.replicas_of(state, row).active
 
 
 def is_active(state: ClusterState, pod: int) -> bool:

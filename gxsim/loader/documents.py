@@ -16,7 +16,7 @@ from gxsim.api.kinds import KINDS, kind_of
 from gxsim.api.live_types import wrong_type
 from gxsim.api.violations import Violation
 from gxsim.errors import ScenarioError
-from gxsim.loader.files import STDIN, SUFFIXES, Passage, Text, skipped, texts
+from gxsim.loader.files import LARGE_BYTES, STDIN, SUFFIXES, Passage, Text, skipped, texts
 from gxsim.loader.origins import origin_of
 from gxsim.loader.pages import Pages
 from gxsim.loader.sharing import SharedParts
@@ -125,7 +125,15 @@ class Document:
             return []
         from gxsim.loader.yaml_values import child, node_of  # start-up time
 
-        nodes = [node_of(self._node) if isinstance(self._node, bytes) else self._node]
+        nodes = [self._node]
+        if isinstance(self._node, Passage):
+            from gxsim.loader.yaml_lists import as_document  # start-up time
+
+            nodes = [node_of(as_document(text)) if (text := bytes(self._node)) else None]
+        elif isinstance(self._node, bytes):
+            nodes = [node_of(self._node)]
+        if nodes[0] is None:
+            return []
         for step in path:
             if (node := child(nodes[-1], step)) is None:
                 break
@@ -290,10 +298,10 @@ def _message_hint(data: bytes) -> str:
 
 def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[Document]:
     """The documents of *data*, which is YAML; *notes* receives what may have been cut off."""
-    from gxsim.loader.yaml_values import YamlError, yaml_documents  # start-up time
+    from gxsim.loader.yaml_values import YamlError  # start-up time
 
     try:
-        values = yaml_documents(data)
+        yield from _yaml_documents(text, data, notes, pages)
     except YamlError as error:
         where = text.name if error.line is None else f"{text.name}:{error.line}"
         # kubectl writes a List, and ends it with a line end.
@@ -303,10 +311,18 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
         if b"{{" in data:
             hint = "; if it is a template of Helm, render it first: helm template FOLDER | gxsim … -f -"
         raise ScenarioError(where, f"not YAML: {error.problem}{hint}") from None
+
+
+def _yaml_documents(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[Document]:
+    """The same; raises YamlError."""
+    from gxsim.loader.yaml_lists import lists_without_items, read_items  # start-up time
+    from gxsim.loader.yaml_values import yaml_documents
+
+    values, cut = lists_without_items(data) if len(data) >= LARGE_BYTES else (yaml_documents(data), {})
     if b"\n  creationTimestamp: " in data and not data.endswith(b"\n"):
         reason = "has no line end at its end, so that it may have been cut off; save it again if objects are missing"
         notes.append(Note(category=UNKNOWN, subject=text.name, reason=reason, files=(text.name,)))
-    for value, line, node, repeated, appended in values:
+    for number, (value, line, node, repeated, appended) in enumerate(values):
         if isinstance(value, dict) and isinstance(value.get("items"), list) and value.keys() == {"apiVersion", "items"}:
             # kubectl sorts the fields of a List: kind and metadata come last.
             end = f"{text.name}:{data.count(_LINE_END) + 1}"
@@ -318,6 +334,16 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
             raise ScenarioError(f"{text.name}:{line}", problem)
         notes += _repeated_notes(text.name, value, repeated, "not YAML: ")
         yield from _opened(Document(value, text.name, node, line, named=text.named), node, pages)
+        if number not in cut:
+            continue
+        header, origin = _header(value), origin_of(value.get("metadata"))
+        for item, bounds in read_items(data, cut[number]):
+            notes += _repeated_notes(text.name, value, item.repeated, "not YAML: ")
+            place = Passage(text.stored, *bounds) if bounds and text.stored and data is text.data else item.node
+            obj = {**header, **item.value} if isinstance(item.value, dict) else item.value
+            yield from _opened(
+                Document(obj, text.name, place, item.line, named=text.named, origin=origin), place, pages
+            )
 
 
 def _is_manifest(value: Any) -> bool:

@@ -63,10 +63,10 @@ class YamlDocument(NamedTuple):
     appended: bool
 
 
-def yaml_documents(text: bytes) -> list[YamlDocument]:
-    """Each document of *text* that is not empty; raises YamlError."""
+def yaml_documents(text: bytes, *, has_aliases: bool = True) -> list[YamlDocument]:
+    """Each document of *text* that is not empty; raises YamlError, also for an alias unless it *has aliases*."""
     try:
-        return list(_documents(_KubernetesLoader, text))
+        return list(_documents(_KubernetesLoader, text, has_aliases=has_aliases))
     except yaml.composer.ComposerError as error:
         if "duplicate anchor" not in str(error.context):
             raise _error(error) from None
@@ -75,7 +75,7 @@ def yaml_documents(text: bytes) -> list[YamlDocument]:
     except RecursionError:
         raise YamlError("nested too deeply") from None
     try:
-        return list(_documents(_AnchorsAgain, text))
+        return list(_documents(_AnchorsAgain, text, has_aliases=has_aliases))
     except yaml.YAMLError as error:
         raise _error(error) from None
 
@@ -100,11 +100,15 @@ def child(node: yaml.Node | None, step: str | int) -> yaml.Node | None:
     return None
 
 
-def _documents(loader_class: Any, text: bytes) -> Iterator[YamlDocument]:
+def can_be_cut(text: bytes) -> bool:
+    """Whether lines of *text* mean the same without the others."""
+    return not any(mark in text for mark in _ACROSS_LINES)
+
+
+def _documents(loader_class: Any, text: bytes, *, has_aliases: bool) -> Iterator[YamlDocument]:
     loader = loader_class(text)
     expanded = Counter[str]()
-    can_be_cut = loader_class is _KubernetesLoader and not any(mark in text for mark in _ACROSS_LINES)
-    lines = text.splitlines(keepends=True) if can_be_cut else []
+    lines = text.splitlines(keepends=True) if loader_class is _KubernetesLoader and can_be_cut(text) else []
     try:
         while loader.check_node():
             nodes = _appended(loader.get_node())
@@ -113,6 +117,8 @@ def _documents(loader_class: Any, text: bytes) -> Iterator[YamlDocument]:
                 values = _Values(loader, repeated)
                 value = values.value(node)
                 if values.has_aliases:
+                    if not has_aliases:
+                        raise YamlError("expected no alias")
                     _check_aliases(node, expanded, len(text))
                 if value is not None:
                     first, last = node.start_mark.line, node.end_mark.line

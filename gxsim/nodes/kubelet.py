@@ -97,8 +97,9 @@ class Kubelet:
         for pod in self._pods.news(state.touched):
             changed |= self._look(state, pod, now)
         if self.attachments.revision != self._attachments_seen:
+            nodes = self.attachments.nodes_changed_since(self._attachments_seen)
             self._attachments_seen = self.attachments.revision
-            for pod in sorted(self._unmounted):
+            for pod in sorted(p for p in self._unmounted if nodes is None or state.pod_node.item(p) in nodes):
                 changed |= self._look(state, pod, now)
         for pod in self.images.woken():
             changed |= self._look(state, pod, now)

@@ -31,7 +31,7 @@ class Diagnosis:
         """The plugins that refused the pod on some node or as a whole; their ``retry_on`` says when to try again."""
         if self.pod is not None:
             return frozenset({self.pod.plugin})
-        plugins = {self.refusals[code - 1].plugin for code in np.unique(self.codes).tolist() if code > 0}
+        plugins = {self.refusals[index].plugin for index in np.flatnonzero(np.bincount(self.codes + 1)[2:]).tolist()}
         return frozenset(plugin or "NodeAffinity" for plugin in plugins)  # it is the one that prunes nodes by name
 
     def resolvable(self) -> NDArray[np.bool_]:

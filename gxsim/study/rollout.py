@@ -19,6 +19,7 @@ from gxsim.model.node import Taint
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.pod import OwnerReference, Pod, PodTemplate
 from gxsim.nodes.durations import StartUp, StartUps
+from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams
 from gxsim.state import (
     NO_OWNER,
@@ -198,7 +199,10 @@ class Rollout:
         self._last: tuple[bytes, float] = (b"", 0.0)
         run = simulation(start, self.state, Streams(start.seed), (), follows_load=False)  # before its clock
         run.at(APPLIED_S, lambda _: self._apply())
-        self.timeline = run.run(LONGEST_S, is_over=self._is_still)
+        old = np.flatnonzero(np.isin(roots(self.state), [*self.changed]) & self.state.pod_active)
+        replaced = (lambda: 1 - float(self.state.pod_exists[old].mean())) if len(old) else None
+        with step(SIMULATE, "rollouts", replaced):
+            self.timeline = run.run(LONGEST_S, is_over=self._is_still)
         self.end_s = self.timeline.horizon_s
 
     def _apply(self) -> None:

@@ -72,10 +72,11 @@ class DefaultPreemption:
         lower = self._lower_pods(template.priority)
         candidates: list[Candidate] = []
         refused: Counter[Refusal] = Counter()
-        resolvable = np.flatnonzero(diagnosis.resolvable()).tolist()
-        refused[NOT_HELPFUL] = diagnosis.node_count - len(resolvable)
-        promising = [node for node in resolvable if node in lower]
-        refused[NO_VICTIMS] = len(resolvable) - len(promising)
+        is_resolvable = diagnosis.resolvable()
+        resolvable = int(np.count_nonzero(is_resolvable))
+        refused[NOT_HELPFUL] = diagnosis.node_count - resolvable
+        promising = [node for node in sorted(lower) if is_resolvable[node]]
+        refused[NO_VICTIMS] = resolvable - len(promising)
         if promising:
             self._budgets.read(budgets_now())
         for node in promising:

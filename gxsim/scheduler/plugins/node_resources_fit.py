@@ -91,7 +91,7 @@ class NodeResourcesFit(PodFilter, ResourceScore):
             hopeless[:] = True
         elif not lacking.any():
             return None
-        patterns, codes = np.unique(lacking * 2 + hopeless, return_inverse=True)
+        patterns, codes = _distinct(lacking * 2 + hopeless)
         if patterns[0] == 0:
             return Verdict(codes, tuple(self._refusal(demand, int(p)) for p in patterns[1:]))
         return Verdict(codes + 1, tuple(self._refusal(demand, int(p)) for p in patterns))
@@ -130,3 +130,11 @@ class NodeResourcesFit(PodFilter, ResourceScore):
             return None
         taken = load.scored_requested if resource in (CPU, MEMORY) else load.requested
         return taken[:, resource], self._state.allocatable[:, resource][load.rows]
+
+
+def _distinct(values: NDArray[np.int64]) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
+    """As ``np.unique`` with its inverse; small *values* are counted, which is faster than sorting them."""
+    if values.max() > len(values):
+        return np.unique(values, return_inverse=True)
+    is_there = np.bincount(values) > 0
+    return np.flatnonzero(is_there), (np.cumsum(is_there) - 1)[values]
