@@ -60,15 +60,18 @@ def test_no_function_is_called_for_all_objects_against_all(folders: dict[int, Pa
 
 
 @pytest.mark.slow
-def test_no_controller_goes_through_all_that_waits_in_a_release_of_every_workload(folders: dict[int, Path]) -> None:
-    for folder in folders.values():
+def test_no_controller_goes_through_all_that_waits_in_a_release_of_every_workload(tmp_path: Path) -> None:
+    folders = {nodes: tmp_path / str(nodes) for nodes in (SMALL, LARGE)}
+    for nodes, folder in folders.items():
+        folder.mkdir()
+        write_cluster(folder, nodes)
         manifests = yaml.safe_load_all((folder / "cluster.yaml").read_text())
         release = [obj for obj in manifests if obj["kind"] in ("Deployment", "StatefulSet")]
         for workload in release:
             workload["spec"]["template"]["spec"]["containers"][0]["image"] += "-next"
         (folder / "release").mkdir()
         (folder / "release" / "release.json").write_text(json.dumps(release))
-        (folder / "release" / "snapshot.json").write_bytes((folder / "snapshot.json").read_bytes())
+        write_snapshot(folder / "cluster.yaml", folder / "release" / "snapshot.json")
     few, many = calls(folders[SMALL] / "release"), calls(folders[LARGE] / "release")
     grown = (key for key, count in many.items() if count > TWICE_THE_GROWTH * few[key] + FEW_CALLS)
     assert not {key: (few[key], many[key]) for key in grown if re.search(r"attach_detach|informer|replica_set", key)}
