@@ -66,7 +66,7 @@ def test_no_controller_goes_through_all_that_waits_in_a_release_of_every_workloa
         folder.mkdir()
         write_cluster(folder, nodes)
         manifests = yaml.safe_load_all((folder / "cluster.yaml").read_text())
-        release = [obj for obj in manifests if obj["kind"] in ("Deployment", "StatefulSet")]
+        release = [obj for obj in manifests if obj["kind"] in ("Deployment", "StatefulSet", "DaemonSet")]
         for workload in release:
             workload["spec"]["template"]["spec"]["containers"][0]["image"] += "-next"
         (folder / "release").mkdir()
@@ -74,7 +74,9 @@ def test_no_controller_goes_through_all_that_waits_in_a_release_of_every_workloa
         write_snapshot(folder / "cluster.yaml", folder / "release" / "snapshot.json")
     few, many = calls(folders[SMALL] / "release"), calls(folders[LARGE] / "release")
     grown = (key for key, count in many.items() if count > TWICE_THE_GROWTH * few[key] + FEW_CALLS)
-    assert not {key: (few[key], many[key]) for key in grown if re.search(r"attach_detach|informer|replica_set", key)}
+    assert not {
+        key: (few[key], many[key]) for key in grown if re.search(r"attach_detach|informer|replica_set|daemon_", key)
+    }
 
 
 def test_a_written_snapshot_starts_with_all_pods_where_it_has_them(folders: dict[int, Path]) -> None:

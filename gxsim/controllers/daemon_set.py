@@ -1,13 +1,16 @@
 """DaemonSet: one pod on every node that may run it (pkg/controller/daemon)."""
 
+import heapq
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache
+from itertools import chain, islice
 
 import numpy as np
 
 from gxsim.controllers.admission import Admission
+from gxsim.controllers.daemon_rollout import DaemonRollout, revision_of
 from gxsim.controllers.deletion import delete_pod
 from gxsim.controllers.deployment import resolve
 from gxsim.controllers.informer import TOLERANCE_S, Informer, WorkQueue
@@ -49,6 +52,8 @@ class DaemonSet:
         self.control_plane, self.informer, self.admission = control_plane, informer, admission
         self.new_uid = new_uid or (lambda pod: "")
         self.queue = WorkQueue("DaemonSet", control_plane)
+        self._rollouts: dict[int, DaemonRollout | None] = {}  # by owner; None where it has no old pod
+        self._without_node: dict[int, list[int]] = {}  # by owner: pods of a snapshot that name no node
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.follow(state)
@@ -98,10 +103,12 @@ class DaemonSet:
         A pod that is refused ends the sync before that (updateDaemonSet).
         """
         open_nodes = state.records.take(DaemonNodes).open_nodes
-        by_node = self._pods_by_node(state, owner, nodes if owner in open_nodes else None)
-        if owner not in open_nodes and not self._outdated(state, by_node, revision_name(state.owners[owner])):
+        if owner not in open_nodes:
             open_nodes[owner] = set(range(len(state.nodes)))
-        own = open_nodes.get(owner, set())
+            self._rollouts.pop(owner, None)
+        if rollout := self._rollouts.get(owner):
+            rollout.changed.update(nodes)
+        own, by_node = open_nodes[owner], self._pods_by_node(state, self.informer.pods_for(owner, nodes))
         tolerations = daemon_tolerations(state.owners[owner].template)
         changed, refused, surging = False, False, _surges(state, owner)
         for node in nodes:
@@ -123,11 +130,10 @@ class DaemonSet:
                 changed |= not refused
             elif all(is_active(state, pod) for pod in present) and len(present) in (should_run, 1):
                 own.discard(node)
-        return changed or (not refused and self._roll(state, owner, by_node, now))
+        return changed or (not refused and self._roll(state, owner, now))
 
-    def _pods_by_node(self, state: ClusterState, owner: int, nodes: Sequence[int] | None) -> dict[int, list[int]]:
-        """The pods of a DaemonSet for *nodes*, None for all; the ordinal of a daemon pod is its node."""
-        pods = self.informer.pods_of(owner) if nodes is None else self.informer.pods_for(owner, nodes)
+    def _pods_by_node(self, state: ClusterState, pods: Iterable[int]) -> dict[int, list[int]]:
+        """*pods* of a DaemonSet by their nodes, which are their ordinals."""
         by_node: dict[int, list[int]] = {}
         for pod in pods:
             by_node.setdefault(int(state.pod_ordinal[pod]), []).append(pod)
@@ -169,7 +175,7 @@ class DaemonSet:
         if len(pods) < 2 or not _surges(state, owner):
             return pods[1:]
         revision = revision_name(state.owners[owner])
-        new = [pod for pod in pods if _revision(state, pod) == revision]
+        new = [pod for pod in pods if revision_of(state, pod) == revision]
         old = [pod for pod in pods if pod not in new]
         replaced = bool(new and old) and (
             not state.pod_ready[old[0]] or is_available(state, new[0], now, workload.min_ready_s)
@@ -178,76 +184,64 @@ class DaemonSet:
 
     # ---- rolling update -----------------------------------------------------------------------------------------
 
-    def _roll(self, state: ClusterState, owner: int, by_node: dict[int, list[int]], now: float) -> bool:
+    def _roll(self, state: ClusterState, owner: int, now: float) -> bool:
         """Old pods that are unavailable at once, others while at most maxUnavailable nodes are without.
 
         With maxSurge it is not their end that is brought about but the start of their successors beside them.
         Source: rollingUpdate in kubernetes pkg/controller/daemon/update.go.
         """
-        workload, revision = state.owners[owner].workload, revision_name(state.owners[owner])
-        if workload.update_strategy == "OnDelete" or not self._outdated(state, by_node, revision):
+        workload = state.owners[owner].workload
+        rollout = None if workload.update_strategy == "OnDelete" else self._rollout(state, owner, now)
+        if rollout is None:
             return False
-        tolerations = daemon_tolerations(state.owners[owner].template)
-        nodes = np.flatnonzero(state.node_exists).tolist()
-        wanted = {node for node in nodes if wants(state, owner, node, tolerations)[0]}
-        surge = resolve(workload.max_surge, len(wanted), math.ceil)
-        waiting = 0 if surge else len(wanted - by_node.keys())  # updatedDesiredNodeCounts
-        serving = 0
-        spare: list[int] = []
-        broken: list[int] = []
-        for pods in by_node.values():
-            live = [pod for pod in pods if not state.pod_terminating[pod]]
-            available = [self._available(state, owner, pod, now) for pod in live]
-            serving += any(available[:1])
-            if len(live) == 1 and _revision(state, live[0]) != revision:
-                (spare if available[0] else broken).append(live[0])
-            elif len(live) > 1 or not (any(available) or surge):
-                waiting += 1  # for a surge it is old and new side by side that counts
-        spare.sort(key=self.new_uid)
-        if surge:
-            return self._surge(
-                state, owner, now, old=(broken, spare), wanted=wanted, room=surge - waiting, serving=serving
-            )
-        most = max(1, resolve(workload.max_unavailable, len(wanted), math.ceil))
-        to_delete = broken + spare[: max(0, most - waiting - len(broken))]
+        for pod in chain.from_iterable(rollout.maturing.values()):  # all of it from when it sees the pod ready
+            self.queue.add([owner], float(state.pod_ready_since_s[pod]) + workload.min_ready_s)  # updateDaemonSetStatus
+        counts, broken = rollout.counts, [old.pod for old in rollout.broken]
+        if surge := resolve(workload.max_surge, len(rollout.wanted), math.ceil):
+            return self._surge(state, owner, now, rollout=rollout, room=surge - counts["doubled"])
+        waiting = counts["empty"] + counts["doubled"] + counts["unavailable"]  # updatedDesiredNodeCounts
+        most = max(1, resolve(workload.max_unavailable, len(rollout.wanted), math.ceil))
+        spare = islice(heapq.merge(rollout.spare, rollout.astray), max(0, most - waiting - len(broken)))
+        to_delete = broken + [old.pod for old in spare]
         for pod in to_delete:
             delete_pod(state, pod, now)
         return bool(to_delete)
 
-    def _surge(
-        self,
-        state: ClusterState,
-        owner: int,
-        now: float,
-        *,
-        old: tuple[list[int], list[int]],
-        wanted: set[int],
-        room: int,
-        serving: int,
-    ) -> bool:
-        """Of the *old* pods, start successors beside all that are broken and beside *room* of the spare ones.
+    def _rollout(self, state: ClusterState, owner: int, now: float) -> DaemonRollout | None:
+        """The nodes of a DaemonSet as they are now; None where all its pods are of its revision."""
+        if owner not in self._rollouts:
+            pods, revision = self.informer.pods_of(owner), revision_name(state.owners[owner])
+            is_outdated = any(revision_of(state, pod) != revision for pod in pods)
+            self._rollouts[owner] = DaemonRollout(owner, range(len(state.nodes)), self.new_uid) if is_outdated else None
+            self._without_node[owner] = [pod for pod in pods if state.pod_ordinal[pod] == PENDING]
+        rollout = self._rollouts[owner]
+        if rollout is None:
+            return None
+        tolerations = daemon_tolerations(state.owners[owner].template)
+        for node in {*rollout.changed, *rollout.maturing} - {PENDING}:
+            is_wanted = bool(state.node_exists[node]) and wants(state, owner, node, tolerations)[0]
+            rollout.see(state, node, self.informer.pods_for(owner, [node]), now, is_wanted=is_wanted)
+        rollout.see(state, PENDING, [p for p in self._without_node[owner] if state.pod_exists[p]], now, is_wanted=False)
+        rollout.changed.clear()
+        if not rollout.counts["outdated"]:
+            self._rollouts[owner] = None
+        return self._rollouts[owner]
 
-        A node that is not *wanted*, such as an unreachable one, gets none. A broken pod there is deleted; spare ones
-        are, as far as more nodes are *serving* than wanted.
+    def _surge(self, state: ClusterState, owner: int, now: float, *, rollout: DaemonRollout, room: int) -> bool:
+        """Start successors beside all old pods that are broken, and beside *room* of the spare ones.
+
+        A node that is not wanted, such as an unreachable one, gets none. A broken pod there is deleted; available ones
+        are, as far as more nodes are serving than wanted.
         """
-        broken, spare = ([pod for pod in pods if state.pod_ordinal[pod] in wanted] for pods in old)
-        lost, astray = ([pod for pod in pods if state.pod_ordinal[pod] not in wanted] for pods in old)
-        to_delete = lost + astray[: max(0, serving - len(wanted))]
+        broken = [old.pod for old in rollout.broken if state.pod_ordinal[old.pod] in rollout.wanted]
+        lost = [old.pod for old in rollout.broken if state.pod_ordinal[old.pod] not in rollout.wanted]
+        astray = rollout.astray[: max(0, rollout.counts["serving"] - len(rollout.wanted))]
+        to_delete = lost + [old.pod for old in astray]
         for pod in to_delete:
             delete_pod(state, pod, now)
-        nodes = [int(state.pod_ordinal[pod]) for pod in (*broken, *spare[: max(0, room)])]
+        replaced = (*broken, *(old.pod for old in rollout.spare[: max(0, room)]))
+        nodes = [int(state.pod_ordinal[pod]) for pod in replaced]
         return sum(self._create(state, owner, node, now) for node in nodes) > 0 or bool(to_delete)
-
-    def _outdated(self, state: ClusterState, by_node: dict[int, list[int]], revision: str) -> bool:
-        return any(_revision(state, pod) != revision for pods in by_node.values() for pod in pods)
-
-    def _available(self, state: ClusterState, owner: int, pod: int, now: float) -> bool:
-        min_ready_s = state.owners[owner].workload.min_ready_s
-        if is_available(state, pod, now, min_ready_s):
-            return True
-        if state.pod_ready[pod]:  # it waits all of them from when it sees the pod ready (updateDaemonSetStatus)
-            self.queue.add([owner], float(state.pod_ready_since_s[pod]) + min_ready_s)
-        return False
 
     def _create(self, state: ClusterState, owner: int, node: int, now: float) -> bool:
         if create(state, new_daemon(state, owner, node), self.admission, now) is None:
@@ -307,10 +301,6 @@ def outliving(template: PodTemplate) -> PodTemplate:
     if math.isinf(toleration_s(template.tolerations, lost)):
         return template
     return replace(template, tolerations=daemon_tolerations(template))
-
-
-def _revision(state: ClusterState, pod: int) -> str:
-    return state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL, "")
 
 
 def _surges(state: ClusterState, owner: int) -> bool:
