@@ -209,6 +209,20 @@ def test_a_pod_that_lacks_room_wakes_when_a_pod_leaves_and_not_when_a_volume_cha
     assert state.pod_node[second] == 0
 
 
+def test_a_pod_without_a_node_wakes_when_a_taint_goes_and_not_when_one_comes() -> None:
+    state, queue = scheduler(node("a", cpu="1"), node("b", cpu="1"))
+    state.create("large", template(cpu="2"))
+    queue.reconcile(state, 0.0)
+    state.taint(0, Taint("lost", "", "NoExecute"))
+    state.cordon(1)
+    queue.reconcile(state, 1.0)
+    assert tries(state) == 1
+    state.taint(1, Taint("lost", "", "NoExecute"))
+    state.untaint(0, "lost", "NoExecute")
+    queue.reconcile(state, 2.0)
+    assert tries(state) == 2
+
+
 def test_a_promise_is_void_once_preemption_finds_no_node() -> None:
     """The PostFilterResult then has no node; else pods that fit would go on to leave room for this one."""
     state, queue = scheduler(node("a"))

@@ -195,7 +195,12 @@ class AttachDetach:
 
     def _first_release_s(self, state: ClusterState) -> float:
         """When the next unwanted volume may be detached, as the nodes are now; it is the first of ``_releases``."""
-        nodes = state.node_revision, self.leases.online.tobytes(), self.leases.since_s.tobytes()
+        nodes = (
+            state.node_revision,
+            state.node_ready.tobytes(),
+            self.leases.online.tobytes(),
+            self.leases.since_s.tobytes(),
+        )
         if nodes != self._nodes:
             unwanted = self._unwanted_s.items()
             self._releases = sorted(

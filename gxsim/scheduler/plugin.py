@@ -33,7 +33,10 @@ from gxsim.scheduler.requested_resources import RequestedResources
 from gxsim.scheduler.status import Refusal, Rows, Verdict
 
 POD_ADDED, POD_REMOVED, NODE_CHANGED, VOLUME_CHANGED = "pod added", "pod removed", "node changed", "volume changed"
-ANY_EVENT = frozenset({POD_ADDED, POD_REMOVED, NODE_CHANGED, VOLUME_CHANGED})
+# A new taint or a cordon wakes no pod that it keeps off the node: isSchedulableAfterNodeChange in kubernetes
+# pkg/scheduler/framework/plugins/tainttoleration, before v1.32 preCheckForNode in pkg/scheduler/eventhandlers.go.
+NODE_RESTRICTED = "node restricted"
+ANY_EVENT = frozenset({POD_ADDED, POD_REMOVED, NODE_CHANGED, NODE_RESTRICTED, VOLUME_CHANGED})
 
 
 class Handle(NamedTuple):

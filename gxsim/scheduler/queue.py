@@ -8,7 +8,7 @@ from typing import ClassVar, Protocol
 
 from gxsim.model.control_plane import ControlPlane
 from gxsim.scheduler.decision import Decision, Explanation, Nomination
-from gxsim.scheduler.plugin import ANY_EVENT, NODE_CHANGED, POD_ADDED, POD_REMOVED, VOLUME_CHANGED
+from gxsim.scheduler.plugin import ANY_EVENT, NODE_CHANGED, NODE_RESTRICTED, POD_ADDED, POD_REMOVED, VOLUME_CHANGED
 from gxsim.scheduler.registry import retry_on
 from gxsim.scheduler.volumes import PodVolumes
 from gxsim.state import PENDING, PHASE_PENDING, ClusterState, Event
@@ -147,8 +147,12 @@ class Scheduler:
         """What happened since the last look that could help a pod."""
         signs = {binding.sign for binding in state.journal[self._queue.journal_seen :]}
         happened = {what for sign, what in ((1, POD_ADDED), (-1, POD_REMOVED)) if sign in signs}
-        if state.node_revision != self._queue.node_revision:
+        restrictions = state.node_restrictions - self._queue.node_restrictions
+        if restrictions:
+            happened.add(NODE_RESTRICTED)
+        if state.node_revision - self._queue.node_revision > restrictions:
             happened.add(NODE_CHANGED)
+        self._queue.node_restrictions = state.node_restrictions
         if state.storage.revision != self._queue.volume_revision:
             happened.add(VOLUME_CHANGED)
         self._queue.node_revision, self._queue.volume_revision = state.node_revision, state.storage.revision

@@ -83,6 +83,7 @@ class ClusterState(PodColumns):
         self.taints: list[tuple[Taint, ...]] = [node.taints for node in self.nodes]
         self.taint_times_s: dict[tuple[int, str, str], float] = {}  # node, key, effect: since when
         self.node_revision = self.label_revision = 0
+        self.node_restrictions = 0  # the revisions of nodes that are a new taint or a cordon
 
         self._templates = Templates(len(self.resources))
         self.pod_names: list[str] = []
@@ -422,6 +423,7 @@ class ClusterState(PodColumns):
 
     def cordon(self, node: int) -> None:
         self.unschedulable[node] = True
+        self.node_restrictions += 1
         self._revise_node(node)
 
     def uncordon(self, node: int) -> None:
@@ -433,6 +435,7 @@ class ClusterState(PodColumns):
         self.untaint(node, taint.key, taint.effect)
         self.taint_times_s[node, taint.key, taint.effect] = now
         self.taints[node] = (*self.taints[node], taint)
+        self.node_restrictions += 1
         self._revise_node(node)
 
     def untaint(self, node: int, key: str, effect: str) -> None:

@@ -189,6 +189,7 @@ class SchedulingQueue:
     pods_seen: int = 0
     journal_seen: int = 0
     node_revision: int = -1
+    node_restrictions: int = 0
     volume_revision: int = -1
     active: dict[int, None] = field(default_factory=dict)
     aside: dict[int, Aside] = field(default_factory=dict)

@@ -16,7 +16,16 @@ from gxsim.model.pod import PodTemplate, TopologySpreadConstraint
 from gxsim.model.selectors import LabelSelector, Requirement
 from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.nodes import Topology
-from gxsim.scheduler.plugin import NODE_CHANGED, POD_ADDED, POD_REMOVED, Handle, Outlook, PodFilter, PodScore
+from gxsim.scheduler.plugin import (
+    NODE_CHANGED,
+    NODE_RESTRICTED,
+    POD_ADDED,
+    POD_REMOVED,
+    Handle,
+    Outlook,
+    PodFilter,
+    PodScore,
+)
 from gxsim.scheduler.plugins.default_selector import default_selector
 from gxsim.scheduler.plugins.node_affinity import required_nodes
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
@@ -149,7 +158,7 @@ class Spread(Tallies):
 class PodTopologySpread(PodFilter, PodScore):
     name = "PodTopologySpread"
     weight = 2
-    retry_on = frozenset({POD_ADDED, POD_REMOVED, NODE_CHANGED})
+    retry_on = frozenset({POD_ADDED, POD_REMOVED, NODE_CHANGED, NODE_RESTRICTED})  # a taint may remove a domain
 
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
