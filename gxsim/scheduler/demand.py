@@ -1,7 +1,7 @@
 """What all pods of one template and owner ask of the nodes, worked out once."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -33,6 +33,10 @@ class PodCounts(ABC):
     @abstractmethod
     def catch_up(self) -> None:
         """Count the pods that came or left since the last time."""
+
+    @abstractmethod
+    def counted_signatures(self) -> Iterable[int]:
+        """The signatures whose pods change a count."""
 
     @abstractmethod
     def suppose(self, signature: int, node: int, sign: int) -> None:

@@ -57,6 +57,10 @@ class RequestedResources:
         """The signature's number of a template that the state had at the last ``catch_up``."""
         return self._known.numbers.item(template)
 
+    def signatures_of(self, templates: NDArray[np.integer]) -> NDArray[np.int64]:
+        """The same of several."""
+        return self._known.numbers[templates]
+
     def lines_of(self, signature: int, first: int) -> list[int]:
         """The lines from *first* on that are about pods of *signature*."""
         later = self._later.get(signature, [])
@@ -132,6 +136,10 @@ class Tally(PodCounts):
         for lines in alike.values():
             self._count_lines(lines)
 
+    def counted_signatures(self) -> Iterable[int]:
+        self.catch_up()
+        return self._addends
+
     def suppose(self, signature: int, node: int, sign: int) -> None:
         """Count a pod as there (+1) or gone (−1) that is not; take it back with the opposite sign."""
         self.catch_up()
@@ -185,6 +193,9 @@ class Tallies(PodCounts):
     def catch_up(self) -> None:
         for tally in self.tallies:
             tally.catch_up()
+
+    def counted_signatures(self) -> Iterable[int]:
+        return [signature for tally in self.tallies for signature in tally.counted_signatures()]
 
     def suppose(self, signature: int, node: int, sign: int) -> None:
         for tally in self.tallies:

@@ -7,6 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.scheduler.active_plugins import ActivePlugins
+from gxsim.scheduler.decision import Diagnosis
 from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.requested_resources import RequestedResources
 from gxsim.scheduler.status import ALL, Refusal
@@ -82,6 +83,24 @@ class Trial:
         gone = frozenset(pod for pod, (_, sign) in self._supposed.items() if sign < 0)
         there = tuple(pod for pod, (at, sign) in self._supposed.items() if sign > 0 and at == node)
         return self._plugins.first_refusal(self.demand, node, Situation(self._requested, gone, there))
+
+    def refusals_without(self, pods: NDArray[np.intp]) -> Diagnosis:
+        """Why each node would still refuse if its own of *pods* were gone, for all nodes at once.
+
+        Code 0 also where that takes a trial of the node: it has promised pods, or one of *pods* that a filter counts.
+        """
+        state = self._state
+        if "NodeVolumeLimits" in self.demand.prepared:
+            return Diagnosis(np.zeros(len(state.nodes), np.int64), ())
+        nodes, templates = state.pod_node[pods], state.pod_template[pods]
+        requested = self._requested.copy()
+        for resource in self.demand.requested:
+            np.subtract.at(requested[:, resource], nodes, state.template_requests[templates, resource])
+        diagnosis = self._plugins.diagnose(self.demand, Situation(requested))
+        counted = [signature for counts in self._counts for signature in counts.counted_signatures()]
+        diagnosis.codes[nodes[np.isin(self._requested_resources.signatures_of(templates), counted)]] = 0
+        diagnosis.codes[list(self._promised)] = 0
+        return diagnosis
 
     def undo(self) -> None:
         """Take everything back."""

@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.model.cluster import PodDisruptionBudget
 from gxsim.model.pod import PodTemplate
@@ -29,9 +30,17 @@ class Budgets:
         self._selectors: list[tuple[str, LabelSelector | None]] = []  # each with its namespace
         self._index = LabelIndex()
         self._covering: dict[int, list[int]] = {}
+        self._unread: Callable[[], Sequence[PodDisruptionBudget]] | None = None
 
-    def read(self, budgets: Sequence[PodDisruptionBudget]) -> None:
-        """Note what *budgets* allow now; the pods that they cover are kept while their selectors stay."""
+    def forget(self, budgets_now: Callable[[], Sequence[PodDisruptionBudget]]) -> None:
+        """Let *budgets_now* tell what they allow, once that is asked: it looks at all pods."""
+        self._unread = budgets_now
+
+    def read(self) -> None:
+        """Note what the budgets allow now; the pods that they cover are kept while their selectors stay."""
+        if self._unread is None:
+            return
+        budgets, self._unread = self._unread(), None
         self.allowed = [budget.disruptions_allowed for budget in budgets]
         selectors = [(budget.namespace, budget.selector) for budget in budgets]
         if selectors != self._selectors:
@@ -69,18 +78,11 @@ class DefaultPreemption:
         problem = self._ineligible(template, diagnosis, nominated)
         if problem:
             return Nomination(PENDING, message=f"preemption: {problem}", keeps_earlier=True)
-        lower = self._lower_pods(template.priority)
+        promising, refused = self._promising_nodes(trial, diagnosis)
         candidates: list[Candidate] = []
-        refused: Counter[Refusal] = Counter()
-        is_resolvable = diagnosis.resolvable()
-        resolvable = int(np.count_nonzero(is_resolvable))
-        refused[NOT_HELPFUL] = diagnosis.node_count - resolvable
-        promising = [node for node in sorted(lower) if is_resolvable[node]]
-        refused[NO_VICTIMS] = resolvable - len(promising)
-        if promising:
-            self._budgets.read(budgets_now())
-        for node in promising:
-            selected = self._select_victims(trial, node, lower[node])
+        self._budgets.forget(budgets_now)
+        for node, lower in promising.items():
+            selected = self._select_victims(trial, node, lower)
             trial.undo()
             if isinstance(selected, Candidate):
                 candidates.append(selected)
@@ -101,23 +103,37 @@ class DefaultPreemption:
         refusal = diagnosis.refusal(nominated)
         if refusal is not None and refusal.code == UNRESOLVABLE:
             return ""
-        leaving = any(self._state.pod_terminating[p] for p in self._lower_pods(template.priority).get(nominated, []))
-        return _WAITING if leaving else ""
+        lower = self._lower_pods(template.priority)
+        return _WAITING if self._state.pod_terminating[lower[self._state.pod_node[lower] == nominated]].any() else ""
 
-    def _lower_pods(self, priority: int) -> dict[int, list[int]]:
-        """Node → its pods of lower priority."""
+    def _promising_nodes(self, trial: Trial, diagnosis: Diagnosis) -> tuple[dict[int, list[int]], Counter[Refusal]]:
+        """The nodes that evictions may open, in order, with their pods of lower priority; and why others stay shut."""
+        pod_node, lower = self._state.pod_node, self._lower_pods(trial.demand.template.priority)
+        is_resolvable = diagnosis.resolvable()
+        resolvable, lower = int(np.count_nonzero(is_resolvable)), lower[is_resolvable[pod_node[lower]]]
+        nodes = np.unique(pod_node[lower]) if len(lower) else lower
+        refused = Counter({NOT_HELPFUL: diagnosis.node_count - resolvable, NO_VICTIMS: resolvable - len(nodes)})
+        if not len(nodes):
+            return {}, refused
+        without = trial.refusals_without(lower)
+        for refusal, count in zip(without.refusals, np.bincount(without.codes[nodes])[1:].tolist(), strict=False):
+            refused[refusal] += count
+        promising: dict[int, list[int]] = {node: [] for node in nodes[without.codes[nodes] == 0].tolist()}
+        for pod in lower[without.codes[pod_node[lower]] == 0].tolist():
+            promising[pod_node.item(pod)].append(pod)
+        return promising, refused
+
+    def _lower_pods(self, priority: int) -> NDArray[np.intp]:
+        """The rows of the pods on nodes that have a lower priority."""
         state = self._state
         unseen = state.templates[len(self._priorities) :]
         if unseen:
             self._priorities = np.append(self._priorities, [template.priority for template in unseen])
         lower = self._priorities < priority
         if not lower.any():
-            return {}
+            return np.zeros(0, np.intp)
         there = (state.pod_node >= 0) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
-        lower_pods: dict[int, list[int]] = {}
-        for pod in np.flatnonzero(there & lower[state.pod_template]).tolist():
-            lower_pods.setdefault(state.pod_node.item(pod), []).append(pod)
-        return lower_pods
+        return np.flatnonzero(there & lower[state.pod_template])
 
     def _select_victims(self, trial: Trial, node: int, lower: list[int]) -> Candidate | Refusal:
         """Remove all lower pods, then take back as many as possible: those with spent budgets first."""
@@ -141,6 +157,7 @@ class DefaultPreemption:
 
     def _violating(self, pods: Iterable[int]) -> list[int]:
         """Pods whose eviction would overdraw a disruption budget, counted in order."""
+        self._budgets.read()
         left: dict[int, int] = {}
         violating = []
         for pod in pods:
