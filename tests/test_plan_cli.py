@@ -1,7 +1,6 @@
 """The verbs of plans: tables that fit 100 columns, each with a JSON twin, and exit codes."""
 
 import json
-from collections.abc import Iterable
 from contextlib import redirect_stdout
 from dataclasses import dataclass
 from functools import cache
@@ -13,8 +12,9 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
-from gxsim.cli.output import Format, show_grids
-from gxsim.report.grid import Grid
+from gxsim.cli.answers import show_answer
+from gxsim.cli.view import Format, View
+from gxsim.report.answer import Answer
 from tests.slow import slow_except
 
 ROOT = Path(__file__).parent.parent
@@ -34,36 +34,32 @@ COMMANDS = {
 
 
 @dataclass(frozen=True)
-class Answer:
-    """What a command gave to ``show_grids``, to be printed in any format, and its exit code."""
+class Outcome:
+    """What a command gave to ``show_answer``, to be printed in any format, and its exit code."""
 
     exit_code: int
-    grids: tuple[Grid, ...]
-    document: dict[str, Any]
-    output: Format
-    rest: tuple[Any, ...]
-    options: dict[str, Any]
+    answer: Answer
+
+    @property
+    def document(self) -> dict[str, Any]:
+        return self.answer.document()
 
     def printed(self, output: Format) -> str:
         with pytest.MonkeyPatch.context() as patch, redirect_stdout(StringIO()) as text:
             patch.setenv("COLUMNS", "100")
-            show_grids(self.grids, self.document, output, *self.rest, **self.options)
+            show_answer(self.answer, View(output))
         return text.getvalue()
 
 
 @cache
-def answer(command: str) -> Answer:
+def answer(command: str) -> Outcome:
     """The answer of one of COMMANDS, computed once."""
-    answers: list[Any] = []
-
-    def keep(grids: Iterable[Grid], document: dict[str, Any], output: Format, *rest: Any, **options: Any) -> None:
-        answers.append((tuple(grids), document, output, rest, options))
-
+    answers: list[Answer] = []
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("gxsim.cli.output.show_grids", keep)
+        patch.setattr("gxsim.cli.answers.show_answer", lambda shown, view: answers.append(shown))
         result = CliRunner().invoke(app, [*COMMANDS[command][0], "-o", "json"])
     assert answers, result.exception
-    return Answer(result.exit_code, *answers[0])
+    return Outcome(result.exit_code, answers[0])
 
 
 @pytest.fixture

@@ -30,6 +30,7 @@ from gxsim.observe.table import Column, TableSchema
 from gxsim.observe.unrecovered import UNRECOVERED
 from gxsim.report import document, files
 from gxsim.report.details import details
+from gxsim.report.document import csv_text
 from gxsim.report.html import render
 from gxsim.report.incident import chronicle
 from gxsim.report.incident import incident as told_incident
@@ -572,7 +573,7 @@ def test_json_has_no_infinity_and_no_nan() -> None:
 
 def test_csv_files_read_back_as_the_tables(result: Result) -> None:
     for table in result.tables.values():
-        back = pd.read_csv(io.StringIO(files.tidy(table)), keep_default_na=False, na_values=[""])
+        back = pd.read_csv(io.StringIO(csv_text(table.columns)), keep_default_na=False, na_values=[""])
         assert list(back.columns) == list(table.columns)
         for name, values in table.columns.items():
             expected = pd.Series(values).astype(object).where(lambda s: s != "", None)
@@ -581,13 +582,13 @@ def test_csv_files_read_back_as_the_tables(result: Result) -> None:
 
 
 def test_names_of_columns_are_no_formulas_either() -> None:
-    assert files.tidy(TableSchema("odd", "", (Column("=x", int, ""),)).table([{"=x": 1}])) == "'=x\n1\n"
+    assert csv_text({"=x": [1]}) == "'=x\n1\n"
 
 
 def test_numbers_stay_numbers_in_csv() -> None:
     values = [-1.5, 3, "-x", "a-b", None]
     table = TableSchema("odd", "", (Column("x", object, ""),)).table([{"x": value} for value in values])
-    assert files.tidy(table) == 'x\n-1.5\n3\n\'-x\na-b\n""\n'
+    assert csv_text(table.columns) == 'x\n-1.5\n3\n\'-x\na-b\n""\n'
 
 
 def test_the_same_result_writes_the_same_bytes(result: Result, tmp_path: Path) -> None:

@@ -5,10 +5,12 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Format, Output, Verbose, echo
+from gxsim.cli.output import echo
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 
+@with_view(has_namespaces=False)
 def bench(
     suite: Annotated[Path, typer.Argument(help="A BenchSuite file.")],
     baseline: Annotated[Path | None, typer.Option(help="The figures to compare with.")] = None,
@@ -19,17 +21,18 @@ def bench(
     ] = None,
     only: Annotated[list[str] | None, typer.Option(help="A case to run; all unless given. Repeatable.")] = None,
     speed: Annotated[bool, typer.Option("--speed/--no-speed", help="Whether to measure speed.")] = True,
-    output: Output = Format.table,
-    verbose: Verbose = False,
+    *,
+    view: View,
 ) -> None:
     """Place and measure the cases of a suite, and compare every figure with a baseline.
 
     Exits with 1 if a figure is worse than the baseline by more than the suite tolerates.
     """
-    from gxsim.cli.output import show_grids
+    from gxsim.cli.answers import show_answer
     from gxsim.errors import ScenarioError
     from gxsim.plan.bench import bench as measure
     from gxsim.plan.bench import check_replaceable, write_baseline
+    from gxsim.report.answer import Answer
     from gxsim.report.document import plain, tables_document
     from gxsim.report.footer import footer, footer_document
     from gxsim.report.gate import gate_grids
@@ -52,8 +55,15 @@ def bench(
     beginnings = {case.name: case.beginning for case in answer.measured if case.beginning is not None}
     document = tables_document("BenchResult", answer.tables.values(), suite=answer.suite.name)
     document["cases"] = {name: plain(footer_document(beginning)) for name, beginning in beginnings.items()}
-    closing = [f"{name}: {line}" for name, beginning in beginnings.items() for line in footer(beginning, full=verbose)]
-    show_grids(grids, document, output, closing=closing)
+    closing = [
+        f"{name}: {line}" for name, beginning in beginnings.items() for line in footer(beginning, full=view.verbose)
+    ]
+    shown = Answer(
+        grids=lambda: grids,
+        closing=closing,
+        document=lambda: document,
+    )
+    show_answer(shown, view)
     if junit is not None:
         write_file(junit, [as_junit(answer.suite.name, answer.findings or ()).encode()])
     if markdown is not None:

@@ -5,12 +5,14 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Format, MoreFiles, Output, Scheduler, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 Side = Annotated[Path, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")]
 
 
+@with_view()
 def diff(
     old: Side,
     new: Side,
@@ -19,8 +21,8 @@ def diff(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
+    *,
+    view: View,
 ) -> None:
     """Show which pods run elsewhere, which are newly Pending, and what that does to headroom.
 
@@ -28,8 +30,10 @@ def diff(
     does not touch stay where they are. Exits with 1 if a pod is newly Pending, if the API server refuses the change, or
     if a Service has no ready endpoint on the way.
     """
-    from gxsim.cli.output import show_grids, variables_of
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import variables_of
     from gxsim.plan.diff import diff as compare
+    from gxsim.report.answer import Answer
     from gxsim.report.changes import change_verdict
     from gxsim.report.document import tables_document
     from gxsim.report.planned import difference_grids
@@ -43,7 +47,12 @@ def diff(
             variables=variables_of(set_var),
             strict=strict,
         )
-    document = tables_document("DiffResult", difference.tables.values())
-    opening, grids = change_verdict(difference), difference_grids(difference)
-    show_grids(grids, document, output, difference.beginning, opening=opening, verbose=verbose)
+    shown = Answer(
+        sentences=change_verdict(difference),
+        grids=lambda: difference_grids(difference),
+        document=lambda: tables_document("DiffResult", difference.tables.values()),
+        main_table="moves",
+        beginning=difference.beginning,
+    )
+    show_answer(shown, view)
     raise typer.Exit(1 if difference.fails else 0)

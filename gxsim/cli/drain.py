@@ -5,7 +5,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.output import AsJson, Files, Format, Output, Runs, Scheduler, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import Files, Runs, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
@@ -22,6 +23,7 @@ class Failure(StrEnum):
     quorum = "quorum"
 
 
+@with_view()
 def drain(
     filename: Files,
     nodes: Annotated[list[str] | None, typer.Argument(help="Nodes to drain.", show_default=False)] = None,
@@ -45,9 +47,8 @@ def drain(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
-    as_json: AsJson = False,
+    *,
+    view: View,
 ) -> None:
     """Plan to drain nodes one after the other: in which order, what blocks it, how long it takes.
 
@@ -56,10 +57,12 @@ def drain(
     Exits with 1 if a drain does not end within the time-out, in any of the runs. A lost quorum gives 1 only
     with --fail-on quorum.
     """
-    from gxsim.cli.output import show_grids, variables_of
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import variables_of
     from gxsim.model.notes import ABOUT_OUTAGES
     from gxsim.plan.drain import drain as plan_drain
     from gxsim.plan.upgrade import upgrade
+    from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.survival import drain_grids
     from gxsim.study.case import case_of
@@ -69,19 +72,23 @@ def drain(
     if nodes and (surge or duration is not None):
         raise typer.BadParameter(f"{'--surge' if surge else '--for'} needs --all in place of the names of nodes")
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
-    written = Format.json if as_json else output
     if not nodes:
         with step(SIMULATE, "drains") as drains:
             whole = upgrade(
                 case, surge=surge, duration_s=duration, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance
             )
-        _print_upgrade(whole, written, verbose=verbose)
+        _print_upgrade(whole, view)
         raise typer.Exit(_exit_code(whole, fail_on))
     with step(SIMULATE, "drains") as drains:
         plan = plan_drain(case, nodes, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance)
     times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
-    document = tables_document("DrainResult", plan.tables.values(), **times)
-    show_grids(drain_grids(plan), document, written, plan.beginning, about=ABOUT_OUTAGES, verbose=verbose)
+    shown = Answer(
+        grids=lambda: drain_grids(plan),
+        document=lambda: tables_document("DrainResult", plan.tables.values(), **times),
+        beginning=plan.beginning,
+        about=ABOUT_OUTAGES,
+    )
+    show_answer(shown, view)
     raise typer.Exit(_exit_code(plan, fail_on))
 
 
@@ -93,17 +100,24 @@ def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -
     return int(any(found[failure] for failure in fail_on or [Failure.blocked]))
 
 
-def _print_upgrade(plan: "UpgradePlan", output: Format, *, verbose: bool) -> None:
-    from gxsim.cli.output import echo, show_grids
+def _print_upgrade(plan: "UpgradePlan", view: View) -> None:
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import echo
     from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
+    from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.upgrade import upgrade_grids, upgrade_lines
 
     lines, about = upgrade_lines(plan), (*ABOUT_OUTAGES, ABOUT_SERVERS)
     names = (*OF_RUNS, "keeps_quorum", "surge", "away_s")
     fields = {name: getattr(plan, name) for name in names}
-    document = tables_document("UpgradeResult", plan.tables.values(), summary=lines, **fields)
-    if output is Format.table:
+    if view.is_terminal and not view.quiet:
         echo(*lines, "")  # not folded, so that they stay three lines when they are copied
-    opening = () if output is Format.table else lines
-    show_grids(upgrade_grids(plan), document, output, plan.beginning, about=about, opening=opening, verbose=verbose)
+    shown = Answer(
+        sentences=() if view.is_terminal and not view.quiet else lines,
+        grids=lambda: upgrade_grids(plan),
+        document=lambda: tables_document("UpgradeResult", plan.tables.values(), summary=lines, **fields),
+        beginning=plan.beginning,
+        about=about,
+    )
+    show_answer(shown, view)

@@ -4,9 +4,11 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Files, Format, Output, Scheduler, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.view import View, with_view
 
 
+@with_view()
 def explain(
     pod: Annotated[
         str,
@@ -21,17 +23,19 @@ def explain(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
+    *,
+    view: View,
 ) -> None:
     """Say what the scheduler thinks of each node for one pod, or why a Service fails in a scenario.
 
     Exits with 1 if no node can take the pod, if NODE cannot, or if the Service fails.
     """
-    from gxsim.cli.output import show_grids, variables_of
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import variables_of
     from gxsim.model.notes import ABOUT_OUTAGES
     from gxsim.plan.explain import explain as explain_pod
     from gxsim.plan.explain_failure import ExplainedFailure
+    from gxsim.report.answer import Answer
     from gxsim.report.causes import cause_grids, verdict
     from gxsim.report.document import tables_document
     from gxsim.report.planned import explained_grid
@@ -41,10 +45,22 @@ def explain(
     explained = explain_pod(case, pod, node, at=at)
     if isinstance(explained, ExplainedFailure):
         facts = {"object": explained.object, "state": explained.state, "firstCause": explained.first_cause}
-        document = tables_document("ExplainResult", explained.tables.values(), **facts, atSeconds=explained.at_s)
-        grids, opening = cause_grids(explained), [verdict(explained)]
-        show_grids(grids, document, output, explained.beginning, about=ABOUT_OUTAGES, opening=opening, verbose=verbose)
+        shown = Answer(
+            sentences=[verdict(explained)],
+            grids=lambda: cause_grids(explained),
+            document=lambda: tables_document(
+                "ExplainResult", explained.tables.values(), **facts, atSeconds=explained.at_s
+            ),
+            beginning=explained.beginning,
+            about=ABOUT_OUTAGES,
+        )
+        show_answer(shown, view)
         raise typer.Exit(1 if explained.state == "fails" else 0)
-    document = tables_document("ExplainResult", explained.tables.values(), pod=explained.pod, chosen=explained.chosen)
-    show_grids([explained_grid(explained)], document, output, explained.beginning, verbose=verbose)
+    choice = {"pod": explained.pod, "chosen": explained.chosen}
+    shown = Answer(
+        grids=lambda: [explained_grid(explained)],
+        document=lambda: tables_document("ExplainResult", explained.tables.values(), **choice),
+        beginning=explained.beginning,
+    )
+    show_answer(shown, view)
     raise typer.Exit(0 if any(explained.nodes.columns["fits"]) else 1)

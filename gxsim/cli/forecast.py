@@ -6,10 +6,12 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Format, MoreFiles, Output, ScenarioName, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import MoreFiles, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 
+@with_view()
 def forecast(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -35,13 +37,15 @@ def forecast(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
+    *,
+    view: View,
 ) -> None:
     """Say when volumes and disks are full, what to buy when, what a loss of data costs, and what contradicts itself."""
-    from gxsim.cli.output import case_from, show_grids
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import case_from
     from gxsim.model.notes import ABOUT_ETCD
     from gxsim.plan.forecast import forecast as ask
+    from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.forecast import forecast_document, storage_grids
 
@@ -52,9 +56,10 @@ def forecast(
         from gxsim.report.forecast_plot import draw
 
         draw(answer.levels, plot, first_day)
-    document = {}
-    if output is Format.json:  # its table of levels has a row for each disk and month
-        document = forecast_document(answer) | tables_document("ForecastResult", answer.tables.values())
-    show_grids(
-        storage_grids(answer, first_day), document, output, answer.beginning, about=(ABOUT_ETCD,), verbose=verbose
+    shown = Answer(
+        grids=lambda: storage_grids(answer, first_day),
+        document=lambda: forecast_document(answer) | tables_document("ForecastResult", answer.tables.values()),
+        beginning=answer.beginning,
+        about=(ABOUT_ETCD,),
     )
+    show_answer(shown, view)

@@ -5,10 +5,12 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Files, Format, Output, Scheduler, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 
+@with_view()
 def headroom(
     filename: Files,
     podspec: Annotated[Path | None, typer.Option(help="A Pod or workload whose pod is asked for.")] = None,
@@ -21,16 +23,18 @@ def headroom(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
+    *,
+    view: View,
 ) -> None:
     """Say how many more pods, replicas or tenants fit: now, at peak, without any one node, without any two.
 
     Without --podspec, --workload or --mix, a pod of the cluster's median size is asked for.
     """
-    from gxsim.cli.output import show_grids, variables_of
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import variables_of
     from gxsim.model.notes import ABOUT_USAGE
     from gxsim.plan.headroom import headroom as ask
+    from gxsim.report.answer import Answer
     from gxsim.report.capacity import headroom_grids
     from gxsim.report.document import tables_document
 
@@ -48,5 +52,10 @@ def headroom(
             variables=variables_of(set_var),
             strict=strict,
         )
-    document = tables_document("HeadroomResult", answer.tables.values(), increment=answer.name)
-    show_grids(headroom_grids(answer), document, output, answer.beginning, about=(ABOUT_USAGE,), verbose=verbose)
+    shown = Answer(
+        grids=lambda: headroom_grids(answer),
+        document=lambda: tables_document("HeadroomResult", answer.tables.values(), increment=answer.name),
+        beginning=answer.beginning,
+        about=(ABOUT_USAGE,),
+    )
+    show_answer(shown, view)

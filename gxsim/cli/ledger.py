@@ -7,10 +7,12 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Format, MoreFiles, Output, Runs, ScenarioName, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 
+@with_view()
 def ledger(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -48,13 +50,15 @@ def ledger(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
+    *,
+    view: View,
 ) -> None:
     """Follow every write of a scenario to its projection: capacity, stalls, latencies, peers and clients."""
-    from gxsim.cli.output import case_from, show_grids
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import case_from
     from gxsim.dependencies.graph import CHANNEL
     from gxsim.model.notes import ABOUT_SERVICES
+    from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.ledger import ledger_grids
     from gxsim.report.ledger_capacity import capacity_lines, saturation, stages
@@ -85,10 +89,16 @@ def ledger(
         stages(answer.tables),
         saturation(answer.saturation),
     ]
-    document = tables_document("LedgerResult", answer.tables.values(), scenario=case.scenario.name)
-    started, opening = answer.result.beginning, opening_lines(answer.tables, case.model, CHANNEL)
+    opening = opening_lines(answer.tables, case.model, CHANNEL)
     opening += capacity_lines(answer.tables)
     if answer.fit is not None:
         opening = [*fit_lines(answer.fit, answer.tables, case.model), *opening]
         grids.insert(0, rounds(answer.tables["ledger_fit_rounds"]))
-    show_grids(grids, document, output, started, about=(ABOUT_SERVICES,), opening=opening, verbose=verbose)
+    shown = Answer(
+        sentences=opening,
+        grids=lambda: grids,
+        document=lambda: tables_document("LedgerResult", answer.tables.values(), scenario=case.scenario.name),
+        beginning=answer.result.beginning,
+        about=(ABOUT_SERVICES,),
+    )
+    show_answer(shown, view)

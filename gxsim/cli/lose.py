@@ -7,13 +7,15 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.output import Files, Format, Output, Runs, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.output import Files, Runs, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
     from gxsim.plan.lose import LossAnswer
 
 
+@with_view()
 def lose(
     targets: Annotated[
         list[str],
@@ -30,9 +32,6 @@ def lose(
     at: Annotated[
         str, typer.Option(help="Time of day (UTC) at which it begins, such as 22:10; at once if absent.")
     ] = "",
-    namespace: Annotated[
-        str, typer.Option("--namespace", "-n", help="Only workloads and Services of this namespace.")
-    ] = "",
     out: Annotated[
         Path | None, typer.Option(help="Folder for the page report.html, result.json and tables/ of this loss.")
     ] = None,
@@ -42,11 +41,8 @@ def lose(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print the first sentence only.")] = False,
-    verbose: Annotated[
-        bool, typer.Option("--verbose", "-v", help="Name all objects, and print what happens step by step.")
-    ] = False,
-    output: Output = Format.table,
+    *,
+    view: View,
 ) -> None:
     """What happens if this node, zone or workload fails?
 
@@ -64,38 +60,39 @@ def lose(
             targets,
             duration_s=duration or None,
             at=at,
-            namespace=namespace,
+            namespace=view.namespace,
             seed=seed,
             runs=runs,
             progress=lambda done: all_runs.advance(done, runs),
         )
-    _print_answer(answer, output, quiet=quiet, verbose=verbose)
-    if out is not None or (verbose and output is Format.table):
-        _print_run(answer, out, seed, verbose=verbose and output is Format.table)
+    _print_answer(answer, view)
+    if out is not None or (view.verbose and view.is_terminal):
+        _print_run(answer, out, seed, verbose=view.verbose and view.is_terminal)
     raise typer.Exit(1 if answer.is_outage else 0)
 
 
-def _print_answer(answer: LossAnswer, output: Format, *, quiet: bool, verbose: bool) -> None:
+def _print_answer(answer: LossAnswer, view: View) -> None:
     from shutil import get_terminal_size
 
-    from gxsim.report.footer import input_lines
+    from gxsim.cli.answers import show_answer
+    from gxsim.report.answer import Answer
+    from gxsim.report.document import tables_document
     from gxsim.report.lose import ABOUT_LOSSES, headline, markdown, paragraphs
 
-    if output is Format.json:
-        from gxsim.cli.output import echo_json
-        from gxsim.report.document import plain, tables_document
-        from gxsim.report.footer import footer_document
-
-        document = tables_document("LoseResult", answer.tables.values(), headline=headline(answer))
-        echo_json(document | plain(footer_document(answer.beginning, about=ABOUT_LOSSES)))
-    elif quiet:
-        echo(headline(answer))
-        for line in input_lines(answer.beginning, about=ABOUT_LOSSES):
-            echo(line, err=True)
-    elif output is Format.markdown:
-        echo(*markdown(answer, full=verbose).split("\n"))
+    if view.is_data or view.quiet:
+        shown = Answer(
+            sentences=[headline(answer)],
+            document=lambda: tables_document("LoseResult", answer.tables.values(), headline=headline(answer)),
+            main_table="services",
+            beginning=answer.beginning,
+            about=ABOUT_LOSSES,
+            is_of_namespace=True,
+        )
+        show_answer(shown, view)
+    elif view.output == Format.markdown:
+        echo(*markdown(answer, full=view.verbose).split("\n"))
     else:
-        echo(*paragraphs(answer, full=verbose, width=get_terminal_size().columns))
+        echo(*paragraphs(answer, full=view.verbose, width=get_terminal_size().columns))
 
 
 def _print_run(answer: LossAnswer, out: Path | None, seed: int | None, *, verbose: bool) -> None:

@@ -1,4 +1,4 @@
-"""What verbs share: option types, and printing in the format that was asked for."""
+"""What commands share: the options of their input, and printing."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import os
 import signal
 import sys
 from contextlib import suppress
-from enum import StrEnum
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -17,21 +16,9 @@ from gxsim.errors import ScenarioError
 from gxsim.report.printable import printable, printable_line
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
-
     from rich.console import Console, ConsoleOptions, RenderResult
 
     from gxsim.loader.case import Case
-    from gxsim.report.grid import Grid
-    from gxsim.study.beginning import Beginning
-
-
-class Format(StrEnum):
-    """How a table is printed."""
-
-    table = "table"
-    json = "json"
-    markdown = "markdown"
 
 
 Files = Annotated[
@@ -69,13 +56,8 @@ Variables = Annotated[
     list[str] | None,
     typer.Option("--set-var", help="NAME=VALUE for ${NAME} in the manifests, as envsubst does. Repeatable."),
 ]
-Output = Annotated[Format, typer.Option("--output", "-o", help="How to print.")]
-AsJson = Annotated[bool, typer.Option("--json", help="Short for -o json.")]
 Runs = Annotated[
     int, typer.Option(help="Play so many runs with one seed each, in parallel, and give the ranges of the times.")
-]
-Verbose = Annotated[
-    bool, typer.Option("--verbose", "-v", help="Name every object that is not modelled, left out or assumed.")
 ]
 
 
@@ -120,13 +102,10 @@ def echo(*lines: str, err: bool = False) -> None:
         typer.echo(text, err=err)
 
 
-def echo_json(document: Any) -> None:
-    """Print *document* as JSON, which says in escapes what a terminal would obey."""
-    from gxsim.report.document import lines
-
-    text = lines(document)
+def echo_text(text: str) -> None:
+    """Print *text* as it is: JSON, YAML or CSV, whose writer has escaped what a terminal would obey."""
     with without_progress():
-        typer.echo(text)
+        typer.echo(text, nl=False)
 
 
 def close_output() -> None:
@@ -160,49 +139,3 @@ class _Printable:
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
         for segment in console.render(self.renderable, options):
             yield segment if segment.control else segment._replace(text=printable(segment.text))
-
-
-def show_grids(
-    grids: Iterable[Grid],
-    document: dict[str, Any],
-    output: Format,
-    beginning: Beginning | None = None,
-    *,
-    about: Collection[str] = (),
-    opening: Iterable[str] = (),
-    closing: Iterable[str] = (),
-    verbose: bool = False,
-) -> None:
-    """Print *grids*, or *document* with ``-o json``; both end with where the pods came from and the notes.
-
-    What the input lacks stands before the first table, right behind the verdict if there is one. *about* says which
-    values the answer rests on (``ABOUT_OUTAGES``, …), *opening* and *closing* are lines above and below the grids.
-    """
-    from gxsim.report.footer import footer, footer_document, input_lines, with_missing
-
-    grids, opening = list(grids), list(opening)
-    if beginning is not None and output is Format.markdown:
-        beginning = beginning.in_documents()
-    if beginning is not None:
-        closing = [*closing, *footer(beginning, about=about, full=verbose, missing=not grids)]
-        if opening and grids:
-            opening += input_lines(beginning, about=about, full=verbose)
-        else:
-            grids = with_missing(grids, beginning, about=about, full=verbose)
-    if output is Format.json:
-        from gxsim.report.document import plain
-
-        echo_json(document | (plain(footer_document(beginning, about=about)) if beginning is not None else {}))
-    elif output is Format.markdown:
-        from gxsim.report.markdown import summary
-
-        echo(*summary(grids, opening=opening, closing=closing).split("\n"))
-    else:
-        from gxsim.report.fitted import FittedGrid, text_line
-
-        for line in opening:
-            show(text_line(line))
-        for grid in grids:
-            show(FittedGrid(grid, most_rows=len(grid.rows)))
-        for line in closing:
-            show(text_line(line))

@@ -2,25 +2,17 @@
 
 from __future__ import annotations
 
-from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Format, MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
 
 
-class PathsFormat(StrEnum):
-    """How the answer is printed, or the Model in its place."""
-
-    table = "table"
-    json = "json"
-    markdown = "markdown"
-    yaml = "yaml"
-
-
+@with_view(formats_help="yaml: the Model, to correct and give with -f")
 def paths(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -39,20 +31,17 @@ def paths(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Annotated[
-        PathsFormat,
-        typer.Option("--output", "-o", help="How to print; yaml is the Model, to correct and give with -f."),
-    ] = PathsFormat.table,
-    verbose: Annotated[
-        bool, typer.Option("--verbose", "-v", help="Also all assumptions and notes, and what assumed times give.")
-    ] = False,
+    *,
+    view: View,
 ) -> None:
     """Which requests fail, for how long and why; latency, bottlenecks, how much more fits.
 
     Needs no Model: paths come from Ingresses, Services and the dependency graph.
     """
-    from gxsim.cli.output import case_from, echo, show_grids
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import case_from, echo
     from gxsim.model.notes import ABOUT_PATHS, ABOUT_SERVICES
+    from gxsim.report.answer import Answer
     from gxsim.report.assumed_times import closing_lines, shown_grids
     from gxsim.report.document import tables_document
     from gxsim.report.failed_requests import first_lines
@@ -62,7 +51,7 @@ def paths(
     from gxsim.study.request_model import with_requests
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-    if output is PathsFormat.yaml:
+    if view.output == Format.yaml:
         echo(*model_file_lines(with_requests(case, rate)))
         return
     with step(SIMULATE, "runs" if runs > 1 else "requests") as all_runs:
@@ -72,13 +61,12 @@ def paths(
         from gxsim.report.paths_plot import draw
 
         draw(answer.traffic, answer.tables, plot)
-    show_grids(
-        shown_grids(answer_grids(answer), answer, verbose=verbose),
-        tables_document("PathsResult", answer.tables.values(), scenario=case.scenario.name),
-        Format(output.value),
-        answer.beginning,
+    shown = Answer(
+        sentences=first_lines(answer),
+        grids=lambda: shown_grids(answer_grids(answer), answer, verbose=view.verbose),
+        closing=closing_lines(answer, verbose=view.verbose),
+        document=lambda: tables_document("PathsResult", answer.tables.values(), scenario=case.scenario.name),
+        beginning=answer.beginning,
         about=(ABOUT_SERVICES, ABOUT_PATHS),
-        opening=first_lines(answer),
-        closing=closing_lines(answer, verbose=verbose),
-        verbose=verbose,
     )
+    show_answer(shown, view)

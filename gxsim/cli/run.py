@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.output import Format, MoreFiles, Output, Runs, ScenarioName, Shapes, Strict, Variables, echo
+from gxsim.cli.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables, echo
+from gxsim.cli.view import Format, View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.progress import SIMULATE, step
 
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from gxsim.study.result import Result
 
 
+@with_view()
 def run(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -28,14 +30,10 @@ def run(
         typer.Option("--out", help="Folder for report.html, result.json and tables/; out/NAME if not given."),
     ] = None,
     report: Annotated[bool, typer.Option("--report/--no-report", help="Whether to draw the page report.html.")] = True,
-    output: Output = Format.table,
-    as_json: Annotated[
-        bool, typer.Option("--json", help="Short for -o json: print result.json; files only where --out says.")
-    ] = False,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
     runs: Runs = 1,
-    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print the verdict only.")] = False,
-    verbose: Annotated[bool, typer.Option("--verbose", "-v", help="Print every section in full.")] = False,
+    *,
+    view: View,
 ) -> None:
     """Run a scenario: what is lost, who notices when, what it means.
 
@@ -49,8 +47,7 @@ def run(
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     if case.document is None:
         raise ScenarioError(*_no_scenario(case, scenario, filename))
-    output = Format.json if as_json else output
-    folder = out if out is not None or output is Format.json else files.folder_of(case.scenario.name)
+    folder = out if out is not None or view.is_data else files.folder_of(case.scenario.name)
     if folder is not None:
         check_folder(folder, folder)
         files.check_input_is_kept(case, folder)
@@ -58,8 +55,8 @@ def run(
         progress = partial(all_runs.advance, total=runs * case.scenario.horizon_s) if runs > 1 else None
         result = simulate(case, seed=seed, runs=runs, progress=progress)
     written = files.write(result, folder, page=report) if folder is not None else []
-    _print_result(result, output, quiet=quiet, verbose=verbose)
-    if folder is not None and output is Format.table and not quiet:
+    _print_result(result, view)
+    if folder is not None and view.is_terminal and not view.quiet:
         echo(f"Written: {files.summary(written, folder)}")
     raise typer.Exit(0 if result.passed else 1)
 
@@ -72,13 +69,15 @@ def _no_scenario(case: Case, scenario: str, filename: list[Path] | None) -> tupl
     return " ".join(files), f"there is no Scenario in this input, so nothing fails; try: {command}"
 
 
-def _print_result(result: Result, output: Format, *, quiet: bool, verbose: bool) -> None:
-    if output is Format.json:
-        from gxsim.cli.output import echo_json
+def _print_result(result: Result, view: View) -> None:
+    from gxsim.cli.answers import show_answer
+    from gxsim.report.answer import Answer
+
+    if view.is_data:
         from gxsim.report.document import document
 
-        echo_json(document(result))
-    elif quiet:
+        show_answer(Answer(document=lambda: document(result), main_table="services", beginning=result.beginning), view)
+    elif view.quiet:
         from gxsim.report.footer import input_lines
         from gxsim.report.outside import outside
         from gxsim.report.story import verdict
@@ -86,15 +85,19 @@ def _print_result(result: Result, output: Format, *, quiet: bool, verbose: bool)
         echo(verdict(result))
         for line in (*outside(result.case), *(input_lines(result.beginning) if result.beginning else ())):
             echo(line, err=True)
-    elif output is Format.markdown:
-        from gxsim.cli.output import show_grids
+    elif view.output == Format.markdown:
         from gxsim.report.story import headline, verdict
         from gxsim.report.terminal import story_grids
 
-        closing = (headline(result), verdict(result))
-        show_grids(story_grids(result, full=verbose), {}, output, result.beginning, closing=closing, verbose=verbose)
+        shown = Answer(
+            sentences=(headline(result), verdict(result)),
+            grids=lambda: story_grids(result, full=view.verbose),
+            document=dict,
+            beginning=result.beginning,
+        )
+        show_answer(shown, view)
     else:
         from gxsim.cli.output import show
         from gxsim.report.terminal import story
 
-        show(story(result, full=verbose))
+        show(story(result, full=view.verbose))

@@ -1,11 +1,16 @@
 """``gxsim scenarios``: what is bundled."""
 
-from gxsim.cli.output import AsJson, Format, Output
+from gxsim.cli.view import View, with_view
 
 
-def scenarios(output: Output = Format.table, as_json: AsJson = False) -> None:
+@with_view(has_namespaces=False)
+def scenarios(
+    *,
+    view: View,
+) -> None:
     """List the bundled scenarios with the question each one asks."""
-    from gxsim.cli.output import show_grids
+    from gxsim.cli.answers import show_answer
+    from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.grid import Grid, Heading, row
     from gxsim.study.bundled import scenarios as bundled
@@ -16,5 +21,8 @@ def scenarios(output: Output = Format.table, as_json: AsJson = False) -> None:
     grid = Grid(
         name="scenarios", title="Bundled scenarios", columns=(Heading("Scenario"), Heading("Question")), rows=rows
     )
-    document = tables_document("ScenariosResult", answer.tables.values(), scenarios=questions)
-    show_grids([grid], document, Format.json if as_json else output)
+    shown = Answer(
+        grids=lambda: [grid],
+        document=lambda: tables_document("ScenariosResult", answer.tables.values(), scenarios=questions),
+    )
+    show_answer(shown, view)

@@ -4,10 +4,12 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import AsJson, Files, Format, Output, Scheduler, Shapes, Strict, Variables, Verbose, echo
+from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 
+@with_view()
 def survive(
     filename: Files,
     region: Annotated[str, typer.Option(help="Node label whose values are lost as a whole.")] = "",
@@ -21,17 +23,18 @@ def survive(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
-    as_json: AsJson = False,
+    *,
+    view: View,
 ) -> None:
     """Lose every node, every two nodes and every region on the clock, and show what is left.
 
     Exits with 1 if a consensus group loses its majority, or a Service its last endpoint, when a single node is lost.
     """
-    from gxsim.cli.output import show_grids, variables_of
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import variables_of
     from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
     from gxsim.plan.survive import survive as run_all
+    from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.survival import survival_grids
     from gxsim.study.case import case_of
@@ -49,9 +52,14 @@ def survive(
         )
     for warning in answer.warnings:
         echo(f"warning: {warning}", err=True)
-    document = tables_document("SurviveResult", answer.tables.values(), warnings=answer.warnings, groups=answer.groups)
-    written, about = Format.json if as_json else output, (*ABOUT_OUTAGES, ABOUT_SERVERS)
-    show_grids(survival_grids(answer), document, written, answer.beginning, about=about, verbose=verbose)
+    fields = {"warnings": answer.warnings, "groups": answer.groups}
+    shown = Answer(
+        grids=lambda: survival_grids(answer),
+        document=lambda: tables_document("SurviveResult", answer.tables.values(), **fields),
+        beginning=answer.beginning,
+        about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
+    )
+    show_answer(shown, view)
     single = [row for row in answer.matrix.rows() if row["loss"] == "1 node"]
     is_stopped = any(row["quorum_lost"] or row["services_lost"] for row in single)
     raise typer.Exit(1 if is_stopped or answer.runs_nothing else 0)

@@ -7,12 +7,14 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import AsJson, Format, Output, Scheduler, Verbose, echo
+from gxsim.cli.output import Scheduler
+from gxsim.cli.view import View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.progress import SIMULATE, step
 from gxsim.units import listed
 
 
+@with_view(has_namespaces=False)
 def validate(
     paths: Annotated[
         list[Path],
@@ -30,9 +32,8 @@ def validate(
             help="A node that was drained and uncordoned between the two snapshots, where they do not show it.",
         ),
     ] = "",
-    output: Output = Format.table,
-    verbose: Verbose = False,
-    as_json: AsJson = False,
+    *,
+    view: View,
 ) -> None:
     """Does gxsim agree with what happened on your cluster, and with the real components?
 
@@ -43,34 +44,38 @@ def validate(
     from gxsim.plan.compare import are_snapshots
     from gxsim.recordings import holds_recordings
 
-    output = Format.json if as_json else output
     is_recorded = any(path.is_dir() for path in paths) and holds_recordings(paths)  # maybe beside snapshots
     if not is_recorded and are_snapshots(paths):
-        _compare(paths, scheduler_config, drained, output, verbose=verbose)
+        _compare(paths, scheduler_config, drained, view)
     elif scheduler_config or drained:
         raise typer.BadParameter("--scheduler-config and --drained are for two snapshots")
     else:
-        _replay(paths, output)
+        _replay(paths, view)
 
 
-def _compare(paths: list[Path], scheduler: Path | None, drained: str, output: Format, *, verbose: bool) -> None:
-    from gxsim.cli.output import show_grids
+def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View) -> None:
+    from gxsim.cli.answers import show_answer
     from gxsim.plan.compare import compare
+    from gxsim.report.answer import Answer
     from gxsim.report.comparison import closing_lines, comparison_document, comparison_grids, first_lines
 
     with step(SIMULATE, "the change"):
         comparison = compare(paths[0], paths[1], scheduler=scheduler, drained=drained)
-    if output is not Format.json:
-        echo(*first_lines(comparison, full=verbose))
-    grids, closing = comparison_grids(comparison, full=verbose), closing_lines(comparison, full=verbose)
-    show_grids(grids, comparison_document(comparison), output, closing=closing)
+    shown = Answer(
+        sentences=first_lines(comparison, full=view.verbose),
+        grids=lambda: comparison_grids(comparison, full=view.verbose),
+        closing=list(closing_lines(comparison, full=view.verbose)),
+        document=lambda: comparison_document(comparison),
+    )
+    show_answer(shown, view)
     raise typer.Exit(0 if comparison.good else 1)
 
 
-def _replay(paths: list[Path], output: Format) -> None:
-    from gxsim.cli.output import show_grids
+def _replay(paths: list[Path], view: View) -> None:
+    from gxsim.cli.answers import show_answer
     from gxsim.recordings import validate as replay
     from gxsim.report.agreement import agreement_grid
+    from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
 
     with step(SIMULATE, "recordings"):
@@ -81,6 +86,9 @@ def _replay(paths: list[Path], output: Format) -> None:
             "no recording that gxsim knows; to compare snapshots of a cluster, name two, one from before the change "
             "and one from after it, each as gxsim snapshot saves it, with the uids of its objects",
         )
-    document = tables_document("ValidateResult", agreement.tables.values(), **agreement.as_dict())
-    show_grids([agreement_grid(agreement)], document, output)
+    shown = Answer(
+        grids=lambda: [agreement_grid(agreement)],
+        document=lambda: tables_document("ValidateResult", agreement.tables.values(), **agreement.as_dict()),
+    )
+    show_answer(shown, view)
     raise typer.Exit(0 if agreement.good else 1)

@@ -5,12 +5,14 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Files, Format, Output, Scheduler, Shapes, Strict, Variables, Verbose
+from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 Texts = list[str] | None
 
 
+@with_view()
 def whatif(
     filename: Files,
     apply: Annotated[list[Path] | None, typer.Option(help="Manifests to apply on top. Repeatable.")] = None,
@@ -29,8 +31,8 @@ def whatif(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    output: Output = Format.table,
-    verbose: Verbose = False,
+    *,
+    view: View,
 ) -> None:
     """Show figures before and after changes, what each one moves, and which nodes could then be emptied.
 
@@ -38,8 +40,10 @@ def whatif(
     where it is. Exits with 1 if a pod is newly Pending or refused, if the API server refuses the change, or if a
     Service has no ready endpoint on the way. What it costs to drain a node that goes is said, and is no exit code 1.
     """
-    from gxsim.cli.output import show_grids, variables_of
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import variables_of
     from gxsim.plan.whatif import whatif as ask
+    from gxsim.report.answer import Answer
     from gxsim.report.changes import change_verdict, whatif_grids
     from gxsim.report.document import tables_document
 
@@ -56,7 +60,11 @@ def whatif(
             add_node=add_node or (),
             remove_node=remove_node or (),
         )
-    document = tables_document("WhatIfResult", answer.tables.values())
-    opening = change_verdict(answer.difference)
-    show_grids(whatif_grids(answer), document, output, answer.beginning, opening=opening, verbose=verbose)
+    shown = Answer(
+        sentences=change_verdict(answer.difference),
+        grids=lambda: whatif_grids(answer),
+        document=lambda: tables_document("WhatIfResult", answer.tables.values()),
+        beginning=answer.beginning,
+    )
+    show_answer(shown, view)
     raise typer.Exit(1 if answer.after.waiting > answer.before.waiting or answer.difference.fails else 0)

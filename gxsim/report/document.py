@@ -4,10 +4,13 @@ Numbers are in base units, named at the end of the key (``_s``, ``_bytes``, ``_m
 infinity and no NaN: infinity is the string ``"inf"`` or ``"-inf"``; what does not exist, NaN included, is ``null``.
 """
 
+import csv
 import dataclasses
+import io
 import json
 import math
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from gxsim.loader.case import Case
@@ -15,12 +18,14 @@ from gxsim.loader.file_names import source_in_documents
 from gxsim.observe.expectations import Verdict
 from gxsim.observe.table import Table
 from gxsim.report.footer import footer_document
-from gxsim.report.printable import OBEYED
+from gxsim.report.printable import OBEYED, printable
 from gxsim.report.story import headline
 from gxsim.study.result import SCHEMA_VERSION, Result
 from gxsim.version import VERSION
 
 API_VERSION, KIND = "gxsim/v1alpha1", "Result"
+# A text that a spreadsheet would run: https://owasp.org/www-community/attacks/CSV_Injection
+FORMULA = re.compile(r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20]")
 AS_THEY_ARE = frozenset({str, int, bool, type(None)})
 
 
@@ -61,13 +66,26 @@ def text(result: Result) -> str:
 def lines(value: Any, depth: int = 0) -> str:
     """JSON that can be read and compared: mappings are opened, lists of scalars stay on one line."""
     pad, end = "  " * (depth + 1), "  " * depth
-    if isinstance(value, dict) and value:
+    if isinstance(value, dict) and value and not isinstance(value, _Row):
         inner = ",\n".join(f"{pad}{_dumped(key)}: {lines(item, depth + 1)}" for key, item in value.items())
         return f"{{\n{inner}\n{end}}}"
     if isinstance(value, list) and any(issubclass(kind, dict | list) for kind in set(map(type, value))):
         inner = ",\n".join(f"{pad}{lines(item, depth + 1)}" for item in value)
         return f"[\n{inner}\n{end}]"
     return _dumped(value)
+
+
+def by_rows(whole: Mapping[str, Any]) -> str:
+    """The document *whole* as JSON in which each table is a list of objects, one for each row and line."""
+    tables = {
+        name: [_Row(zip(table["columns"], row, strict=True)) for row in zip(*table["columns"].values(), strict=True)]
+        for name, table in whole["tables"].items()
+    }
+    return lines({**whole, "tables": tables})
+
+
+class _Row(dict[str, Any]):
+    """A mapping that stays on one line."""
 
 
 def _dumped(value: Any) -> str:
@@ -116,3 +134,20 @@ def _not_modelled(case: Case) -> list[dict[str, Any]]:
         for item in case.cluster.unmodelled
     )
     return [dataclasses.asdict(item) for item in sorted(objects, key=lambda item: (item.kind, item.name, item.source))]
+
+
+def csv_text(columns: Mapping[str, Sequence[Any]]) -> str:
+    """The *columns* of a table as CSV: one row per observation, base units, an empty field for what does not exist."""
+    text = io.StringIO()
+    writer = csv.writer(text, lineterminator="\n")
+    writer.writerow(map(_field, columns))  # some have names of the input
+    writer.writerows(zip(*(map(_field, values) for values in columns.values()), strict=True))
+    return text.getvalue()
+
+
+def _field(value: Any) -> Any:
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if isinstance(value, str):
+        return f"'{printable(value)}" if FORMULA.match(value) else printable(value)
+    return "" if value != value else value  # NaN is not equal to itself; None is written empty by csv

@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-import csv
-import io
 import re
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.observe.table import Table
 from gxsim.report import document
-from gxsim.report.printable import printable
 from gxsim.study.result import Result
 from gxsim.study.simulate import simulate
 from gxsim.whole_files import check_not_input, write_files
@@ -23,8 +19,6 @@ from gxsim.whole_files import check_not_input, write_files
 if TYPE_CHECKING:
     from gxsim.plan.loss_answer import LossAnswer
 
-# A text that a spreadsheet would run: https://owasp.org/www-community/attacks/CSV_Injection
-FORMULA = re.compile(r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20]")
 PAGE, DOCUMENT, TABLES = "report.html", "result.json", "tables"
 
 
@@ -42,7 +36,7 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
         result = simulate(loss_case(result))
     folder = Path(folder)
     texts = {DOCUMENT: document.text(result)}
-    texts |= {f"{TABLES}/{name}.csv": tidy(table) for name, table in result.tables.items()}
+    texts |= {f"{TABLES}/{name}.csv": document.csv_text(table.columns) for name, table in result.tables.items()}
     if page:
         from gxsim.report.html import render
 
@@ -98,20 +92,3 @@ def summary(written: list[Path], folder: Path) -> str:
     tables = [name for name in inside if name.startswith(f"{TABLES}/")]
     named = [name for name in inside if name not in tables]
     return f"{folder}/ ({', '.join(named)}, {TABLES}/ with {len(tables)} CSV files)"
-
-
-def tidy(table: Table) -> str:
-    """The table as CSV: one row per observation, base units, an empty field for what does not exist."""
-    text = io.StringIO()
-    writer = csv.writer(text, lineterminator="\n")
-    writer.writerow(map(_field, table.columns))  # some have names of the input
-    writer.writerows(zip(*(map(_field, values) for values in table.columns.values()), strict=True))
-    return text.getvalue()
-
-
-def _field(value: Any) -> Any:
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    if isinstance(value, str):
-        return f"'{printable(value)}" if FORMULA.match(value) else printable(value)
-    return "" if value != value else value  # NaN is not equal to itself; None is written empty by csv

@@ -27,8 +27,8 @@ Rows = Sequence[Sequence[Cell]]
 class FittedGrid:
     """A Grid as a rich table; columns that the console has no room for are left out."""
 
-    def __init__(self, grid: Grid, most_rows: int = MOST_ROWS):
-        self.grid, self.most_rows = grid, most_rows
+    def __init__(self, grid: Grid, most_rows: int = MOST_ROWS, *, wide: bool = False):
+        self.grid, self.most_rows, self.wide = grid, most_rows, wide
 
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
         grid = self.grid

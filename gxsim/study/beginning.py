@@ -101,6 +101,7 @@ class Beginning:
     failing_services: tuple[str, ...] = ()
     one_run: OneRun | None = None
     has_jobs: bool = False
+    namespaces: frozenset[str] = frozenset()
 
     @property
     def pods(self) -> int:
@@ -155,6 +156,7 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         files=tuple(Path(name).name for name in case.digests),
         file_names=case.file_names,
         lacks_pods=state.cluster.lacks("Pod"),
+        namespaces=frozenset(state.cluster.namespaces),
         has_jobs=any(one.kind in TO_AN_END and not one.finished for one in state.cluster.workloads),
     )
 

@@ -1,0 +1,117 @@
+"""An Answer, printed as the user asked for it."""
+
+from collections.abc import Iterable
+from typing import Any
+
+import msgspec
+
+from gxsim.cli.output import echo, echo_text, show
+from gxsim.cli.view import Format, View
+from gxsim.errors import ScenarioError
+from gxsim.loader.fields import nearest_name
+from gxsim.report import document
+from gxsim.report.answer import Answer
+from gxsim.report.footer import footer, footer_document, input_lines, with_missing
+from gxsim.report.grid import Grid
+from gxsim.report.one_namespace import NamespaceFilter
+from gxsim.units import listed
+
+MOST_TITLES = 4  # of the details that a line names
+
+
+def show_answer(answer: Answer, view: View) -> None:
+    """Print *answer*; raises ScenarioError for a namespace or a table that it does not have.
+
+    What the input lacks stands right behind the sentences and lines, where the pods came from and the notes at the end.
+    """
+    only = _namespace_filter(answer, view)
+    if view.is_data:
+        _show_data(answer, view, only)
+    elif view.quiet:
+        echo(*answer.sentences)
+        _warn_of_input(answer)
+    else:
+        _show_text(answer, view, only)
+
+
+def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
+    if not view.namespace or answer.is_of_namespace or answer.beginning is None:
+        return None
+    namespaces = answer.beginning.namespaces
+    if view.namespace not in namespaces:
+        near = nearest_name(view.namespace, namespaces)
+        hint = f"; did you mean {near!r}?" if near else f"; it has {listed(sorted(namespaces), MOST_TITLES)}"
+        raise ScenarioError("-n", f"the input has no namespace {view.namespace!r}{hint}")
+    return NamespaceFilter(view.namespace, namespaces - {view.namespace})
+
+
+def _warn_of_input(answer: Answer) -> None:
+    """Say on standard error what the input lacks, where the output has no place for it."""
+    for line in input_lines(answer.beginning, about=answer.about) if answer.beginning is not None else ():
+        echo(line, err=True)
+
+
+def _show_data(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
+    whole = answer.document()
+    if answer.sentences:
+        whole = whole | {"answer": list(answer.sentences)}
+    if answer.beginning is not None:
+        notes = document.plain(footer_document(answer.beginning, about=answer.about))
+        whole = whole | {name: value for name, value in notes.items() if name not in whole}
+    tables = _chosen_tables(whole["tables"], view, answer.main_table)
+    tables = {name: only.table(table) for name, table in tables.items()} if only else tables
+    if view.output == Format.csv:
+        echo_text(document.csv_text(next(iter(tables.values()))["columns"]))
+        _warn_of_input(answer)
+    elif view.output == Format.yaml:
+        echo_text(msgspec.yaml.encode(whole | {"tables": tables}).decode())
+    elif view.output == Format.rows:
+        echo_text(document.by_rows(whole | {"tables": tables}) + "\n")
+    else:
+        echo_text(document.lines(whole | {"tables": tables}) + "\n")
+
+
+def _chosen_tables(tables: dict[str, Any], view: View, main_table: str) -> dict[str, Any]:
+    """The table that the user named, for CSV else the main or the first one; all otherwise."""
+    name = view.table
+    if not name and view.output == Format.csv:
+        name = main_table if main_table in tables else next(iter(tables), "")
+    if name not in tables and (name or view.output == Format.csv):
+        raise ScenarioError("--table", f"this answer has no table {name!r}; it has {', '.join(tables) or 'none'}")
+    return {name: tables[name]} if name else tables
+
+
+def _show_text(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
+    grids, details = list(answer.grids()), [grid for grid in answer.details() if grid.rows]
+    opening, closing, beginning = [*answer.sentences, *answer.lines], list(answer.closing), answer.beginning
+    if view.verbose:
+        grids += details
+    elif details:
+        closing.append(f"With -v: {listed(list(dict.fromkeys(grid.title for grid in details)), MOST_TITLES)}.")
+    if only:
+        grids = [kept for grid in grids if (kept := only.grid(grid)).rows or not grid.rows]
+        opening.append(f"Rows of other namespaces than {only.namespace} are left out; sentences and sums are of all.")
+    if beginning is not None:
+        beginning = beginning.in_documents() if view.output == Format.markdown else beginning
+        closing += footer(beginning, about=answer.about, full=view.verbose, missing=False)
+        if opening or not grids:
+            opening += input_lines(beginning, about=answer.about, full=view.verbose)
+        else:
+            grids = with_missing(grids, beginning, about=answer.about, full=view.verbose)
+    if view.output == Format.markdown:
+        from gxsim.report.markdown import summary
+
+        echo(*summary(grids, opening=opening, closing=closing).split("\n"))
+    else:
+        _show_in_terminal(opening, grids, closing, wide=view.output == Format.wide)
+
+
+def _show_in_terminal(opening: list[str], grids: list[Grid], closing: Iterable[str], *, wide: bool) -> None:
+    from gxsim.report.fitted import FittedGrid, text_line  # start-up time
+
+    for line in (*opening, *[""] * bool(opening and grids)):
+        show(text_line(line))
+    for grid in grids:
+        show(FittedGrid(grid, most_rows=len(grid.rows), wide=wide))
+    for line in closing:
+        show(text_line(line))

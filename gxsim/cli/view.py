@@ -1,0 +1,87 @@
+"""The options that say how an answer is printed: the same names with the same meaning in every command."""
+
+import inspect
+from collections.abc import Callable
+from enum import StrEnum
+from functools import wraps
+from typing import Annotated, Any, NamedTuple, get_type_hints
+
+import typer
+
+PANEL = "Output"
+
+
+class Format(StrEnum):
+    """How an answer is printed."""
+
+    table = "table"
+    wide = "wide"
+    json = "json"
+    yaml = "yaml"
+    csv = "csv"
+    markdown = "markdown"
+    rows = "rows"
+
+
+class View(NamedTuple):
+    """What the user wants to see of an answer. ``output`` is a Format, or a further one of the command."""
+
+    output: str = Format.table
+    table: str = ""
+    namespace: str = ""
+    quiet: bool = False
+    verbose: bool = False
+
+    @property
+    def is_data(self) -> bool:
+        """Whether a program reads the output."""
+        return self.output in (Format.json, Format.yaml, Format.csv, Format.rows)
+
+    @property
+    def is_terminal(self) -> bool:
+        """Whether the output is text and tables for a terminal."""
+        return self.output in (Format.table, Format.wide)
+
+
+FORMATS_HELP = "How to print. wide: all columns, each row in one line; rows: JSON with one object for each row"
+
+
+def with_view(
+    *, more_formats: tuple[str, ...] = (), formats_help: str = "", has_namespaces: bool = True
+) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Give a command ``-o``, ``--json``, ``--table``, ``-n``, ``-q`` and ``-v``, as its argument ``view``."""
+    formats: Any = StrEnum("Format", [*Format, *more_formats]) if more_formats else Format
+    options = [
+        _option("output", formats, formats.table, "-o", "; ".join(filter(None, (FORMATS_HELP, formats_help))) + "."),
+        _option("json", bool, False, "", "Short for -o json."),
+        _option("table", str, "", "", "Only this table of -o csv, json, yaml or rows; csv has the main one otherwise."),
+        *[_option("namespace", str, "", "-n", "Only the objects of this namespace.")] * has_namespaces,
+        _option("quiet", bool, False, "-q", "The answer only, without tables."),
+        _option("verbose", bool, False, "-v", "All details, and every object that is not modelled or assumed."),
+    ]
+
+    def decorate(command: Callable[..., None]) -> Callable[..., None]:
+        @wraps(command)
+        def with_options(**arguments: Any) -> None:
+            view = _view(**{option.name: arguments.pop(option.name) for option in options})
+            command(**arguments, view=view)
+
+        hints, own = get_type_hints(command, include_extras=True), inspect.signature(command).parameters.values()
+        parameters = [*(one.replace(annotation=hints[one.name]) for one in own if one.name != "view"), *options]
+        with_options.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
+        with_options.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
+        return with_options
+
+    return decorate
+
+
+def _option(name: str, kind: Any, default: Any, short: str, text: str) -> inspect.Parameter:
+    option = typer.Option(*filter(None, (f"--{name}", short)), help=text, rich_help_panel=PANEL, show_default=False)
+    return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=Annotated[kind, option])
+
+
+def _view(*, output: str, json: bool, **others: Any) -> View:
+    view = View(Format.json if json else output, **others)
+    if view.table and not view.is_data:
+        raise typer.BadParameter("--table chooses among the tables of -o csv, json, yaml or rows; add one of these")
+    return view

@@ -1,0 +1,33 @@
+"""The answer of a command, in the order in which it is read: sentences, tables, details, what it rests on."""
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from gxsim.report.grid import Grid
+from gxsim.study.beginning import Beginning
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Answer:
+    """What a command prints, in any format.
+
+    ``sentences`` answer the question that was asked: one to three, all that ``-q`` prints. ``lines`` follow them, the
+    most important first, then the ``grids``; ``details`` stand behind ``-v``. ``document`` is for programs, and
+    ``main_table`` the table of it that ``-o csv`` prints. Grids and document are made only if they are printed.
+
+    ``beginning`` gives the lines on the input, ``about`` says which assumed values the answer rests on
+    (``ABOUT_OUTAGES``, …), ``closing`` are lines below the grids. ``is_of_namespace`` says that the command has
+    followed ``-n`` itself; else the rows of other namespaces are left out.
+    """
+
+    sentences: Sequence[str] = ()
+    lines: Sequence[str] = ()
+    grids: Callable[[], Iterable[Grid]] = tuple
+    details: Callable[[], Iterable[Grid]] = tuple
+    closing: Sequence[str] = ()
+    document: Callable[[], dict[str, Any]]
+    main_table: str = ""
+    beginning: Beginning | None = None
+    about: Collection[str] = ()
+    is_of_namespace: bool = False
