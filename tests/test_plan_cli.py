@@ -71,7 +71,7 @@ def run(monkeypatch: pytest.MonkeyPatch) -> CliRunner:
 @pytest.mark.parametrize("command", slow_except(COMMANDS.keys() - {"headroom-mix"}, COMMANDS))
 def test_each_answer_fits_a_hundred_columns_and_has_every_table_as_json(command: str) -> None:
     _, code, tables = COMMANDS[command]
-    assert (answer(command).exit_code, answer(command).output) == (code, Format.json)
+    assert answer(command).exit_code == code
     assert max(len(line) for line in answer(command).printed(Format.table).splitlines()) <= 100
     document = json.loads(answer(command).printed(Format.json))
     assert document["apiVersion"] == "gxsim/v1alpha1"

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Scheduler
+from gxsim.cli.output import Scheduler, echo
 from gxsim.cli.view import View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.progress import SIMULATE, step
@@ -61,8 +61,11 @@ def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View
 
     with step(SIMULATE, "the change"):
         comparison = compare(paths[0], paths[1], scheduler=scheduler, drained=drained)
+    lines, is_copied = first_lines(comparison, full=view.verbose), view.is_terminal and not view.quiet
+    if is_copied:
+        echo(*lines)  # not folded, so that they stay whole when they are copied
     shown = Answer(
-        sentences=first_lines(comparison, full=view.verbose),
+        sentences=() if is_copied else lines,
         grids=lambda: comparison_grids(comparison, full=view.verbose),
         closing=list(closing_lines(comparison, full=view.verbose)),
         document=lambda: comparison_document(comparison),
