@@ -22,7 +22,7 @@ SERVICE = "{{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {{
 MISSING = "Not in the input: "
 VERDICTS = {
     "drain node-0 -f cluster.yaml": "\nDone after ",
-    "headroom -f cluster.yaml": "Headroom for ",
+    "headroom -f cluster.yaml": "With one node less",
     "survive -f cluster.yaml": "\nThe cluster survives ",
     "place -f cluster.yaml": ", none Pending.\n",
     "explain web -f cluster.yaml": "\nIt runs on ",

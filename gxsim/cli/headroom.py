@@ -26,8 +26,9 @@ def headroom(
     *,
     view: View,
 ) -> None:
-    """Say how many more pods, replicas or tenants fit: now, at peak, without any one node, without any two.
+    """How many more pods, replicas or tenants fit, also with one node less?
 
+    Counts them now, at peak, without any one node and without any two.
     Without --podspec, --workload or --mix, a pod of the cluster's median size is asked for.
     """
     from gxsim.cli.answers import show_answer
@@ -35,8 +36,9 @@ def headroom(
     from gxsim.model.notes import ABOUT_USAGE
     from gxsim.plan.headroom import headroom as ask
     from gxsim.report.answer import Answer
-    from gxsim.report.capacity import headroom_grids
+    from gxsim.report.capacity import headroom_details, headroom_grids
     from gxsim.report.document import tables_document
+    from gxsim.report.headroom_sentences import headroom_lines, headroom_sentences
 
     with step(SIMULATE, "node failures"):
         answer = ask(
@@ -53,7 +55,10 @@ def headroom(
             strict=strict,
         )
     shown = Answer(
-        grids=lambda: headroom_grids(answer),
+        sentences=headroom_sentences(answer),
+        lines=headroom_lines(answer),
+        grids=lambda: headroom_grids(answer, by_domain=bool(by)),
+        details=lambda: headroom_details(answer, by_domain=bool(by)),
         document=lambda: tables_document("HeadroomResult", answer.tables.values(), increment=answer.name),
         beginning=answer.beginning,
         about=(ABOUT_USAGE,),

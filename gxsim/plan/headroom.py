@@ -18,7 +18,7 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.nodes import has_disk_size
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.free_capacity import DEFAULT_SEARCH, Room, RoomsAfterLosses, Search, admitted, plain_pod, room
-from gxsim.plan.increments import Increment, Tenant
+from gxsim.plan.increments import Increment, OnePod, OneReplica, Tenant
 from gxsim.plan.peak import AUTOSCALERS, Peak, peak
 from gxsim.plan.place import place
 from gxsim.plan.request_advice import REQUESTS_AND_USAGE, request_advice
@@ -104,6 +104,7 @@ class Headroom(Answer):
     ``domains`` (label given or found) and ``shapes`` say where they go, and which nodes would make room.
     ``autoscalers`` has how many of their replicas fit at peak, ``requests`` what workloads request and use.
     ``beginning`` is that of the cluster that was asked; ``usage`` says of how many of its pods the usage is known.
+    ``nouns`` name one copy and several in a sentence.
     """
 
     name: str
@@ -115,6 +116,7 @@ class Headroom(Answer):
     requests: Table = field(default_factory=lambda: REQUESTS_AND_USAGE.table(()))
     beginning: Beginning | None = None
     usage: UsageCoverage = UsageCoverage()
+    nouns: tuple[str, str] = ("copy", "copies")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -249,7 +251,18 @@ def headroom_of(
         autoscalers=at_peak.autoscalers,
         requests=request_advice(state, model.usage),
         usage=coverage,
+        nouns=_nouns(increment),
     )
+
+
+def _nouns(increment: Increment) -> tuple[str, str]:
+    """``replica of Deployment shop/web`` and ``replicas of Deployment shop/web``."""
+    if isinstance(increment, OnePod) and increment.size:
+        return f"pod {increment.size}", f"pods {increment.size}"
+    if isinstance(increment, Tenant):
+        return f"copy of {increment.name}", f"copies of {increment.name}"
+    noun, link = ("replica", "of") if isinstance(increment, OneReplica) else ("pod", "like")
+    return f"{noun} {link} {increment.name}", f"{noun}s {link} {increment.name}"
 
 
 def situations(

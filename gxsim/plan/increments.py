@@ -36,11 +36,15 @@ class Increment(Protocol):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnePod:
-    """The same pod again and again, without a controller; all copies use the same *claims*."""
+    """The same pod again and again, without a controller; all copies use the same *claims*.
+
+    *size* says what a pod requests that no manifest describes.
+    """
 
     name: str
     single: PodTemplate
     claims: tuple[Claim, ...] = ()
+    size: str = ""
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
         for claim in self.claims:

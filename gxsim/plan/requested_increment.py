@@ -92,20 +92,21 @@ def median_pod(*states: ClusterState) -> OnePod:
             counted = state.pod_active & (with_daemons | ~np.isin(roots(state), daemon_sets))
             if counted.any():
                 requests = state.template_requests[state.pod_template[counted]]
-                return _plain_pod(
-                    "a pod of the median size here", *(int(np.median(requests[:, r])) for r in (CPU, MEMORY))
-                )
+                cpu, memory = (int(np.median(requests[:, r])) for r in (CPU, MEMORY))
+                return _plain_pod("a pod of the median size here", cpu, memory, is_median=True)
     return _plain_pod("a small pod, as the cluster runs none", *SMALL_POD)
 
 
-def _plain_pod(name: str, cpu: int, memory: int) -> OnePod:
+def _plain_pod(name: str, cpu: int, memory: int, *, is_median: bool = False) -> OnePod:
     requests = {"cpu": cpu, "memory": memory}
     container = Container(name="main", requests=requests)
     template = PodTemplate(
         namespace="", containers=(container,), requests=requests, limits={}, scored_requests=(cpu, memory)
     )
     size = f"{human_cpu(cpu)}, {human_bytes(memory)}" if cpu or memory else "no requests: it fits on the fullest node"
-    return OnePod(name=f"{name} ({size})", single=template)
+    amounts = [f"{human_cpu(cpu)} CPU"] * bool(cpu) + [human_bytes(memory)] * bool(memory)
+    short = f"of {' and '.join(amounts)}" if amounts else "without requests"
+    return OnePod(name=f"{name} ({size})", single=template, size=f"{short}{' (the median)' * is_median}")
 
 
 def replica_of(state: ClusterState, name: str) -> OneReplica:

@@ -9,6 +9,8 @@ from gxsim.plan.peak import AUTOSCALERS
 from gxsim.plan.request_advice import RAISE, REQUESTS_AND_USAGE
 from gxsim.plan.shapes import SHAPES
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
+from gxsim.report.headroom_sentences import binds_of
+from gxsim.report.limits import short_limits
 from gxsim.report.unknown import UNKNOWN_CELL, disk_cell, disk_note, usage_note
 from gxsim.units import human_bytes, human_cpu
 
@@ -28,12 +30,14 @@ COUNTS = {
 }
 
 
-def headroom_grids(answer: Headroom) -> list[Grid]:
-    """Copies by situation and counting, autoscalers, the nodes, the domains, further nodes, requests to change."""
-    return [
-        *(_fits(answer), *_autoscalers(answer), _nodes(answer)),
-        *(*_domains(answer), *_shapes(answer), *_requests(answer)),
-    ]
+def headroom_grids(answer: Headroom, *, by_domain: bool = False) -> list[Grid]:
+    """Copies by situation and counting, and the autoscalers; the domains where the user asks *by_domain*."""
+    return [_fits(answer), *_autoscalers(answer), *(_domains(answer) if by_domain else ())]
+
+
+def headroom_details(answer: Headroom, *, by_domain: bool = False) -> list[Grid]:
+    """The nodes, the domains unless ``headroom_grids`` has them, further nodes, and requests to change."""
+    return [_nodes(answer), *(() if by_domain else _domains(answer)), *_shapes(answer), *_requests(answer)]
 
 
 def _fits(answer: Headroom) -> Grid:
@@ -45,11 +49,18 @@ def _fits(answer: Headroom) -> Grid:
             continue
         real = here["requests"]
         cells = [_count(here[name]) if name in here else Cell("–") for name in COUNTS]
-        rows.append(row(title, *cells, real["worst_loss"] or "–", _binds(real)))
+        rows.append(
+            row(
+                title,
+                *cells,
+                real["worst_loss"] or "–",
+                binds_of(real, all_nodes=situation == "now" and not real["fits"]) or "–",
+            )
+        )
         if real["other_fits"] is not None:
             cells = [_other_count(here[name]) if name in here else Cell("–") for name in COUNTS]
             others = OTHER_LOSSES[real["losses_of_control_plane"] > 0, real["losses_of_webhooks"] > 0]
-            rows.append(row(others, *cells, real["other_worst_loss"] or "–", real["other_binds"] or "–"))
+            rows.append(row(others, *cells, real["other_worst_loss"] or "–", short_limits(real["other_binds"]) or "–"))
     asked = {fit["situation"]: (fit["losses_asked"], fit["losses"]) for fit in fits}
     some = [f"{a} of {n} losses, the largest" for a, n in asked.values() if a < n]
     pending = max((fit["pending"] for fit in fits if fit["situation"] == "peak"), default=0)
@@ -72,7 +83,7 @@ def _fits(answer: Headroom) -> Grid:
         heading(FITS["binds"]),
     )
     title = f"Headroom for {answer.name}"
-    return Grid(name="headroom", title=title, note=note, columns=columns, rows=tuple(rows))
+    return Grid(name="headroom", title=title, legend=note, columns=columns, rows=tuple(rows))
 
 
 def _source(answer: Headroom) -> str:
@@ -133,13 +144,6 @@ def _advice(workload: dict[str, Any]) -> str:
     if memory == cpu:
         return f"{memory} both"
     return ", ".join(f"{advice} {name}" for advice, name in ((memory, "memory"), (cpu, "CPU")) if advice)
-
-
-def _binds(fit: dict[str, Any]) -> str:
-    """What binds, a quota by its name and the resources it has no more of."""
-    if fit["quota"]:
-        return f"quota {fit['quota']}: {fit['quota_resources']}"
-    return fit["binds"] or "–"
 
 
 def _other_count(fit: dict[str, Any]) -> Cell:

@@ -1,0 +1,91 @@
+"""How many more fit, in sentences: now and with one node less, then what else lowers the number."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from gxsim.plan.free_capacity import SEARCH_LIMIT
+from gxsim.plan.headroom import Headroom
+from gxsim.plan.shapes import SMALLEST
+from gxsim.report.limits import short_limits
+from gxsim.units import counted
+
+Row = Mapping[str, Any]
+OTHER_COUNTS = {"usage": "By usage", "volumes": "By disk space"}
+
+
+def headroom_sentences(answer: Headroom) -> list[str]:
+    """The copies that fit by requests now and after the worst loss of one node, and what limits them."""
+    fits = _by_requests(answer)
+    now = fits["now"]
+    count = f"At least {now['fits']}" if now["limited"] else str(now["fits"] or "No")
+    one, several = answer.nouns
+    copies = f"{one} fits" if now["fits"] == 1 else f"{several} fit"
+    first = f"{count} more {copies}{_limit(binds_of(now, all_nodes=not now['fits']))}."
+    return [first, *(_without_one_node(fits["n-1"]) if "n-1" in fits else ["With one node less, no node is left."])]
+
+
+def headroom_lines(answer: Headroom) -> list[str]:
+    """Pods that lack a node even without a copy, counts below that by requests, and what a further node gives."""
+    fits = _by_requests(answer)
+    return [*_pending(fits), *_lower_counts(answer, fits["now"]["fits"]), *_autoscalers(answer), *_new_node(answer)]
+
+
+def binds_of(fit: Row, *, all_nodes: bool = False) -> str:
+    """What limits a row of the table ``headroom``; a quota by its name and the resources it has no more of."""
+    if fit["quota"]:
+        return f"quota {fit['quota']}: {fit['quota_resources']}"
+    return short_limits(fit["binds"], all_nodes=all_nodes)
+
+
+def _by_requests(answer: Headroom) -> dict[str, Row]:
+    return {fit["situation"]: fit for fit in answer.fits.rows() if fit["counting"] == "requests"}
+
+
+def _limit(binds: str) -> str:
+    if binds == SEARCH_LIMIT:
+        return "; --max-limit looks for more"
+    return f", limited by {binds.rstrip('.')}" if binds else ""
+
+
+def _without_one_node(fit: Row) -> Iterator[str]:
+    """The worst loss; one that stops all scheduling has its own sentence, so that it does not hide the capacity."""
+    some = f", of the {fit['losses_asked']} largest" if fit["losses_asked"] < fit["losses"] else ""
+    if not (fit["losses_of_control_plane"] or fit["losses_of_webhooks"]):
+        yield _after_loss(fit["fits"], fit["worst_loss"], binds_of(fit), some)
+        return
+    if fit["other_fits"] is not None:
+        yield _after_loss(fit["other_fits"], fit["other_worst_loss"], short_limits(fit["other_binds"]), some, "other ")
+    cause = fit["binds"].rstrip(".")
+    yield f"Without {fit['worst_loss']}{' ' if fit['losses_of_control_plane'] else ' none fits: '}{cause}."
+
+
+def _after_loss(fits: int, node: str, binds: str, some: str, other: str = "") -> str:
+    count = f"at least {fits}" if binds == SEARCH_LIMIT else str(fits or "none")
+    which = f"any{' other' * bool(other)}" if node == "any" else f"worst: {node}"
+    limit = "" if binds == SEARCH_LIMIT else _limit(binds)
+    return f"With one node less ({which}{some}), {count} fit{'s' * (fits < 2)}{limit}."
+
+
+def _pending(fits: Mapping[str, Row]) -> Iterator[str]:
+    if pending := fits.get("n-1", {}).get("pending"):
+        yield f"Even without a new pod, the loss of one node leaves up to {counted(pending, 'pod')} Pending."
+
+
+def _lower_counts(answer: Headroom, by_requests: int) -> Iterator[str]:
+    for fit in answer.fits.rows():
+        is_lower = fit["situation"] == "now" and fit["fits"] is not None and fit["fits"] < by_requests
+        if is_lower and fit["counting"] in OTHER_COUNTS:
+            count = f"only {fit['fits']}" if fit["fits"] else "none"
+            yield f"{OTHER_COUNTS[fit['counting']]}, {count} fit{'s' * (fit['fits'] < 2)} now."
+
+
+def _autoscalers(answer: Headroom) -> Iterator[str]:
+    if short := sum(row["fit"] < row["max_replicas"] for row in answer.autoscalers.rows()):
+        yield f"At peak, {counted(short, 'HorizontalPodAutoscaler')} cannot reach maxReplicas."
+
+
+def _new_node(answer: Headroom) -> Iterator[str]:
+    shapes = [shape for shape in answer.shapes.rows() if shape["like"] != SMALLEST and shape["more"] > 0]
+    if shapes:
+        best = max(shapes, key=lambda shape: shape["more"])
+        yield f"A further node like {best['like']} makes room for {best['more']} more."
