@@ -542,7 +542,7 @@ def test_everything_on_the_page_is_escaped(result: Result) -> None:
     cluster = replace(result.case.cluster, unmodelled=(Unmodelled(kind=evil, name=evil, source=evil),))
     case = replace(result.case, scenario=scenario, cluster=cluster, digests={evil: evil})
     text = render(replace(result, case=case, assumptions=(evil,)))
-    assert "<script" not in text
+    assert text.count("<script") == 1  # the page's own
     assert text.count("&lt;script&gt;alert(1)&lt;/script&gt;&amp;&#34;&#39;") == 7
 
 
@@ -683,5 +683,5 @@ def test_a_shape_is_where_its_axes_put_it_and_a_text_is_no_markup() -> None:
         texts=[Text((10, 1), "<b> & c")],
     )
     element = ElementTree.fromstring(svg_element(picture, Room(120, 60, 10, 110, 10, 50), "name"))
-    assert element[0].attrib == {"d": "M10,50 10,30 60,30 60,50Z", "style": "fill:var(--bad)"}
+    assert element[0].attrib == {"class": "shape", "d": "M10,50 10,30 60,30 60,50Z", "style": "fill:var(--bad)"}
     assert element[-1].text == "<b> & c"

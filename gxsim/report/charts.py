@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from gxsim.kernels.quorum import majority
 from gxsim.observe.quorum import QuorumSeries
 from gxsim.report.pods_over_time import ANSWERING, ARRIVED, DEAD, DOWN, STARTING, WAITING, NodePods, Place
-from gxsim.report.shapes import Area, Line, Picture, Point, Text, Tick, rectangle
+from gxsim.report.shapes import Area, Line, Picture, Point, Reading, Text, Tick, rectangle
 from gxsim.report.time_axis import Span, marks, ticks
 from gxsim.report.words import counted
 from gxsim.study.result import Result
@@ -28,6 +28,14 @@ CONDITIONS = {  # colour and whether it is hatched, in the order in which they a
     DOWN: ("down", False),
     WAITING: ("waiting", False),
 }
+CONDITION_WORDS = {
+    ANSWERING: "answering",
+    ARRIVED: "new and answering",
+    STARTING: "not Ready yet",
+    DEAD: "dead but believed Ready",
+    DOWN: "down",
+    WAITING: "Pending",
+}
 LEDGER_QUANTITIES = {
     "committed": "committed per minute, {:,.0f} in the fullest",
     "most_outbox": "commands in the outbox, at most {:,.0f}",
@@ -38,6 +46,12 @@ LEDGER_QUANTITIES = {
 SERVICE_STATES = {"none": "bad", "degraded": "warn", "whole": "whole"}
 BAND, LABEL = 0.5, 0.55  # of a row's height: what the band takes, and where its label stands
 WHOLE_BAND, TRUE, BELIEVED = (0.0, BAND), (0.22, BAND), (0.0, 0.18)  # lower and upper edge of a bar in its row
+Steps = list[tuple[float, str]]
+
+
+def pods_in_words(counts: NDArray) -> str:
+    """The *counts* of pods by condition: ``3 answering, 1 down``."""
+    return ", ".join(f"{counts[kind]} {words}" for kind, words in CONDITION_WORDS.items() if counts[kind]) or "no pod"
 
 
 def node_picture(result: Result, span: Span, shown: Sequence[NodePods]) -> Picture:
@@ -55,7 +69,8 @@ def node_picture(result: Result, span: Span, shown: Sequence[NodePods]) -> Pictu
         at_start, at_most = int(node.counts[0].sum()), int(node.counts.sum(axis=1).max())
         most = f", at most {at_most}" if at_most > at_start else ""
         labels.append(f"{node.name}: {counted(at_start, 'pod')}{most}")
-    return _over_time(result, span, labels, areas)
+    said = [list(zip(node.times_s.tolist(), map(pods_in_words, node.counts), strict=True)) for node in shown]
+    return _over_time(result, span, labels, areas, said=said)
 
 
 def service_picture(result: Result, span: Span, shown: Sequence[str]) -> Picture:
@@ -71,13 +86,28 @@ def service_picture(result: Result, span: Span, shown: Sequence[str]) -> Picture
             unnoticed = row["knowledge"] == "not yet detected"
             bars.add(base, row["from_s"], row["to_s"], SERVICE_STATES[row["state"]], hatched=unnoticed, part=TRUE)
             bars.add(base, row["from_s"], row["to_s"], SERVICE_STATES[row["believed"]], part=BELIEVED)
-    return _over_time(result, span, shown, bars.areas())
+    return _over_time(result, span, shown, bars.areas(), said=[_endpoints(intervals[name]) for name in shown])
+
+
+def _endpoints(intervals: Sequence[dict[str, Any]]) -> Steps:
+    """How many endpoints of a Service answer."""
+    whole = "every endpoint answers"
+    steps = [(0.0, whole)]
+    for row in intervals:
+        unnoticed = ", not yet detected" if row["knowledge"] == "not yet detected" else ""
+        steps.append(
+            (row["from_s"], f"{row['answering']} of {counted(row['wanted'], 'endpoint')} answering{unnoticed}")
+        )
+        steps.append((row["to_s"], whole))
+    return steps
 
 
 def place_picture(result: Result, span: Span, shown: Sequence[Place]) -> Picture:
     """A band per lost pod: it answers, is dead and still marked Ready, is known to be gone, has a successor."""
     bars = _Bars(span)
+    said: list[Steps] = []
     for base, place in zip(_bases(shown), shown, strict=True):
+        said.append([(0.0, CONDITION_WORDS[ANSWERING])])
         bars.add(base, 0.0, result.timeline.horizon_s, "answering")
         for fate in place.fates:
             lost_s, back_s = fate["lost_s"], fate["serving_s"]
@@ -86,12 +116,13 @@ def place_picture(result: Result, span: Span, shown: Sequence[Place]) -> Picture
             bars.add(base, end_s, result.timeline.horizon_s, "arrived" if place.moved else "answering")
             bars.add(base, lost_s, known_s, "bad", hatched=True)
             bars.add(base, known_s, end_s, "down")
-    return _over_time(result, span, [place.name for place in shown], bars.areas())
+            said[-1] += [(lost_s, CONDITION_WORDS[DEAD]), (known_s, "missing"), (end_s, CONDITION_WORDS[ANSWERING])]
+    return _over_time(result, span, [place.name for place in shown], bars.areas(), said=said)
 
 
 def quorum_picture(result: Result, span: Span, shown: Sequence[QuorumSeries]) -> Picture:
     """Members up per consensus group over time, against the majority it needs."""
-    areas, lines, labels = [], [], []
+    areas, lines, labels, said = [], [], [], []
     for base, group in zip(_bases(shown), shown, strict=True):
         times, up = _clipped(group.times_s, group.up, span)
         needed = int(majority(group.voters))
@@ -101,12 +132,13 @@ def quorum_picture(result: Result, span: Span, shown: Sequence[QuorumSeries]) ->
         height = base + BAND * needed / group.voters
         lines.append(Line((span.from_s, height), (span.to_s, height), dashes=(4, 3)))
         labels.append(f"{group.name}: {group.voters} members, {needed} needed")
-    return _over_time(result, span, labels, areas, lines)
+        said.append([(float(time_s), f"{members} up") for time_s, members in zip(times, up, strict=True)])
+    return _over_time(result, span, labels, areas, lines=lines, said=said)
 
 
 def ledger_picture(result: Result, span: Span, shown: Sequence[tuple[LedgerSeries, str]]) -> Picture:
     """A row per quantity of a channel, each against its own highest value."""
-    areas, labels = [], []
+    areas, labels, said = [], [], []
     for base, (series, quantity) in zip(_bases(shown), shown, strict=True):
         values = np.asarray(getattr(series, quantity), float)
         highest = float(values.max())
@@ -114,7 +146,8 @@ def ledger_picture(result: Result, span: Span, shown: Sequence[tuple[LedgerSerie
         outline = _steps(times, np.full(len(times), base), base + BAND * level / (highest or 1.0))
         areas.append(Area([outline], "answering" if quantity == "committed" else "warn"))
         labels.append(f"{series.name}: {LEDGER_QUANTITIES[quantity].format(highest)}")
-    return _over_time(result, span, labels, areas)
+        said.append([(float(time_s), f"{round(value, 2):,g}") for time_s, value in zip(times, level, strict=True)])
+    return _over_time(result, span, labels, areas, said=said)
 
 
 def load_picture(result: Result, resource: str, shown: Sequence[str]) -> Picture:
@@ -207,9 +240,15 @@ class _Bars:
 
 
 def _over_time(
-    result: Result, span: Span, labels: Sequence[str], areas: Sequence[Area], lines: Sequence[Line] = ()
+    result: Result,
+    span: Span,
+    labels: Sequence[str],
+    areas: Sequence[Area],
+    *,
+    said: Sequence[Steps],
+    lines: Sequence[Line] = (),
 ) -> Picture:
-    """Rows with their *labels*, the time of day below, and the moments of the fault as lines."""
+    """Rows with their *labels*, the time of day below, and the moments of the fault as lines; *said* on hover."""
     bottom, top = -0.06, max(len(labels), 1) + 0.12
     moments = marks(result, span)
     bases = _bases(labels)
@@ -222,5 +261,9 @@ def _over_time(
         texts=[
             *(Text((span.from_s, base + LABEL), label, backed=True) for base, label in zip(bases, labels, strict=True)),
             *(Text((second, top), f" {name}", size=12.5, italic=True) for second, name in moments),
+        ],
+        readings=[
+            Reading(label, base + LABEL, base, [step for step in steps if step[0] < span.to_s])
+            for base, label, steps in zip(bases, labels, said, strict=True)
         ],
     )

@@ -1,5 +1,6 @@
-"""The report page: one self-contained HTML file, every text escaped, pictures inline."""
+"""The report page: one self-contained HTML file, every text escaped, pictures and script inline."""
 
+import json
 from collections import Counter
 from typing import Any
 
@@ -12,16 +13,20 @@ from gxsim.report.footer import footer, input_lines
 from gxsim.report.grid import Grid
 from gxsim.report.incident import NOTE, TITLE, chronicle
 from gxsim.report.palette import PALETTE
+from gxsim.report.placement_map import placement
 from gxsim.report.plots import Chart, charts, svg
 from gxsim.report.printable import printable
 from gxsim.report.ranges import first_run_title, of_first_run
 from gxsim.report.sections import sections
 from gxsim.report.story import headline, verdict, what_goes_wrong
+from gxsim.report.tiles import tiles
+from gxsim.report.time_axis import STEPS_S, all_marks, spans
 from gxsim.report.words import duration
 from gxsim.study.result import Result
 from gxsim.version import VERSION
 
-MOST_ROWS = 300
+MOST_ROWS, MOST_MARKS = 300, 300
+OPENING = "services"  # the section that follows the tiles
 # The section that each chart illustrates.
 CHART_OF = {
     "services": "service-chart",
@@ -43,6 +48,7 @@ def render(result: Result) -> str:
         lstrip_blocks=True,
     )
     environment.filters["breakable"] = _breakable
+    environment.filters["json"] = lambda value: json.dumps(value, separators=(",", ":"))
     return printable(environment.get_template("report.html.j2").render(**_context(result)))
 
 
@@ -54,18 +60,24 @@ def _breakable(text: str) -> Markup:
 def _context(result: Result) -> dict[str, Any]:
     scenario = result.case.scenario
     pictures = {chart.name: _picture(chart, result.runs) for chart in charts(result)}
+    parts = _parts(sections(result), pictures)
     kinds = Counter((item.kind, item.reason) for item in result.case.cluster.unmodelled)
     return {
         "name": scenario.name,
         "question": scenario.question or scenario.name,
         "headline": headline(result),
-        "verdict": verdict(result),
+        "verdict": verdict(result) if result.verdicts else "",
+        "tiles": tiles(result),
+        "runs": result.runs,
+        "placement": {"title": first_run_title("Placement", result.runs), **placement(result)},
+        "axis": _axis(result),
         "passed": result.passed,
         "missing": input_lines(result.beginning.in_documents(), full=True) if result.beginning is not None else [],
         "faults": [what_goes_wrong(fault, scenario.clock_s) for fault in scenario.faults],
         "run": f"{duration(scenario.horizon_s)} from {scenario.clock}",
         "incident": {"title": first_run_title(TITLE, result.runs), "note": NOTE, **chronicle(result)},
-        "parts": _parts(sections(result), pictures),
+        "opening": [part for part in parts if part["grid"].name == OPENING],
+        "parts": [part for part in parts if part["grid"].name != OPENING],
         "details": _parts([of_first_run(grid, result.runs) for grid in details(result)], pictures),
         "assumptions": (*result.assumptions, *_closing_lines(result)),
         "unmodelled": [(kind, reason, count) for (kind, reason), count in sorted(kinds.items())],
@@ -73,6 +85,17 @@ def _context(result: Result) -> dict[str, Any]:
         "digests": sorted(result.case.digests.items()),
         "palette": PALETTE,
         "most_rows": MOST_ROWS,
+    }
+
+
+def _axis(result: Result) -> dict[str, Any]:
+    """The time axis that the script gives all charts."""
+    return {
+        "start_s": result.case.scenario.clock_s,
+        "horizon_s": result.timeline.horizon_s,
+        "spans": spans(result),
+        "marks": all_marks(result)[:MOST_MARKS],
+        "steps_s": STEPS_S,
     }
 
 
@@ -89,7 +112,8 @@ def _parts(grids: list[Grid], pictures: dict[str, dict[str, Any]]) -> list[dict[
 
 
 def _picture(chart: Chart, runs: int) -> dict[str, Any]:
-    panels = [(p.title, Markup(svg(p, f"{chart.name}/{i}"))) for i, p in enumerate(chart.panels)]
+    label = f"{chart.title}; the figures are in the table below"
+    panels = [(p.title, Markup(svg(p, f"{chart.name}/{i}", label))) for i, p in enumerate(chart.panels)]
     return {
         "title": first_run_title(chart.title, runs),
         "caption": chart.caption,

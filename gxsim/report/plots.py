@@ -50,6 +50,7 @@ class Panel:
     height: int
     draw: Callable[[], Picture]
     margin: int = SIDE
+    is_whole_run: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,17 +108,19 @@ def _draw_row(drawn: Figure, chart: Chart, top: int, size: tuple[int, int]) -> N
         draw_picture(panel.draw(), drawn.add_axes(inside))
 
 
-def svg(panel: Panel, name: str) -> str:
+def svg(panel: Panel, name: str, label: str = "") -> str:
     """The picture as an SVG element whose colours are the page's variables; no other of the page has this *name*."""
     bottom = ABOVE + panel.height
-    return svg_element(panel.draw(), Room(WIDTH, bottom + BELOW, panel.margin, WIDTH - SIDE, ABOVE, bottom), name)
+    room = Room(WIDTH, bottom + BELOW, panel.margin, WIDTH - SIDE, ABOVE, bottom)
+    return svg_element(panel.draw(), room, name, label=label, zooms=panel.is_whole_run)
 
 
 def _over_time(result: Result, draw: Draw, shown: Sequence[Any], row_height: int) -> tuple[Panel, ...]:
     """A panel for each stretch of time, with a row for each of *shown*."""
 
     def panel(span: Span) -> Panel:
-        return Panel(span.title, row_height * len(shown), lambda: draw(result, span, shown))
+        is_whole = (span.from_s, span.to_s) == (0, result.timeline.horizon_s)
+        return Panel(span.title, row_height * len(shown), lambda: draw(result, span, shown), is_whole_run=is_whole)
 
     return tuple(panel(span) for span in spans(result))
 

@@ -29,16 +29,20 @@ class NodePods:
     counts: NDArray
 
 
-def node_pods(timeline: Timeline, most: int) -> list[NodePods]:
-    """The pods of the nodes where most changes, at most *most*, in the order of the input; Pending pods come last."""
-    state = timeline.state
+def pod_points(timeline: Timeline) -> tuple[NDArray, NDArray, NDArray, NDArray]:
+    """Time, pod, node and condition (-1: none) of each change of a pod, by pod and then by time."""
     changes = [timeline.changes(quantity) for quantity in QUANTITIES]
     times, rows, values = combine(
         [(c.times_s, c.rows, c.values) for c in changes], [BLANKS.get(q, 0) for q in QUANTITIES]
     )
-    node = values[:, 1].astype(np.int64)
-    condition = _conditions(state, rows, values)
-    chosen = _busiest(node, times, len(state.nodes), most)
+    return times, rows, values[:, 1].astype(np.int64), _conditions(timeline.state, rows, values)
+
+
+def node_pods(timeline: Timeline, most: int) -> list[NodePods]:
+    """The pods of the nodes where most changes, at most *most*, in the order of the input; Pending pods come last."""
+    state = timeline.state
+    times, rows, node, condition = pod_points(timeline)
+    chosen = sorted(busiest(node, times, len(state.nodes))[:most])
     names = {PENDING: "Pending", **{i: state.nodes[i].name for i in chosen}}
     of_nodes = []
     for index in (*chosen, PENDING):
@@ -64,10 +68,10 @@ def _conditions(state: ClusterState, rows: NDArray, values: NDArray) -> NDArray[
     return np.select(conditions, [-1, WAITING, ARRIVED, ANSWERING, DEAD, DOWN], STARTING)
 
 
-def _busiest(node: NDArray, times: NDArray, nodes: int, most: int) -> list[int]:
-    """Nodes with most points after the start, in the order of the input; without any, the first ones."""
+def busiest(node: NDArray, times: NDArray, nodes: int) -> list[int]:
+    """All nodes, those with most points after the start first, else in the order of the input."""
     points = np.bincount(node[(node >= 0) & (times > 0)], minlength=nodes)
-    return sorted(np.argsort(-points, kind="stable")[:most].tolist())
+    return np.argsort(-points, kind="stable").tolist()
 
 
 def _pods_on(name: str, times: NDArray, rows: NDArray, condition: NDArray) -> NodePods:

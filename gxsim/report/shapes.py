@@ -53,6 +53,15 @@ class Tick(NamedTuple):
     label: str
 
 
+class Reading(NamedTuple):
+    """What a row of a chart over time says to one who points at it: each of ``steps`` holds from its time on."""
+
+    label: str
+    label_y: float
+    bottom: float
+    steps: Sequence[tuple[float, str]]
+
+
 class Picture(NamedTuple):
     """Shapes within the limits of both axes. Later areas lie over earlier ones, lines over those, texts over all."""
 
@@ -62,6 +71,7 @@ class Picture(NamedTuple):
     areas: Sequence[Area]
     lines: Sequence[Line]
     texts: Sequence[Text]
+    readings: Sequence[Reading] = ()
 
     def align_of(self, tick: Tick) -> Align:
         """How the label of *tick* stands to it: those at the ends of the axis stay inside."""

@@ -3,17 +3,31 @@
 Importing matplotlib and laying out its texts would take longer than the run that the page is about.
 """
 
+import json
+import math
 import re
 from html import escape
 from itertools import groupby
 from typing import NamedTuple
 
-from gxsim.report.shapes import AXIS_WIDTH, GRID_WIDTH, HATCH_WIDTH, TICK_LENGTH, Area, Line, Picture, Point, Text
+from gxsim.report.shapes import (
+    AXIS_WIDTH,
+    GRID_WIDTH,
+    HATCH_WIDTH,
+    TICK_LENGTH,
+    Area,
+    Line,
+    Picture,
+    Point,
+    Reading,
+    Text,
+)
 
 ANCHORS = {"left": "start", "center": "middle", "right": "end"}
 ABOVE, CENTRED = -0.24, 0.26  # of the size of a font: where its baseline is, downwards from the point of a text
 TICK_LABELS = 22  # pixels from the axis to the bottom of its labels
 HATCH_GAP = 4.25  # pixels between two lines of a hatch
+FINEST_S = 0.05  # what a picture that zooms tells apart
 BACKING = 4  # width of the outline in the colour of the paper around a text
 
 
@@ -28,28 +42,51 @@ class Room(NamedTuple):
     bottom: int
 
 
-def svg_element(picture: Picture, room: Room, name: str) -> str:
-    """The element that shows *picture*; *name* is one that no other element of the page has."""
+def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zooms: bool = False) -> str:
+    """The element that shows *picture*; *name* is one that no other element of the page has.
+
+    *label* is for screen readers. The page's script draws any stretch of a picture that *zooms*, from its elements of
+    the class ``shape`` and its ``data-chart``.
+    """
     hatch = "hatch-" + re.sub(r"\W", "-", name)
     (start, end), (low, high) = picture.x_limits, picture.y_limits
     across, upwards = (room.right - room.left) / (end - start), (room.bottom - room.top) / (high - low)
+    digits = max(2, math.ceil(-math.log10(across * FINEST_S))) if zooms else 2
 
     def placed(point: Point) -> Point:
-        return round(room.left + (point[0] - start) * across, 2), round(room.bottom - (point[1] - low) * upwards, 2)
+        x, y = room.left + (point[0] - start) * across, room.bottom - (point[1] - low) * upwards
+        return round(x, digits), round(y, 2)
+
+    def row(reading: Reading) -> dict[str, object]:
+        values = {text: i for i, text in enumerate(dict.fromkeys(text for _, text in reading.steps))}
+        steps = [next(equal) for _, equal in groupby(reading.steps, key=lambda step: step[1])]
+        return {
+            "label": reading.label,
+            "label_y": placed((start, reading.label_y))[1],
+            "bottom": placed((start, reading.bottom))[1],
+            "values": list(values),
+            "steps": [(round(time_s, 2), values[text]) for time_s, text in steps],
+        }
+
+    attributes = f' role="img" aria-label="{escape(label)}"' if label else ""
+    if zooms:
+        chart = json.dumps({**room._asdict(), "rows": [*map(row, picture.readings)]}, separators=(",", ":"))
+        attributes += f' data-chart="{escape(chart)}"'
 
     ticks = [(placed((tick.x, low))[0], tick) for tick in picture.ticks]
     areas = [area._replace(polygons=[[*map(placed, corners)] for corners in area.polygons]) for area in picture.areas]
     lines = [line._replace(start=placed(line.start), end=placed(line.end)) for line in picture.lines]
-    lines += [Line((x, room.bottom), (x, room.bottom + TICK_LENGTH), "faint", AXIS_WIDTH) for x, _ in ticks]
-    lines.append(Line((room.left, room.bottom), (room.right, room.bottom), "faint", AXIS_WIDTH))
+    axis = [Line((x, room.bottom), (x, room.bottom + TICK_LENGTH), "faint", AXIS_WIDTH) for x, _ in ticks]
+    axis.append(Line((room.left, room.bottom), (room.right, room.bottom), "faint", AXIS_WIDTH))
     texts = [text._replace(at=placed(text.at)) for text in picture.texts]
     texts += [Text((x, room.bottom + TICK_LABELS), t.label, "faint", align=picture.align_of(t)) for x, t in ticks]
     parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {room.width} {room.height}">',
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {room.width} {room.height}"{attributes}>',
         *([_hatch(hatch)] if any(area.hatched for area in areas) else []),
         *(_line(Line((x, room.bottom), (x, room.top), "line", GRID_WIDTH)) for x, _ in ticks),
         *(_area(area, hatch) for area in areas),
-        *map(_line, lines),
+        *(_line(line, is_shape=line.start[1] == line.end[1]) for line in lines),
+        *map(_line, axis),
         *map(_text, texts),
         "</svg>",
     ]
@@ -63,15 +100,16 @@ def _hatch(name: str) -> str:
 
 
 def _area(area: Area, hatch: str) -> str:
-    outline = "".join(f"M{' '.join(f'{x:g},{y:g}' for (x, y), _ in groupby(corners))}Z" for corners in area.polygons)
+    outline = "".join(f"M{' '.join(f'{x:.11g},{y:g}' for (x, y), _ in groupby(corners))}Z" for corners in area.polygons)
     fills = [f"var(--{area.colour})", *([f"url(#{hatch})"] if area.hatched else [])]
-    return "".join(f'<path d="{outline}" style="fill:{fill}"/>' for fill in fills)
+    return "".join(f'<path class="shape" d="{outline}" style="fill:{fill}"/>' for fill in fills)
 
 
-def _line(line: Line) -> str:
+def _line(line: Line, *, is_shape: bool = False) -> str:
     ends = " ".join(f"{x:g},{y:g}" for x, y in (line.start, line.end))
     dashes = f";stroke-dasharray:{','.join(map(str, line.dashes))}" if line.dashes else ""
-    return f'<path d="M{ends}" style="stroke:var(--{line.colour});stroke-width:{line.width:g}{dashes}"/>'
+    kind = ' class="shape"' if is_shape else ""
+    return f'<path{kind} d="M{ends}" style="stroke:var(--{line.colour});stroke-width:{line.width:g}{dashes}"/>'
 
 
 def _text(text: Text) -> str:

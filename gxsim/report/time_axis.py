@@ -55,14 +55,25 @@ def _label(second: int, step_s: int, new_day: bool) -> str:
     return f"day {day + 1}" if step_s >= DAY_S else f"{clock} +{day}d" if new_day else clock
 
 
-def marks(result: Result, span: Span) -> list[tuple[float, str]]:
-    """Moments worth a line: a node lost, noticed, its pods evicted, back; of those too close together the first."""
+def all_marks(result: Result) -> list[tuple[float, str]]:
+    """Moments worth a line, in order: a node lost, noticed, its pods evicted, back; any other fault begins or ends."""
     losses = list(result.tables["node_losses"].rows())
     moments = [(row[f"{name}_s"], name) for row in losses for name in ("lost", "noticed", "back")]
     evicted = [second for second in result.tables["pods"].columns["evicted_s"] if second is not None]
     moments += [(min(evicted), "evicted")] if evicted else []
+    lost = {row["node"] for row in losses}
+    moments += [
+        (event.time_s, event.action if event.begins else f"{event.action} ends")
+        for event in result.timeline.fault_events
+        if lost.isdisjoint(event.targets)
+    ]
+    return sorted(dict.fromkeys(m for m in moments if m[0] is not None), key=lambda moment: moment[0])
+
+
+def marks(result: Result, span: Span) -> list[tuple[float, str]]:
+    """The marks within *span*; of those too close together the first."""
     shown: list[tuple[float, str]] = []
-    for second, name in sorted((m for m in moments if m[0] is not None), key=lambda moment: moment[0]):
+    for second, name in all_marks(result):
         room_s = LETTER * (len(shown[-1][1]) + 1) * (span.to_s - span.from_s) if shown else 0.0
         if span.from_s <= second <= span.to_s and (not shown or second - shown[-1][0] >= room_s):
             shown.append((second, name))

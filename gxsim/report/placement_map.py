@@ -1,0 +1,84 @@
+"""Which pod is on which node, and how it is: for the map of the report page and for the table that stands for it."""
+
+from typing import Any
+
+import numpy as np
+
+from gxsim.report.charts import CONDITION_WORDS, CONDITIONS, pods_in_words
+from gxsim.report.grid import Grid, Heading, row
+from gxsim.report.pods_over_time import busiest, pod_points
+from gxsim.report.words import time_of_day
+from gxsim.state import PENDING
+from gxsim.study.result import Result
+
+MOST_NODES, MOST_POINTS = 60, 4000  # keep the page small
+
+
+def placement(result: Result) -> dict[str, Any]:
+    """The data of the map, a ``note`` on what it leaves out, and its ``grid``.
+
+    ``changes`` are (time, pod, node, condition) in the order of time: indices of ``pods``, ``nodes`` and
+    ``conditions``; the condition -1 takes a pod off the map. ``down`` are (time, node, whether it is down).
+    """
+    timeline, state = result.timeline, result.timeline.state
+    times, pods, node, condition = pod_points(timeline)
+    ranked = busiest(node, times, len(state.nodes))[:MOST_NODES]
+    at_start = np.cumsum(np.bincount(node[(node >= 0) & (times == 0)], minlength=len(state.nodes))[ranked])
+    chosen = sorted(ranked[: max(1, int((at_start <= MOST_POINTS // 2).sum()))])
+    place = {index: i for i, index in enumerate([*chosen, PENDING])}
+    names = [*(timeline.state.nodes[index].name for index in chosen), "Pending"]
+    condition = np.where(np.isin(node, list(place)), condition, -1)
+
+    numbers: dict[int, int] = {}
+    last: dict[int, tuple[int, int]] = {}
+    changes = []
+    for point in np.argsort(times, kind="stable").tolist():
+        pod = int(pods[point])
+        now = (place[int(node[point])], int(condition[point])) if condition[point] >= 0 else (0, -1)
+        if now != last.get(pod, (0, -1)):
+            last[pod] = now
+            changes.append((float(times[point]), numbers.setdefault(pod, len(numbers)), *now))
+
+    moments = dict(zip(*(result.tables["nodes"].columns[name] for name in ("moment", "time_s")), strict=True))
+    grid = _grid(changes, names, moments, result.case.scenario.clock_s)
+    notes = [f"The {len(chosen)} of {len(state.nodes)} nodes where most changes."] * (len(chosen) < len(state.nodes))
+    until_s = timeline.horizon_s
+    if len(changes) > MOST_POINTS:
+        until_s = changes[MOST_POINTS - 1][0]
+        changes = [change for change in changes if change[0] <= until_s]
+        notes.append(f"The slider ends at {time_of_day(until_s, result.case.scenario.clock_s)}.")
+    down = timeline.changes("node_down")
+    data = {
+        "nodes": names,
+        "pods": [state.pod_key(pod) for pod in list(numbers)[: 1 + max((c[1] for c in changes), default=-1)]],
+        "conditions": [(CONDITION_WORDS[kind], *CONDITIONS[kind]) for kind in sorted(CONDITIONS)],
+        "changes": changes,
+        "down": [
+            (time_s, place[index], is_down)
+            for time_s, index, is_down in zip(
+                down.times_s.tolist(), down.rows.tolist(), down.values.tolist(), strict=True
+            )
+            if index in place and time_s <= until_s
+        ],
+        "moments": [(name, time_s) for name, time_s in moments.items() if time_s <= until_s],
+    }
+    return {"data": data, "note": " ".join(notes), "grid": grid}
+
+
+def _grid(
+    changes: list[tuple[float, int, int, int]], names: list[str], moments: dict[str, float], start_s: float
+) -> Grid:
+    """The pods of each node before, during and after."""
+    columns = []
+    for time_s in moments.values():
+        counts = np.zeros((len(names), len(CONDITIONS)), np.int64)
+        for node, condition in {change[1]: change[2:] for change in changes if change[0] <= time_s}.values():
+            counts[node, condition] += condition >= 0
+        columns.append([pods_in_words(of_node) for of_node in counts])
+    titles = (f"{name.capitalize()} ({time_of_day(time_s, start_s)})" for name, time_s in moments.items())
+    return Grid(
+        name="nodes",
+        title="Pods of each node",
+        columns=(Heading("Node"), *map(Heading, titles)),
+        rows=tuple(row(*cells) for cells in zip(names, *columns, strict=True)),
+    )

@@ -1,0 +1,260 @@
+// What the report page does where scripts run: sort, search, zoom, values on hover, the placement map.
+// Text of the input is only ever set as text.
+(() => {
+"use strict";
+const DAY_S = 86400, LETTER = 7, SHORTEST_S = 2, LEAST_ROWS_TO_SEARCH = 6, MOST_NAMED_PODS = 150;
+const run = JSON.parse(document.body.dataset.run);
+const all = (selector, within = document) => [...within.querySelectorAll(selector)];
+const clamp = (value, low, high) => Math.min(Math.max(value, low), high);
+
+function filled(element, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  element.append(...children);
+  return element;
+}
+const html = (tag, attributes = {}, ...children) => filled(document.createElement(tag), attributes, children);
+const svg = (tag, attributes = {}, ...children) =>
+  filled(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
+const button = (label, onclick) => Object.assign(html("button", {type: "button"}, label), {onclick});
+
+function timeOfDay(time_s, withSeconds = true) {
+  const second = Math.round(run.start_s + time_s), day = Math.floor(second / DAY_S);
+  return new Date(1000 * (second % DAY_S)).toISOString().slice(11, withSeconds ? 19 : 16) + (day ? ` +${day}d` : "");
+}
+
+// ---- tables ----
+
+const UNITS = {
+  ms: 1e-3, s: 1, m: 60, min: 60, h: 3600, d: DAY_S, y: 365 * DAY_S, k: 1e3, kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12,
+  Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, Ti: 2 ** 40, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40,
+};
+
+// The amount with which a cell begins, NaN if none. "m" is minutes, or millicores in a column without times.
+function amount(text, isMilli) {
+  const clock = text.match(/^(\d\d):(\d\d)(?::(\d\d))?(?: \+(\d+)d)?/);
+  if (clock) return 3600 * clock[1] + 60 * clock[2] + +(clock[3] ?? 0) + DAY_S * (clock[4] ?? 0);
+  if (/^(never|not within|until )/.test(text)) return Infinity;
+  const first = text.replace(/(?<=\d)[,\s](?=\d{3})|(?<=\d) (?=[kKMGT]i?B)/g, "").match(/^[<>≥≤~ ]*(-?(?:\d[\d.]*[a-zA-Z]*)+)/);
+  if (!first) return NaN;
+  const factor = unit => (unit === "m" && isMilli ? 1e-3 : UNITS[unit] ?? 1);
+  return [...first[1].matchAll(/(-?[\d.]+)([a-zA-Z]*)/g)].reduce((sum, [, number, unit]) => sum + number * factor(unit), 0);
+}
+
+// A row without a first cell goes on with the one above it, and stays with it.
+function groupsOf(table) {
+  const groups = [];
+  for (const row of table.tBodies[0].rows) {
+    if (groups.length && !row.cells[0].textContent) groups.at(-1).push(row);
+    else groups.push([row]);
+  }
+  return groups;
+}
+
+function sorted(groups, heading, sign) {
+  const texts = groups.map(group => group[0].cells[heading.cellIndex].textContent.trim());
+  const isMilli = /cpu|offers/i.test(heading.textContent) && !texts.some(text => /\d[sh]\b/.test(text));
+  const keyed = groups.map((group, i) => ({group, text: texts[i], amount: amount(texts[i], isMilli)}));
+  keyed.sort((a, b) => isNaN(a.amount) - isNaN(b.amount)
+    || sign * (a.amount - b.amount || a.text.localeCompare(b.text, "en", {numeric: true})));
+  return keyed.map(one => one.group);
+}
+
+function makeSortable(table, groups) {
+  const headings = all("th", table);
+  for (const heading of headings) {
+    heading.replaceChildren(button(heading.textContent, () => {
+      const order = {ascending: "descending", descending: null, null: "ascending"}[heading.getAttribute("aria-sort")];
+      headings.forEach(other => other.removeAttribute("aria-sort"));
+      if (order) heading.setAttribute("aria-sort", order);
+      table.tBodies[0].append(...(order ? sorted(groups, heading, order === "ascending" ? 1 : -1) : groups).flat());
+    }));
+  }
+}
+
+function makeSearchable(table, groups) {
+  const box = table.closest(".box"), found = html("span", {class: "note", role: "status"});
+  const field = html("input", {type: "search", placeholder: "Search", "aria-label": `Search: ${box.ariaLabel}`});
+  const texts = groups.map(group => group.flatMap(row => [...row.cells].map(cell => cell.textContent)).join(" ").toLowerCase());
+  field.oninput = () => {
+    const words = field.value.toLowerCase().split(/\s+/);
+    groups.forEach((group, i) => group.forEach(row => { row.hidden = !words.every(word => texts[i].includes(word)); }));
+    const rows = groups.flat();
+    found.textContent = field.value ? `${rows.filter(row => !row.hidden).length} of ${rows.length} rows` : "";
+  };
+  if (!box.previousElementSibling?.matches(".filter")) box.before(html("div", {class: "filter"}));
+  box.previousElementSibling.append(field, found);
+}
+
+for (const table of all("table")) {
+  const groups = groupsOf(table);
+  if (groups.length > 1) makeSortable(table, groups);
+  if (groups.flat().length >= LEAST_ROWS_TO_SEARCH) makeSearchable(table, groups);
+}
+
+// ---- charts on one time axis ----
+
+const tip = html("div", {class: "tip", hidden: ""});
+const charts = [];
+let [, from_s, to_s] = run.spans[0];
+
+function zoom(start_s, end_s) {
+  const length_s = clamp(end_s - start_s, Math.min(SHORTEST_S, run.horizon_s), run.horizon_s);
+  from_s = clamp(start_s, 0, run.horizon_s - length_s);
+  to_s = from_s + length_s;
+  charts.forEach(chart => chart.draw());
+}
+
+function zoomButtons() {
+  const by = (start, end) => () => zoom(from_s + start * (to_s - from_s), from_s + end * (to_s - from_s));
+  return [
+    ...run.spans.map(([title, start_s, end_s]) => button(title, () => zoom(start_s, end_s))),
+    button("Zoom in", by(0.25, 0.75)), button("Zoom out", by(-0.5, 1.5)),
+    button("Earlier", by(-0.5, 0.5)), button("Later", by(0.5, 1.5)),
+  ];
+}
+
+function ticks(most) {
+  const length_s = to_s - from_s;
+  const step_s = run.steps_s.find(step => length_s / step <= most) ?? Math.ceil(length_s / most / DAY_S) * DAY_S;
+  const found = [];
+  for (let wall_s = Math.ceil((from_s + run.start_s) / step_s) * step_s; wall_s - run.start_s <= to_s; wall_s += step_s) {
+    const time_s = wall_s - run.start_s;
+    found.push([time_s, step_s >= DAY_S ? `day ${wall_s / DAY_S + 1}` : timeOfDay(time_s, step_s < 60)]);
+  }
+  return found;
+}
+
+// A chart that is drawn anew for each stretch of time, from the shapes of the picture of the whole run.
+function liveChart(still, number) {
+  const {left, right, top, bottom, rows} = JSON.parse(still.dataset.chart), height = still.viewBox.baseVal.height;
+  const picture = svg("svg", {height, role: "img", "aria-label": still.ariaLabel}), shown = html("span", {class: "note shown"});
+  const cursor = svg("path", {class: "cursor"}), brush = svg("rect", {class: "brush", y: top, height: bottom - top});
+  const hatch = still.querySelector("pattern")?.cloneNode(true);
+  if (hatch) hatch.id = `live-hatch-${number}`;
+  let width = 0, pressed_s = null;
+  const x = time_s => (time_s - from_s) / (to_s - from_s) * width;
+  const timeAt = event => from_s + clamp((event.clientX - picture.getBoundingClientRect().left) / width, 0, 1) * (to_s - from_s);
+  const upright = time_s => `M${x(time_s)},${top}V${bottom}`;
+
+  function moved(shape) {
+    const copy = shape.cloneNode(), place = old => clamp(x((old - left) / (right - left) * run.horizon_s), 0, width);
+    copy.setAttribute("d", shape.getAttribute("d").replace(/[\d.]+(?=,)/g, old => place(old).toFixed(2)));
+    if (copy.style.fill.startsWith("url")) copy.style.fill = `url(#${hatch.id})`;
+    return copy;
+  }
+
+  function marks() {
+    let free = 0;
+    return run.marks.filter(([time_s]) => from_s <= time_s && time_s <= to_s).flatMap(([time_s, name]) => {
+      const line = svg("path", {class: "mark", d: upright(time_s)}), room = LETTER * (name.length + 1);
+      const at = Math.min(x(time_s) + 3, width - room);
+      if (at < free) return [line];
+      free = at + room;
+      return [line, svg("text", {class: "moment", x: at, y: top - 4}, name)];
+    });
+  }
+
+  function draw() {
+    width = picture.getBoundingClientRect().width;
+    shown.textContent = `${timeOfDay(from_s)} to ${timeOfDay(to_s)}`;
+    if (!width) return;
+    const onAxis = ticks(Math.max(2, width / 120));
+    picture.replaceChildren(
+      hatch ?? "",
+      svg("path", {class: "rule", d: onAxis.map(([time_s]) => upright(time_s)).join("") + `M0,${bottom}H${width}`}),
+      ...all(".shape", still).map(moved),
+      ...marks(),
+      ...rows.map(row => svg("text", {class: "label", x: 0, y: row.label_y - 3}, row.label)),
+      ...onAxis.map(([time_s, label]) => {
+        const half = LETTER * label.length * 0.6;
+        return svg("text", {class: "tick", x: clamp(x(time_s), half, width - half), y: bottom + 19}, label);
+      }),
+      brush, cursor,
+    );
+  }
+
+  function tell(event, time_s) {
+    const y = event.clientY - picture.getBoundingClientRect().top, row = rows.find(one => y <= one.bottom) ?? rows.at(-1);
+    const value = row.values[row.steps.findLast(([since_s]) => since_s <= time_s)?.[1]] ?? "";
+    tip.replaceChildren(html("b", {}, timeOfDay(time_s)), ` ${row.label}`, html("div", {}, value));
+    tip.hidden = false;
+    tip.style.left = `${clamp(event.clientX + 14, 0, document.documentElement.clientWidth - tip.offsetWidth)}px`;
+    tip.style.top = `${Math.min(event.clientY + 16, innerHeight - tip.offsetHeight)}px`;
+  }
+
+  function release() {
+    pressed_s = null;
+    brush.setAttribute("width", 0);
+  }
+
+  picture.onpointerdown = event => { pressed_s = timeAt(event); tell(event, pressed_s); };
+  picture.onpointermove = event => {
+    const time_s = timeAt(event);
+    charts.forEach(chart => chart.point(time_s));
+    tell(event, time_s);
+    if (pressed_s !== null) filled(brush, {x: x(Math.min(pressed_s, time_s)), width: Math.abs(x(time_s) - x(pressed_s))}, []);
+  };
+  addEventListener("pointerup", event => {
+    if (pressed_s === null) return;
+    const ends = [pressed_s, timeAt(event)].sort((a, b) => a - b);
+    release();
+    if (x(ends[1]) - x(ends[0]) > 5) zoom(...ends);
+  });
+  picture.onpointercancel = release;
+  picture.onpointerleave = () => { tip.hidden = true; charts.forEach(chart => chart.point(null)); };
+  picture.ondblclick = () => zoom(0, run.horizon_s);
+
+  const panels = still.closest(".panels"), hint = html("span", {class: "note"}, "Drag across a chart to zoom all.");
+  const live = html("div", {class: "live"}, html("div", {class: "filter"}, ...zoomButtons(), shown, hint), picture);
+  panels.classList.add("on-paper");
+  panels.before(live);
+  new ResizeObserver(draw).observe(live);
+  return {draw, point: time_s => cursor.setAttribute("d", time_s === null ? "" : upright(time_s))};
+}
+
+document.body.append(tip);
+charts.push(...all("svg[data-chart]").map(liveChart));
+zoom(from_s, to_s);
+
+// ---- placement map ----
+
+function placementMap(place) {
+  const {nodes, pods, conditions, changes, down, moments} = JSON.parse(place.dataset.map);
+  const stops = [...new Set([0, ...[...changes, ...down].map(change => change[0]), ...moments.map(moment => moment[1])])];
+  stops.sort((a, b) => a - b);
+  const slider = html("input", {type: "range", min: 0, max: stops.length - 1, "aria-label": "Moment of the run"});
+  const clock = html("b"), cards = html("div", {class: pods.length > MOST_NAMED_PODS ? "nodes dense" : "nodes"});
+
+  function chip(pod, condition) {
+    const [words, colour, hatched] = conditions[condition], title = `${pods[pod]}: ${words}`;
+    const attributes = {class: hatched ? "hatched" : "", style: `--swatch: var(--${colour})`, title, "aria-label": title};
+    return html("li", attributes, html("span", {}, pods[pod].split("/").at(-1)));
+  }
+
+  function show(stop) {
+    const time_s = stops[stop], until = list => list.filter(change => change[0] <= time_s);
+    const now = [...new Map(until(changes).map(change => [change[1], change])).values()].filter(change => change[3] >= 0);
+    const isDown = new Map(until(down).map(change => change.slice(1)));
+    slider.value = stop;
+    slider.ariaValueText = clock.textContent = timeOfDay(time_s);
+    cards.replaceChildren(...nodes.map((name, node) => {
+      const here = now.filter(change => change[2] === node), count = `${here.length} pod${here.length === 1 ? "" : "s"}`;
+      if (node === nodes.length - 1 && !here.length) return "";  // nothing is Pending
+      return html("div", {class: isDown.get(node) ? "node down" : "node"},
+        html("b", {}, name), html("span", {class: "note"}, ` ${isDown.get(node) ? "down, " : ""}${count}`),
+        html("ul", {class: "legend"}, ...here.map(change => chip(change[1], change[3]))));
+    }));
+  }
+
+  slider.oninput = () => show(+slider.value);
+  const jumps = moments.map(([name, time_s]) => button(name, () => show(stops.indexOf(time_s))));
+  const legend = conditions.map(([words, colour, hatched]) =>
+    html("li", {class: hatched ? "hatched" : "", style: `--swatch: var(--${colour})`}, words));
+  place.classList.add("on-paper");
+  place.before(html("div", {class: "live", id: "map"},
+    html("div", {class: "filter"}, ...jumps, slider, clock), html("ul", {class: "legend"}, ...legend), cards));
+  show(stops.indexOf((moments[1] ?? moments[0])?.[1] ?? 0));
+}
+
+all("[data-map]").forEach(placementMap);
+})();

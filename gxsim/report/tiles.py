@@ -1,0 +1,93 @@
+"""The five figures with which the report page begins."""
+
+from typing import NamedTuple
+
+from gxsim.dependencies.graph import CONTROL_PLANE, SERVICE
+from gxsim.dependencies.states import FAILS, STATES
+from gxsim.model.notes import UNKNOWN
+from gxsim.report.grid import Tone
+from gxsim.report.words import counted, duration, listed
+from gxsim.study.result import Result
+from gxsim.timeline import SOONEST_S
+
+MOST_NAMED = 2
+
+
+class Tile(NamedTuple):
+    """A figure, what it is about, and whether it is good news."""
+
+    title: str
+    value: str
+    note: str
+    tone: Tone = ""
+
+
+def tiles(result: Result) -> list[Tile]:
+    """The figures of the first run."""
+    return [build(result) for build in (_without_endpoints, _longest_outage, _detected, _pending, _data_lost)]
+
+
+def _without_endpoints(result: Result) -> Tile:
+    title, services = "Services without endpoints", list(result.tables["services"].rows())
+    if not services:
+        return Tile(title, "–", "no Service has pods in the input")
+    hit = sorted((row for row in services if row["none_s"]), key=lambda row: -row["none_s"])
+    note = listed([row["service"] for row in hit], MOST_NAMED) if hit else "none loses its last one"
+    return Tile(title, f"{len(hit)} of {len(services)}", note, "bad" if hit else "good")
+
+
+def _longest_outage(result: Result) -> Tile:
+    title, uptime = "Longest outage", list(result.tables["uptime"].rows())
+    never = []  # what never works, though no fault is there from the start, has no outage to measure
+    if all(event.time_s > SOONEST_S for event in result.timeline.fault_events):
+        never = [row["object"] for row in uptime if row["failing_s"] >= result.timeline.horizon_s]
+        uptime = [row for row in uptime if row["failing_s"] < result.timeline.horizon_s]
+    worst = max(uptime, key=lambda row: (row["longest_s"], row["kind"] == SERVICE), default=None)
+    if worst is None or not worst["longest_s"]:
+        if doubtful := [row["object"] for row in uptime if row["may_fail_s"]]:
+            return Tile(title, UNKNOWN, f"{listed(doubtful, MOST_NAMED)} may fail", "warn")
+        if never:
+            return Tile(title, "none", f"never working: {listed(never, MOST_NAMED)}", "warn")
+        return Tile(title, "none", "no Service fails as a whole", "good")
+    name = "the control plane" if worst["kind"] == CONTROL_PLANE.kind else worst["object"]
+    lasts = any(
+        (row["object"], row["kind"], row["state"]) == (worst["object"], worst["kind"], STATES[FAILS])
+        and row["to_s"] >= result.timeline.horizon_s
+        for row in result.tables["health"].rows()
+    )
+    note = name + (", still failing at the end" if lasts else "") + (f"; {len(never)} never working" if never else "")
+    return Tile(title, duration(worst["longest_s"]), note, "bad")
+
+
+def _detected(result: Result) -> Tile:
+    title, losses = "Detected after", list(result.tables["node_losses"].rows())
+    noticed = [(row["noticed_s"] - row["lost_s"], row["node"]) for row in losses if row["noticed_s"] is not None]
+    if noticed:
+        after_s, node = max(noticed)
+        which = f", the slowest of {len(noticed)}" if len(noticed) > 1 else ""
+        missed = f"; {len(losses) - len(noticed)} not noticed" if len(losses) > len(noticed) else ""
+        return Tile(title, duration(after_s), f"the loss of {node}{which}{missed}", "warn")
+    if losses:
+        return Tile(title, "not noticed", f"the loss of {listed([row['node'] for row in losses], MOST_NAMED)}", "warn")
+    dead = [(row["undetected_s"], row["pod"]) for row in result.tables["pods"].rows() if row["undetected_s"]]
+    if not dead:
+        return Tile(title, "–", "no dead pod is believed Ready")
+    after_s, pod = max(dead)
+    return Tile(title, duration(after_s), f"{pod} is dead and believed Ready for so long", "warn")
+
+
+def _pending(result: Result) -> Tile:
+    waiting = {row["workload"]: row["pending"] for row in result.tables["workloads"].rows() if row["pending"]}
+    note = f"at the end: {listed(list(waiting), MOST_NAMED)}" if waiting else "at the end of the run"
+    return Tile("Pods Pending", str(sum(waiting.values())), note, "bad" if waiting else "good")
+
+
+def _data_lost(result: Result) -> Tile:
+    title, volumes = "Data lost", list(result.tables["volumes"].rows())
+    if lost := [row["claim"] for row in volumes if row["lost"]]:
+        return Tile(title, counted(len(lost), "volume"), listed(lost, MOST_NAMED), "bad")
+    if result.case.cluster.lacking("PersistentVolumeClaim", "PersistentVolume"):
+        return Tile(title, UNKNOWN, "the input lacks claims or volumes", "warn")
+    if away := sum(row["unreachable_s"] > 0 for row in volumes):
+        return Tile(title, "none", f"on volumes, if disks survive; {away} out of reach", "warn")
+    return Tile(title, "none", "on volumes; emptyDir and hostPath are not counted", "good")
