@@ -31,14 +31,21 @@ def quiet(tmp_path: Path) -> Path:
 
 
 def test_it_tells_of_a_channel_although_the_scenario_does_not_ask(quiet: Path) -> None:
-    told = CliRunner().invoke(app, ["ledger", str(quiet)], env={"COLUMNS": "120"})
+    told = CliRunner().invoke(app, ["ledger", str(quiet), "-v"], env={"COLUMNS": "120"})
     assert told.exit_code == 0
     for words in ("Commit latency and backlog", "submission to commit", "fabric/peer0-org1", "Saturation"):
         assert words in told.stdout
     first = " ".join(told.stdout.split("\n\n")[0].split())
-    assert re.match(r"mainnet carries [\d.]+ to \d+/s, most likely \d+/s, limited by ", first)
+    assert re.search(r"mainnet carries [\d.]+ to \d+/s, most likely \d+/s, limited by ", first)
     assert "has peers with 1 CPU, CouchDB on Fabric 2.5, a CouchDB with 0.5 CPU or distant orderers" in first
     assert "Lost and repeated commands" not in told.stdout, "nothing was lost"
+
+
+def test_the_answer_is_latency_stall_and_capacity(quiet: Path) -> None:
+    latency, stall, capacity = CliRunner().invoke(app, ["ledger", str(quiet), "-q"]).stdout.splitlines()
+    assert re.fullmatch(r"A write to mainnet takes 1\.\ds from command to commit at the median, .* p99\.", latency)
+    assert stall == "mainnet does not stall in 10m."
+    assert capacity.startswith("mainnet carries ")
 
 
 def test_rates_of_ones_own_are_tried_instead_of_those_around_the_capacity(quiet: Path) -> None:

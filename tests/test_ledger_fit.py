@@ -338,10 +338,11 @@ def answer(*arguments: str) -> str:
 
 
 def test_the_line_for_the_model_gives_the_same_answer(tmp_path: Path) -> None:
-    lines = answer(scenario(tmp_path), "--fit", "-").splitlines()
+    capacity, _, _, *lines = answer(scenario(tmp_path), "--fit", "-").splitlines()
+    assert capacity.startswith("mainnet carries 108/s")
     assert lines[0].startswith("Round 'create-asset' of <stdin> is taken, as it is the only round that writes.")
     assert "mainnet now carries 108/s" in lines[0]
-    assert "Left out as queries, which commit nothing: readAsset." in lines[3]
+    assert "Left out as queries, which commit nothing: readAsset." in lines[2]
     with_fit = json.loads(answer(scenario(tmp_path), "--fit", "-", "-o", "json"))["tables"]
     costs = {"submitters": 10} | yaml.safe_load(lines[1])["costs"]
     pasted = json.loads(answer(scenario(tmp_path, costs=costs), "-o", "json"))["tables"]

@@ -139,4 +139,4 @@ def test_calls_that_get_no_connection_in_time_fail_at_their_pool(tmp_path: Path)
 
 def test_a_route_to_a_service_that_selects_no_pod_is_said_first(tmp_path: Path) -> None:
     parts = service("web", selector={"app": "wbe"}), service("api"), ingress("web"), ingress("api")
-    assert "all requests to shop/web fail" in first_lines(gxsim.paths(written(tmp_path, *parts)))[0]
+    assert "All requests to shop/web fail" in first_lines(gxsim.paths(written(tmp_path, *parts)))[0]

@@ -12,7 +12,7 @@ from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.report.details import details
 from gxsim.report.fitted import FittedGrid
-from gxsim.report.quorum import groups_grid
+from gxsim.report.quorum import groups_grid, quorum_sentences
 from gxsim.report.sections import sections
 from gxsim.study.case import load
 from gxsim.study.quorum import quorum
@@ -30,7 +30,7 @@ def torn() -> Result:
 
 @pytest.mark.slow
 def test_every_environment_s_groups_stand_side_by_side() -> None:
-    told = CliRunner().invoke(app, ["quorum", "gx/testnet-devnet", "--members"], env={"COLUMNS": "160"})
+    told = CliRunner().invoke(app, ["quorum", "gx/testnet-devnet", "--members", "-v"], env={"COLUMNS": "160"})
     assert told.exit_code == 0, told.output
     for title in (
         "Consensus groups",
@@ -51,6 +51,13 @@ def test_json_has_every_table_and_the_same_bytes_each_time() -> None:
     tables = json.loads(one)["tables"]
     assert set(tables) == {"consensus_groups", "quorum_subsets", "commit_latency", "round_trips", "failover"}
     assert tables["round_trips"]["columns"]["network"][:4] == ["as modelled", "1ms", "5ms", "by links"]
+
+
+def test_the_answer_says_what_each_group_may_lose_the_weakest_first() -> None:
+    members, nodes, failover = quorum_sentences(quorum("gx/node-loss").tables)
+    assert members == "etcd may lose 1 of 3 members and orderers may lose 2 of 5 members."
+    assert nodes == "Quorum is kept when any one node fails."
+    assert failover.startswith("When a leader fails, writes stop on average for 6.")
 
 
 def test_a_model_without_groups_is_refused(tmp_path: Path) -> None:

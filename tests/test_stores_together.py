@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 import gxsim
-from gxsim.report.forecast import storage_grids
+from gxsim.report.forecast_opening import forecast_lines
 from gxsim.report.risk import copies_cell
 from gxsim.storage.databases import prometheus_block_s
 
@@ -203,7 +203,7 @@ def test_services_fail_with_a_full_disk_and_may_fail_with_a_full_claim(tmp_path:
 
 def test_the_headline_names_the_writes_that_decide_it() -> None:
     answer = gxsim.forecast("gx/node-loss", horizon_days=30, paths=100, from_traffic=True)
-    assert "assumes 36 writes/s" in storage_grids(answer, None)[0].note
+    assert "assumes 36 writes/s" in " ".join(forecast_lines(answer, None))
 
 
 def test_prometheus_keeps_a_block_beyond_its_retention() -> None:

@@ -21,7 +21,7 @@ from tests.small_world import network, small_world
 
 def test_it_prints_what_users_feel_and_compares_both_hypotheses(tmp_path: Path) -> None:
     small_world(tmp_path, loss=("one", "200s", "200s"), network=network())
-    arguments = ["paths", str(tmp_path / "scenario.yaml"), "--delays", "both", "--sweep"]
+    arguments = ["paths", str(tmp_path / "scenario.yaml"), "--delays", "both", "--sweep", "-v"]
     told = CliRunner().invoke(app, arguments, env={"COLUMNS": "160"})
     assert told.exit_code == 0, told.output
     for title in (
@@ -34,6 +34,16 @@ def test_it_prints_what_users_feel_and_compares_both_hypotheses(tmp_path: Path) 
         assert title in told.output
     assert "the users' node is out of reach" in told.output
     assert "not enough data" in told.output
+
+
+def test_the_answer_is_failures_latency_and_bottleneck_and_other_tables_are_details(tmp_path: Path) -> None:
+    small_world(tmp_path)
+    output = CliRunner().invoke(app, ["paths", str(tmp_path / "scenario.yaml")], env={"COLUMNS": "200"}).stdout
+    failures, latency, bottleneck, *rest = output.splitlines()
+    assert failures.startswith("None of ")
+    assert latency.startswith("An answer takes ")
+    assert bottleneck.startswith("The bottleneck is ")
+    assert "Latency by step" not in rest
 
 
 def test_json_has_every_table_and_the_same_bytes_each_time(tmp_path: Path) -> None:

@@ -40,14 +40,18 @@ def forecast(
     *,
     view: View,
 ) -> None:
-    """Say when volumes and disks are full, what to buy when, what a loss of data costs, and what contradicts itself."""
+    """When are disks, volumes and nodes full?
+
+    Also what to resize by when; with -v what a loss of data costs, and which documented figures the model contradicts.
+    """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from
     from gxsim.model.notes import ABOUT_ETCD
     from gxsim.plan.forecast import forecast as ask
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
-    from gxsim.report.forecast import forecast_document, storage_grids
+    from gxsim.report.forecast import MAIN_GRIDS, forecast_document, storage_grids
+    from gxsim.report.forecast_opening import forecast_lines, forecast_sentences
 
     case, first_day = case_from(scenario, filename, node_shape, set_var, strict=strict), start.date() if start else None
     with step(SIMULATE, "growth"):
@@ -57,7 +61,11 @@ def forecast(
 
         draw(answer.levels, plot, first_day)
     shown = Answer(
-        grids=lambda: storage_grids(answer, first_day),
+        sentences=forecast_sentences(answer, first_day),
+        lines=forecast_lines(answer, first_day),
+        grids=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name in MAIN_GRIDS],
+        details=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name not in MAIN_GRIDS],
+        main_table="disks",
         document=lambda: forecast_document(answer) | tables_document("ForecastResult", answer.tables.values()),
         beginning=answer.beginning,
         about=(ABOUT_ETCD,),

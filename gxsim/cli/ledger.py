@@ -53,17 +53,19 @@ def ledger(
     *,
     view: View,
 ) -> None:
-    """Follow every write of a scenario to its projection: capacity, stalls, latencies, peers and clients."""
+    """How long does a write to the ledger take, and when does it stall?
+
+    Also what each channel carries; with -v every latency, the peers, each stage and the rates that were tried.
+    """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from
-    from gxsim.dependencies.graph import CHANNEL
     from gxsim.model.notes import ABOUT_SERVICES
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.ledger import ledger_grids
-    from gxsim.report.ledger_capacity import capacity_lines, saturation, stages
-    from gxsim.report.ledger_fit import fit_lines, rounds
-    from gxsim.report.paths_opening import opening_lines
+    from gxsim.report.ledger_capacity import saturation, stages
+    from gxsim.report.ledger_fit import rounds
+    from gxsim.report.ledger_opening import ledger_opening
     from gxsim.report.ranges import request_range_grids
     from gxsim.study.ledger import ledger as follow
 
@@ -82,21 +84,21 @@ def ledger(
             runs=runs,
             progress=all_runs.advance if runs > 1 else None,
         )
-    ranges = request_range_grids(answer.ranges, answer.result.seed, runs)
     grids = [
-        *ranges,
+        *([rounds(answer.tables["ledger_fit_rounds"])] if answer.fit is not None else []),
         *ledger_grids(answer.result, with_capacity=False),
         stages(answer.tables),
         saturation(answer.saturation),
     ]
-    opening = opening_lines(answer.tables, case.model, CHANNEL)
-    opening += capacity_lines(answer.tables)
-    if answer.fit is not None:
-        opening = [*fit_lines(answer.fit, answer.tables, case.model), *opening]
-        grids.insert(0, rounds(answer.tables["ledger_fit_rounds"]))
+    main = {"ledger_fit_rounds", "ledger", "ledger_clients", *(["ledger_saturation"] if rate else [])}
+    ranges = request_range_grids(answer.ranges, answer.result.seed, runs)
+    sentences, lines = ledger_opening(answer)
     shown = Answer(
-        sentences=opening,
-        grids=lambda: grids,
+        sentences=sentences,
+        lines=lines,
+        grids=lambda: [*ranges, *(grid for grid in grids if grid.name in main)],
+        details=lambda: [grid for grid in grids if grid.name not in main],
+        main_table="ledger_latency",
         document=lambda: tables_document("LedgerResult", answer.tables.values(), scenario=case.scenario.name),
         beginning=answer.result.beginning,
         about=(ABOUT_SERVICES,),

@@ -34,7 +34,7 @@ def paths(
     *,
     view: View,
 ) -> None:
-    """Which requests fail, for how long and why; latency, bottlenecks, how much more fits.
+    """Which requests fail or are slow, and where is the bottleneck?
 
     Needs no Model: paths come from Ingresses, Services and the dependency graph.
     """
@@ -44,9 +44,9 @@ def paths(
     from gxsim.report.answer import Answer
     from gxsim.report.assumed_times import closing_lines, shown_grids
     from gxsim.report.document import tables_document
-    from gxsim.report.failed_requests import first_lines
+    from gxsim.report.failed_requests import paths_opening
     from gxsim.report.model_file import model_file_lines
-    from gxsim.report.paths import answer_grids
+    from gxsim.report.paths import answer_grids, is_detail
     from gxsim.study.paths import paths as follow
     from gxsim.study.request_model import with_requests
 
@@ -61,9 +61,14 @@ def paths(
         from gxsim.report.paths_plot import draw
 
         draw(answer.traffic, answer.tables, plot)
+    sentences, lines = paths_opening(answer)
+    grids = shown_grids(answer_grids(answer), answer, verbose=view.verbose)
     shown = Answer(
-        sentences=first_lines(answer),
-        grids=lambda: shown_grids(answer_grids(answer), answer, verbose=view.verbose),
+        sentences=sentences,
+        lines=lines,
+        grids=lambda: [grid for grid in grids if not is_detail(grid)],
+        details=lambda: [grid for grid in grids if is_detail(grid)],
+        main_table="paths",
         closing=closing_lines(answer, verbose=view.verbose),
         document=lambda: tables_document("PathsResult", answer.tables.values(), scenario=case.scenario.name),
         beginning=answer.beginning,

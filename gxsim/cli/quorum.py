@@ -21,24 +21,27 @@ def quorum(
     *,
     view: View,
 ) -> None:
-    """Say what each consensus group may lose, how long a failover takes by its timers, and what distance costs a write.
+    """How many members may each consensus group lose?
 
+    Also how long a failover takes; with -v every loss of nodes, other timers, and what distance costs a write.
     Groups are those of the scenario's model, as placed when its clock starts; nothing goes wrong yet.
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
-    from gxsim.report.quorum import failover_grid, groups_grid, round_trip_grid, subsets_grid
+    from gxsim.report.quorum import failover_grid, groups_grid, quorum_sentences, round_trip_grid, subsets_grid
     from gxsim.study.quorum import quorum as ask
 
     with step(SIMULATE, "elections"):
         answer = ask(case_from(scenario, filename, node_shape, set_var, strict=strict), seed=seed)
-    tables, losses = answer.tables, ("nodes", "members") if members else ("nodes",)
-    grids = [groups_grid(tables), *(subsets_grid(tables, losing) for losing in losses)]
-    grids += [failover_grid(tables), round_trip_grid(tables)]
+    tables = answer.tables
+    asked_for = [subsets_grid(tables, "members")] if members else []
     shown = Answer(
-        grids=lambda: [grid for grid in grids if grid.rows],
+        sentences=quorum_sentences(tables),
+        grids=lambda: [groups_grid(tables), *(grid for grid in asked_for if grid.rows)],
+        details=lambda: [subsets_grid(tables, "nodes"), failover_grid(tables), round_trip_grid(tables)],
+        main_table="consensus_groups",
         document=lambda: tables_document("QuorumResult", answer.tables.values(), scenario=answer.case.scenario.name),
         beginning=answer.beginning,
     )

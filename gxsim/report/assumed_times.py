@@ -13,14 +13,12 @@ ASKED_FOR = ("delays", "load_latency")
 OF_REQUESTS = ("paths", "paths-detail")  # grids with some columns of latency
 DECIDING = (
     "Callers and users try again only where the Model says so; each call looks its name up unless its station keeps "
-    "connections. -v lists all assumptions."
+    "connections."
 )
 
 
 def shown_grids(grids: Sequence[Grid], answer: PathsAnswer, *, verbose: bool) -> list[Grid]:
     """Of the *grids* of *answer* those to show; with *verbose* all, marked where service times are assumed."""
-    if not verbose:
-        grids = [grid for grid in grids if grid.name != "assumptions"]
     assumed = _assumed_steps(answer)
     if assumed and not verbose and not _has_stated_times(answer):
         grids = [_without_latency(grid) for grid in grids if grid.name not in OF_TIMES]

@@ -15,8 +15,9 @@ from gxsim.observe.traffic import FAILURES
 from gxsim.report.connections import refused_connections
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
+from gxsim.report.paths import latency_sentence
 from gxsim.report.paths_opening import opening_lines
-from gxsim.report.saturation import RISES, capacity_sentences, near_limit, queue_sentences
+from gxsim.report.saturation import RISES, bottleneck_sentence, capacity_sentences, near_limit, queue_sentences
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.serving_containers import serving_sentences
 from gxsim.report.stopping_pods import caller_sentences
@@ -54,18 +55,41 @@ ANYWHERE = {
 
 def first_lines(answer: PathsAnswer) -> list[str]:
     """What stands before the tables of *answer*."""
+    sentences, lines = paths_opening(answer)
+    return [*sentences, *lines]
+
+
+def paths_opening(answer: PathsAnswer) -> tuple[list[str], list[str]]:
+    """The sentences on failures and, where these leave room, on latency and bottleneck; and the lines after them."""
     rows = _failure_rows(answer)
+    failures, speed = [*_without_pods(answer), *_failures(answer, rows)], _speed(answer)
+    room = max(0, MOST - len(failures))
+    return [*failures[:MOST], *speed[:room]], [*failures[MOST:], *_further_lines(answer, rows, speed[room:])]
+
+
+def _failures(answer: PathsAnswer, rows: Sequence[Row]) -> Iterator[str]:
     later, always = ([row for row in rows if row["from_start"] == is_so] for is_so in (False, True))
     sent = int(answer.traffic.tally.sent.sum())
-    lines = [*_of_changes(answer, later, sent)] if later else []
+    if later:
+        yield from _of_changes(answer, later, sent)
     if always:
         paths = listed(list(dict.fromkeys(row["path"] for row in always)), MOST)
-        lines.append(f"{_how_many(always, sent)} from the start {_until(answer)}, at {paths}. Why: {_why(always)}.")
-    lines = [*_without_pods(answer), *lines]
+        yield f"{_how_many(always, sent)} from the start {_until(answer)}, at {paths}. Why: {_why(always)}."
     if not rows:
-        lines.append(f"None of {sent:,} requests fails in {human_duration(answer.traffic.horizon_s)}.")
-    lines += _changes(answer.tables["remedies"].rows(), sum(row["failed"] for row in rows))
-    lines += _assumed_stop(answer, rows)
+        yield f"None of {sent:,} requests fails in {human_duration(answer.traffic.horizon_s)}."
+
+
+def _speed(answer: PathsAnswer) -> list[str]:
+    """Latency and bottleneck; nothing where a service time is assumed."""
+    if any(stop.station.assumed for stop in answer.traffic.plan.stops):
+        return []
+    return [*latency_sentence(answer.tables["paths"]), *bottleneck_sentence(answer.tables["saturation"])]
+
+
+def _further_lines(answer: PathsAnswer, rows: Sequence[Row], speed: Sequence[str]) -> list[str]:
+    """What to change, the sentences on *speed*, what is overloaded, and what the dependency graph adds."""
+    lines = _changes(answer.tables["remedies"].rows(), sum(row["failed"] for row in rows))
+    lines += [*_assumed_stop(answer, rows), *speed]
     clock_s = answer.case.scenario.clock_s
     lines += scaling_sentences(answer.tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, clock_s)}")
     lines += [*caller_sentences(answer.tables), *cold_caches(answer.tables), *multiplied_calls(answer.tables)]
@@ -141,7 +165,10 @@ def _fault(event: FaultEvent) -> str:
 def _without_pods(answer: PathsAnswer) -> Iterator[str]:
     """That routes lead to Services which select no pod."""
     for note in (note for note in answer.case.notes if note.reason == SELECTS_NO_POD):
-        yield f"Not counted below: {note.subject}, as {note.reason}. Compare its selector with the labels of the pods."
+        yield (
+            f"{note.subject[0].upper()}{note.subject[1:]}, as {note.reason}; they are not counted below. "
+            "Compare its selector with the labels of the pods."
+        )
 
 
 def _how_many(rows: Sequence[Row], sent: int) -> str:

@@ -1,6 +1,6 @@
 """A forecast of storage as grids, and as the document that ``-o json`` prints."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict
 from datetime import date, timedelta
 from typing import Any
@@ -25,12 +25,12 @@ from gxsim.report.words import listed
 from gxsim.storage.amounts import decimal, span
 from gxsim.storage.drivers import MONTH_DAYS
 from gxsim.storage.failing_services import Outage
-from gxsim.storage.forecast import ALERT_SHARE, QUANTILES, Forecast, LostStandby, Purchase
+from gxsim.storage.forecast import ALERT_SHARE, QUANTILES, Forecast, LostStandby, Purchase, has_hard_limit
 from gxsim.storage.moves import COPY_RATE_BYTES, Move
 from gxsim.storage.plan import Row
 from gxsim.storage.protection import LOSSES, WHICH_PAIRS, Exposure, SecondLoss
 from gxsim.storage.statements import Finding
-from gxsim.units import human_duration
+from gxsim.units import counted, human_duration
 
 YEAR_DAYS = 365.25
 SUMS = ("node", "cluster", "away")  # kinds of rows that add up others
@@ -38,13 +38,14 @@ SOON_DAYS, YEAR_AHEAD_DAYS = 90.0, 365.0
 NOT_ENFORCED = "Nothing enforces the size of a claim on a node's own disk: such a volume can fill the whole disk."
 ENFORCED = "A network volume is as large as its claim."
 UNKNOWN = "unknown"
+MAIN_GRIDS = ("quotas", "disks", "purchases")  # the others are details
 VERDICT_TONES: dict[str, Tone] = {"holds": "good", "contradicted": "bad", "depends": "warn"}
 
 
 def storage_grids(answer: StorageForecast, start: date | None) -> list[Grid]:
     """The grids of a forecast that have rows; *start* is the date of day 0."""
     grids = [
-        *forecast_grids(answer.levels, answer.purchases, start, assumes=answer.assumes, left_out=answer.left_out),
+        *forecast_grids(answer.levels, answer.purchases, start, left_out=answer.left_out),
         outage_grid(answer.outages, answer.levels, start),
         lost_standby_grid(answer.lost_standbys, start),
         coupling_grid(answer.growth, from_traffic=answer.from_traffic),
@@ -61,20 +62,17 @@ def forecast_grids(
     purchases: Sequence[Purchase],
     start: date | None,
     *,
-    assumes: Mapping[int, Sequence[str]] | None = None,
     left_out: Sequence[str] = (),
 ) -> list[Grid]:
     """The grids of a forecast: disks, volumes against their claims, and what to resize by when.
 
-    *assumes* and *left_out* are those of a StorageForecast.
+    *left_out* is that of a StorageForecast.
     """
     groups = alike(forecast)
     disks = [group for group in groups if forecast.rows[group[0]].kind in SUMS]
     quotas = [group for group in groups if forecast.rows[group[0]].kind == "etcd"]
     volumes = [group for group in groups if forecast.rows[group[0]].kind not in (*SUMS, "etcd")]
     volumes.sort(key=lambda group: _soonest(forecast, group[0]))
-    days = forecast.horizon_days
-    horizon = f"{days / YEAR_DAYS:.3g} years" if days >= 2 * YEAR_DAYS else f"{days} days"
     return [
         *(
             _levels(
@@ -92,8 +90,8 @@ def forecast_grids(
             disks,
             start,
             "disks",
-            f"Disks over {horizon}, {forecast.paths} draws",
-            _first_full(forecast, start, assumes or {}),
+            f"Disks over {horizon(forecast)}, {forecast.paths} draws",
+            "",
         ),
         _levels(
             forecast,
@@ -124,33 +122,16 @@ def _writes(forecast: Forecast, row: int, start: date | None) -> str:
     )
 
 
-def _first_full(forecast: Forecast, start: date | None, assumes: Mapping[int, Sequence[str]]) -> str:
-    """What fills up first by P50, a disk and a claim, with the inputs that decide it; and what is unknown."""
-    first_full = [
-        f"the {'disk' if forecast.rows[i].kind == 'node' else 'claim'} of {forecast.rows[i].name} "
-        f"({moment(forecast.dates[1, i, 1], start)}{'; assumes ' + ', '.join(assumes[i]) if assumes.get(i) else ''})"
-        for i in forecast.headline_rows()
-    ]
-    sizeless = [disk.name for disk in forecast.rows if disk.kind == "node" and np.isnan(disk.size_bytes)]
-    idle = [disk.name for disk in forecast.rows if disk.kind == "volume" and disk.is_growth_unknown]
-    sentences = [f"Full first: {' and '.join(first_full)}."] if first_full else []
-    if sizeless:
-        sentences.append(
-            f"Unknown: when the disk of {listed(sizeless, most=3)} is full; "
-            "status.capacity.ephemeral-storage of a Node gives its size."
-        )
-    if idle:
-        sentences.append(f"Unknown, and not counted: what {listed(idle, most=2)} hold; growth in the Model gives it.")
-    if bare := [disk.name for disk in forecast.rows if disk.kind == "node" and disk.has_unknown_host]:
-        sentences.append(
-            f"Unknown, and not counted: system, images and logs on {listed(bare, most=3)}; "
-            "hostGrowth in the Model gives them."
-        )
-    known = [i for i, disk in enumerate(forecast.rows) if not np.isnan(forecast.dates[1, i, 1])]
-    if known and not first_full:
-        other = "other " if sizeless or idle or any(disk.is_growth_unknown for disk in forecast.rows) else ""
-        sentences.append(f"No {other}disk and no {other}claim is full by then in half of the draws.")
-    return " ".join(sentences)
+def horizon(forecast: Forecast) -> str:
+    """How far *forecast* looks, in words."""
+    days = forecast.horizon_days
+    return f"{days / YEAR_DAYS:.3g} years" if days >= 2 * YEAR_DAYS else counted(days, "day")
+
+
+def time_ahead(days: float) -> str:
+    """What ``moment`` says without a date, with the unit written out."""
+    number, unit = moment(days, None).split()
+    return f"{number} { {'d': 'day', 'mo': 'month', 'y': 'year'}[unit] }{'' if number == '1' else 's'}"
 
 
 def outage_grid(outages: Sequence[Outage], forecast: Forecast, start: date | None) -> Grid:
@@ -421,7 +402,7 @@ def _levels(
         Heading("Holds", False, 150),
     )
     spread = "Ranges are P10 to P90. Dates are P10, P50 and P90; –: not within the forecast."
-    return Grid(name=name, title=title, note=f"{note} {spread}", columns=columns, rows=tuple(rows))
+    return Grid(name=name, title=title, note=note, legend=spread, columns=columns, rows=tuple(rows))
 
 
 def _holds(disk: Row) -> str:
@@ -441,7 +422,7 @@ def _purchases(purchases: Sequence[Purchase], start: date | None) -> Grid:
         row(
             Cell(moment(purchase.by_days, start), _tone(np.array([purchase.by_days]))),
             purchase.row.name + (f" and {len(others)} alike" if others else ""),
-            purchase.why,
+            purchase.why if has_hard_limit(purchase.row) else Cell(f"{purchase.why}, not enforced", "quiet"),
             decimal(purchase.row.size_bytes),
             decimal(purchase.needed_bytes),
             "–" if purchase.move is None else _between(purchase.move.away_s),

@@ -173,23 +173,24 @@ def clients(result: Result) -> Grid:
 
 def idle_s(series: LedgerSeries) -> float:
     """The longest stretch without a commit because there was no command."""
-    pause = _longest(series, IDLE)
+    pause = longest_pause(series, IDLE)
     return pause.lasts_s if pause else 0.0
 
 
 def stall_s(series: LedgerSeries) -> float:
     """The longest stretch without a commit of the event peer while commands waited."""
-    pause = _longest(series, STALLED)
+    pause = longest_pause(series, STALLED)
     return pause.lasts_s if pause else 0.0
 
 
 def drained(series: LedgerSeries) -> float | None:
     """When the channel had caught up after its longest stall; None: not in the run, or it never stalled."""
-    pause = _longest(series, STALLED)
+    pause = longest_pause(series, STALLED)
     return pause.caught_up_s if pause else None
 
 
-def _longest(series: LedgerSeries, state: str) -> Pause | None:
+def longest_pause(series: LedgerSeries, state: str) -> Pause | None:
+    """The longest pause of *series* in *state*, if it has one."""
     return max(
         (pause for pause in series.pauses if pause.state == state), key=lambda pause: pause.lasts_s, default=None
     )

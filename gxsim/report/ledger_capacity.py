@@ -29,12 +29,6 @@ def per_s(rate: float) -> str:
     return f"{rate:,.0f}" if rate >= 99.95 else f"{rate:.2g}" if rate < 1 else f"{rate:.3g}"
 
 
-def capacity_lines(tables: Mapping[str, Table]) -> list[str]:
-    """A paragraph for each channel."""
-    names = tables["ledger_limit"].columns["channel"]
-    return [line for name in names for line in (" ".join(capacity_sentences(tables, name)), "")]
-
-
 def capacity_sentences(tables: Mapping[str, Table], channel: str) -> Iterator[str]:
     """What *channel* carries and why, how late, why that is a range, and what it assumes of the submitter."""
     limit, inputs = (_rows(tables[name], channel)[0] for name in ("ledger_limit", "ledger_inputs"))

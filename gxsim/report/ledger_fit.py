@@ -26,7 +26,7 @@ def fit_lines(fit: Fit, tables: Mapping[str, Table], model: Model) -> list[str]:
         lines[0] += f" To keep this, add to the costs of {fit.channel} in the model:"
         lines.append(f"  costs: {{scale: [{low:g}, {high:g}]}}")
     paragraphs = (" ".join(_contradicted(fit, limit)), " ".join(_assumed(fit, ledger, model)))
-    return [*lines, "", *(line for text in paragraphs if text for line in (text, ""))]
+    return [*lines, *filter(None, paragraphs)]
 
 
 def _measured(fit: Fit) -> Iterator[str]:

@@ -1,6 +1,6 @@
 """Grids of traffic: success and latency for users, latency by step, utilisation of services, and capacity."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -33,6 +33,35 @@ FEW = "not enough data"
 GROWS = "queue grows"
 BRIEF = ("p50", "p99")
 GOOD_PERCENT = 99.0  # of answers: a tone, not a verdict
+SLOWER = 1.5  # chosen: a phase whose p99 is so many times that of the first is named
+MAIN_GRIDS = ("outside", "ranges", "paths", "delays", "load_latency")  # the others are details
+PHASE_WORDS = {"before": "before the first fault", "after": "after the faults"}
+
+
+def latency_sentence(table: Table) -> Iterator[str]:
+    """Median and p99 of all requests in the first phase of the *table* ``paths``, and a phase that is much slower."""
+    users = _all_users(table)
+    phases = [phase for phase in table.rows() if phase["path"] == ALL and phase["population"] in users]
+    if not phases or phases[0]["p50_s"] is None or is_endless(phases[0], "p99"):
+        return
+    first, *later = phases
+    slow = "" if first["p99_s"] is None else f", and {_ms(first['p99_s'])} at p99"
+    subject = f"{_in_phase(first).capitalize()} an answer" if later else "An answer"
+    text = f"{subject} takes {_ms(first['p50_s'])} at the median{slow}"
+    known = [phase for phase in later if phase["p99_s"] is not None and not is_endless(phase, "p99")]
+    worst = max(known, key=lambda phase: phase["p99_s"], default=None)
+    if worst is not None and slow and worst["p99_s"] > SLOWER * first["p99_s"]:
+        text += f"; {_in_phase(worst)} p99 is {_ms(worst['p99_s'])}"
+    yield f"{text}."
+
+
+def _in_phase(phase: Mapping[str, Any]) -> str:
+    return PHASE_WORDS.get(phase["phase"], f"in the phase {phase['phase']!r}")
+
+
+def is_detail(grid: Grid) -> bool:
+    """Whether ``gxsim paths`` shows *grid* only with ``-v``."""
+    return grid.name not in MAIN_GRIDS
 
 
 def answer_grids(answer: PathsAnswer) -> list[Grid]:

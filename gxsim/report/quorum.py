@@ -1,6 +1,6 @@
-"""Grids of consensus groups, of a run and of ``gxsim quorum``: which failures keep quorum, and latencies."""
+"""Consensus groups, of a run and of ``gxsim quorum``: which failures keep quorum, and latencies."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gxsim.observe.table import Table
@@ -8,10 +8,53 @@ from gxsim.report.grid import Cell, Grid, Heading, heading, row
 from gxsim.report.unknown import groups_note
 from gxsim.report.words import duration, latency, percent
 from gxsim.study.quorum_tables import CONSENSUS_GROUPS, FAILOVER, MODELLED, NO_DELAY, QUORUM_SUBSETS, ROUND_TRIPS
+from gxsim.units import counted, listed
 
 Tables = Mapping[str, Table]
+Group = Mapping[str, Any]
+MOST = 4  # groups that a sentence names
 ELECTION_TICK = "Fabric elects after ten heartbeats (ElectionTick), unless the model states electionTimeout."
 SOLO = "A group with one member has no followers: it commits once its own disk has written, and fails with its node."
+
+
+def quorum_sentences(tables: Tables) -> list[str]:
+    """How many members each group may lose, the weakest first; whether a node may fail; what a lost leader costs."""
+    groups = sorted(_rows(tables, "consensus_groups"), key=lambda group: group["tolerates_members"])
+    sentences = [f"{listed([_may_lose(group) for group in groups], MOST)}."]
+    if with_quorum := [group for group in groups if group["tolerates_members"] >= 0]:
+        sentences.append(_node_failure(tables, with_quorum, are_all=len(with_quorum) == len(groups)))
+    electing = sorted((group for group in groups if group["mean_gap_s"] < float("inf")), key=lambda g: -g["mean_gap_s"])
+    if gaps := [f"{duration(group['mean_gap_s'])} in {group['group']}" for group in electing]:
+        sentences.append(f"When a leader fails, writes stop on average for {listed(gaps, MOST)}.")
+    return sentences
+
+
+def _may_lose(group: Group) -> str:
+    name, members, spare = group["group"], counted(group["members"], "member"), group["tolerates_members"]
+    if spare < 0:
+        return f"{name} has no quorum ({group['up']} of {members} up)"
+    if group["members"] == 1:
+        return f"{name} may not lose its only member"
+    down = f" ({group['members'] - group['up']} down already)" if group["up"] < group["members"] else ""
+    return f"{name} may lose {spare or 'none'}{' more' if down and spare else ''} of {members}{down}"
+
+
+def _node_failure(tables: Tables, groups: Sequence[Group], *, are_all: bool) -> str:
+    """Which of *groups*, which have quorum, lose it with one node, and with which; else how many nodes may fail."""
+    single = [
+        subset
+        for subset in _rows(tables, "quorum_subsets")
+        if subset["losing"] == "nodes" and not subset["quorum"] and "," not in subset["lost"]
+    ]
+    weak = []
+    for name in (group["group"] for group in groups if group["tolerates_nodes"] == 0):
+        nodes = [subset["lost"] for subset in single if subset["group"] == name]
+        weak.append(f"{name} ({listed(nodes, 3).replace(' and ', ' or ')})" if nodes else name)
+    if weak:
+        return f"One failed node is enough to stop {listed(weak, MOST)}."
+    count = min(group["tolerates_nodes"] for group in groups)
+    failure = "any one node fails" if count == 1 else f"any {count} nodes fail"
+    return f"{'Quorum is kept' if are_all else 'The others keep quorum'} when {failure}."
 
 
 def groups_grid(tables: Tables) -> Grid:

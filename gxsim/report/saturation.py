@@ -131,6 +131,17 @@ def limit_sentences(table: Table | None, *, only_warnings: bool = False) -> list
     return sentences if only_warnings else [*sentences, *_without_node(steps)]
 
 
+def bottleneck_sentence(table: Table) -> Iterator[str]:
+    """The step of the *table* ``saturation`` that is saturated first, and at which rate; nothing if none ever is."""
+    step = next(iter(table.rows()), None)
+    if step is not None and math.isfinite(step["saturation_rate"]):
+        name = f"the pool of {step['step'].replace(' > ', ' to ')}" if _is_pool(step) else step["step"]
+        scaled = " before it is scaled up" if step["later_rate"] is not None else ""
+        carried = f"{_number(step['saturation_rate'])} requests a second{scaled}"
+        load = f"you have {_number(step['offered_rate'])}{_at_peak(step)}"
+        yield f"The bottleneck is {name}: it allows {carried}; {load}."
+
+
 def near_limit(tables: Mapping[str, Table]) -> list[str]:
     """The limit of a bottleneck that is not overloaded, and so busy at the peak that its queues get long."""
     step = next(iter(tables["saturation"].rows()), None)

@@ -61,10 +61,12 @@ class Forecast:
         return sorted(filling, key=lambda i: (self.dates[1, i, 1], self.rows[i].name))
 
     def headline_rows(self) -> list[int]:
-        """The rows of the disk and of the claim that are full first, as far as there are any."""
+        """The rows of the disk, the claim on a disk and the network volume that are full first, if any are."""
         filling = self.first_full()
-        firsts = ([i for i in filling if self.rows[i].kind in kinds][:1] for kinds in (("node",), ("volume", "copies")))
-        return [i for first in firsts for i in first]
+        disks = [i for i in filling if self.rows[i].kind == "node"]
+        claims = [i for i in filling if self.rows[i].kind in ("volume", "copies")]
+        local, network = ([i for i in claims if bool(self.rows[i].node) == is_so] for is_so in (True, False))
+        return [*disks[:1], *local[:1], *network[:1]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -95,6 +97,11 @@ class LostStandby:
     wal_per_day_bytes: tuple[float, float]
     claim_days: NDArray
     disk_days: NDArray
+
+
+def has_hard_limit(row: Row) -> bool:
+    """Whether writes fail when *row* is full: a disk, a network volume or etcd's quota; not a local claim."""
+    return row.kind in ("node", "etcd") or (row.kind in ("volume", "copies") and not row.node)
 
 
 def forecast(
@@ -259,7 +266,7 @@ def moves(forecast: Forecast, restarts_s: Mapping[str, float], days: float = 365
 
 
 def purchases(forecast: Forecast, restarts_s: Mapping[str, float]) -> list[Purchase]:
-    """Every size that does not last to the horizon in one of ten paths, the most urgent first.
+    """Every size that does not last to the horizon in one of ten paths: hard limits first, each kind by its date.
 
     Needed is what keeps the P90 level of the horizon under 85 %. A volume that cannot be expanded must be moved: its
     pod is away while the level of that day is copied, and for its restart (*restarts_s*, by claim).
@@ -275,4 +282,4 @@ def purchases(forecast: Forecast, restarts_s: Mapping[str, float]) -> list[Purch
             moved = move(row.name, forecast.level_bytes(i, by_days, 2), restarts_s.get(row.name, 0.0))
         why = {"node": "disk", "copies": "space for copies", "volume": "claim", "etcd": "quota"}[row.kind]
         result.append(Purchase(row=row, by_days=by_days, needed_bytes=needed, move=moved, why=why))
-    return sorted(result, key=lambda purchase: (purchase.by_days, purchase.row.name))
+    return sorted(result, key=lambda purchase: (not has_hard_limit(purchase.row), purchase.by_days, purchase.row.name))
