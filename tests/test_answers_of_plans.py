@@ -1,11 +1,13 @@
 """The sentences with which the commands about placement and capacity begin."""
 
+import re
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
+from gxsim.report.changes import NO_CHANGE
 from gxsim.report.limits import short_limits
 
 WEB = """
@@ -18,6 +20,12 @@ spec:
   template:
     metadata: {labels: {app: web}}
     spec: {containers: [{name: web, image: web, resources: {requests: {cpu: 1, memory: 1Gi}}}]}
+"""
+BUDGET = """
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: web, namespace: shop}
+spec: {maxUnavailable: 0, selector: {matchLabels: {app: web}}}
 """
 TAINT = "3 node(s) had untolerated taint {dedicated: gpu}"
 
@@ -57,3 +65,43 @@ def test_headroom_of_a_single_node_says_that_none_is_left(tmp_path: Path) -> Non
 )
 def test_a_limit_is_named_by_the_nodes_that_are_open_to_the_pod(reasons: str, short: str) -> None:
     assert short_limits(reasons) == short
+
+
+def test_a_drain_says_how_long_it_takes_and_that_no_service_is_away(tmp_path: Path) -> None:
+    course, services = sentences(tmp_path, "drain node-0 node-1")
+    assert course.startswith("The drain of node-0, then node-1, takes ")
+    assert services == "No Service is away."
+
+
+def test_a_blocked_drain_names_the_pod_that_blocks_it(tmp_path: Path) -> None:
+    course = sentences(tmp_path, "drain node-0", manifest=f"{WEB}---{BUDGET}")[0]
+    assert re.search(r"the drain of node-0 does not end: shop/web-\S+ blocks it \(.*budget\)\.", course, re.IGNORECASE)
+
+
+@pytest.mark.parametrize(
+    ("change", "first"),
+    [
+        ("--scale deploy/web=4", "The change can be applied: 2 pods are new."),
+        ("--scale deploy/web=13", "The change is not safe: 1 more pod is Pending."),
+        ("--remove-node node-0", "The change can be applied: 1 pod moves."),
+        ("", NO_CHANGE),
+    ],
+)
+def test_whatif_begins_with_whether_the_change_can_be_applied(tmp_path: Path, change: str, first: str) -> None:
+    assert sentences(tmp_path, f"whatif {change}")[0] == first
+
+
+def test_whatif_does_not_pass_over_a_blocked_drain(tmp_path: Path) -> None:
+    first = sentences(tmp_path, "whatif --remove-node node-0", manifest=f"{WEB}---{BUDGET}")[0]
+    assert first.startswith("The change needs a drain that is blocked")
+
+
+def test_place_names_a_pending_pod_with_its_cause_and_the_fullest_node(tmp_path: Path) -> None:
+    count, pending, fullest = sentences(tmp_path, "place", nodes=1, manifest=WEB.replace("replicas: 2", "replicas: 5"))
+    assert count == "5 pods, 1 Pending pod."
+    assert " is Pending: no node fits (CPU);" in pending
+    assert fullest == "The fullest node is node-0: 100% of its CPU is requested."
+
+
+def test_explain_answers_for_the_node_that_is_asked_about(tmp_path: Path) -> None:
+    assert sentences(tmp_path, "explain web node-2")[-1].startswith("node-2 can take it, with a score of ")

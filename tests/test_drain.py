@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from gxsim.plan.drain import DrainPlan, drain
-from gxsim.report.survival import drain_grids
+from gxsim.report.survival import drain_details, drain_grids, drain_sentences
 from gxsim.study.case import case_of
 from tests.test_lose import NODES, deployment, node
 from tests.test_roles import CNPG, SPILO, cloudnative_pg, made, patroni
@@ -56,7 +56,7 @@ def test_a_crash_looping_pod_is_evicted_as_others_are(tmp_path: Path) -> None:
     assert plan.nodes.columns["evicted"] == [2]
     found = {row["pod"]: (row["successor_node"] != "", row["outcome"]) for row in plan.pods.rows()}
     assert found == {"shop/web-abc-0": (True, "not Ready before"), "shop/web-abc-1": (True, "moved")}
-    assert any("not Ready before" in cell.text for grid in drain_grids(plan) for row in grid.rows for cell in row)
+    assert any("not Ready before" in cell.text for grid in drain_details(plan) for row in grid.rows for cell in row)
 
 
 def test_more_replicas_of_what_crashes_free_no_budget(tmp_path: Path) -> None:
@@ -145,7 +145,7 @@ def test_an_uncordoned_node_takes_only_pods_that_it_does_not_refuse(
 ) -> None:
     plan = drained(tmp_path, deployment("web", [0], spec=f", nodeSelector: {{{selector}}}"), "node-0")
     assert (plan.pods.columns["until"], plan.services.columns["until"]) == ([until], [until])
-    assert str(drain_grids(plan)).count(said) == 3
+    assert str([drain_sentences(plan), drain_grids(plan), drain_details(plan)]).count(said) == 3
     [obstacle] = plan.obstacles.rows()
     assert (obstacle["why"] == "its node selector or affinity matches no node") == (until == "longer")
     assert ("does not bring it back" in obstacle["remedy"]) == (until == "longer")
@@ -159,7 +159,7 @@ def test_a_service_of_bare_pods_is_away_for_good(tmp_path: Path) -> None:
     )
     plan = drained(tmp_path, alone, "node-0")
     assert (plan.pods.columns["until"], plan.services.columns["until"]) == (["never"], ["never"])
-    assert "until uncordon" not in str(drain_grids(plan))
+    assert "until uncordon" not in str([drain_sentences(plan), drain_grids(plan), drain_details(plan)])
 
 
 def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> None:

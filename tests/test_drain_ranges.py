@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 
 from gxsim import ScenarioError, drain, upgrade
 from gxsim.cli import app
-from gxsim.report.survival import drain_grids
+from gxsim.report.survival import drain_sentences
 from gxsim.report.upgrade import upgrade_lines
 from tests.test_upgrade import Object, budget, made, timings, workers, workload, written
 
@@ -31,7 +31,9 @@ def test_stated_ranges_give_the_times_of_their_ends(tmp_path: Path) -> None:
     assert 5 < plan.duration_s < 25
     assert plan.services.columns["fastest_none_s"] == plan_with(stop="5s", ready="20s").services.columns["none_s"]
     assert plan.services.columns["slowest_none_s"] == plan_with(stop="25s", ready="8m").services.columns["none_s"]
-    assert drain_grids(plan)[0].note.startswith("Done after 5s to 25s (one draw and both ends of the ranges in pod")
+    assert drain_sentences(plan)[0].startswith(
+        "The drain of n1 takes 5s to 25s (one draw and both ends of the ranges in pod"
+    )
 
 
 def test_a_service_that_only_slow_starts_take_away_is_named_with_its_longest_outage(tmp_path: Path) -> None:
@@ -59,14 +61,14 @@ def test_a_majority_that_only_slow_starts_cost_is_named(tmp_path: Path) -> None:
 
 def test_a_drain_of_two_members_names_the_lost_majority(tmp_path: Path) -> None:
     plan = drain(written(tmp_path, *workers(3), *workload("zk", 3, local=True, image="zookeeper:3.9")), ["n1", "n2"])
-    assert "Quorum is lost: default/zk until uncordon." in drain_grids(plan)[0].note
+    assert "Quorum is lost: default/zk until uncordon." in " ".join(drain_sentences(plan))
 
 
 def test_a_time_out_that_only_slow_starts_reach_is_named(tmp_path: Path) -> None:
     objects = *workload("web", 2, readinessProbe=PROBE), budget("web", maxUnavailable=1), timings(ready=["1s", "130s"])
     plan = drain(written(tmp_path, *workers(4), *objects), ["n1", "n2"], timeout_s="2m")
     assert (plan.done_runs, plan.slowest_duration_s) == (1, None)
-    assert "In some cases a drain does not end within the time-out." in drain_grids(plan)[0].note
+    assert "In some cases a drain does not end within the time-out." in " ".join(drain_sentences(plan))
 
 
 @pytest.mark.slow
@@ -99,7 +101,7 @@ def test_no_run_is_refused(tmp_path: Path) -> None:
 def test_jobs_that_fail_for_good_are_named_and_those_that_are_tried_again_are_not(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(1), job("migrate"), job("patient", backoffLimit=6), timings(run="2h"))
     assert upgrade_lines(upgrade(path))[1].endswith(" Failing for good: Job default/migrate.")
-    assert drain_grids(drain(path, "n1"))[0].note.endswith(" Failing for good: Job default/migrate.")
+    assert drain_sentences(drain(path, "n1"))[-1].endswith("Failing for good: Job default/migrate.")
 
 
 def test_a_job_that_fails_anyway_is_not_put_down_to_the_upgrade(tmp_path: Path) -> None:

@@ -23,7 +23,7 @@ from gxsim.plan.survive import survive
 from gxsim.plan.whatif import whatif
 from gxsim.report.footer import footer
 from gxsim.report.lose import EVICTED_BY_CHANCE, headline, paragraphs
-from gxsim.report.survival import drain_grids
+from gxsim.report.survival import drain_details
 from gxsim.study.missing_kinds import VICTIMS
 
 
@@ -239,7 +239,7 @@ def test_fargate_starts_a_node_for_each_of_its_pods_and_for_no_other(shop: Path)
     plan = drain(answer.case, ["node-1"])
     [obstacle, *_] = plan.obstacles.rows()
     assert obstacle["why"] == "Fargate starts a node for the new pod"
-    assert "until it starts" in str(drain_grids(plan))
+    assert "until it starts" in str(drain_details(plan))
     assert [row["earlier"] for row in plan.services.rows()] == [
         "back earlier, as Fargate starts a node for the new pod"
     ]

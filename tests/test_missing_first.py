@@ -21,11 +21,11 @@ spec:
 SERVICE = "{{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {{ports: [{{port: {port}}}]}}}}\n"
 MISSING = "Not in the input: "
 VERDICTS = {
-    "drain node-0 -f cluster.yaml": "\nDone after ",
+    "drain node-0 -f cluster.yaml": "The drain of node-0 takes ",
     "headroom -f cluster.yaml": "With one node less",
     "survive -f cluster.yaml": "\nThe cluster survives ",
     "place -f cluster.yaml": ", none Pending.\n",
-    "explain web -f cluster.yaml": "\nIt runs on ",
+    "explain web -f cluster.yaml": " runs on ",
     "whatif --remove-node node-2 -f cluster.yaml": "All new pods get ready",
     "diff cluster.yaml cluster.yaml": "",
     "run scenario.yaml --no-report": "\nnode-0 ",

@@ -7,7 +7,7 @@ import pytest
 
 import gxsim
 from gxsim.model.notes import LEFT_OUT
-from gxsim.report.planned import placed_grids
+from gxsim.report.planned import placed_sentences
 from tests.read_cluster import load_cluster
 from tests.test_applied import deployment, node, pod
 
@@ -104,4 +104,4 @@ def test_a_refused_canary_keeps_no_service_up(tmp_path: Path) -> None:
 )
 def test_a_placement_opens_with_the_pods_that_are_refused(tmp_path: Path, most: str, note: str) -> None:
     placed = gxsim.place(files(tmp_path, [node("a"), quota(pods=most)], deployment(replicas=3)))
-    assert placed_grids(placed, placed.notes)[0].note == note
+    assert placed_sentences(placed, placed.notes)[0] == note

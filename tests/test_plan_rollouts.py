@@ -132,7 +132,8 @@ def test_what_the_api_server_refuses_is_said_first(tmp_path: Path, old: str, new
     after.write_text(NODES + STORE.replace(old, new))
     for words in (["whatif", "-f", str(before), "--apply", str(after)], ["diff", str(before), str(after)]):
         result = CliRunner().invoke(app, words, env={"COLUMNS": "400"})
-        first = result.output.splitlines()[0]
+        headline, first = result.output.splitlines()[:2]
+        assert headline.startswith("The change is not safe: 1 object is refused") == bool(name)
         assert first.startswith(f"The API server refuses to change {name}, which stays as it is") == bool(name)
         assert (why in first, result.exit_code) == (True, int(bool(name)))
 
@@ -160,7 +161,9 @@ def test_a_new_object_that_is_refused_is_said_first_and_once(file: Path) -> None
     spec = f"{{containers: [{{name: c, image: c, {ABOVE_LIMIT}}}]}}"
     new.write_text(f"{{apiVersion: v1, kind: Pod, metadata: {{name: one}}, spec: {spec}}}")
     result = CliRunner().invoke(app, ["whatif", "-f", str(file), "--apply", str(new)], env={"COLUMNS": "400"})
-    assert result.output.startswith("The API server refuses to create Pod default/one: spec.containers[0]")
+    assert result.output.splitlines()[1].startswith(
+        "The API server refuses to create Pod default/one: spec.containers[0]"
+    )
     assert ("\n".join(result.output.splitlines()[:10]).count("default/one"), result.exit_code) == (1, 1)
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.report.planned import placed_grids
+from gxsim.report.planned import placed_sentences
 
 IMAGE = "deploy/web:spec.template.spec.containers[0].image=i:2"
 
@@ -83,7 +83,7 @@ def test_a_volume_in_use_gives_no_room_at_peak_or_after_a_loss(tmp_path: Path) -
 
 def test_place_opens_with_pods_whose_volume_is_elsewhere(tmp_path: Path) -> None:
     placed = gxsim.place(with_volume(tmp_path, "3", 2))
-    note = placed_grids(placed, placed.notes)[0].note
+    note = placed_sentences(placed, placed.notes)[0]
     assert note == "2 pods, 1 does not start as its volume is attached to another node."
 
 

@@ -8,7 +8,7 @@ import pytest
 
 import gxsim
 from gxsim.report.capacity import headroom_grids
-from gxsim.report.changes import whatif_grids
+from gxsim.report.changes import whatif_details
 from gxsim.report.grid import Grid
 from gxsim.report.quorum import groups_grid
 from gxsim.report.sections import sections
@@ -119,7 +119,7 @@ def test_allocation_without_usage_does_not_repeat_the_requests(tmp_path: Path) -
 def test_whatif_without_usage_does_not_know_whether_memory_runs_out(tmp_path: Path) -> None:
     answer = gxsim.whatif(scenario(tmp_path), scale=["deploy/web=3"])
     assert set(answer.emptying.columns["out_of_memory"]) == {None}
-    assert "Usage is unknown" in whatif_grids(answer)[-1].note
+    assert "Usage is unknown" in whatif_details(answer)[-1].note
 
 
 def test_the_time_to_commit_is_unknown_without_a_network(tmp_path: Path) -> None:

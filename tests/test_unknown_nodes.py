@@ -113,14 +113,14 @@ def test_a_snapshot_without_pods_says_so_in_the_verdict_and_right_behind_it(
 @pytest.mark.parametrize(
     ("command", "verdict"),
     [
-        ("drain a", "If the pods run where gxsim places them: done after "),
+        ("drain a", "If the pods run where gxsim places them: the drain of a takes "),
         ("survive", "If the pods run where gxsim places them: the cluster survives "),
-        ("explain shop/sts/db", "gxsim places it on a. "),
+        ("explain shop/sts/db", "gxsim places shop/db-0 on a."),
     ],
 )
 def test_verdicts_on_pods_that_gxsim_places_say_so(tmp_path: Path, command: str, verdict: str) -> None:
     path = snapshot(tmp_path, [node("a"), node("b"), *database("shop")])
-    assert f"\n{verdict}" in CliRunner().invoke(app, [*command.split(), "-f", str(path)]).stdout
+    assert verdict in CliRunner().invoke(app, [*command.split(), "-f", str(path)]).stdout
 
 
 def test_data_of_pods_on_unknown_nodes_is_not_said_to_be_lost(tmp_path: Path) -> None:

@@ -9,6 +9,7 @@ from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
+NOT_COMPARED = "Outages after the loss of a node are not compared: gxsim survive gives them for each side."
 Side = Annotated[Path, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")]
 
 
@@ -24,8 +25,9 @@ def diff(
     *,
     view: View,
 ) -> None:
-    """Show which pods run elsewhere, which are newly Pending, and what that does to headroom.
+    """Is this change safe?
 
+    Says which pods run elsewhere, which are newly Pending, and what the loss of a node then leaves Pending.
     What -f names belongs to both sides. Where only one side has nodes, they are those of both. Pods that the change
     does not touch stay where they are. Exits with 1 if a pod is newly Pending, if the API server refuses the change, or
     if a Service has no ready endpoint on the way.
@@ -34,9 +36,9 @@ def diff(
     from gxsim.cli.output import variables_of
     from gxsim.plan.diff import diff as compare
     from gxsim.report.answer import Answer
-    from gxsim.report.changes import change_verdict
+    from gxsim.report.changes import change_sentences
     from gxsim.report.document import tables_document
-    from gxsim.report.planned import difference_grids
+    from gxsim.report.planned import changed_nodes_grid, moves_grids
 
     sides = [[*(filename or ()), side] for side in (old, new)]
     with step(SIMULATE, "the change"):
@@ -47,10 +49,14 @@ def diff(
             variables=variables_of(set_var),
             strict=strict,
         )
+    sentences, lines = change_sentences(difference)
     shown = Answer(
-        sentences=change_verdict(difference),
-        grids=lambda: difference_grids(difference),
+        sentences=sentences,
+        lines=lines,
+        grids=lambda: moves_grids(difference),
+        details=lambda: [changed_nodes_grid(difference)],
         document=lambda: tables_document("DiffResult", difference.tables.values()),
+        closing=[NOT_COMPARED],
         main_table="moves",
         beginning=difference.beginning,
     )

@@ -50,8 +50,9 @@ def drain(
     *,
     view: View,
 ) -> None:
-    """Plan to drain nodes one after the other: in which order, what blocks it, how long it takes.
+    """In which order can nodes be drained, and what blocks it?
 
+    Plays the drains one after the other, and says how long they take and which Services are away.
     With --all every node is drained, rebooted and uncordoned in turn, as in an upgrade.
 
     Exits with 1 if a drain does not end within the time-out, in any of the runs. A lost quorum gives 1 only
@@ -64,7 +65,7 @@ def drain(
     from gxsim.plan.upgrade import upgrade
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
-    from gxsim.report.survival import drain_grids
+    from gxsim.report.survival import drain_details, drain_grids, drain_sentences
     from gxsim.study.case import case_of
 
     if bool(nodes) == every_node:
@@ -83,7 +84,9 @@ def drain(
         plan = plan_drain(case, nodes, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance)
     times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
     shown = Answer(
+        sentences=drain_sentences(plan),
         grids=lambda: drain_grids(plan),
+        details=lambda: drain_details(plan),
         document=lambda: tables_document("DrainResult", plan.tables.values(), **times),
         beginning=plan.beginning,
         about=ABOUT_OUTAGES,

@@ -26,8 +26,9 @@ def explain(
     *,
     view: View,
 ) -> None:
-    """Say what the scheduler thinks of each node for one pod, or why a Service fails in a scenario.
+    """Why is this pod there, or Pending? Why did this Service fail?
 
+    Gives the scheduler's score or refusal for each node, or the chain of causes in a scenario.
     Exits with 1 if no node can take the pod, if NODE cannot, or if the Service fails.
     """
     from gxsim.cli.answers import show_answer
@@ -38,7 +39,7 @@ def explain(
     from gxsim.report.answer import Answer
     from gxsim.report.causes import cause_grids, verdict
     from gxsim.report.document import tables_document
-    from gxsim.report.planned import explained_grid
+    from gxsim.report.planned import explained_grid, explained_sentences
     from gxsim.study.case import case_of
 
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
@@ -58,6 +59,7 @@ def explain(
         raise typer.Exit(1 if explained.state == "fails" else 0)
     choice = {"pod": explained.pod, "chosen": explained.chosen}
     shown = Answer(
+        sentences=explained_sentences(explained),
         grids=lambda: [explained_grid(explained)],
         document=lambda: tables_document("ExplainResult", explained.tables.values(), **choice),
         beginning=explained.beginning,

@@ -21,8 +21,9 @@ def place(
     *,
     view: View,
 ) -> None:
-    """Place every pod that has no node yet as kube-scheduler would.
+    """On which node does each pod run?
 
+    Places every pod that has no node yet as kube-scheduler would.
     Pods of a snapshot stay where they run. Exits with 1 if a pod stays Pending or is refused.
     """
     from gxsim.cli.answers import show_answer
@@ -30,14 +31,15 @@ def place(
     from gxsim.plan.place import place as place_pods
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
-    from gxsim.report.planned import placed_grids
+    from gxsim.report.planned import placed_grids, placed_sentences
 
     variables = variables_of(set_var)
     placed = place_pods(
         filename, node_shape or (), scheduler=scheduler_config, variables=variables, seed=seed, strict=strict
     )
     shown = Answer(
-        grids=lambda: placed_grids(placed, placed.beginning.notes),
+        sentences=placed_sentences(placed, placed.beginning.notes),
+        grids=lambda: placed_grids(placed),
         document=lambda: tables_document("PlaceResult", placed.tables.values()),
         main_table="pods",
         beginning=placed.beginning,

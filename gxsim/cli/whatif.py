@@ -34,8 +34,9 @@ def whatif(
     *,
     view: View,
 ) -> None:
-    """Show figures before and after changes, what each one moves, and which nodes could then be emptied.
+    """What changes with these replicas, fields or nodes?
 
+    Says whether the change can be applied and what it moves; with -v, which nodes could then be emptied.
     Changes are made one after the other: files, fields, replicas, new nodes, nodes that go. What is unchanged stays
     where it is. Exits with 1 if a pod is newly Pending or refused, if the API server refuses the change, or if a
     Service has no ready endpoint on the way. What it costs to drain a node that goes is said, and is no exit code 1.
@@ -44,7 +45,7 @@ def whatif(
     from gxsim.cli.output import variables_of
     from gxsim.plan.whatif import whatif as ask
     from gxsim.report.answer import Answer
-    from gxsim.report.changes import change_verdict, whatif_grids
+    from gxsim.report.changes import whatif_details, whatif_grids, whatif_sentences
     from gxsim.report.document import tables_document
 
     with step(SIMULATE, "the change"):
@@ -60,9 +61,12 @@ def whatif(
             add_node=add_node or (),
             remove_node=remove_node or (),
         )
+    sentences, lines = whatif_sentences(answer)
     shown = Answer(
-        sentences=change_verdict(answer.difference),
+        sentences=sentences,
+        lines=lines,
         grids=lambda: whatif_grids(answer),
+        details=lambda: whatif_details(answer),
         document=lambda: tables_document("WhatIfResult", answer.tables.values()),
         beginning=answer.beginning,
     )

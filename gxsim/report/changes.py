@@ -1,5 +1,6 @@
 """The verdict on a change, and the grids of ``gxsim whatif``."""
 
+from collections import Counter
 from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter
@@ -9,15 +10,90 @@ from gxsim.plan.diff import Difference
 from gxsim.plan.quality import FIGURES, HIGHER, LOWER
 from gxsim.plan.whatif import EMPTYING, FIGURES_BY_CHANGE, STEPS, WhatIf
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, headings, row
-from gxsim.report.planned import difference_grids
+from gxsim.report.planned import changed_nodes_grid, moves_grids
 from gxsim.report.unknown import usage_note
 from gxsim.report.words import counted, duration
 from gxsim.units import listed
 
 MOST_STEPS = 4
+MOST_SENTENCES = 3
+NO_CHANGE = "No change is given: --scale, --set, --apply, --add-node and --remove-node name one."
 MOST_LINES = 3  # on workloads whose pods do not get ready
 MOST_NAMED = 6  # objects in one sentence
 _BETTER = {title: better for better, title in FIGURES.values()}
+
+
+def change_sentences(difference: Difference, *, more_waiting: int = 0) -> tuple[list[str], list[str]]:
+    """The sentences that answer whether a change can be applied, and the lines that follow them.
+
+    *more_waiting* pods are Pending or refused than before, where the caller knows it.
+    """
+    lines = [_headline(difference, more_waiting), *change_verdict(difference)]
+    return lines[:MOST_SENTENCES], [*lines[MOST_SENTENCES:], *_after_a_loss(difference)]
+
+
+def _headline(difference: Difference, more_waiting: int) -> str:
+    if not (difference.fails or more_waiting > 0):
+        is_blocked = any(difference.drain_obstacles.columns["blocks"])
+        return (
+            f"The change {'needs a drain that is blocked' if is_blocked else 'can be applied'}: {_moves(difference)}."
+        )
+    pending, refused = difference.newly_pending, len(difference.refused_updates)
+    unready, services = len(difference.unready_rollouts), len(difference.interrupted_services)
+    harms = [f"{counted(refused, 'object')} {_form(refused, 'is', 'are')} refused"] * bool(refused)
+    if pending:
+        harms.append(f"{counted(pending, 'more pod')} {_form(pending, 'is', 'are')} Pending")
+    elif unready:
+        harms.append(f"{counted(unready, 'workload')} {_form(unready, 'does', 'do')} not get ready")
+    elif more_waiting > 0:
+        harms.append(f"{counted(more_waiting, 'more pod')} {_form(more_waiting, 'does', 'do')} not start")
+    if services:
+        harms.append(f"{counted(services, 'Service')} {_form(services, 'loses its', 'lose their')} last ready endpoint")
+    return f"The change is not safe: {listed(harms)}."
+
+
+def _form(count: int, singular: str, plural: str) -> str:
+    return singular if count == 1 else plural
+
+
+def _moves(difference: Difference) -> str:
+    """``1 pod moves and 2 pods are new``."""
+    counts = Counter[tuple[str, str]]()
+    for move in difference.moves.rows():
+        verbs = ("moves", "move") if move["old"] else ("is new", "are new")
+        counts[verbs if move["new"] else ("is gone", "are gone")] += move["pods"]
+    parts = [f"{counted(count, 'pod')} {_form(count, *verbs)}" for verbs, count in counts.items()]
+    return listed(parts) if parts else "no pod moves"
+
+
+def _after_a_loss(difference: Difference) -> Iterator[str]:
+    """That the worst loss of one node leaves another number of pods Pending than before."""
+    old, new = (max(filter(None, difference.survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
+    if old != new:
+        now = f"up to {counted(new, 'pod')}" if new else "no pod"
+        yield f"The loss of one node then leaves {now} Pending (before: {old})."
+
+
+def whatif_sentences(answer: WhatIf) -> tuple[list[str], list[str]]:
+    """As ``change_sentences``, with the room that is left; without a change, the nodes that can be emptied."""
+    if not len(answer.steps):
+        nodes = [node["node"] for node in answer.emptying.rows() if node["together"]]
+        return [NO_CHANGE, f"{listed(nodes, MOST_NAMED) if nodes else 'No node'} can be emptied."], []
+    sentences, lines = change_sentences(answer.difference, more_waiting=answer.after.waiting - answer.before.waiting)
+    return sentences, [*lines, *_room(answer)]
+
+
+def _room(answer: WhatIf) -> Iterator[str]:
+    figures = {figure["figure"]: figure for figure in answer.figures.rows()}
+    now, less = (figures.get(FIGURES[name][1]) for name in ("headroom", "headroom_n1"))
+    if now is None or less is None:
+        return
+    old, new = ([figure[name] for figure in (now, less)] for name in (answer.names[0], answer.names[-1]))
+    if old != new and None not in (*old, *new):
+        yield (
+            f"Room for pods of the median size: {old[0]:.0f} → {new[0]:.0f}; "
+            f"with one node less: {old[1]:.0f} → {new[1]:.0f}."
+        )
 
 
 def change_verdict(difference: Difference) -> list[str]:
@@ -94,8 +170,15 @@ def _drain_lines(difference: Difference) -> Iterator[str]:
 
 
 def whatif_grids(answer: WhatIf) -> list[Grid]:
-    """Figures before and after, what each change moved, the pods and nodes, nodes that can be emptied."""
-    return [_figures(answer), _steps(answer), *difference_grids(answer.difference), _emptying(answer)]
+    """What each of several changes moved, the pods, and figures before and after; without a change, the nodes."""
+    if not len(answer.steps):
+        return [_emptying(answer)]
+    return [*([_steps(answer)] if len(answer.steps) > 1 else []), *moves_grids(answer.difference), _figures(answer)]
+
+
+def whatif_details(answer: WhatIf) -> list[Grid]:
+    """The nodes before and after, and those that can be emptied."""
+    return [changed_nodes_grid(answer.difference), *([_emptying(answer)] if len(answer.steps) else [])]
 
 
 def _figures(answer: WhatIf) -> Grid:

@@ -26,6 +26,7 @@ SHORT_REASONS = {  # by a part of the scheduler's message; the first that matche
 }
 CLOSED_NODES = ("taints", "node affinity", "cordons")  # these keep the first copy off a node, too
 COUNT_OF_NODES = re.compile(r"(?:^|, )\d+ ")
+NO_NODE = re.compile(r"0/\d+ nodes are available: (.*?)\.?(?: preemption: .*)?")
 
 
 def short_limits(reasons: str, *, all_nodes: bool = False) -> str:
@@ -39,6 +40,12 @@ def short_limits(reasons: str, *, all_nodes: bool = False) -> str:
     limits = list(dict.fromkeys(map(_short_reason, parts)))
     of_open_nodes = [limit for limit in limits if limit not in CLOSED_NODES]
     return listed(limits if all_nodes else of_open_nodes or limits)
+
+
+def short_refusal(message: str) -> str:
+    """``no node fits (CPU and taints)`` for the scheduler's *message*; any other text stays, less its full stop."""
+    match = NO_NODE.fullmatch(message)
+    return f"no node fits ({short_limits(match[1], all_nodes=True)})" if match else message.rstrip(".")
 
 
 def _short_reason(reason: str) -> str:

@@ -1,7 +1,7 @@
-"""The grids of ``gxsim place``, ``explain`` and ``diff``."""
+"""The sentences and grids of ``gxsim place``, ``explain`` and ``diff``."""
 
-from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from operator import itemgetter
 from typing import Any
 
 from gxsim.model.notes import LEFT_OUT, Note
@@ -9,30 +9,58 @@ from gxsim.plan.diff import MOVES, Difference
 from gxsim.plan.explain import EXPLAIN, Explained
 from gxsim.plan.place import NODE_REQUESTS, PODS_PLACED, Placed
 from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
-from gxsim.report.words import counted, listed
+from gxsim.report.limits import short_refusal
+from gxsim.report.words import counted, listed, percent
 from gxsim.study.beginning import REFUSED_PODS
 from gxsim.units import human_bytes, human_cpu
 
 
-def placed_grids(placed: Placed, notes: Iterable[Note]) -> list[Grid]:
-    """Pods with their nodes, what admission refused, and the load of the nodes; *notes* are those of *placed*."""
+def placed_sentences(placed: Placed, notes: Iterable[Note]) -> list[str]:
+    """How many pods have no node, which and why, and the fullest node; *notes* are those of *placed*."""
     pods = list(placed.pods().rows())
-    pending = sum(not pod["node"] for pod in pods)
-    rows = tuple(row(pod["pod"], _where(pod)) for pod in pods)
+    pending = [pod for pod in pods if not pod["node"]]
     left_out = listed([f"{count} {kind}" for kind, count in placed.unplaced().items()])
-    refused = list(placed.refused().rows())
-    missing = sum(workload["missing"] for workload in refused)
-    lacking = [counted(pending, "Pending pod")] if pending else []
+    missing = sum(placed.refused().columns["missing"])
+    lacking = [counted(len(pending), "Pending pod")] if pending else []
     lacking += [f"{missing}{' more' if pods else ''} refused by admission"] if missing else []
     if unattached := placed.unattached:
         verb = "does not start as its volume is" if unattached == 1 else "do not start as their volumes are"
         lacking.append(f"{unattached} {verb} attached to another node")
-    note = f"{counted(len(pods), 'pod')}, {', '.join(lacking) or 'none Pending'}."
+    count = f"{counted(len(pods), 'pod')}, {', '.join(lacking) or 'none Pending'}."
     invalid = sum(n.category == LEFT_OUT and n.first for n in notes)
-    note += f" Not counted: {counted(invalid, 'object')} left out, as listed below." if invalid else ""
-    note += f" Not placed, as they run to an end: {left_out}." if placed.unplaced() else ""
+    count += f" Not counted: {counted(invalid, 'object')} left out, as listed below." if invalid else ""
+    count += f" Not placed, as they run to an end: {left_out}." if placed.unplaced() else ""
+    return [count, *filter(None, (_pending_sentence(pending), _fullest_sentence(placed)))]
+
+
+def _pending_sentence(pending: Sequence[Mapping[str, Any]]) -> str:
+    """The first Pending pod with its cause, and the command that says more."""
+    if not pending:
+        return ""
+    first = pending[0]
+    return f"{first['pod']} is Pending: {short_refusal(first['why'])}; gxsim explain says why for each node."
+
+
+def _fullest_sentence(placed: Placed) -> str:
+    shares = [
+        (node[f"requests_{amount}"] / node[f"allocatable_{amount}"], node["node"], resource)
+        for node in placed.nodes().rows()
+        for resource, amount in (("CPU", "cpu_milli"), ("memory", "memory_bytes"))
+        if node[f"allocatable_{amount}"] and node[f"requests_{amount}"]
+    ]
+    if not shares:
+        return ""
+    share, node, resource = max(shares, key=itemgetter(0))
+    return f"The fullest node is {node}: {percent(100 * share)} of its {resource} is requested."
+
+
+def placed_grids(placed: Placed) -> list[Grid]:
+    """Pods with their nodes, the Pending ones first, what admission refused, and the load of the nodes."""
+    pods = sorted(placed.pods().rows(), key=lambda pod: bool(pod["node"]))
+    rows = tuple(row(pod["pod"], _where(pod)) for pod in pods)
+    refused = list(placed.refused().rows())
     columns = headings(PODS_PLACED, "pod", "node")
-    grids = [Grid(name="placement", title="Placement", note=note, columns=columns, rows=rows), _node_grid(placed)]
+    grids = [Grid(name="placement", title="Placement", columns=columns, rows=rows), _node_grid(placed)]
     if refused:
         lines = tuple(row(pod["workload"], Cell(str(pod["missing"]), "bad"), pod["why"]) for pod in refused)
         heads = headings(REFUSED_PODS, "workload", "missing", "why")
@@ -65,21 +93,41 @@ def _share_text(amount: int, offered: int, human: Any) -> str:
     return f"{human(amount)} of {human(offered)}{share}"
 
 
+def explained_sentences(explained: Explained) -> list[str]:
+    """Where the pod runs, where the scheduler would put it now or why nowhere, and what decides."""
+    runs = f"gxsim places {explained.pod}" if explained.beginning.lacks_pods else f"{explained.pod} runs"
+    there = f"{runs} on {explained.runs_on}." if explained.runs_on else f"{explained.pod} is Pending."
+    nodes = _best_first(explained)
+    now = f"The scheduler would choose {explained.chosen} now." if explained.chosen else explained.message
+    asked = _only_node(nodes[0]) if len(nodes) == 1 and explained.chosen not in ("", nodes[0]["node"]) else ""
+    return list(filter(None, (there, now, asked or _lead(nodes, _plugins(explained)))))
+
+
+def _only_node(node: Mapping[str, Any]) -> str:
+    """What the scheduler says of the node that the user asked about."""
+    if node["fits"]:
+        return f"{node['node']} can take it, with a score of {node['total']}."
+    return f"{node['node']} cannot take it: {node['reasons']}."
+
+
+def _plugins(explained: Explained) -> list[str]:
+    return list(explained.nodes.columns)[5:]
+
+
+def _best_first(explained: Explained) -> list[dict[str, Any]]:
+    return sorted(explained.nodes.rows(), key=lambda node: (not node["fits"], -(node["total"] or 0)))
+
+
 def explained_grid(explained: Explained) -> Grid:
     """Nodes with the scores their total adds up from, best first, or with the plugin that refuses."""
-    plugins = list(explained.nodes.columns)[5:]
-    nodes = sorted(explained.nodes.rows(), key=lambda node: (not node["fits"], -(node["total"] or 0)))
+    plugins, nodes = _plugins(explained), _best_first(explained)
     rows = []
     for node in nodes:
         refusal = Cell(f"{node['reasons']} ({node['plugin']})", "bad")
         scores = ", ".join(f"{name} {node[name]}" for name in plugins if node[name] is not None)
         rows.append(row(node["node"], str(node["total"]) if node["fits"] else "–", scores if node["fits"] else refusal))
     columns = (*headings(EXPLAIN, "node", "total"), Heading("Scores by plugin, or refusal"))
-    runs = "gxsim places it" if explained.beginning.lacks_pods else "It runs"
-    there = f"{runs} on {explained.runs_on}." if explained.runs_on else "It is Pending."
-    now = f"The scheduler would choose {explained.chosen} now." if explained.chosen else explained.message
-    note = " ".join(part for part in (there, now, _lead(nodes, plugins)) if part)
-    return Grid(name="explain", title=explained.pod, note=note, columns=columns, rows=tuple(rows))
+    return Grid(name="explain", title="Nodes", columns=columns, rows=tuple(rows))
 
 
 def _lead(nodes: list[dict[str, Any]], plugins: list[str]) -> str:
@@ -96,27 +144,22 @@ def _lead(nodes: list[dict[str, Any]], plugins: list[str]) -> str:
     return f"{best['node']} is {best['total'] - following['total']} ahead of {following['node']}: {reasons}."
 
 
-def difference_grids(difference: Difference) -> list[Grid]:
-    """Moves by workload, then what changes for the nodes."""
-    moves = list(difference.moves.rows())
+def moves_grids(difference: Difference) -> list[Grid]:
+    """The pods that move, come or go, by workload; nothing where there are none."""
     rows = tuple(
         row(move["pod"] or move["workload"], str(move["pods"]), _side(move["old"]), _side(move["new"], worse=True))
-        for move in moves
+        for move in difference.moves.rows()
     )
-    changes = Counter[str]()
-    for move in moves:
-        changes["gone" if not move["new"] else "new" if not move["old"] else "moved"] += move["pods"]
-    note = ", ".join(f"{count} {what}" for what, count in changes.items()) or "No pod moves"
     columns = (Heading("Pod or workload"), *headings(MOVES, "pods", "old", "new"))
-    grids = [Grid(name="moves", title="Pods", note=f"{note}.", columns=columns, rows=rows)]
-    return [*grids, _changed_nodes(difference)]
+    return [Grid(name="moves", title="Pods", columns=columns, rows=rows)] if rows else []
 
 
 def _side(node: str, *, worse: bool = False) -> Cell:
     return Cell(node or "–", "bad" if node == "Pending" and worse else "")
 
 
-def _changed_nodes(difference: Difference) -> Grid:
+def changed_nodes_grid(difference: Difference) -> Grid:
+    """Pods and requests of each node before and after, and the pods that its loss leaves Pending."""
     pending = {node["node_lost"]: node for node in difference.survival.rows()}
     rows = []
     for node in difference.nodes.rows():

@@ -11,6 +11,7 @@ from gxsim.plan.drain_obstacles import LOST_VOTER, OBSTACLES
 from gxsim.plan.evictions import EVICTIONS, LONGER, NEVER, NEW_NODE, NOT_READY, UNCORDON
 from gxsim.plan.survive import FULL_PERCENT, SURVIVAL, Survival
 from gxsim.report.drain_outages import (
+    MOST_NAMED,
     SOMETIMES,
     chance,
     duration_range,
@@ -134,16 +135,23 @@ def _over(loss: dict[str, Any], load: str) -> Tone:
 
 
 def drain_grids(plan: DrainPlan) -> list[Grid]:
-    """The nodes in order, what blocks them, the pods, the Services that are interrupted."""
+    """What blocks the drain, the nodes in order where they are several, what else fails, and the commands."""
     failing = [grid for grid in [dependents_grid(plan.failing, lasting=_lasting(plan))] if grid.rows]
     return [
-        of_first_run(_drains(plan), plan.runs, "Order and counts"),
         *(of_first_run(grid, plan.runs) for grid in obstacle_grids(plan.obstacles)),
-        *(of_first_run(grid, plan.runs, "Pods, when they are evicted and where they go") for grid in _evictions(plan)),
-        *_interrupted(plan),
+        *([_drains(plan)] if len(plan.nodes) > 1 else []),
         *(of_first_run(grid, plan.runs) for grid in failing),
         *runs_grids(plan),
         _commands(plan),
+    ]
+
+
+def drain_details(plan: DrainPlan) -> list[Grid]:
+    """The figures of a single node, the evicted pods, and the Services that are interrupted."""
+    return [
+        *([_drains(plan)] if len(plan.nodes) == 1 else []),
+        *(of_first_run(grid, plan.runs, "Pods, when they are evicted and where they go") for grid in _evictions(plan)),
+        *_interrupted(plan),
     ]
 
 
@@ -164,32 +172,46 @@ def _basis(plan: DrainPlan) -> str:
 
 
 def _course(plan: DrainPlan) -> str:
-    """How long the drains take, or that they do not end."""
+    """How long the drains take and in which order, or what blocks them."""
     took = duration_range(plan.fastest_duration_s, plan.slowest_duration_s)
     if not plan.done:
         ends = f" It ends {how_often(plan.done_runs, plan.runs)}, after {took}{_basis(plan)}"
-        return "The drain does not end: see Blocked by." + (ends if plan.fastest_duration_s is not None else "")
+        return _blocked(plan) + (ends if plan.fastest_duration_s is not None else "")
+    names = list(plan.nodes.columns["node"])
+    nodes = ", then ".join(names) if len(names) <= MOST_NAMED else counted(len(names), "node")
+    done = f"The drain of {nodes}{',' * (1 < len(names) <= MOST_NAMED)} takes {took}{_basis(plan)}"
     if plan.slowest_duration_s is not None:
-        return f"Done after {took}{_basis(plan)}"
+        return done
     often = how_often(plan.runs - plan.done_runs, plan.runs)
-    return f"Done after {took}{_basis(plan)} {often.capitalize()} a drain does not end within the time-out."
+    return f"{done} {often.capitalize()} a drain does not end within the time-out."
 
 
-def _opening(plan: DrainPlan) -> str:
-    """The duration, and what is away or fails."""
-    sentences = [if_placed(_course(plan), plan.beginning)]
-    if voters := plan.obstacles.columns["cause"].count(LOST_VOTER):
-        sentences.append(f"{counted(voters, 'member')} of a consensus group cannot vote afterwards.")
+def _blocked(plan: DrainPlan) -> str:
+    """Which drains do not end, and for which pods."""
+    nodes = listed([node["node"] for node in plan.nodes.rows() if node["ends_s"] is None], MOST_NAMED)
+    blockers = [obstacle for obstacle in plan.obstacles.rows() if obstacle["blocks"]]
+    if not blockers:
+        return f"The drain of {nodes} does not end within the time-out."
+    pods = list(dict.fromkeys(blocker["pod"] for blocker in blockers))
+    causes = listed(list(dict.fromkeys(text_of_cause(blocker["cause"]) for blocker in blockers)))
+    return f"The drain of {nodes} does not end: {listed(pods, MOST_NAMED)} block{'s' * (len(pods) == 1)} it ({causes})."
+
+
+def drain_sentences(plan: DrainPlan) -> list[str]:
+    """The duration or what blocks it, the Services that are away, and the quorums and Jobs that are lost."""
+    course = if_placed(_course(plan), plan.beginning)
     if plan.helped_s is not None:
         took = duration_range(plan.fastest_helped_s, plan.slowest_helped_s)
-        sentences.append(f"After the steps under What to do it takes {took}{_basis(plan)}")
-    sentences += [
-        services_sentence(plan.away, plan.runs, partial(_lasting, plan)) if len(plan.away) else "",
+        course += f" After the steps under What to do it takes {took}{_basis(plan)}"
+    voters = plan.obstacles.columns["cause"].count(LOST_VOTER)
+    losses = [
+        f"{counted(voters, 'member')} of a consensus group cannot vote afterwards." if voters else "",
         lost_quorum_sentence(plan.quorums, lambda group: how_long(group, plan.runs, "for ", _lasting(plan))),
         jobs_sentence(plan.jobs, plan.runs),
         other_runs_sentence(plan),
     ]
-    return " ".join(filter(None, sentences))
+    services = services_sentence(plan.away, plan.runs, partial(_lasting, plan)) if plan.done or len(plan.away) else ""
+    return list(filter(None, [course, services, " ".join(filter(None, losses))]))
 
 
 def _takes(node: dict[str, Any]) -> Cell:
@@ -217,7 +239,7 @@ def _drains(plan: DrainPlan) -> Grid:
         Heading("Takes", True),
         *headings(DRAINS, "obstacles", "with_local_data"),
     )
-    return Grid(name="drains", title="Drain", note=_opening(plan), columns=columns, rows=rows)
+    return of_first_run(Grid(name="drains", title="Drain", columns=columns, rows=rows), plan.runs, "Order and counts")
 
 
 def obstacle_grids(obstacles: Table) -> list[Grid]:
