@@ -23,7 +23,7 @@ MISSING = "Not in the input: "
 VERDICTS = {
     "drain node-0 -f cluster.yaml": "The drain of node-0 takes ",
     "headroom -f cluster.yaml": "With one node less",
-    "survive -f cluster.yaml": "\nThe cluster survives ",
+    "survive -f cluster.yaml": "of 3 nodes",
     "place -f cluster.yaml": ", none Pending.\n",
     "explain web -f cluster.yaml": " runs on ",
     "whatif --remove-node node-2 -f cluster.yaml": "All new pods get ready",

@@ -95,7 +95,8 @@ def test_survival_of_the_documented_cluster_agrees_wherever_its_control_plane_li
         "asia-southeast (1)",
         "europe (2)",
     ]
-    assert found.survived == 1  # the planned worker alone
+    assert (len(found.failing_before), found.survived) == (4, 0)  # Services whose workloads have no replicas
+    assert [row["lost"] for row in rows.values() if not row["unsafe"]] == ["srv1117946"]  # the planned worker
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows keeps no signal from a process")

@@ -21,7 +21,10 @@ ORDER = (
 FREE = ("__init__", "__main__")  # the public surface, which imports lazily, and the entry point
 ONLY_IN = {"simpy": "engine", "yaml": "loader", "typer": "cli", "jinja2": "report", "matplotlib": "report"}
 BANNED = {"eval", "exec", "hash", "time.time", "datetime.now", "datetime.utcnow", "yaml.load", "yaml.unsafe_load"}
-ALLOWED = {("gxsim/export/running_cluster.py", "datetime.now")}  # a snapshot says when it was taken
+ALLOWED = {
+    ("gxsim/export/running_cluster.py", "datetime.now"),  # a snapshot says when it was taken
+    ("gxsim/cli/survive.py", "datetime.now"),  # the rows of several clusters say how old each snapshot is
+}
 DRAWS = {"rand", "randn", "randint", "random", "choice", "shuffle", "seed", "normal", "uniform", "permutation"}
 CYCLES = {  # imports that may lead back to their module, and why
     ("gxsim.state.invariants", "gxsim.state.cluster_state"): "a type: the state calls what checks its columns",

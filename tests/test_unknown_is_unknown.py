@@ -12,7 +12,7 @@ from gxsim.report.changes import whatif_details
 from gxsim.report.grid import Grid
 from gxsim.report.quorum import groups_grid
 from gxsim.report.sections import sections
-from gxsim.report.survival import survival_grids
+from gxsim.report.survive import survival_closing, survival_grids
 
 Object = dict[str, Any]
 WEB_USAGE = {"usage": [{"namespace": "default", "workload": "web", "cpu": "400m", "memory": "1Gi", "source": "test"}]}
@@ -136,8 +136,8 @@ def test_the_time_to_commit_names_the_disk_that_it_assumes(tmp_path: Path) -> No
 
 def test_run_quorum_and_survive_say_which_groups_they_judge(tmp_path: Path) -> None:
     path = scenario(tmp_path)
-    survival = survival_grids(gxsim.survive(path, sizes=1, jobs=1))[0]
-    for grid in (section(path, "quorum"), groups_grid(gxsim.quorum(path).tables), survival):
+    assert "Quorum is judged of etcd only" in survival_closing(gxsim.survive(path, sizes=1, jobs=1))[0]
+    for grid in (section(path, "quorum"), groups_grid(gxsim.quorum(path).tables)):
         assert "Quorum is judged of etcd only" in grid.note
 
 

@@ -114,7 +114,7 @@ def test_a_snapshot_without_pods_says_so_in_the_verdict_and_right_behind_it(
     ("command", "verdict"),
     [
         ("drain a", "If the pods run where gxsim places them: the drain of a takes "),
-        ("survive", "If the pods run where gxsim places them: the cluster survives "),
+        ("survive", "Unsafe to lose: a (shop/db); 1 of 2 nodes, if the pods run where gxsim places"),
         ("explain shop/sts/db", "gxsim places shop/db-0 on a."),
     ],
 )

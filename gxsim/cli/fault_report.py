@@ -92,6 +92,8 @@ def _clusters(arguments: Sequence[str], app: Typer) -> list[list[str]]:
     files = [str(file) for file in given.get("filename") or ()]
     if verb == "diff":
         clusters = [[*files, str(given[side])] for side in ("old", "new")]
+    elif verb == "survive" and given.get("clusters"):
+        clusters = [[*files, str(path)] for path in given["clusters"]]
     elif verb == "validate":
         clusters = [[str(path)] for path in given["paths"]]
     else:

@@ -1,17 +1,34 @@
-"""``gxsim survive``: every loss of one or two nodes, and of a region."""
+"""``gxsim survive``: every loss of one or two nodes, and of a region; several clusters side by side."""
 
-from typing import Annotated
+from collections.abc import Callable
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
+
+if TYPE_CHECKING:
+    from gxsim.loader.case import Case
+    from gxsim.plan.survive import Survival
+
+MANY_LOSSES = 100  # still to play, from which on the answer for single nodes is printed ahead
 
 
 @with_view()
 def survive(
-    filename: Files,
+    clusters: Annotated[
+        list[Path] | None,
+        typer.Argument(
+            help="One file or folder for each cluster; several get one row each. What -f names is added to each.",
+            show_default=False,
+        ),
+    ] = None,
+    filename: MoreFiles = None,
     region: Annotated[str, typer.Option(help="Node label whose values are lost as a whole.")] = "",
     duration: Annotated[str, typer.Option(help="How long nodes are gone, such as 6h; for ever unless given.")] = "",
     horizon: Annotated[str, typer.Option(help="When to look at what is left.")] = "1h",
@@ -19,6 +36,9 @@ def survive(
         int, typer.Option(min=0, help="Most losses of each size, the dearest; 0: all but in very large clusters.")
     ] = 0,
     jobs: Annotated[int, typer.Option(min=0, help="Worker processes; 0: as many as pay.")] = 0,
+    owner_label: Annotated[
+        str, typer.Option(help="Label of Services, workloads or namespaces that names their owner, such as team.")
+    ] = "",
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -26,40 +46,86 @@ def survive(
     *,
     view: View,
 ) -> None:
-    """Lose every node, every two nodes and every region on the clock, and show what is left.
+    """Which nodes, pairs of nodes and zones must not fail? Which of my clusters needs me first?
 
-    Exits with 1 if a consensus group loses its majority, or a Service its last endpoint, when a single node is lost.
+    Exits with 1 if the loss of a single node stops a Service, a quorum or the control plane, for however long, or if a
+    Service has no endpoint even before.
     """
-    from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
-    from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
-    from gxsim.plan.survive import survive as run_all
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
-    from gxsim.report.survival import survival_grids
+    from gxsim.plan.survive import survive as lose_all
     from gxsim.study.case import case_of
 
-    case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+    if not clusters and not filename:
+        raise typer.BadParameter("name the cluster with -f FILE, or several clusters as in: survive a.json b.json")
+
+    def load(*names: str) -> "Case":
+        files = [*map(Path, names), *(filename or ())]
+        return case_of(files, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+
+    play = partial(
+        lose_all,
+        label=region,
+        horizon_s=horizon,
+        duration_s=duration or None,
+        most=max_losses,
+        jobs=jobs,
+        owner_label=owner_label,
+    )
+    names = list(dict.fromkeys(map(str, clusters or ())))
+    is_safe = _show_several(names, load, play, view) if len(names) > 1 else _show_one(load(*names), play, view)
+    raise typer.Exit(0 if is_safe else 1)
+
+
+def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool:
+    """Print the answer for one cluster; returns whether it is safe."""
+    from gxsim.cli.answers import show_answer
+    from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
+    from gxsim.report import survive as report
+    from gxsim.report.answer import Answer
+    from gxsim.report.document import tables_document
+
+    def show_singles(so_far: "Survival") -> None:
+        if (left := sum(so_far.asked.values()) - len(so_far.matrix)) >= MANY_LOSSES:
+            echo(f"so far: {' '.join(report.single_node_sentences(so_far))} {left} larger losses follow.", err=True)
+
     with step(SIMULATE, "losses") as losses:
-        answer = run_all(
-            case,
-            label=region,
-            horizon_s=horizon,
-            duration_s=duration or None,
-            most=max_losses,
-            jobs=jobs,
-            progress=losses.advance,
-        )
-    for warning in answer.warnings:
-        echo(f"warning: {warning}", err=True)
-    fields = {"warnings": answer.warnings, "groups": answer.groups}
+        answer = play(case, progress=losses.advance, after_singles=show_singles)
+    fields = {"warnings": answer.warnings, "groups": answer.groups, "safe": answer.is_safe}
     shown = Answer(
-        grids=lambda: survival_grids(answer),
+        sentences=report.survival_sentences(answer),
+        lines=report.survival_lines(answer),
+        grids=lambda: report.damage_grids(answer),
+        details=lambda: report.survival_grids(answer),
+        closing=report.survival_closing(answer),
         document=lambda: tables_document("SurviveResult", answer.tables.values(), **fields),
+        main_table=answer.matrix.name,
         beginning=answer.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
     )
     show_answer(shown, view)
-    single = [row for row in answer.matrix.rows() if row["loss"] == "1 node"]
-    is_stopped = any(row["quorum_lost"] or row["services_lost"] for row in single)
-    raise typer.Exit(1 if is_stopped or answer.runs_nothing else 0)
+    for warning in answer.warnings:
+        echo(f"warning: {warning}", err=True)
+    return answer.is_safe
+
+
+def _show_several(names: list[str], load: Callable[[str], "Case"], play: Callable[..., "Survival"], view: View) -> bool:
+    """Print one row for each of the clusters *names*; returns whether all are safe."""
+    from gxsim.cli.answers import show_answer
+    from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
+    from gxsim.plan.fleet import fleet
+    from gxsim.report.answer import Answer
+    from gxsim.report.document import tables_document
+    from gxsim.report.fleet import fleet_grids, fleet_notes, fleet_sentences
+
+    if view.namespace:
+        raise typer.BadParameter("-n is for one cluster; the rows of several are about whole clusters")
+    answer = fleet(names, load, partial(play, sizes=1), now_unix_s=datetime.now(UTC).timestamp())
+    notes = fleet_notes(answer, (*ABOUT_OUTAGES, ABOUT_SERVERS), full=view.verbose)
+    shown = Answer(
+        sentences=fleet_sentences(answer),
+        grids=lambda: fleet_grids(answer),
+        closing=notes,
+        document=lambda: tables_document("SurviveClustersResult", answer.tables.values(), warnings=notes),
+    )
+    show_answer(shown, view)
+    return all(answer.clusters.columns["safe"])

@@ -77,17 +77,8 @@ class Snapshot:
 
     @property
     def taken_unix_s(self) -> float:
-        """When it was taken: by the Leases that kubelets renew, else as it says itself, else by its newest time.
-
-        What it says itself is the time of the user's computer, whose clock may not be that of the cluster.
-        """
-        is_renewed = any(node.condition == "True" for node in self.cluster.nodes)
-        if is_renewed and any(document.value.get("kind") == "Lease" for document in self.case.objects):
-            return self.cluster.taken_unix_s or 0.0
-        origin = next((document.origin for document in self.case.objects if document.origin), Origin())
-        with suppress(ValueError):  # written by hand
-            return max(self.cluster.taken_unix_s or 0.0, epoch_s(origin.time) or 0.0)
-        return self.cluster.taken_unix_s or 0.0
+        """When it was taken."""
+        return taken_unix_s(self.case)
 
     def place(self, row: int) -> Place:
         """The place of one of its pods."""
@@ -250,3 +241,17 @@ def _replica_set(pod: Pod) -> str:
 
 def _name(owner: Owner) -> str:
     return f"{owner.namespace}/{owner.name}"
+
+
+def taken_unix_s(case: Case) -> float:
+    """When a snapshot was taken: by the Leases that kubelets renew, else as it says itself, else by its newest time.
+
+    What it says itself is the time of the user's computer, whose clock may not be that of the cluster.
+    """
+    is_renewed = any(node.condition == "True" for node in case.cluster.nodes)
+    if is_renewed and any(document.value.get("kind") == "Lease" for document in case.objects):
+        return case.cluster.taken_unix_s or 0.0
+    origin = next((document.origin for document in case.objects if document.origin), Origin())
+    with suppress(ValueError):  # written by hand
+        return max(case.cluster.taken_unix_s or 0.0, epoch_s(origin.time) or 0.0)
+    return case.cluster.taken_unix_s or 0.0

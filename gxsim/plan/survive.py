@@ -3,8 +3,9 @@
 import gc
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache, partial
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -12,7 +13,7 @@ from numpy.typing import NDArray
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.endpoints import since
-from gxsim.dependencies.graph import SERVICE
+from gxsim.dependencies.graph import SERVICE, Graph
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.dependencies.stores import store_names
 from gxsim.errors import Argument, ScenarioError
@@ -25,7 +26,21 @@ from gxsim.observe.nodes import KINDS_OF_LOAD, capacity
 from gxsim.observe.services import service_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.observe.workloads import answering_by_owner
+from gxsim.plan.damage import (
+    FAILING_BEFORE,
+    ONE_NODE,
+    OWNER,
+    REGIONS,
+    Damage,
+    Outage,
+    failing_before,
+    outages_of,
+    with_callers,
+    without_endpoint,
+    worst_first,
+)
 from gxsim.plan.majorities import without_majority_at_end
+from gxsim.plan.owner_labels import owners_by_label
 from gxsim.plan.quality import quorum_tolerance
 from gxsim.plan.roles import back_earlier
 from gxsim.state.usage import UsageCoverage, usage_coverage
@@ -53,7 +68,7 @@ SURVIVAL = TableSchema(
         Column("lost", str, "Names of the lost nodes, or of the region", "Lost"),
         Column("quorum_lost", str, "Consensus groups without a majority at the end", "Quorum"),
         Column("services_lost", int, "Services that fail at the end, by themselves or by their needs", "Services lost"),
-        Column("services_interrupted", int, "Services that fail at any time"),
+        Column("services_interrupted", int, "Services that fail at any time, also before the loss"),
         Column("services_may_fail", int, "Further Services that may fail, by a dependency that is not certain"),
         Column("longest_outage_s", float, "The longest time for which a Service failed", "Outage"),
         Column("longest_outage_service", str, "Namespace and name of that Service"),
@@ -68,6 +83,10 @@ SURVIVAL = TableSchema(
         Column("limits_percent", float, "The same of limits", "Limits"),
         Column("usage_percent", float, "The same of usage, as far as it is known; empty: unknown", "Usage"),
         Column("over", str, "What is more than a remaining node can give", "Over the limit"),
+        Column("rank", int, "Place by damage among the losses of its kind; 1 is the worst"),
+        Column("unsafe", bool, "Whether it stops a Service, a quorum or the control plane, for however long"),
+        Column("failing_services", tuple, "Services that it stops, worst first, without those that fail before"),
+        Column("owners", tuple, "Values of the label that --owner-label names, of what it stops", "Owners"),
     ),
     given_by=("gxsim survive",),
 )
@@ -75,7 +94,7 @@ FAILING_BY_LOSS = replace(
     FAILING,
     name="failing_by_loss",
     about="What fails or may fail after each loss, with its first cause",
-    columns=(SURVIVAL["lost"], *FAILING.columns),
+    columns=(SURVIVAL["lost"], *FAILING.columns, OWNER),
     given_by=("gxsim survive",),
 )
 KEPT_UP = ("Deployment", "ReplicaSet", "StatefulSet")  # whose lost pods are to be made anew elsewhere
@@ -85,11 +104,16 @@ FULL_PERCENT = 100.0
 
 
 class Outcome(NamedTuple):
-    """The *row* of one loss, the rows of what is *failing* after it, and whether any pod was preempted."""
+    """The *row* of one loss, the rows of what is *failing* after it, and whether any pod was preempted.
+
+    *down* are the Services without an endpoint before it, each with whether that lasts.
+    """
 
     row: dict[str, Any]
     failing: list[dict[str, Any]]
     preempts: bool
+    outages: tuple[Outage, ...]
+    down: Mapping[str, bool]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,7 +121,8 @@ class Survival(Answer):
     """``matrix``: one row per loss; ``asked`` of ``possible`` losses by their kind; ``warnings`` say what was not.
 
     ``groups`` are the consensus groups whose majority was looked at: those of the model, and stores known by image.
-    ``usage`` says of how many pods the usage is known.
+    ``usage`` says of how many pods the usage is known. ``damages`` has what each row of ``matrix`` stops, and
+    ``failing_before`` the Services that fail without any loss. ``owners`` are by kind and name of an object.
     """
 
     matrix: Table
@@ -108,6 +133,25 @@ class Survival(Answer):
     groups: tuple[str, ...] = ()
     beginning: Beginning | None = None
     usage: UsageCoverage = UsageCoverage()
+    failing_before: Table = field(default_factory=lambda: FAILING_BEFORE.table(()))
+    damages: tuple[Damage, ...] = field(default=(), repr=False)
+    nodes: tuple[str, ...] = field(default=(), repr=False)
+    has_services: bool = True
+    owner_label: str = ""
+    owners: Mapping[tuple[str, str], str] = field(default_factory=dict, repr=False)
+
+    def unsafe(self, kind: str = ONE_NODE) -> list[Damage]:
+        """The losses of a *kind* that stop a Service, a quorum or the control plane, worst first."""
+        return worst_first(damage for damage in self.damages if damage.kind == kind and damage.outages)
+
+    def owners_of(self, outages: Iterable[Outage]) -> tuple[str, ...]:
+        """The owners of what has *outages*, each once."""
+        return _owners_of(self.owners, outages)
+
+    @property
+    def is_safe(self) -> bool:
+        """Whether pods run, no Service fails before a loss, and any one node can be lost without an outage."""
+        return not (self.runs_nothing or len(self.failing_before) or len(self.nodes) == 1 or self.unsafe())
 
     @property
     def runs_nothing(self) -> bool:
@@ -130,18 +174,21 @@ def survive(
     duration_s: float | str | None = None,
     most: int = 0,
     jobs: int = 0,
+    owner_label: str = "",
     progress: Callable[[int, int], None] | None = None,
+    after_singles: Callable[[Survival], None] | None = None,
 ) -> Survival:
     """Lose nodes at 60 s, for *duration_s* or for ever, and look at what is left at *horizon_s*.
 
     *case* may be files of any kind; its own faults are left out. Durations are seconds, or texts such as ``6h``.
     Regions are the values of the node label *label*, else of the model's. Of more than *most* losses of a size those
     that cost most are run; 0: all but in very large clusters. *jobs* workers, 0: as many as pay. *progress* gets how
-    many of how many are done. Raises ScenarioError where there is no node, or none with *label*.
+    many of how many are done. Single nodes are lost first; *after_singles* gets the answer so far, if more follows.
+    *owner_label* names who owns what fails. Raises ScenarioError where there is no node, or nothing has a label.
     """
     until_s = seconds("horizon_s", horizon_s)
     lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
-    case, sizes = case_of(case), items_of(sizes)
+    case, sizes = case_of(case), sorted(items_of(sizes))
     start = Start(case)
     state = start.state
     if not state.nodes:
@@ -153,44 +200,133 @@ def survive(
         sets[f"{size} node{'s' if size > 1 else ''}"] = [(", ".join(names), names) for names in node_sets]
     regions, warnings = _regions(case, label)
     if regions:
-        sets["region"] = [(f"{name} ({len(nodes)})", nodes) for name, nodes in regions.items()]
+        sets[REGIONS] = [(f"{name} ({len(nodes)})", nodes) for name, nodes in regions.items()]
     if len(state.nodes) == 1:
         warnings = (*warnings, "there is one node only: its loss is the loss of everything")
     runs = [(kind, name, nodes) for kind, named in sets.items() for name, nodes in named]
-    rows, failing, preempts, graph = [], [], False, graph_of(state, case.model)
-    outcomes = _play_losses(start, [nodes for *_, nodes in runs], until_s, lasting_s, jobs)
-    for (kind, name, _), outcome in zip(runs, outcomes, strict=True):
-        rows.append({"loss": kind, "lost": name, **outcome.row})
-        failing += [{"lost": name, **row} for row in outcome.failing]
-        preempts |= outcome.preempts
-        if progress is not None:
-            progress(len(rows), len(runs))
-    one_run = OneRun(start.seed, "lose NODE") if failing else None
+    graph = graph_of(state, case.model)
     possible = {f"{size} node{'s' if size > 1 else ''}": math.comb(len(state.nodes), size) for size in sizes}
-    return Survival(
-        matrix=SURVIVAL.table(rows),
-        failing=FAILING_BY_LOSS.table(failing),
+    asked = Survival(
+        matrix=SURVIVAL.table(()),
         asked={kind: len(named) for kind, named in sets.items()},
-        possible=possible | {kind: len(named) for kind, named in sets.items() if kind == "region"},
+        possible=possible | {kind: len(named) for kind, named in sets.items() if kind == REGIONS},
         warnings=warnings,
         groups=(*quorum_tolerance(state, case.model), *store_names(state, case.model)),
         usage=usage_coverage(state, case.model.usage, case.model.host_usage),
+        nodes=tuple(node.name for node in state.nodes),
+        has_services=bool(state.cluster.services),
+        owner_label=owner_label,
+        owners=owners_by_label(case, state, graph, owner_label),
+    )
+    started, played = beginning(case, state), list[Played]()
+    outcomes = _play_losses(start, [nodes for *_, nodes in runs], (until_s, lasting_s, started.unready_services), jobs)
+    for run, outcome in zip(runs, outcomes, strict=True):
+        played.append(Played(*run, outcome))
+        if progress is not None:
+            progress(len(played), len(runs))
+        if after_singles is not None and len(played) == asked.asked.get(ONE_NODE) and len(played) < len(runs):
+            after_singles(_answered(asked, played, start=start, graph=graph, started=started))
+    return _answered(asked, played, start=start, graph=graph, started=started)
+
+
+class Played(NamedTuple):
+    """The loss of *nodes*, with its *kind* and its name in the column ``lost``, and what comes of it."""
+
+    kind: str
+    lost: str
+    nodes: tuple[str, ...]
+    outcome: Outcome
+
+
+def _answered(asked: Survival, played: Sequence[Played], *, start: Start, graph: Graph, started: Beginning) -> Survival:
+    """What was *asked*, with the tables of the losses that are *played*."""
+    owners, damages = asked.owners, tuple(map(_damage, played))
+    ranks, places = {}, Counter[str]()
+    for damage in worst_first(damages):
+        places[damage.kind] += 1
+        ranks[damage.kind, damage.lost] = places[damage.kind]
+    with_their_callers = cache(partial(with_callers, graph))
+    rows = [
+        {
+            "loss": damage.kind,
+            "lost": damage.lost,
+            **loss.outcome.row,
+            **_service_counts(damage, loss.outcome.down, with_their_callers),
+            "rank": ranks[damage.kind, damage.lost],
+            "unsafe": bool(damage.outages),
+            "failing_services": tuple(outage.name for outage in damage.services),
+            "owners": _owners_of(owners, damage.outages),
+        }
+        for loss, damage in zip(played, damages, strict=True)
+    ]
+    failing = [
+        {"lost": loss.lost, **row, "owner": owners.get((row["kind"], row["object"]), "")}
+        for loss in played
+        for row in loss.outcome.failing
+    ]
+    down = played[0].outcome.down if played else started.unready_services  # all runs are equal until the loss
+    before = [
+        {"service": name, "why": why, "owner": owners.get((SERVICE, name), "")}
+        for name, why in failing_before(graph, started, down)
+    ]
+    one_run = OneRun(start.seed, "lose NODE") if failing else None
+    return replace(
+        asked,
+        matrix=SURVIVAL.table(rows),
+        failing=FAILING_BY_LOSS.table(failing),
+        failing_before=FAILING_BEFORE.table(before),
+        damages=damages,
         beginning=with_missing_kinds(
-            replace(beginning(case, state).with_needs(graph, has_outage=bool(failing)), one_run=one_run),
-            state,
-            preempts=preempts,
+            replace(started.with_needs(graph, has_outage=bool(failing)), one_run=one_run),
+            start.state,
+            preempts=any(loss.outcome.preempts for loss in played),
             interrupts=True,
         ),
     )
 
 
+def _damage(loss: Played) -> Damage:
+    outcome = loss.outcome
+    may_fail = (row["object"] for row in outcome.failing if row["kind"] == SERVICE and row["state"] != STATES[FAILS])
+    return Damage(
+        kind=loss.kind,
+        lost=loss.lost,
+        nodes=loss.nodes,
+        outages=outcome.outages,
+        may_fail=tuple(may_fail),
+        pods_short=outcome.row["pods_short"],
+    )
+
+
+def _service_counts(
+    damage: Damage, down: Mapping[str, bool], with_their_callers: Callable[[tuple[str, ...]], list[str]]
+) -> dict[str, int]:
+    """The columns that count failing Services: those of the *damage*, and those that are *down* before it."""
+    staying = with_their_callers(tuple(name for name, lasts in down.items() if lasts))
+    return {
+        "services_lost": len({*staying, *(outage.name for outage in damage.services if outage.lasts)}),
+        "services_interrupted": len({*with_their_callers(tuple(down)), *(outage.name for outage in damage.services)}),
+    }
+
+
+def _owners_of(owners: Mapping[tuple[str, str], str], outages: Iterable[Outage]) -> tuple[str, ...]:
+    values = (owners.get((outage.kind, outage.name), "") for outage in outages)
+    return tuple(dict.fromkeys(owner for value in values for owner in value.split(", ") if owner))
+
+
 def _play_losses(
-    start: Start, node_sets: Sequence[tuple[str, ...]], horizon_s: float, duration_s: float | None, jobs: int
+    start: Start,
+    node_sets: Sequence[tuple[str, ...]],
+    arguments: tuple[float, float | None, tuple[str, ...]],
+    jobs: int,
 ) -> Iterator[Outcome]:
-    """What comes of losing each of *node_sets*, in their order, whichever worker plays it; each is played once."""
+    """What comes of losing each of *node_sets*, in their order, whichever worker plays it; each is played once.
+
+    *arguments* are the further ones of ``_outcome``.
+    """
     distinct = dict.fromkeys(node_sets)
     workers = jobs or max(1, min(len(distinct) // RUNS_PER_WORKER, cpu_count()))
-    played = in_workers(_outcome, [(nodes, horizon_s, duration_s) for nodes in distinct], workers, shared=(start,))
+    played = in_workers(_outcome, [(nodes, *arguments) for nodes in distinct], workers, shared=(start,))
     outcomes: dict[tuple[str, ...], Outcome] = {}
     for nodes in node_sets:
         if nodes not in outcomes:
@@ -218,7 +354,9 @@ def _regions(case: Case, label: str) -> tuple[dict[str, tuple[str, ...]], tuple[
     return dict(sorted(regions.items())), notes
 
 
-def _outcome(start: Start, nodes: tuple[str, ...], horizon_s: float, duration_s: float | None) -> Outcome:
+def _outcome(
+    start: Start, nodes: tuple[str, ...], horizon_s: float, duration_s: float | None, unready: tuple[str, ...]
+) -> Outcome:
     """What comes of the loss of *nodes*; of all tables of its run only what the columns need is worked out."""
     gc.collect(1)  # the future before this one, whose parts refer to one another
     loss = Loss(faults=(node_stop(nodes, AT_S, duration_s),), horizon_s=horizon_s)
@@ -229,8 +367,9 @@ def _outcome(start: Start, nodes: tuple[str, ...], horizon_s: float, duration_s:
     services, failing = list(service_table(touched, horizon_s).rows()), list(failing_table(run.health, AT_S).rows())
     out = [row["service"] for row in services if row["none_s"] > 0]
     lost = [state.node_index[node] for node in nodes]
+    without_majority = without_majority_at_end(run.health, AT_S)
     row = {
-        "quorum_lost": ", ".join(without_majority_at_end(run.health, AT_S)),
+        "quorum_lost": ", ".join(without_majority),
         **_service_figures(failing),
         "back_earlier": tuple(
             back_earlier(state, out, state.pod_active & state.pod_ready & ~np.isin(state.pod_node, lost))
@@ -240,17 +379,17 @@ def _outcome(start: Start, nodes: tuple[str, ...], horizon_s: float, duration_s:
         **_pod_figures(run),
         **_node_figures(run, np.delete(np.arange(len(state.nodes)), lost)),
     }
-    return Outcome(row, failing, has_preempted(timeline))
+    gone_s = (AT_S, horizon_s if duration_s is None else min(horizon_s, AT_S + duration_s))
+    outages = outages_of(run.health, failing, without_majority=without_majority, gone_s=gone_s)
+    return Outcome(row, failing, has_preempted(timeline), outages, without_endpoint(run.health, unready, AT_S))
 
 
 def _service_figures(failing: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """The columns that count Services among the rows of what is *failing*."""
+    """The columns on the longest outage, and on Services that only may fail, from the rows of what is *failing*."""
     services = [row for row in failing if row["kind"] == SERVICE]
     out = [row for row in services if row["state"] == STATES[FAILS]]
     worst = max(out, key=lambda row: (row["failing_s"], row["by_itself"]), default=None)
     return {
-        "services_lost": sum(row["to_s"] is None for row in out),
-        "services_interrupted": len(out),
         "services_may_fail": len(services) - len(out),
         "longest_outage_s": worst["failing_s"] if worst else 0.0,
         "longest_outage_service": worst["object"] if worst else "",

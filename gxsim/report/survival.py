@@ -1,4 +1,4 @@
-"""The grids of ``gxsim survive`` and ``gxsim drain``."""
+"""The grids of ``gxsim drain``."""
 
 from collections import defaultdict
 from functools import partial
@@ -9,7 +9,6 @@ from gxsim.observe.table import Table
 from gxsim.plan.drain import DRAINS, INTERRUPTED, DrainPlan
 from gxsim.plan.drain_obstacles import LOST_VOTER, OBSTACLES
 from gxsim.plan.evictions import EVICTIONS, LONGER, NEVER, NEW_NODE, NOT_READY, UNCORDON
-from gxsim.plan.survive import FULL_PERCENT, SURVIVAL, Survival
 from gxsim.report.drain_outages import (
     MOST_NAMED,
     SOMETIMES,
@@ -24,57 +23,12 @@ from gxsim.report.drain_outages import (
     services_sentence,
 )
 from gxsim.report.failing import dependents_grid
-from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, headings, row
+from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
 from gxsim.report.ranges import of_first_run
-from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL, groups_note, usage_note
-from gxsim.report.words import counted, duration, listed, percent
+from gxsim.report.words import counted, duration, listed
 from gxsim.study.beginning import Beginning
 
 UNTIL = {UNCORDON: "until uncordon", LONGER: "after uncordon, too", NEVER: "for good"}
-NOTHING_RUNS = "No pod runs before anything fails, so that this says nothing of what the cluster survives."
-LOADS = ("requests", "limits", "usage")
-
-
-def survival_grids(answer: Survival) -> list[Grid]:
-    """One row per failure of nodes or of a region."""
-    rows = tuple(_loss(loss, answer) for loss in answer.matrix.rows())
-    columns = (
-        *headings(SURVIVAL, "lost", "quorum_lost", "services_lost", "longest_outage_s"),
-        heading(SURVIVAL["undetected_s"], 110),
-        *headings(SURVIVAL, "pods_short", "pods_pending"),
-        heading(SURVIVAL["causes"], 96),
-        *(heading(SURVIVAL[f"{load}_percent"], 140) for load in LOADS),
-        heading(SURVIVAL["over"]),
-    )
-    some = [
-        f"{n} of {answer.possible[kind]} with {kind}" for kind, n in answer.asked.items() if n < answer.possible[kind]
-    ]
-    note = (
-        f"The cluster survives {answer.survived} of {len(rows)} failures: at the end every Service has a ready "
-        "endpoint, every known consensus group a majority, and no pod is missing."
-    )
-    note = NOTHING_RUNS if answer.runs_nothing else if_placed(note, answer.beginning)
-    note += f" {groups_note(answer.groups)}"
-    note += f" Played: {'; '.join(some)}, those that lose most." if some else ""
-    roles = sorted({name for loss in answer.matrix.rows() for name in loss["back_earlier"]})
-    note += f" {listed(roles, 3)}: back earlier if the label is given to another pod." if roles else ""
-    note += _lost_webhooks(answer)
-    legend = (
-        "Services lost: those that fail at the end, without a ready endpoint or without what they need, of those that "
-        "fail at any time. Outage: the longest of them. Blocked by: how many missing pods wait, and for what. Over the "
-        f"limit: more than the fullest remaining node offers. {usage_note(answer.usage, 'add nothing')}"
-    ).strip()
-    return [Grid(name="survival", title="Node failures", note=note, legend=legend, columns=columns, rows=rows)]
-
-
-def _lost_webhooks(answer: Survival) -> str:
-    """Which webhooks refuse new pods after how many failures; empty where none does."""
-    losses = [loss for loss in answer.matrix.rows() if loss["lost_webhooks"]]
-    if not losses:
-        return ""
-    names = sorted({name for loss in losses for name in loss["lost_webhooks"]})
-    subject = f"Webhook {names[0]} refuses" if len(names) == 1 else f"Webhooks {listed(names, 3)} refuse"
-    return f" {subject} new pods in {len(losses)} of the failures, such as that of {losses[0]['lost']}."
 
 
 def if_placed(verdict: str, beginning: Beginning | None) -> str:
@@ -82,56 +36,6 @@ def if_placed(verdict: str, beginning: Beginning | None) -> str:
     if beginning is None or not beginning.lacks_pods:
         return verdict
     return f"If the pods run where gxsim places them: {verdict[0].lower()}{verdict[1:]}"
-
-
-def _loss(loss: dict[str, Any], answer: Survival) -> tuple[Cell, ...]:
-    lost = f"{loss['services_lost']} of {loss['services_interrupted']}" if loss["services_interrupted"] else "–"
-    lost += f", {loss['services_may_fail']} may fail" if loss["services_may_fail"] else ""
-    return row(
-        loss["lost"],
-        Cell(f"lost: {loss['quorum_lost']}", "bad") if loss["quorum_lost"] else _kept(answer.groups),
-        Cell(lost, "bad" if loss["services_lost"] else "warn" if loss["services_interrupted"] else ""),
-        _outage(loss),
-        duration(loss["undetected_s"]) if loss["undetected_s"] else "–",
-        Cell(str(loss["pods_short"]), "warn" if loss["pods_short"] else ""),
-        Cell(str(loss["pods_pending"]), "bad" if loss["pods_pending"] else ""),
-        text_of_cause(loss["causes"]) or "–",
-        *(_share(loss, load, is_partial=load == "usage" and answer.usage.is_partial) for load in LOADS),
-        _over_limit(loss),
-    )
-
-
-def _kept(groups: tuple[str, ...]) -> Cell:
-    """That the known *groups* keep their majority; a single one is named, as others may be unknown."""
-    if not groups:
-        return UNKNOWN_CELL
-    return Cell(f"kept: {groups[0]}" if len(groups) == 1 else "kept", "good")
-
-
-def _share(loss: dict[str, Any], load: str, *, is_partial: bool) -> Cell:
-    share = loss[f"{load}_percent"]
-    if share is None:
-        return UNKNOWN_CELL
-    return Cell(f"{AT_LEAST if is_partial else ''}{percent(share)}", _over(loss, load))
-
-
-def _outage(loss: dict[str, Any]) -> str:
-    """The longest outage; one that lasts may become longer than what was looked at."""
-    lasts = "≥ " if loss["services_lost"] else ""
-    return f"{lasts}{duration(loss['longest_outage_s'])}" if loss["longest_outage_s"] else "–"
-
-
-def _over_limit(loss: dict[str, Any]) -> Cell:
-    """The loads that the fullest node cannot give; the worst of their tones."""
-    over = [load for load in LOADS if (loss[f"{load}_percent"] or 0.0) > FULL_PERCENT]
-    text = ", ".join(f"{load} {percent(loss[f'{load}_percent'])}" for load in over)
-    return Cell(text or "–", "bad" if set(over) - {"limits"} else "warn" if over else "quiet")
-
-
-def _over(loss: dict[str, Any], load: str) -> Tone:
-    if loss[f"{load}_percent"] <= FULL_PERCENT:
-        return ""
-    return "warn" if load == "limits" else "bad"
 
 
 def drain_grids(plan: DrainPlan) -> list[Grid]:

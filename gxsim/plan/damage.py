@@ -1,0 +1,139 @@
+"""What a loss of nodes stops, what fails before any loss, and which of two losses is worse."""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, service_vertex
+from gxsim.dependencies.health import Health
+from gxsim.dependencies.states import FAILS, STATES, failing_without
+from gxsim.kernels.intervals import at
+from gxsim.observe.table import Column, TableSchema
+from gxsim.plan.majorities import judged_groups
+from gxsim.study.beginning import Beginning
+
+ONE_NODE, TWO_NODES, REGIONS = "1 node", "2 nodes", "region"  # kinds of losses
+OWNER = Column("owner", str, "Its value of the label that --owner-label names; empty: none, or not asked", "Owner")
+FAILING_BEFORE = TableSchema(
+    "failing_before",
+    "Services that fail before any loss; they count as failing in every loss",
+    (
+        Column("service", str, "Namespace and name of the Service", "Service"),
+        Column("why", str, "Why it fails", "Why"),
+        OWNER,
+    ),
+    given_by=("gxsim survive",),
+)
+
+
+class Outage(NamedTuple):
+    """A Service, a consensus group or the control plane that a loss stops; it *lasts* until the end of the run.
+
+    Only Services have *failing_s*.
+    """
+
+    kind: str
+    name: str
+    lasts: bool
+    failing_s: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Damage:
+    """The ``outages`` that the loss of ``nodes`` begins, worst first; ``kind`` and ``lost`` are as in its row."""
+
+    kind: str
+    lost: str
+    nodes: tuple[str, ...]
+    outages: tuple[Outage, ...]
+    may_fail: tuple[str, ...] = ()
+    pods_short: int = 0
+
+    @property
+    def services(self) -> list[Outage]:
+        """The outages of Services."""
+        return [outage for outage in self.outages if outage.kind == SERVICE]
+
+    @property
+    def severity(self) -> tuple[float, ...]:
+        """Larger is worse: Services that stay down, then quorums, all Services, their time, and missing pods."""
+        services = self.services
+        lasting, others = sum(outage.lasts for outage in services), len(self.outages) - len(services)
+        total_s = round(sum(outage.failing_s for outage in services))
+        return lasting, others, len(services), total_s, len(self.may_fail), self.pods_short
+
+    def beyond(self, singles: Mapping[str, "Damage"]) -> tuple[Outage, ...]:
+        """The outages that the loss of none of its nodes alone has, or only for a while; *singles* are by node."""
+        alone = [outage for node in self.nodes if node in singles for outage in singles[node].outages]
+        known = {(one.kind, one.name, lasts) for one in alone for lasts in (False, one.lasts)}
+        return tuple(one for one in self.outages if (one.kind, one.name, one.lasts) not in known)
+
+
+def worst_first(damages: Iterable[Damage]) -> list[Damage]:
+    """*damages* by their severity; equal ones keep their order."""
+    return sorted(damages, key=lambda damage: damage.severity, reverse=True)
+
+
+def outages_of(
+    health: Health, failing: Sequence[Mapping[str, Any]], *, without_majority: Collection[str], gone_s: Sequence[float]
+) -> tuple[Outage, ...]:
+    """What stops in a run whose nodes are gone from and to *gone_s*, worst first.
+
+    *failing* are the rows of that table, *without_majority* the groups that end so.
+    """
+    from_s, to_s = gone_s
+    outages = [
+        Outage(SERVICE, row["object"], row["to_s"] is None, row["failing_s"])
+        for row in failing
+        if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS])
+    ]
+    outages.sort(key=lambda outage: (not outage.lasts, -round(outage.failing_s), outage.name))
+    for name, votes in judged_groups(health):
+        up = votes.up[max(int(np.searchsorted(votes.times_s, from_s)) - 1, 0) :]
+        if name in without_majority or up[0] >= votes.needed > up.min():
+            outages.append(Outage(GROUP, name, name in without_majority))
+    # Asked when the loss ends, as the election of a new leader stops the control plane for a moment, too.
+    control_plane = health.own(CONTROL_PLANE)
+    if control_plane.at(np.nextafter(to_s, 0.0)) == FAILS != control_plane.at(np.nextafter(from_s, 0.0)):
+        outages.append(Outage(CONTROL_PLANE.kind, CONTROL_PLANE.name, bool(control_plane.states[-1] == FAILS)))
+    return tuple(outages)
+
+
+def without_endpoint(health: Health, unready: Collection[str], lost_s: float) -> dict[str, bool]:
+    """The Services without an endpoint just before *lost_s*, and whether each still has none at the end.
+
+    *unready* are those without one when the clock starts; the run knows only those of them that have pods.
+    """
+    down, before_s = dict.fromkeys(unready, True), np.nextafter(lost_s, 0.0)
+    for series in health.services:
+        is_steady = len(series.times_s) == 1
+        if series.answering[0] if is_steady else at(series.times_s, series.answering, before_s):
+            down.pop(series.name, None)
+        else:
+            down[series.name] = not series.answering[-1]
+    return down
+
+
+def with_callers(graph: Graph, services: Iterable[str]) -> list[str]:
+    """*services*, and those that fail for certain without them."""
+    names = sorted(services)
+    states = failing_without(graph, set(map(service_vertex, names))) if names else {}
+    callers = sorted(vertex.key for vertex, state in states.items() if (vertex.kind, state) == (SERVICE, FAILS))
+    return list(dict.fromkeys((*names, *callers)))
+
+
+def failing_before(graph: Graph, started: Beginning, down: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Name and cause of each Service that is *down*, and of those that fail with them."""
+    pending, refused = set(started.pending.columns["workload"]), set(started.refused.columns["workload"])
+    for name in with_callers(graph, down):
+        workloads = {vertex.key for vertex in graph.backends.get(service_vertex(name), ())}
+        if name not in down:
+            yield name, "it needs a Service without an endpoint"
+        elif workloads & pending:
+            yield name, "its pods are Pending"
+        elif workloads & refused:
+            yield name, "its pods are refused"
+        else:
+            yield name, "no ready endpoint" if workloads else "it selects no pod"

@@ -1,0 +1,159 @@
+"""What ``gxsim survive`` says first, in which order, with which exit code, and of several clusters."""
+
+import json
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+from typer.testing import CliRunner, Result
+
+import gxsim
+from gxsim.cli import app
+from gxsim.errors import ScenarioError
+from gxsim.plan.fleet import fleet
+
+Object = dict[str, Any]
+
+
+def node(name: str) -> Object:
+    return {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
+        "status": {"allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"}},
+    }
+
+
+def served(name: str, *, on: str = "", replicas: int = 1, cpu: str = "100m", **labels: Object) -> list[Object]:
+    """A Deployment with its Service, bound to a node if *on* names one; *labels* of service, workload and pods."""
+    container = {"name": name, "image": name, "resources": {"requests": {"cpu": cpu, "memory": "64Mi"}}}
+    spec = {"containers": [container], "nodeSelector": {"kubernetes.io/hostname": on} if on else {}}
+    template = {"metadata": {"labels": {"app": name, **labels.get("pods", {})}}, "spec": spec}
+    return [
+        {
+            "apiVersion": "apps/v1",
+            "kind": "Deployment",
+            "metadata": {"name": name, "labels": labels.get("workload", {})},
+            "spec": {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template},
+        },
+        {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": name, "labels": labels.get("service", {})},
+            "spec": {"selector": {"app": name}, "ports": [{"port": 80}]},
+        },
+    ]
+
+
+def written(folder: Path, objects: list[Object], name: str = "cluster", nodes: str = "abc") -> str:
+    path = folder / f"{name}.json"
+    path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [*map(node, nodes), *objects]}))
+    return str(path)
+
+
+def survive(*words: str) -> Result:
+    return CliRunner().invoke(app, ["survive", *words], env={"COLUMNS": "200"})
+
+
+def test_the_first_sentence_names_unsafe_nodes_and_their_services_worst_first(tmp_path: Path) -> None:
+    path = written(tmp_path, [*served("mail", on="a"), *served("db", on="c"), *served("cache", on="c")])
+    result = survive("-f", path)
+    assert result.stdout.splitlines()[:2] == [
+        "Unsafe to lose: c (default/cache and default/db) and a (default/mail); 2 of 3 nodes.",
+        "No pair of nodes stops more than either node alone.",
+    ]
+    assert result.exit_code == 1
+    assert gxsim.survive(path, sizes=1).matrix.columns["rank"] == [2, 3, 1]
+
+
+def test_an_outage_that_ends_gives_exit_code_1(tmp_path: Path) -> None:
+    result = survive(written(tmp_path, served("mailer")))
+    assert (result.exit_code, "for a while: default/mailer (5m" in result.stdout) == (1, True)
+
+
+def test_pairs_are_named_with_what_they_add_and_do_not_change_the_exit_code(tmp_path: Path) -> None:
+    result = survive("-q", written(tmp_path, served("web", replicas=2)))
+    assert result.stdout.splitlines() == [
+        "The loss of any one of 3 nodes stops no Service and no known quorum.",
+        "1 of 3 pairs stops more than either node alone, above all a with b (default/web).",
+    ]
+    assert result.exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("objects", "why"), [(served("db", cpu="9"), "its pods are Pending"), (served("db")[1:], "it selects no pod")]
+)
+def test_a_service_without_an_endpoint_before_the_loss_fails(tmp_path: Path, objects: list[Object], why: str) -> None:
+    path = written(tmp_path, [*served("web", replicas=3), *objects])
+    result, answer = survive(path), gxsim.survive(path, sizes=1)
+    assert (result.exit_code, result.stdout.splitlines()[0]) == (1, f"Failing before any loss: default/db ({why}).")
+    assert (answer.survived, answer.matrix.columns["services_lost"]) == (0, [1, 1, 1])
+
+
+def test_the_only_node_is_unsafe(tmp_path: Path) -> None:
+    result = survive("-q", written(tmp_path, served("web"), nodes="a"))
+    assert (result.exit_code, result.stdout) == (1, "Unsafe to lose: a, the only node.\n")
+
+
+def test_the_answer_for_single_nodes_comes_before_pairs_are_played(tmp_path: Path) -> None:
+    seen: list[Any] = []
+    gxsim.survive(
+        written(tmp_path, served("db", on="b")),
+        sizes=(2, 1),
+        progress=lambda done, _: seen.append(done),
+        after_singles=lambda so_far: seen.append([damage.lost for damage in so_far.unsafe()]),
+    )
+    assert seen == [1, 2, 3, ["b"], 4, 5, 6]
+
+
+def test_the_owner_is_that_of_the_service_else_of_workload_pods_or_namespace(tmp_path: Path) -> None:
+    objects = [
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default", "labels": {"team": "platform"}}},
+        *served("one", on="a", service={"team": "red"}, workload={"team": "other"}),
+        *served("two", on="a", workload={"team": "green"}, pods={"team": "other"}),
+        *served("three", on="a", pods={"team": "blue"}),
+        *served("four", on="a"),
+    ]
+    path = written(tmp_path, objects)
+    owners = {row["object"]: row["owner"] for row in gxsim.survive(path, sizes=1, owner_label="team").failing.rows()}
+    assert owners == {"default/one": "red", "default/two": "green", "default/three": "blue", "default/four": "platform"}
+    assert "\nOwners by team: platform (default/four), red (" in survive(path, "--owner-label", "team").stdout
+    with pytest.raises(ScenarioError, match=r"has the label 'taem'.*'team'"):
+        gxsim.survive(path, owner_label="taem")
+
+
+def test_each_row_of_several_clusters_is_the_answer_for_that_file_alone(tmp_path: Path) -> None:
+    budget = {
+        "apiVersion": "policy/v1",
+        "kind": "PodDisruptionBudget",
+        "metadata": {"name": "db"},
+        "spec": {"minAvailable": 1, "selector": {"matchLabels": {"app": "db"}}},
+    }
+    good = written(tmp_path, served("web", replicas=3), "good")
+    tiny = written(tmp_path, served("web"), "tiny", nodes="a")
+    bad = written(tmp_path, [*served("db", on="b"), budget], "bad")
+    result = survive(good, bad, tiny, "-o", "json")
+    columns = json.loads(result.stdout)["tables"]["clusters"]["columns"]
+    assert (result.exit_code, columns["cluster"], columns["safe"]) == (1, [tiny, bad, good], [False, False, True])
+    assert (columns["unsafe_nodes"], columns["failing_services"][1]) == ([["a"], ["b"], []], ["default/db"])
+    assert (columns["blocked_nodes"], columns["age_s"]) == ([[], ["b"], []], [None] * 3)
+    for path, room in zip((bad, good), columns["room"][1:], strict=True):
+        fits = {(row["counting"], row["situation"]): row["fits"] for row in gxsim.headroom(path).fits.rows()}
+        assert room == fits["requests", "n-1"]
+    assert survive(good, bad).stdout.splitlines()[:2] == [
+        "Look at bad.json first: 1 of 2 clusters does not survive every loss of one node.",
+        survive(bad).stdout.splitlines()[0],
+    ]
+
+
+def test_the_age_of_a_snapshot_counts_from_when_it_was_taken() -> None:
+    path = str(Path(__file__).parent / "truth/snapshot/healthy.json.gz")
+    case = gxsim.load(path)
+    now_unix_s = case.cluster.taken_unix_s + 3600
+    answer = fleet([path], lambda _: case, partial(gxsim.survive, sizes=1, jobs=1), now_unix_s=now_unix_s)
+    assert answer.clusters.columns["age_s"] == [3600]
+
+
+def test_a_cluster_has_to_be_named() -> None:
+    assert survive().exit_code == 2
