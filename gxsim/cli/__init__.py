@@ -13,7 +13,7 @@ from textwrap import shorten
 from typing import Annotated, Any, get_args, get_origin, get_type_hints
 
 import typer
-from typer.core import TyperGroup
+from typer.core import TyperCommand, TyperGroup
 
 import gxsim
 from gxsim.cli.bench import bench
@@ -23,6 +23,7 @@ from gxsim.cli.explain import explain
 from gxsim.cli.forecast import forecast
 from gxsim.cli.graph import graph
 from gxsim.cli.headroom import headroom
+from gxsim.cli.help import GROUPS, example_lines
 from gxsim.cli.ledger import ledger
 from gxsim.cli.lose import lose
 from gxsim.cli.output import close_output, echo, stopped_code
@@ -92,6 +93,15 @@ class Help(TyperGroup):
         echo("Save your cluster, then ask:", f"  {SNAPSHOT}", "  gxsim lose NODE -f cluster.json")
 
 
+class WithExamples(TyperCommand):
+    """A command whose help ends with examples."""
+
+    def format_help(self, ctx: Any, formatter: Any) -> None:
+        """Print the help."""
+        super().format_help(ctx, formatter)
+        echo(*example_lines(str(self.name)))
+
+
 def _option(part: str | Argument, command: Any) -> str:
     """*part* of an error as *command* says it: ``--for 1h`` for the argument ``duration_s``."""
     if isinstance(part, str):
@@ -124,32 +134,20 @@ app = typer.Typer(
     epilog="Exit codes: 0 good; 1 an expectation, a placement or a bound failed; 2 wrong usage or input; "
     "70 gxsim's own fault.",
     no_args_is_help=True,
-    add_completion=False,
     pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["-h", "--help"]},
 )
-for verb in (
-    lose,
-    run,
-    snapshot,
-    scenarios,
-    place,
-    explain,
-    graph,
-    diff,
-    headroom,
-    whatif,
-    survive,
-    drain,
-    bench,
-    forecast,
-    paths,
-    ledger,
-    quorum,
-    validate,
-):
-    _refuse_empty_paths(verb)
-    app.command()(verb)
+COMMANDS: dict[str, Any] = {
+    verb.__name__: verb
+    for verb in (
+        *(bench, diff, drain, explain, forecast, graph, headroom, ledger, lose),
+        *(paths, place, quorum, run, scenarios, snapshot, survive, validate, whatif),
+    )
+}
+for group, entries in GROUPS.items():
+    for name, entry in entries.items():
+        _refuse_empty_paths(COMMANDS[name])
+        app.command(cls=WithExamples, short_help=entry.question, rich_help_panel=group)(COMMANDS[name])
 
 
 def _print_version(show: bool) -> None:

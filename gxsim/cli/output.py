@@ -123,7 +123,7 @@ def show(renderable: Any) -> None:
     console.on_broken_pipe = _raise_again  # type: ignore[method-assign]  # rich would end with 1, which means something else
     laid_out = Segments(console.render(_Printable(renderable)))  # which takes long for a large table
     with without_progress():
-        console.print(laid_out, soft_wrap=False)
+        console.print(laid_out, soft_wrap=False, crop=False)
 
 
 def _raise_again() -> None:

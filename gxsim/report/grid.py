@@ -1,12 +1,12 @@
 """A table as the terminal, the page and markdown show it: cells of text, with a tone where one is good or bad news."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple
 
 from gxsim.observe.table import Column, TableSchema
 
 Tone = Literal["", "good", "warn", "bad", "quiet"]
+EMPTY = ("", "–")  # what a cell without a value says
 
 
 class Cell(NamedTuple):
@@ -17,7 +17,7 @@ class Cell(NamedTuple):
 
 
 class Heading(NamedTuple):
-    """The title of a column. The column is left out of tables narrower than ``least_width`` characters."""
+    """The title of a column. A table narrower than ``least_width`` characters leaves it out if it lacks room."""
 
     title: str
     numeric: bool = False
@@ -64,7 +64,24 @@ def row(*values: str | Cell) -> tuple[Cell, ...]:
     return tuple(value if isinstance(value, Cell) else Cell(value) for value in values)
 
 
-def narrowed(grid: Grid, width: int) -> tuple[list[Heading], list[Sequence[Cell]]]:
-    """The columns that *width* characters have room for, and the rows with only these."""
-    shown = [i for i, column in enumerate(grid.columns) if column.least_width <= width]
-    return [grid.columns[i] for i in shown], [[cells[i] for i in shown] for cells in grid.rows]
+def telling(grid: Grid) -> Grid:
+    """*grid* without the columns that are empty, or equal in several rows; the legend says once what those hold.
+
+    The first column stays, and so do all where no other one would.
+    """
+    same = {
+        place: cells[0].text
+        for place, cells in enumerate(zip(*grid.rows, strict=True))
+        if place and all(cell.text == cells[0].text for cell in cells)
+        if cells[0].text in EMPTY or len(cells) > 1
+    }
+    kept = [place for place in range(len(grid.columns)) if place not in same]
+    if not same or len(kept) == 1:
+        return grid
+    values = [f"{grid.columns[place].title}: {text}" for place, text in same.items() if text not in EMPTY]
+    return replace(
+        grid,
+        legend=f"{grid.legend} In every row: {'; '.join(values).rstrip('.')}.".strip() if values else grid.legend,
+        columns=tuple(grid.columns[place] for place in kept),
+        rows=tuple(tuple(cells[place] for place in kept) for cells in grid.rows),
+    )

@@ -1,0 +1,84 @@
+"""What ``--help`` shows beside the options: the commands in groups by question, and two examples of each."""
+
+from typing import NamedTuple
+
+
+class Entry(NamedTuple):
+    """The *question* that a command answers, and two *examples* of its arguments."""
+
+    question: str
+    examples: tuple[str, str]
+
+
+GROUPS = {
+    "Used most": {
+        "lose": Entry(
+            "What happens if this node, zone or workload fails?",
+            ("worker-2 -f cluster.json --at 22:10 --for 1h", "zone/a -f cluster.json --out out/zone-a"),
+        ),
+        "headroom": Entry(
+            "How many more pods, replicas or tenants fit, also with one node less?",
+            ("-f cluster.json", "-f cluster.json --workload shop/web"),
+        ),
+        "diff": Entry("Is this change safe?", ("main/apps apps -f nodes.yaml", "old.yaml new.yaml -o markdown")),
+    },
+    "Input": {
+        "snapshot": Entry("How do I save my running cluster as one file?", ("cluster.json", "shared.json --anonymise")),
+        "scenarios": Entry("Which scenarios come with gxsim?", ("", "-o json")),
+    },
+    "Failures": {
+        "run": Entry("What happens in this scenario, and when?", ("gx/node-loss", "scenario.yaml --runs 24")),
+        "survive": Entry(
+            "Which nodes, pairs of nodes and zones must not fail?", ("-f cluster.json", "-f cluster.json --duration 6h")
+        ),
+        "drain": Entry(
+            "In which order can nodes be drained, and what blocks it?",
+            ("worker-2 worker-3 -f cluster.json", "--all -f cluster.json"),
+        ),
+        "quorum": Entry("How many members may each consensus group lose?", ("-f cluster.json", "gx/node-loss")),
+    },
+    "Placement and capacity": {
+        "place": Entry(
+            "On which node does each pod run?",
+            ("-f cluster.json -n shop", "-f apps --node-shape count=4,cpu=16,memory=64Gi"),
+        ),
+        "explain": Entry(
+            "Why is this pod there, or Pending? Why did this Service fail?",
+            ("shop/web -f cluster.json", "svc/cart -f scenario.yaml --at 14:05"),
+        ),
+        "whatif": Entry(
+            "What changes with these replicas, fields or nodes?",
+            ("-f cluster.json --scale deploy/web=6", "-f cluster.json --remove-node worker-2"),
+        ),
+        "forecast": Entry(
+            "When are disks, volumes and nodes full?", ("-f cluster.json -f model.yaml", "gx/node-loss --horizon 90d")
+        ),
+    },
+    "Requests and access": {
+        "paths": Entry(
+            "Which requests fail or are slow, and where is the bottleneck?",
+            ("-f cluster.json --rate 200", "scenario.yaml --sweep"),
+        ),
+        "ledger": Entry(
+            "How long does a write to the ledger take, and when does it stall?",
+            ("gx/node-loss", "gx/node-loss --rate 300"),
+        ),
+        "graph": Entry("What does each workload need?", ("-f cluster.json", "-f cluster.json -o yaml > needs.yaml")),
+    },
+    "Improvement and proof": {
+        "bench": Entry(
+            "Did placement get worse since the baseline?",
+            ("suite.yaml --baseline baseline.json --update", "suite.yaml --baseline baseline.json"),
+        ),
+        "validate": Entry(
+            "Does gxsim agree with the real components, and with what happened on my cluster?",
+            ("before.json after.json", "tests/truth/scheduler"),
+        ),
+    },
+}
+
+
+def example_lines(command: str) -> list[str]:
+    """The examples of *command*, as the end of its help."""
+    entry = next(entries[command] for entries in GROUPS.values() if command in entries)
+    return ["Examples:", *(f"  gxsim {command} {example}".rstrip() for example in entry.examples)]
