@@ -1,57 +1,76 @@
-"""Tables on the terminal are the same as where rich lays out every cell."""
+"""Tables on the terminal measure their cells: nothing is cut."""
 
 import io
 import random
+import re
+from collections import Counter
 
 import pytest
-from rich import box
-from rich.console import Console, Group, RenderableType
-from rich.table import Table
-from rich.text import Text
+from rich.cells import cell_len
+from rich.console import Console
 
-from gxsim.report.fitted import LEAST_TEXT, LEAST_WIDTH, STYLES, FittedGrid, text_line
-from gxsim.report.grid import Cell, Grid, Heading
+from gxsim.report.column_widths import folded
+from gxsim.report.fitted import FittedGrid
+from gxsim.report.grid import Grid, Heading, row, telling
 
-WORDS = ("", " ", "7", "12 of 30", "node-a", "shop/web-5d8f7c9b6d-x2x4q", "no node fits:", "数据库", "é–", "\x1b\n")
-
-
-def random_grid(draw: random.Random) -> Grid:
-    columns = tuple(Heading(draw.choice(WORDS[2:7]), draw.random() < 0.4) for _ in range(draw.randint(1, 7)))
-    words = [draw.choice((0, 1, 1, 2, 9)) for _ in columns]
-    rows = tuple(
-        tuple(Cell(" ".join(draw.choices(WORDS, k=count)), draw.choice(["", "", "", *STYLES])) for count in words)
-        for _ in range(draw.randint(0, 4))
-    )
-    return Grid(name="grid", title="Title", columns=columns, rows=rows)
+WORDS = ("7", "128 ms", "node-a", "shop/web-5d8f7c9b6d-x2x4q", "no node fits:", "Insufficient", "数据库", "é–")
 
 
-def by_rich(grid: Grid) -> RenderableType:
-    table = Table(box=box.SIMPLE_HEAD, show_edge=False, pad_edge=False, padding=(0, 1), header_style="bold")
-    for position, column in enumerate(grid.columns):
-        table.add_column(
-            Text(column.title.replace(" ", "\n", 1) if column.numeric else column.title),
-            justify="right" if column.numeric else "left",
-            no_wrap=column.numeric,
-            min_width=min(LEAST_TEXT, max((len(cells[position].text) for cells in grid.rows), default=0)),
-            overflow="fold",
-        )
-    for cells in grid.rows:
-        table.add_row(*(text_line(cell.text, STYLES[cell.tone]) for cell in cells))
-    return Group(Text(grid.title, "bold underline"), table, Text(""))
+def grid_of(columns, *rows):
+    headings = tuple(Heading(column) if isinstance(column, str) else column for column in columns)
+    return Grid(name="grid", title="Title", columns=headings, rows=tuple(row(*cells) for cells in rows))
 
 
-def printed(renderable: RenderableType, width: int, *, coloured: bool) -> str:
+def printed(grid, width, **options):
     file = io.StringIO()
-    Console(file=file, width=width, force_terminal=coloured, color_system="standard" if coloured else None).print(
-        renderable
-    )
+    Console(file=file, width=width).print(FittedGrid(grid, **options), crop=False)
     return file.getvalue()
 
 
-@pytest.mark.parametrize("coloured", [False, True])
-def test_a_table_is_what_rich_makes_of_all_its_cells(coloured: bool) -> None:
+@pytest.mark.parametrize("width", [40, 80, 100, 120])
+def test_every_word_of_every_cell_stands_whole_within_the_width(width):
     for seed in range(100):
         draw = random.Random(seed)
-        grid, width = random_grid(draw), draw.choice((LEAST_WIDTH, 80, 200))
-        found, expected = (printed(one, width, coloured=coloured) for one in (FittedGrid(grid), by_rich(grid)))
-        assert found == expected, seed
+        columns = [Heading("Pods short", draw.random() < 0.4) for _ in range(draw.randint(1, 12))]
+        counts = [1 if column.numeric else draw.choice((1, 2, 9)) for column in columns]
+        rows = [[" ".join([*draw.choices(WORDS, k=count), f"r{number}"]) for count in counts] for number in range(3)]
+        text = printed(grid_of(columns, *rows), width)
+        words = Counter(re.findall(r"\w+", " ".join(cell for cells in rows for cell in cells)))
+        assert not words - Counter(re.findall(r"\w+", text)), seed
+        assert text.count("128 ms") == words["128"], seed
+        assert max(map(cell_len, text.splitlines())) <= width, seed
+
+
+def test_a_long_name_wraps_after_a_slash_or_a_hyphen_and_a_short_one_stays_whole():
+    assert folded("on worker-2: shop/web-5d8f7c9b6d-x2x4q", 11) == [
+        "on",
+        "worker-2:",
+        "shop/web-",
+        "5d8f7c9b6d-",
+        "x2x4q",
+    ]
+
+
+def test_columns_that_are_empty_or_equal_go_and_what_they_hold_is_said_once():
+    grid = telling(grid_of(("Pod", "Node", "Why", "Ready"), ("a", "n1", "–", "yes"), ("b", "n2", "–", "yes")))
+    assert ([column.title for column in grid.columns], grid.legend) == (["Pod", "Node"], "In every row: Ready: yes.")
+
+
+def test_a_single_row_keeps_its_values():
+    assert len(telling(grid_of(("Pod", "Node", "Why"), ("a", "n1", ""))).columns) == 2
+
+
+LESSER = ("Pod", "Node", Heading("Why", least_width=200))
+
+
+def test_a_lesser_column_stays_where_it_has_room():
+    assert "no room" in printed(grid_of(LESSER, ("a", "n1", "no room")), 80)
+
+
+def test_a_lesser_column_without_room_is_named():
+    assert "With -o wide: Why." in printed(grid_of(LESSER, ("a" * 30, "n" * 30, "no room " * 9)), 80)
+
+
+def test_a_wide_table_has_every_column_and_each_row_in_one_line():
+    grid = grid_of(LESSER, *[(name * 30, "n" * 30, "no room " * 9 + "at all") for name in "ab"])
+    assert printed(grid, 80, wide=True).splitlines()[3] == "   ".join(cell.text for cell in grid.rows[0])

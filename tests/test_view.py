@@ -1,0 +1,94 @@
+"""``-o``, ``--table``, ``-n``, ``-q`` and ``-v`` mean the same in every command; the help has examples."""
+
+import csv
+import io
+import json
+import re
+import shlex
+
+import pytest
+import typer
+import yaml
+from typer.testing import CliRunner
+
+from gxsim.cli import COMMANDS, app
+from gxsim.cli.help import GROUPS, example_lines
+from gxsim.errors import ScenarioError
+
+WITHOUT_CLUSTER = {"bench", "scenarios", "validate"}
+PARSED = typer.main.get_command(app).commands
+
+
+def deployment(namespace, name):
+    labels = {"app": name}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": "main:1"}]}}
+    spec = {"replicas": 2, "selector": {"matchLabels": labels}, "template": template}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": name, "namespace": namespace},
+        "spec": spec,
+    }
+
+
+@pytest.fixture
+def place(tmp_path):
+    (file := tmp_path / "apps.json").write_text(json.dumps([deployment("shop", "web"), deployment("mail", "relay")]))
+    words = ["place", "-f", str(file), "--node-shape", "count=2,cpu=4,memory=8Gi"]
+    return lambda *options: CliRunner().invoke(app, [*words, *options], catch_exceptions=False).stdout
+
+
+@pytest.mark.parametrize("name", sorted(COMMANDS.keys() - {"snapshot"}))
+def test_each_command_has_the_options_of_the_output(name):
+    options = {spelling: option for option in PARSED[name].params for spelling in option.opts}
+    assert {"-o", "--json", "--table", "-q", "-v", *["-n"] * (name not in WITHOUT_CLUSTER)} <= options.keys()
+    assert {"table", "wide", "json", "yaml", "csv", "markdown", "rows"} <= set(options["-o"].type.choices)
+
+
+def test_yaml_holds_what_json_holds(place):
+    assert yaml.safe_load(place("-o", "yaml")) == json.loads(place("--json"))
+
+
+def test_rows_and_csv_hold_the_rows_of_the_table(place):
+    pods = json.loads(place("-o", "json"))["tables"]["pods"]["columns"]["pod"]
+    assert [row["pod"] for row in json.loads(place("-o", "rows"))["tables"]["pods"]] == pods
+    assert [row["pod"] for row in csv.DictReader(io.StringIO(place("-o", "csv")))] == pods
+
+
+def test_a_table_is_chosen_by_its_name(place):
+    assert list(json.loads(place("-o", "rows", "--table", "nodes"))["tables"]) == ["nodes"]
+
+
+def test_an_unknown_table_is_refused_with_the_names_of_the_others(place):
+    with pytest.raises(ScenarioError, match=r"no table 'pod'; it has .*pods"):
+        place("-o", "csv", "--table", "pod")
+
+
+@pytest.mark.parametrize("output", ["table", "markdown", "csv", "rows"])
+def test_a_namespace_leaves_out_the_rows_of_others(place, output):
+    assert set(re.findall(r"(shop|mail)/\w+-", place("-n", "shop", "-v", "-o", output))) == {"shop"}
+
+
+def test_an_unknown_namespace_is_refused_with_the_nearest_one(place):
+    with pytest.raises(ScenarioError, match="did you mean 'shop'"):
+        place("-n", "shp")
+
+
+def test_the_help_lists_every_command_in_its_group():
+    text = CliRunner().invoke(app, ["--help"]).stdout
+    listed = re.findall(r"^(?:╭─ ([A-Z][\w ]+) ─|│ ([a-z]+) )", text.partition("--help")[2], re.MULTILINE)
+    assert [group or name for group, name in listed] == [one for group in GROUPS for one in (group, *GROUPS[group])]
+    assert {name for entries in GROUPS.values() for name in entries} == COMMANDS.keys()
+
+
+@pytest.mark.parametrize("name", sorted(COMMANDS))
+def test_the_help_of_a_command_ends_with_two_examples_that_it_takes(name):
+    examples = CliRunner().invoke(app, [name, "--help"]).stdout.splitlines()[-2:]
+    assert examples == example_lines(name)[1:]
+    for example in examples:
+        PARSED[name].make_context(name, shlex.split(example.partition(" > ")[0])[2:])
+
+
+def test_the_shell_completes_the_values_of_an_option():
+    words = {"_GXSIM_COMPLETE": "complete_bash", "COMP_WORDS": "gxsim place -o ya", "COMP_CWORD": "3"}
+    assert CliRunner().invoke(app, env=words, prog_name="gxsim").stdout.split() == ["yaml"]
