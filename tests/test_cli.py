@@ -528,10 +528,10 @@ def test_an_empty_path_is_refused(arguments: list[str], run: Run, shop: Path) ->
 
 def test_a_terminal_without_a_letter_shows_the_nearest_one(shop: Path) -> None:
     environment = {**os.environ, "PYTHONIOENCODING": "latin-1", "PYTHONPATH": str(ROOT)}
-    command = [*COMMAND, "lose", "node-0", "-f", "shop", "-v"]
+    command = [*COMMAND, "lose", "node-0", "-f", "shop", "-v", "-o", "wide"]
     ended = subprocess.run(command, cwd=shop, env=environment, capture_output=True, check=False)
     assert ended.returncode == 1
-    assert b" - " in ended.stdout
+    assert b"\n---" in ended.stdout
     assert b"\\u" not in ended.stdout
 
 

@@ -40,9 +40,10 @@ def place(tmp_path):
 
 @pytest.mark.parametrize("name", sorted(COMMANDS.keys() - {"snapshot"}))
 def test_each_command_has_the_options_of_the_output(name):
-    options = {spelling: option for option in PARSED[name].params for spelling in option.opts}
-    assert {"-o", "--json", "--table", "-q", "-v", *["-n"] * (name not in WITHOUT_CLUSTER)} <= options.keys()
-    assert {"table", "wide", "json", "yaml", "csv", "markdown", "rows"} <= set(options["-o"].type.choices)
+    options = {spelling for option in PARSED[name].params for spelling in option.opts}
+    assert {"-o", "--json", "--table", "-q", "-v", *["-n"] * (name not in WITHOUT_CLUSTER)} <= options
+    offered = re.findall(r"\w+", CliRunner().invoke(app, [name, "-o", "other"]).output)
+    assert {"table", "wide", "json", "yaml", "csv", "markdown", "rows"} <= set(offered)
 
 
 def test_yaml_holds_what_json_holds(place):
@@ -50,8 +51,8 @@ def test_yaml_holds_what_json_holds(place):
 
 
 def test_rows_and_csv_hold_the_rows_of_the_table(place):
-    pods = json.loads(place("-o", "json"))["tables"]["pods"]["columns"]["pod"]
-    assert [row["pod"] for row in json.loads(place("-o", "rows"))["tables"]["pods"]] == pods
+    pods = json.loads(place("-o", "json"))["tables"]["placement"]["columns"]["pod"]
+    assert [row["pod"] for row in json.loads(place("-o", "rows"))["tables"]["placement"]] == pods
     assert [row["pod"] for row in csv.DictReader(io.StringIO(place("-o", "csv")))] == pods
 
 
@@ -60,7 +61,7 @@ def test_a_table_is_chosen_by_its_name(place):
 
 
 def test_an_unknown_table_is_refused_with_the_names_of_the_others(place):
-    with pytest.raises(ScenarioError, match=r"no table 'pod'; it has .*pods"):
+    with pytest.raises(ScenarioError, match=r"no table 'pod'; it has placement, nodes"):
         place("-o", "csv", "--table", "pod")
 
 
@@ -83,7 +84,7 @@ def test_the_help_lists_every_command_in_its_group():
 
 @pytest.mark.parametrize("name", sorted(COMMANDS))
 def test_the_help_of_a_command_ends_with_two_examples_that_it_takes(name):
-    examples = CliRunner().invoke(app, [name, "--help"]).stdout.splitlines()[-2:]
+    examples = CliRunner().invoke(app, [name, "--help"]).stdout.rstrip().splitlines()[-2:]
     assert examples == example_lines(name)[1:]
     for example in examples:
         PARSED[name].make_context(name, shlex.split(example.partition(" > ")[0])[2:])

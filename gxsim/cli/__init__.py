@@ -48,7 +48,14 @@ CLOSED_PIPE = 128 + 13  # as a shell reports a program that SIGPIPE has ended
 DISK_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 MOST_LETTERS = 300  # of an unexpected error
 MOST_SKIPPED = 5  # files that a refusal names
-IN_ASCII = {"–": "-", "−": "-", "→": ">", "•": "*", "…": "..."}  # one letter each where columns have to stay in line
+IN_ASCII = {
+    "–": "-",
+    "−": "-",
+    "→": ">",
+    "•": "*",
+    "…": "...",
+    "─": "-",
+}  # one letter each where columns have to stay in line
 PARAMETERS = {  # of commands, where the function behind one has another name for it
     "horizon_days": "horizon",
     "label": "region",

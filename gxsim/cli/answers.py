@@ -87,7 +87,7 @@ def _show_text(answer: Answer, view: View, only: NamespaceFilter | None) -> None
     if view.verbose:
         grids += details
     elif details:
-        closing.append(f"With -v: {listed(list(dict.fromkeys(grid.title for grid in details)), MOST_TITLES)}.")
+        closing.append(f"With -v: {_titles(details)}.")
     if only:
         grids = [kept for grid in grids if (kept := only.grid(grid)).rows or not grid.rows]
         opening.append(f"Rows of other namespaces than {only.namespace} are left out; sentences and sums are of all.")
@@ -115,3 +115,9 @@ def _show_in_terminal(opening: list[str], grids: list[Grid], closing: Iterable[s
         show(FittedGrid(grid, most_rows=len(grid.rows), wide=wide))
     for line in closing:
         show(text_line(line))
+
+
+def _titles(grids: Iterable[Grid]) -> str:
+    """The first titles of *grids*, and how many follow; a title may have a comma or an "and" of its own."""
+    titles = list(dict.fromkeys(grid.title for grid in grids))
+    return "; ".join([*titles[:MOST_TITLES], *[f"{len(titles) - MOST_TITLES} more"] * (len(titles) > MOST_TITLES)])

@@ -74,12 +74,13 @@ def lose(
 def _print_answer(answer: LossAnswer, view: View) -> None:
     from shutil import get_terminal_size
 
-    from gxsim.cli.answers import show_answer
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
     from gxsim.report.lose import ABOUT_LOSSES, headline, markdown, paragraphs
 
     if view.is_data or view.quiet:
+        from gxsim.cli.answers import show_answer
+        from gxsim.report.answer import Answer
+        from gxsim.report.document import tables_document
+
         shown = Answer(
             sentences=[headline(answer)],
             document=lambda: tables_document("LoseResult", answer.tables.values(), headline=headline(answer)),

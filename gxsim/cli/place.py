@@ -41,7 +41,7 @@ def place(
         sentences=placed_sentences(placed, placed.beginning.notes),
         grids=lambda: placed_grids(placed),
         document=lambda: tables_document("PlaceResult", placed.tables.values()),
-        main_table="pods",
+        main_table="placement",
         beginning=placed.beginning,
     )
     show_answer(shown, view)
