@@ -198,7 +198,8 @@ def survival_grids(answer: Survival) -> list[Grid]:
     """The details: one row for every loss, and one for all that fails with it."""
     kinds = list(answer.asked)
     losses = sorted(answer.matrix.rows(), key=lambda loss: (kinds.index(loss["loss"]), loss["rank"]))
-    rows = tuple(_loss(loss, answer) for loss in losses)
+    damages = {(damage.kind, damage.lost): damage for damage in answer.damages}
+    rows = tuple(_loss(loss, damages[loss["loss"], loss["lost"]], answer) for loss in losses)
     columns = (
         *headings(SURVIVAL, "lost", "quorum_lost", "services_lost", "longest_outage_s"),
         heading(SURVIVAL["undetected_s"], 110),
@@ -249,12 +250,12 @@ def _lost_webhooks(answer: Survival) -> str:
     return f"{subject} new pods in {len(losses)} of the failures, such as that of {losses[0]['lost']}."
 
 
-def _loss(loss: dict[str, Any], answer: Survival) -> tuple[Cell, ...]:
+def _loss(loss: dict[str, Any], damage: Damage, answer: Survival) -> tuple[Cell, ...]:
     lost = f"{loss['services_lost']} of {loss['services_interrupted']}" if loss["services_interrupted"] else "–"
     lost += f", {loss['services_may_fail']} may fail" if loss["services_may_fail"] else ""
     return row(
         loss["lost"],
-        Cell(f"lost: {loss['quorum_lost']}", "bad") if loss["quorum_lost"] else _kept(answer.groups),
+        Cell(f"lost: {loss['quorum_lost']}", "bad") if loss["quorum_lost"] else _kept(answer.groups, damage),
         Cell(lost, "bad" if loss["services_lost"] else "warn" if loss["services_interrupted"] else ""),
         _outage(loss),
         duration(loss["undetected_s"]) if loss["undetected_s"] else "–",
@@ -266,8 +267,10 @@ def _loss(loss: dict[str, Any], answer: Survival) -> tuple[Cell, ...]:
     )
 
 
-def _kept(groups: tuple[str, ...]) -> Cell:
-    """That the known *groups* keep their majority; a single one is named, as others may be unknown."""
+def _kept(groups: tuple[str, ...], damage: Damage) -> Cell:
+    """That the known *groups* have their majority at the end; a single one is named, as others may be unknown."""
+    if regained := [outage.name for outage in damage.outages if outage.kind == GROUP]:
+        return Cell(f"lost for a while: {', '.join(regained)}", "warn")
     if not groups:
         return UNKNOWN_CELL
     return Cell(f"kept: {groups[0]}" if len(groups) == 1 else "kept", "good")
