@@ -71,7 +71,7 @@ def _after_a_loss(difference: Difference) -> Iterator[str]:
     old, new = (max(filter(None, difference.survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
     if old != new:
         now = f"up to {counted(new, 'pod')}" if new else "no pod"
-        yield f"The loss of one node then leaves {now} Pending (before: {old})."
+        yield f"The loss of one node then leaves {now} Pending (before: {old}); pods with a volume on it do not count."
 
 
 def whatif_sentences(answer: WhatIf) -> tuple[list[str], list[str]]:
@@ -196,6 +196,7 @@ def _figures(answer: WhatIf) -> Grid:
     titles = ["Before", *(f"{i}" for i in list(shown)[1:-1]), "After"][: len(shown)]
     columns = (heading(FIGURES_BY_CHANGE["figure"]), *(Heading(title, True) for title in titles))
     note = f"{answer.figures.about}. Figures that stay the same are left out."
+    note += " In the figures on losses, pods with a volume on the lost node do not count."
     return Grid(name="figures", title="Before and after", note=note, columns=columns, rows=tuple(rows))
 
 

@@ -68,7 +68,10 @@ def _after_loss(fits: int, node: str, binds: str, some: str, other: str = "") ->
 
 def _pending(fits: Mapping[str, Row]) -> Iterator[str]:
     if pending := fits.get("n-1", {}).get("pending"):
-        yield f"Even without a new pod, the loss of one node leaves up to {counted(pending, 'pod')} Pending."
+        yield (
+            f"Even without a new pod, the loss of one node leaves up to {counted(pending, 'pod')} Pending; "
+            "pods with a volume on it do not count."
+        )
 
 
 def _lower_counts(answer: Headroom, by_requests: int) -> Iterator[str]:
