@@ -72,7 +72,7 @@ def test_the_incident_is_told_as_in_the_transcript(path: Path, request: pytest.F
 
 def test_there_are_transcripts_of_every_cause_that_a_fault_can_have() -> None:
     text = "\n".join(path.read_text() for path in TRANSCRIPTS)
-    causes = set(re.findall(r"not recovered: [^:]*: ([A-Za-z ]+)(?=:|$)", text, re.MULTILINE))
+    causes = set(re.findall(r"(?:not recovered|never up): [^:]*: ([A-Za-z ]+)(?=:|$)", text, re.MULTILINE))
     assert causes >= {"volume", "data lost", "no node fits", "quota", "quorum", "control plane", "not noticed"}
     assert causes >= {"toleration", "not evicted", "termination", "DaemonSet", "order", "image", "not ready"}
     assert causes <= set(map(text_of_cause, REMEDIES))

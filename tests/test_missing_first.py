@@ -28,7 +28,7 @@ VERDICTS = {
     "explain web -f cluster.yaml": " runs on ",
     "whatif --remove-node node-2 -f cluster.yaml": "All new pods get ready",
     "diff cluster.yaml cluster.yaml": "",
-    "run scenario.yaml --no-report": "\nnode-0 ",
+    "run scenario.yaml --no-report": "node-0 is lost",
 }
 
 

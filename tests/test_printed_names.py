@@ -43,7 +43,7 @@ def test_a_page_and_its_pictures_show_names_as_they_are_written(scenario: str, t
 
 @pytest.mark.parametrize("output", ["table", "markdown", "json"])
 def test_a_terminal_obeys_no_name(scenario: str, tmp_path: Path, output: str) -> None:
-    done = CliRunner().invoke(app, ["run", scenario, "--out", str(tmp_path / "out"), "--no-report", "-o", output])
+    done = CliRunner().invoke(app, ["run", scenario, "--out", str(tmp_path / "out"), "--no-report", "-vo", output])
     assert done.exit_code == 0, done.output
     assert not OBEYED.search(done.output)
     assert "<b>東京</b>" in done.output.replace("\\<", "<")

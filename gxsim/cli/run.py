@@ -35,7 +35,7 @@ def run(
     *,
     view: View,
 ) -> None:
-    """Run a scenario: what is lost, who notices when, what it means.
+    """What happens in this scenario, and when?
 
     Exits with 1 if an expectation of the scenario fails, in any run.
     """
@@ -85,19 +85,8 @@ def _print_result(result: Result, view: View) -> None:
         echo(verdict(result))
         for line in (*outside(result.case), *(input_lines(result.beginning) if result.beginning else ())):
             echo(line, err=True)
-    elif view.output == Format.markdown:
-        from gxsim.report.story import headline, verdict
-        from gxsim.report.terminal import story_grids
-
-        shown = Answer(
-            sentences=(headline(result), verdict(result)),
-            grids=lambda: story_grids(result, full=view.verbose),
-            document=dict,
-            beginning=result.beginning,
-        )
-        show_answer(shown, view)
     else:
-        from gxsim.cli.output import show
-        from gxsim.report.terminal import story
+        from gxsim.report.terminal import run_answer
 
-        show(story(result, full=view.verbose))
+        is_cut = view.output == Format.table and not view.namespace
+        show_answer(run_answer(result, full=view.verbose, is_cut=is_cut), view)

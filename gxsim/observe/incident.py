@@ -131,7 +131,8 @@ def _end(scene: Scene, unrecovered: Table, series: Sequence[ServiceSeries]) -> l
         workloads = list(dict.fromkeys(row["workload"] for row in mine))
         whom = names[0] if pods == 1 else f"{counted(pods, 'pod')} of {listed(workloads, 3)}"
         why = f": {mine[0]['why']}" if len(mine[0]["why"]) <= SHORT and len({row["why"] for row in mine}) == 1 else ""
-        sentence = f"at the end, not recovered: {whom}: {text_of_cause(cause)}{why}"
+        fate = "never up" if pods == sum(row["never_up"] for row in mine) else "not recovered"
+        sentence = f"at the end, {fate}: {whom}: {text_of_cause(cause)}{why}"
         kinds = ["Pod" if row["pod"] else row["kind"] for row in mine]
         told = zip(kinds, names, (row["node"] for row in mine), (row["why"] for row in mine), strict=True)
         found.append(Entry(horizon_s, "control plane", "unrecovered", cause, sentence, count=pods, objects=tuple(told)))

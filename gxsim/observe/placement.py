@@ -18,7 +18,7 @@ PLACEMENT = TableSchema(
         Column("given", str, "Nodes of its pods in the given placement", "Starts on"),
         Column("scheduled", str, "Nodes that the scheduler chooses from the manifests alone", "Scheduler alone"),
         Column("same", bool, "Whether these are the same"),
-        Column("would_guarantee", str, "Strictest rule that forces the given nodes", "What would guarantee it"),
+        Column("would_guarantee", str, "Strictest rule that forces these nodes, and its price", "Rule and price"),
     ),
 )
 
@@ -74,14 +74,14 @@ def _listed(nodes: Iterable[str]) -> str:
 
 
 def _rule(kind: str, nodes: list[str]) -> str:
-    """The rule that leaves the scheduler no other choice than *nodes* (per ordinal for a StatefulSet)."""
+    """The rule that leaves the scheduler no other choice than *nodes*, and the failover that it costs."""
     distinct = sorted(set(nodes) - {""})
     if not distinct:
         return ""
     among = f"required node affinity {HOSTNAME} In [{', '.join(distinct)}]"
     if len(distinct) == 1:
-        return among
+        return f"{among}; price: no failover while {distinct[0]} is away"
     if len(distinct) == len(nodes):
-        spread = f"{among}, and required pod anti-affinity on {HOSTNAME}"
-        return f"{spread}; which ordinal lands where stays open" if kind == "StatefulSet" else spread
-    return f"{among}; the number on each node needs one workload per node"
+        still_open = "; which ordinal lands where stays open" if kind == "StatefulSet" else ""
+        return f"{among}, and required pod anti-affinity on {HOSTNAME}{still_open}; price: no failover for any pod"
+    return f"{among}; the number on each node needs one workload per node; price: no failover to other nodes"

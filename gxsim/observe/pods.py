@@ -19,6 +19,7 @@ from gxsim.state.names import pods_by_root
 from gxsim.timeline import Changes, Timeline
 
 FOLLOWS_WITHIN_S = 600.0  # of the deletion of a pod: the default progressDeadlineSeconds of a Deployment
+REPLACED_WITHIN_S = 1.0  # of its deletion, by a controller that still wants the pod
 PODS = TableSchema(
     "pods",
     "What became of each pod that stopped answering, and of its place",
@@ -220,6 +221,11 @@ class Successors:
             return PENDING
         state, free = self.state, self._free_after(pod)
         created_s = state.pod_created_s[free]
+        # Its own controller still wanted it, so the surge pod of a rollout is not meant for its place.
+        is_own = (state.pod_owner[free] == state.pod_owner[pod]) & ~self._never_ran[free]
+        is_own &= (created_s >= lost_s) & (created_s <= lost_s + REPLACED_WITHIN_S)
+        if is_own.any():
+            return self._claim(free, is_own)
         # Pods of another template that a rollout made before it deleted the pod.
         is_surge = (state.pod_template[free] != state.pod_template[pod]) & (state.pod_deleted_s[pod] == lost_s)
         is_ahead = is_surge & (created_s >= 0) & (created_s < lost_s) & (state.pod_owner[free] != state.pod_owner[pod])

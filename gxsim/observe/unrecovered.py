@@ -1,12 +1,14 @@
 """What is missing when a run ends: every place in which no pod answers, since when, and why."""
 
+from collections import Counter
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from gxsim.kernels.intervals import at, runs
 from gxsim.observe.causes import REMEDIES, Cause, Causes
+from gxsim.observe.ranges import NOT_RECOVERED
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import pods_by_root
@@ -26,10 +28,23 @@ UNRECOVERED = TableSchema(
         Column("cause", str, "Why, in a word or two", "Cause"),
         Column("why", str, "The cause in a sentence", "Why"),
         Column("remedy", str, "What helps", "What helps"),
+        Column("never_up", int, "Those of the pods in whose place none has answered in the whole run"),
     ),
 )
 TO_AN_END = ("Job", "CronJob")
-Place = tuple[str, str, str, int, str, float, Cause]
+
+
+class Place(NamedTuple):
+    """A pod that does not answer, or without a name so many *pods* that do not exist."""
+
+    workload: str
+    kind: str
+    pod: str
+    pods: int
+    node: str
+    since_s: float
+    cause: Cause
+    has_answered: bool = False
 
 
 def unrecovered(timeline: Timeline, fates: Table, causes: Causes) -> Table:
@@ -46,8 +61,15 @@ def unrecovered(timeline: Timeline, fates: Table, causes: Causes) -> Table:
     for row in sorted(fates.rows(), key=lambda row: row["lost_s"]):
         if row["serving_s"] is None and not row["successor"] and row["outcome"] != "no longer wanted":
             left_s.setdefault((row["workload"], ""), row["lost_s"])  # the place of pods that were not made
-    order, rows = list(REMEDIES), list[dict[str, Any]]()
-    for workload, kind, pod, pods, node, since_s, cause in _places(timeline, causes):
+    order, rows, places = list(REMEDIES), list[dict[str, Any]](), list(_places(timeline, causes))
+    named = {(place.workload, place.pod) for place in places if place.pod}
+    left_empty = Counter(
+        row["workload"]
+        for row in fates.rows()
+        if row["outcome"] in NOT_RECOVERED and (row["workload"], row["successor"] or row["pod"]) not in named
+    )
+    for workload, kind, pod, pods, node, since_s, cause, has_answered in places:
+        were_up = int(has_answered or (workload, pod) in left_s) if pod else min(pods, left_empty[workload])
         rows.append(
             {
                 "workload": workload,
@@ -59,6 +81,7 @@ def unrecovered(timeline: Timeline, fates: Table, causes: Causes) -> Table:
                 "cause": cause.word,
                 "why": cause.why,
                 "remedy": cause.remedy,
+                "never_up": pods - were_up,
             }
         )
     rows.sort(
@@ -115,21 +138,23 @@ def _unmade(state: ClusterState, owner: int, pods: int, causes: Causes) -> Place
     """The places of so many *pods* that a controller has not made."""
     controller = state.owners[owner]
     name, since_s = f"{controller.namespace}/{controller.name}", max(0.0, controller.created_s)
-    return name, controller.kind, "", pods, "", since_s, causes.of_missing(owner)
+    return Place(name, controller.kind, "", pods, "", since_s, causes.of_missing(owner))
 
 
 def _place(timeline: Timeline, pod: int, causes: Causes) -> Place:
     state = timeline.state
     node = int(state.pod_node[pod])
     node_name = state.nodes[node].name if node != PENDING else ""
-    since_s = _silent_since_s(timeline, pod, max(0.0, float(state.pod_created_s[pod])))
-    return workload_of(state, pod), kind_of(state, pod), state.pod_names[pod], 1, node_name, since_s, causes.of_pod(pod)
+    answered_s = _last_answer_s(timeline, pod)
+    since_s = max(0.0, float(state.pod_created_s[pod])) if answered_s is None else answered_s
+    workload, kind, name = workload_of(state, pod), kind_of(state, pod), state.pod_names[pod]
+    return Place(workload, kind, name, 1, node_name, since_s, causes.of_pod(pod), answered_s is not None)
 
 
-def _silent_since_s(timeline: Timeline, pod: int, created_s: float) -> float:
-    """When a pod that does not answer now last did; its creation where it never did."""
+def _last_answer_s(timeline: Timeline, pod: int) -> float | None:
+    """When a pod that does not answer now last did; None where it never did."""
     series = [timeline.changes(quantity).of(pod) for quantity in ("pod_serving", "pod_ready")]
     grid = np.unique(np.concatenate([times for times, _ in series]))
     answers = np.logical_and(*(at(times, values, grid) > 0 for times, values in series))
     _, past = runs(answers)
-    return float(grid[past[-1]]) if len(past) and past[-1] < len(grid) else created_s
+    return float(grid[past[-1]]) if len(past) and past[-1] < len(grid) else None

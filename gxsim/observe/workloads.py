@@ -6,7 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, roots
+from gxsim.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, roots, workload_of
 from gxsim.timeline import Timeline
 
 COUNTED = ("DaemonSet", "Job", "CronJob")  # without a number of replicas: what they have is what they want
@@ -16,7 +16,7 @@ WORKLOADS = TableSchema(
     "Pods of each workload: desired, answering at the start and at the end, Pending and missing at the end, why",
     (
         Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("kind", str, "Its kind, such as Deployment", "Kind"),
+        Column("kind", str, "Its kind, such as Deployment; Pod for a bare one that is Pending at the end", "Kind"),
         Column("desired", int, "Its replicas; for DaemonSets and Jobs the pods they have at the end", "Desired"),
         Column("wanted", int, "Older name of `desired`"),
         Column("answering_start", int, "Pods that were Ready and answered at the start", "At start"),
@@ -44,7 +44,7 @@ NODE_LOSSES = TableSchema(
 def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
     """One row per workload: desired pods, answering at start and end, Pending or refused at the end, and why.
 
-    The cause is that of most of its rows in *unrecovered*.
+    The cause is that of most of its rows in *unrecovered*. A bare Pod has a row if it is Pending.
     """
     state = timeline.state
     causes: dict[tuple[str, str], list[tuple[str, str]]] = defaultdict(list)
@@ -77,6 +77,11 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
                 "why": why,
             }
         )
+    for pod in np.flatnonzero(state.pod_active & (state.pod_node == PENDING) & (state.pod_owner == NO_OWNER)).tolist():
+        workload = workload_of(state, pod)
+        cause, why = _most(causes[workload, "Pod"])
+        counts = {"desired": 1, "wanted": 1, "answering_start": 0, "answering_end": 0, "pending": 1, "missing": 0}
+        rows.append({"workload": workload, "kind": "Pod", **counts, "cause": cause, "why": why})
     return WORKLOADS.table(rows)
 
 

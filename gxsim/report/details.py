@@ -115,7 +115,10 @@ def _placement(result: Result) -> Grid:
     ]
     differ = sum(not workload["same"] for workload in placed)
     columns = tuple(heading(PLACEMENT[name]) for name in ("workload", "given", "scheduled", "would_guarantee"))
-    note = f"The scheduler alone would place {differ} of {counted(len(placed), 'workload')} elsewhere."
+    note = (
+        f"The scheduler alone would place {differ} of {counted(len(placed), 'workload')} elsewhere. The rule would "
+        "force the starting nodes and is no advice: a preferred affinity guarantees nothing, but forbids no failover."
+    )
     return Grid(name="placement", title="Starting placement", note=note, columns=columns, rows=tuple(rows))
 
 

@@ -92,7 +92,9 @@ def unrecovered(result: Result) -> Grid:
     )
     total = sum(pod["pods"] for members in groups.values() for pod in members)
     note = f"{counted(total, 'pod')} that should answer at the end {'does' if total == 1 else 'do'} not."
-    return Grid(name="unrecovered", title="What does not recover", note=note, columns=columns, rows=tuple(rows))
+    is_never_up = total == sum(pod["never_up"] for members in groups.values() for pod in members)
+    title = "What does not come up" if is_never_up else "What does not recover"
+    return Grid(name="unrecovered", title=title, note=note, columns=columns, rows=tuple(rows))
 
 
 def chronicle(result: Result) -> dict[str, Any]:

@@ -1,8 +1,10 @@
-"""What happened in a run, in one or two sentences; every figure comes from the tables."""
+"""What happened in a run, in sentences; every figure comes from the tables."""
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import partial
+from typing import NamedTuple
 
 from gxsim.consensus.leaderless import LEADERLESS
 from gxsim.controllers.horizontal_autoscaler import RESCALED
@@ -12,6 +14,7 @@ from gxsim.engine.fault_kinds import WORKFLOW, kind_of
 from gxsim.kernels.intervals import durations, runs
 from gxsim.model.fault import Fault, FaultSelector
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
+from gxsim.observe.event_harms import memory_events
 from gxsim.observe.expectations import Verdict
 from gxsim.observe.jobs import run_time_assumption
 from gxsim.observe.pods import key_of_pod
@@ -25,6 +28,7 @@ from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
+from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.words import counted, duration, listed, time_of_day
 from gxsim.state import workload_of
@@ -43,54 +47,139 @@ PAST = {
 }
 
 
+class Findings(NamedTuple):
+    """The sentences of a run by subject. ``tables`` are the result's, without the pods that rollouts replaced."""
+
+    tables: Tables
+    of_users: list[str]  # these speak of all runs
+    of_causes: list[str]
+    lost: str
+    last: list[str]
+
+
 def headline(result: Result) -> str:
     """What the run never came to, if anything; then two sentences: what was lost, and what that meant."""
+    tables, of_users, of_causes, lost, last = _findings(result)
+    if len(tables["node_losses"]) or len(tables["pods"]):
+        meant = [_quorum(tables), _services(result), _dependents(tables), _pods(tables), *_short(tables)]
+    else:
+        meant = [_services(result) if _tells_of_services(result) else "", _dependents(tables), *_short(tables)]
+    return " ".join([*outside(result.case), *of_users, *_first_run(result), *of_causes, lost, *_sentence(meant), *last])
+
+
+def ranked_sentences(result: Result) -> list[str]:
+    """What the headline says, in short sentences and the weightiest first; before all, what the question names."""
+    tables, of_users, of_causes, lost, last = _findings(result)
+    named, has_news = _named_services(result), _tells_of_services(result)
+    quorum = _sentence([_quorum(tables)])
+    returns = list(filter(None, [returns_sentence(tables["returns"], tables.get("ranges"))]))
+    by_word = {"memory": list(_out_of_memory(result)), "quorum": quorum, "order": returns}
+    asked = _sentence([_fate_of_service(tables, service) for service in named], capital=False)
+    asked += [sentence for word, own in by_word.items() if word in _words_of_question(result) for sentence in own]
+    outage = _outage(tables, beside={service["service"] for service in named}) if has_news else ""
+    services = _sentence([outage or (_reduced(tables) if has_news else ""), _dependents(tables)])
+    harm = [*(() if all(tables["quorum"].columns["quorum"]) else quorum), *(services if outage else ())]
+    rest = [*of_causes, *services, *_sentence(_short(tables)), lost, *returns, *quorum]
+    rest += [*_sentence([_pods(tables), _dead_endpoints(result) if has_news else ""]), *last]
+    if result.runs > 1:
+        first, *others = dict.fromkeys((*asked, *harm, *rest))
+        return [*outside(result.case), *of_users, " ".join([*_first_run(result), first]), *others]
+    return list(dict.fromkeys((*outside(result.case), *asked, *of_users[:1], *harm, *of_users[1:], *rest)))
+
+
+def _findings(result: Result) -> Findings:
     start_s = result.case.scenario.clock_s
     replaced, tables = _without_rollouts(result)
-    if not len(tables["node_losses"]) and not len(tables["pods"]):
-        has_unready = any(tables["services"].columns["none_s"]) and len(tables["failing"]) > 0
-        meant = [
-            _services(result) if has_unready or len(result.tables["pods"]) else "",
-            _dependents(tables),
-            _short(tables),
-        ]
-        lost = "No node and no pod is lost." if replaced else "No node is lost and no pod stops answering."
-    else:
-        meant = [_quorum(tables), _services(result), _dependents(tables), _pods(tables), _short(tables)]
+    if len(tables["node_losses"]) or len(tables["pods"]):
         lost = _lost(tables, start_s)
+    else:
+        lost = "No node and no pod is lost." if replaced else "No node is lost and no pod stops answering."
     of_load, of_callers = _request_sentences(tables, start_s)
-    return " ".join(
-        [
-            *outside(result.case),
-            *uptime_sentences(result),
-            *first_sentences(
-                tables["failing"],
-                result.case.model,
-                partial(_for_how_long, tables),
-                tables.get("ranges"),
-                bridged=tables.get("bridged"),
-            ),
-            *job_ranges(tables.get("ranges")),
-            *([f"The first run (seed {result.seed}):"] if result.runs > 1 else []),
-            *_refused_writes(result),
-            *_slow_etcd(result),
-            *_without_leader(result),
-            *leases_and_voters(result.timeline, start_s),
-            *refused_faults(result.state, start_s),
-            *refused_connections(tables, start_s),
-            *of_load,
-            *_stalled_rollouts(result),
-            *_bounded_scales(result),
-            *scaling_sentences(tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}"),
-            *_skewed(tables),
-            *job_sentences(tables, start_s),
-            *_rollouts(replaced),
-            lost,
-            *_sentence([part for part in meant if part]),
-            *of_callers,
-            *filter(None, [only_in_other_runs(tables.get("ranges"))]),
-        ]
+    of_users = [
+        *uptime_sentences(result),
+        *first_sentences(
+            tables["failing"],
+            result.case.model,
+            partial(_for_how_long, tables),
+            tables.get("ranges"),
+            bridged=tables.get("bridged"),
+        ),
+        *job_ranges(tables.get("ranges")),
+    ]
+    of_causes = [
+        *_out_of_memory(result),
+        *_refused_writes(result),
+        *_slow_etcd(result),
+        *_without_leader(result),
+        *leases_and_voters(result.timeline, start_s),
+        *refused_faults(result.state, start_s),
+        *refused_connections(tables, start_s),
+        *of_load,
+        *_stalled_rollouts(result),
+        *_bounded_scales(result),
+        *scaling_sentences(tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}"),
+        *_skewed(tables),
+        *job_sentences(tables, start_s),
+        *_rollouts(replaced),
+    ]
+    last = [*of_callers, *filter(None, [only_in_other_runs(tables.get("ranges"))])]
+    return Findings(tables, of_users, of_causes, lost, last)
+
+
+def _first_run(result: Result) -> list[str]:
+    return [f"The first run (seed {result.seed}):"] if result.runs > 1 else []
+
+
+def _tells_of_services(result: Result) -> bool:
+    """Whether something was lost, or a Service fails without that."""
+    tables = result.tables
+    has_unready = any(tables["services"].columns["none_s"]) and len(tables["failing"]) > 0
+    return has_unready or len(tables["pods"]) + len(tables["node_losses"]) > 0
+
+
+def _words_of_question(result: Result) -> set[str]:
+    return {word.rstrip(".") for word in re.findall(r"[\w./-]+", result.case.scenario.question.lower())}
+
+
+def _named_services(result: Result) -> list[dict]:
+    """The rows of the Services that the scenario's question names, with or without their namespace."""
+    words = _words_of_question(result)
+    services = result.tables["services"].rows()
+    return [row for row in services if words & {row["service"], row["service"].partition("/")[2]}][:MOST_NAMED]
+
+
+def _fate_of_service(tables: Tables, service: Mapping) -> str:
+    name, none_s, failing_s = service["service"], service["none_s"], service["failing_s"]
+    if none_s:
+        more = (
+            f" and fails for {duration(failing_s)} in all"
+            if duration(max(failing_s, none_s)) != duration(none_s)
+            else ""
+        )
+        return f"{name} has no ready endpoint for {_silent_for(tables, service)}{more}"
+    if not service["answering_at_start"]:
+        return f"{name} has no ready endpoint at the start"
+    kept = (
+        f"{name} keeps at least {service['fewest_answering']} of {counted(service['answering_at_start'], 'endpoint')}"
     )
+    if failing_s:
+        return f"{kept}, but fails by a dependency for {duration(failing_s)}"
+    may_fail = any((row["kind"], row["object"]) == (SERVICE, name) for row in tables["failing"].rows())
+    return f"{kept}, but may fail by a dependency" if may_fail else kept
+
+
+def _out_of_memory(result: Result) -> Iterator[str]:
+    """Which pods are killed or evicted for want of memory, and how often."""
+    by_place = memory_events(result.timeline, 0.0)
+    found = [(event, workload) for (_, workload), events in by_place.items() for event in events]
+    for reason, done in (("OOMKilling", "killed"), ("Evicted", "evicted")):
+        if own := [(event, workload) for event, workload in found if event.reason == reason]:
+            pods = len({event.name for event, _ in own})
+            workloads = [name for name, _ in Counter(workload for _, workload in own).most_common()]
+            often = f", {'some ' if pods > 1 else ''}more than once" if len(own) > pods else ""
+            when = time_of_day(min(event.time_s for event, _ in own), result.case.scenario.clock_s)
+            who = f"{counted(pods, 'pod')} of {listed(workloads, MOST_NAMED)} {'are' if pods > 1 else 'is'}"
+            yield f"Out of memory: {who} {done}{often}, {'first ' if own[1:] else ''}at {when}."
 
 
 def _request_sentences(tables: Tables, start_s: float) -> tuple[list[str], list[str]]:
@@ -351,18 +440,42 @@ def _up(row: Mapping) -> str:
 
 def _services(result: Result) -> str:
     tables = result.tables
-    services = list(tables["services"].rows())
-    silent = [row for row in services if row["none_s"] > 0]
-    degraded = sum(row["degraded_s"] > 0 for row in services)
-    unseen = _dead_endpoints(result)
-    if silent:
-        worst = max(silent, key=lambda row: row["none_s"])
-        of_all = f"{len(silent)} of {counted(len(services), 'Service')} {'has' if len(silent) == 1 else 'have'}"
-        lasts = duration(worst["none_s"]) + _range(tables, SERVICE, worst["service"], NO_ENDPOINT)
-        return f"{of_all} no ready endpoint, longest {worst['service']} for {lasts}{unseen}"
-    if degraded:
-        return f"every Service keeps an endpoint, {degraded} of {len(services)} fewer than before{unseen}"
-    return ""
+    if silent := _silent(tables):
+        said = f"{_without_endpoint(tables)}, longest {silent[0]['service']} for {_silent_for(tables, silent[0])}"
+    else:
+        said = _reduced(tables)
+    return "; ".join(filter(None, (said, _dead_endpoints(result)))) if said else ""
+
+
+def _silent(tables: Tables) -> list[Mapping]:
+    """The Services that are without a ready endpoint at some time, the longest first."""
+    return sorted((row for row in tables["services"].rows() if row["none_s"] > 0), key=lambda row: -row["none_s"])
+
+
+def _silent_for(tables: Tables, service: Mapping) -> str:
+    return duration(service["none_s"]) + _range(tables, SERVICE, service["service"], NO_ENDPOINT)
+
+
+def _without_endpoint(tables: Tables) -> str:
+    silent, of_all = len(_silent(tables)), counted(len(tables["services"]), "Service")
+    return f"{silent} of {of_all} {'has' if silent == 1 else 'have'} no ready endpoint"
+
+
+def _outage(tables: Tables, *, beside: set[str]) -> str:
+    """How many Services have no ready endpoint, and the worst by name; empty if there is none *beside* these."""
+    silent = _silent(tables)
+    others = [f"{row['service']} for {_silent_for(tables, row)}" for row in silent if row["service"] not in beside]
+    if not others:
+        return ""
+    return f"{_without_endpoint(tables)}{':' if len(others) == len(silent) else ', also'} {listed(others, MOST_NAMED)}"
+
+
+def _reduced(tables: Tables) -> str:
+    """How many Services have fewer endpoints, if some have and none is without."""
+    degraded = sum(time_s > 0 for time_s in tables["services"].columns["degraded_s"])
+    if not degraded or _silent(tables):
+        return ""
+    return f"every Service keeps an endpoint, {degraded} of {len(tables['services'])} fewer than before"
 
 
 def _dead_endpoints(result: Result) -> str:
@@ -374,9 +487,9 @@ def _dead_endpoints(result: Result) -> str:
     longest = duration(max(span_s for own in spans_s.values() for span_s in own))
     name, own = max(spans_s.items(), key=lambda item: sum(item[1]))
     if len(own) == 1:
-        return f"; for up to {longest} traffic goes to dead endpoints"
+        return f"for up to {longest} traffic goes to dead endpoints"
     in_all = f"{name}: {len(own)} times, {duration(sum(own))} in all"
-    return f"; for up to {longest} at a time traffic goes to dead endpoints ({in_all})"
+    return f"for up to {longest} at a time traffic goes to dead endpoints ({in_all})"
 
 
 def _undetected_spans_s(service: ServiceSeries, horizon_s: float) -> list[float]:
@@ -394,6 +507,9 @@ def _pods(tables: Tables) -> str:
     if not outcomes:
         return ""
     total, pods = sum(outcomes.values()), len(set(map(key_of_pod, tables["pods"].rows())))
+    if pods < total and len(outcomes) == 1:
+        were = f"{counted(pods, 'pod')} {'were' if pods > 1 else 'was'}"
+        return f"{were} lost {total} times and always {PAST[next(iter(outcomes))]}"
     if pods < total:
         counts = [f"{count} {PAST[outcome]}" for outcome, count in outcomes.most_common()]
         return f"of {total} losses of {counted(pods, 'pod')} {listed(counts, most=6)}"
@@ -403,19 +519,27 @@ def _pods(tables: Tables) -> str:
     return f"of {total} lost pods {listed(counts, most=6)}"
 
 
-def _short(tables: Tables) -> str:
-    """Pods that should answer when the run ends and do not, by their cause."""
-    lacking: Counter[str] = Counter()
+def _short(tables: Tables) -> list[str]:
+    """Pods that should answer when the run ends and do not, by their cause; those that never did apart."""
+    lost, never_up = Counter[str](), Counter[str]()
     for row in tables["unrecovered"].rows():
-        lacking[row["cause"]] += row["pods"]
-    if not lacking:
+        lost[row["cause"]] += row["pods"] - row["never_up"]
+        never_up[row["cause"]] += row["never_up"]
+    # Bare Pods that run to an end are not among them.
+    bare = [row["workload"] for row in tables["workloads"].rows() if row["kind"] == "Pod" and not row["cause"]]
+    pending = f"{counted(len(bare), 'bare Pod')} {'stay' if bare[1:] else 'stays'} Pending ({listed(bare, MOST_NAMED)})"
+    return [_lacking(+lost, "recover"), _lacking(+never_up, "come up"), pending if bare else ""]
+
+
+def _lacking(by_cause: Counter[str], verb: str) -> str:
+    if not by_cause:
         return ""
-    counts = {text_of_cause(cause): count for cause, count in lacking.most_common()}
+    counts = {text_of_cause(cause): count for cause, count in by_cause.most_common()}
     causes = ", ".join(f"{count} {cause}" if len(counts) > 1 else cause for cause, count in counts.items())
-    return f"{counted(lacking.total(), 'pod')} {'do' if lacking.total() > 1 else 'does'} not recover ({causes})"
+    return f"{counted(by_cause.total(), 'pod')} {'do' if by_cause.total() > 1 else 'does'} not {verb} ({causes})"
 
 
-def _sentence(parts: list[str]) -> list[str]:
-    """The parts as one sentence, if there are any; none starts with a name, so its first letter may be a capital."""
-    text = "; ".join(parts)
-    return [f"{text[0].upper()}{text[1:]}."] if text else []
+def _sentence(parts: list[str], *, capital: bool = True) -> list[str]:
+    """The parts as one sentence, if any says something; without a *capital* letter where it starts with a name."""
+    text = "; ".join(filter(None, parts))
+    return [f"{text[0].upper() if capital else text[0]}{text[1:]}."] if text else []

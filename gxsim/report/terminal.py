@@ -1,59 +1,99 @@
-"""A run as rich renderables that fit the terminal they are printed on."""
+"""A run as an Answer: what it comes to in the first lines, the tables that bear on it, and the others behind -v."""
 
 from dataclasses import replace
 
 from rich.console import Group, RenderableType
-from rich.padding import Padding
-from rich.text import Text
 
 from gxsim.model.notes import ABOUT_ETCD, ABOUT_NODE_LOSS, ABOUT_OUTAGES, ABOUT_SERVERS
+from gxsim.report.answer import Answer
 from gxsim.report.fitted import FittedGrid, text_line
-from gxsim.report.footer import footer, input_lines, one_run
+from gxsim.report.footer import footer
 from gxsim.report.grid import Grid
 from gxsim.report.incident import incident
 from gxsim.report.ranges import of_first_run
 from gxsim.report.sections import sections
-from gxsim.report.story import headline, verdict, what_goes_wrong
-from gxsim.report.words import duration, listed
+from gxsim.report.story import ranked_sentences, verdict, what_goes_wrong
+from gxsim.report.words import counted, duration, listed
 from gxsim.study.result import Result
 
-SHORT, LONGEST = 18, 1000  # rows of a table
-# The incident tells of the first and the headline of a limit that is reached; the others are no news.
-FOR_THE_PAGE = ("node_losses", "saturation", "nodes", "headroom")
+SHORT, LONGEST = 12, 1000  # rows of a table
+MOST_SENTENCES = 3  # of the answer
+FIRST = ("expectations", "ranges", "unrecovered", "services", "incident")  # the other sections follow in their order
+# Sections that the sentences sum up, or that would be the same without the faults.
+LESSER = (
+    *("node_losses", "saturation", "nodes", "headroom", "pods", "workloads", "data_at_risk", "connections"),
+    *("consensus_groups", "leaders", "write_gaps"),
+)
+
+
+def run_answer(result: Result, *, full: bool = False, is_cut: bool = True) -> Answer:
+    """What a reader is shown of a run; with *full* all of it. Long tables end early if it *is_cut*."""
+    scenario, ranked = result.case.scenario, ranked_sentences(result)
+    judged = [verdict(result)] if result.verdicts else []
+    first = MOST_SENTENCES - len(judged)
+    grids = [of_first_run(incident(result, most=LONGEST if full else SHORT), result.runs), *sections(result)]
+    grids.sort(key=lambda grid: FIRST.index(grid.name) if grid.name in FIRST else len(FIRST))
+    main = [grid for grid in grids if grid.rows and not _is_lesser(grid, result)]
+    if not full:
+        main = [_cut(_without_what_holds(grid)) if is_cut else _without_what_holds(grid) for grid in main]
+    assumed = [f"Assumed: {line}" for line in result.assumptions]
+    if assumed and not full:
+        assumed = [f"The run rests on {counted(len(assumed), 'assumption')}; -v has them."]
+    return Answer(
+        sentences=[*filter(None, [scenario.question]), *ranked[:first], *judged],
+        lines=ranked[first:],
+        grids=lambda: main,
+        details=lambda: [grid for grid in grids if grid.rows and _is_lesser(grid, result)],
+        closing=[_scenario_line(result), *assumed],
+        document=dict,
+        beginning=result.beginning,
+        about=_about(result),
+    )
 
 
 def story(result: Result, *, full: bool = False) -> RenderableType:
-    """What a terminal shows of a run, top to bottom; without *full*, only what a page is not needed for."""
-    fitted = [FittedGrid(grid, most_rows=LONGEST if full else SHORT) for grid in story_grids(result, full=full)]
-    last = text_line(verdict(result), "bold green" if result.passed else "bold red")
-    return Group(_opening(result, full=full), *fitted, _caveats(result, full=full), last)
+    """The answer of a run as one renderable, to stand below another answer."""
+    answer = run_answer(result, full=full)
+    grids = [FittedGrid(grid, most_rows=LONGEST) for grid in (*answer.grids(), *(answer.details() if full else ()))]
+    notes = footer(result.beginning, about=answer.about, full=full) if result.beginning is not None else []
+    opening, closing = (*answer.sentences, *answer.lines, ""), (*answer.closing, *notes)
+    return Group(*map(text_line, opening), *grids, *map(text_line, closing))
 
 
-def story_grids(result: Result, *, full: bool = False) -> list[Grid]:
-    """The incident and the sections of a run that have rows; without *full*, only those for which no page is needed."""
-    grids = [of_first_run(incident(result, most=LONGEST if full else SHORT), result.runs)]
-    grids += [grid if full else _shortened(grid) for grid in sections(result) if full or grid.name not in FOR_THE_PAGE]
-    grids.sort(key=lambda grid: grid.name != "ranges")
-    return [grid for grid in grids if grid.rows]
+def _is_lesser(grid: Grid, result: Result) -> bool:
+    """Whether *grid* stands behind -v; some do only as long as they have no bad news."""
+    match grid.name:
+        case "expectations":
+            return result.passed
+        case "quorum":
+            return all(result.tables["quorum"].columns["quorum"])
+        case "volumes":
+            return not any(result.tables["volumes"].columns["lost"])
+        case "uptime":
+            return all(fault.mtbf_s is None for fault in result.case.scenario.faults)
+    return grid.name in LESSER
 
 
-def _shortened(grid: Grid) -> Grid:
+def _without_what_holds(grid: Grid) -> Grid:
     """Of expectations only those that fail: the verdict counts the others."""
     if grid.name != "expectations":
         return grid
     return replace(grid, rows=tuple(cells for cells in grid.rows if cells[-1].tone == "bad"))
 
 
-def _opening(result: Result, *, full: bool) -> RenderableType:
-    """The question, what goes wrong, what that meant, and what the input lacks for this answer."""
+def _cut(grid: Grid) -> Grid:
+    if len(grid.rows) <= SHORT or grid.name == "expectations":
+        return grid
+    note = f"{grid.note} The first {SHORT} of {len(grid.rows)} rows; -v has all.".lstrip()
+    return replace(grid, note=note, rows=grid.rows[:SHORT])
+
+
+def _scenario_line(result: Result) -> str:
+    """What goes wrong in the scenario, and for how long it runs."""
     scenario = result.case.scenario
-    lines = [text_line(scenario.question or scenario.name, "bold")]
     faults = [what_goes_wrong(fault, scenario.clock_s) for fault in scenario.faults]
     wrong = listed(faults, most=4) if faults else "no faults"
-    lines.append(text_line(f"{scenario.name}: {wrong}; {duration(scenario.horizon_s)} from {scenario.clock}", "dim"))
-    missing = input_lines(result.beginning, about=_about(result), full=full) if result.beginning is not None else ()
-    notes = (*missing, *(one_run(result.beginning) if result.beginning is not None else ()))
-    return Padding(Group(*lines, Text(""), text_line(headline(result)), *map(text_line, notes)), (0, 0, 1, 0))
+    return f"Scenario {scenario.name}: {wrong}; {duration(scenario.horizon_s)} from {scenario.clock}."
 
 
 def _about(result: Result) -> tuple[str, ...]:
@@ -63,11 +103,3 @@ def _about(result: Result) -> tuple[str, ...]:
         ABOUT_ETCD,
         *((ABOUT_NODE_LOSS, ABOUT_SERVERS) if len(result.tables["node_losses"]) else ()),
     )
-
-
-def _caveats(result: Result, *, full: bool) -> RenderableType:
-    """Assumptions in full, then where the pods came from and what is left out."""
-    started = result.beginning and replace(result.beginning, one_run=None)  # the opening has said so
-    closing = footer(started, about=_about(result), full=full, missing=False) if started is not None else ()
-    lines = [text_line(f"• {line}", "dim") for line in (*result.assumptions, *closing)]
-    return Group(text_line("Assumptions", "bold underline"), *lines, Text(""))

@@ -1,0 +1,100 @@
+"""The first lines of ``gxsim run``, and which pods they and the expectations count."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+from gxsim.cli import app
+from gxsim.model.expectation import Expectation
+from gxsim.observe.expectations import MEASURERS
+from gxsim.observe.placement import _rule
+from gxsim.report.story import headline
+from gxsim.report.terminal import run_answer
+from gxsim.study.result import Result
+from gxsim.study.simulate import simulate
+from tests.test_controller_rules import operation
+from tests.test_versions import Object, Site, fault, obj, pod_spec, workload
+
+VERSION = "v1.34.1"
+STOP = fault("node-stop", "b", duration="10m")
+
+
+def served(name: str, node: str, namespace: str = "default") -> list[Object]:
+    service = obj("Service", name, spec={"selector": {"app": name}, "ports": [{"port": 80}]})
+    objects = (workload("Deployment", name, pod_spec(node)), service)
+    return [one | {"metadata": {"name": name, "namespace": namespace}} for one in objects]
+
+
+def asked(folder: Path, question: str, *objects: Object, faults: tuple[Object, ...] = (STOP,)) -> Result:
+    case = Site(folder, VERSION).case(*objects, faults=faults, horizon="20m")
+    return simulate(replace(case, scenario=replace(case.scenario, question=question)))
+
+
+def measured(result: Result, measure: str, argument: str = "") -> float:
+    expectation = Expectation.parse(f"{measure}({argument}) <= 1s" if argument else f"{measure} == 0")
+    return float(MEASURERS[measure](result.tables, expectation))
+
+
+def test_without_a_question_the_outage_comes_first(tmp_path: Path) -> None:
+    first = run_answer(asked(tmp_path, "", *served("cart", "b"), *served("web", "c"))).sentences[0]
+    assert first.startswith("1 of 2 Services has no ready endpoint: default/cart for 10m")
+
+
+def test_a_service_that_the_question_names_comes_before_worse_news(tmp_path: Path) -> None:
+    answer = run_answer(asked(tmp_path, "Does web stay up?", *served("cart", "b"), *served("web", "c")))
+    assert answer.sentences[:2] == ["Does web stay up?", "default/web keeps at least 1 of 1 endpoint."]
+    assert "default/cart" in answer.sentences[2]
+
+
+def test_a_service_is_named_once(tmp_path: Path) -> None:
+    answer = run_answer(asked(tmp_path, "And default/cart.", *served("cart", "b"), *served("web", "c")))
+    assert " ".join([*answer.sentences[1:], *answer.lines]).count("cart") == 1
+
+
+def test_lesser_tables_and_assumptions_stand_behind_v_and_n_keeps_one_namespace(tmp_path: Path) -> None:
+    Site(tmp_path, VERSION).case(*served("cart", "b"), *served("web", "b", "shop"), faults=[STOP], horizon="20m")
+    command = ["run", str(tmp_path / "scenario.json"), "--no-report", "--out", str(tmp_path / "out")]
+    short, full, shop = (CliRunner().invoke(app, [*command, *more]).stdout for more in ([], ["-v"], ["-n", "shop"]))
+    for words in ("Shares of what the node offers", "Assumed: The control plane"):
+        assert (words in short, words in full) == (False, True)
+    rows = [sorted(line.split()[0] for line in text.splitlines() if " 0 of 1 " in line) for text in (short, shop)]
+    assert rows == [["default/cart", "shop/web"], ["shop/web"]]
+
+
+def test_kills_for_want_of_memory_are_named(tmp_path: Path) -> None:
+    pod = pod_spec(container={"resources": {"limits": {"memory": "128Mi"}}})
+    leak = {"kind": "StressChaos", "action": "memory-stress", "at": "100s", "parameters": {"size": "1Gi"}}
+    leak["selector"] = {"labelSelectors": {"app": "web"}}
+    result = asked(tmp_path, "Who runs out of memory?", workload("Deployment", "web", pod), faults=(leak,))
+    assert run_answer(result).sentences[1].startswith("Out of memory: 1 pod of default/web is killed")
+
+
+def test_a_pod_that_never_ran_has_nothing_to_recover_from(tmp_path: Path) -> None:
+    objects = workload("Deployment", "big", pod_spec(cpu="9")), workload("Deployment", "cart", pod_spec("b"))
+    said = headline(asked(tmp_path, "", *objects, faults=(fault("node-stop", "b"),)))
+    assert "1 pod does not recover (" in said
+    assert "1 pod does not come up (no node fits)" in said
+
+
+@pytest.mark.parametrize(("policy", "words"), [("Always", "1 pod does not come up"), ("Never", "Pod stays Pending")])
+def test_a_bare_pod_that_fits_nowhere_is_pending(tmp_path: Path, policy: str, words: str) -> None:
+    result = asked(tmp_path, "", obj("Pod", "big", spec=pod_spec(cpu="9", restartPolicy=policy)), faults=())
+    assert measured(result, "pending") == 1
+    assert words in headline(result)
+
+
+def test_a_pod_that_is_replaced_during_a_stuck_rollout_is_not_stuck(tmp_path: Path) -> None:
+    release = operation("rolling-update", "Deployment/web", "1m", newPods="crash")
+    kill = {"kind": "PodChaos", "action": "pod-kill", "at": "5m", "selector": {"nodes": ["b"]}}
+    result = asked(tmp_path, "", workload("Deployment", "web", replicas=3), faults=(release, kill))
+    assert result.tables["workloads"].columns["answering_end"] == [3]
+    assert len(result.tables["pods"]) == 1
+    assert measured(result, "stuck") == 0
+    assert measured(result, "without", "default/web") < 60
+
+
+@pytest.mark.parametrize("nodes", [["a"], ["a", "b"], ["a", "a", "b"]])
+def test_a_rule_that_forces_a_placement_has_its_price_beside_it(nodes: list[str]) -> None:
+    assert "price: no failover" in _rule("Deployment", nodes)
