@@ -31,7 +31,7 @@ runs:
       if: ${{ inputs.old != '' && inputs.new != '' }}
       shell: bash
       env: { OLD: "${{ inputs.old }}", NEW: "${{ inputs.new }}" }
-      run: gxsim diff "$OLD" "$NEW" -o markdown | tee -a "$GITHUB_STEP_SUMMARY"
+      run: gxsim diff "$OLD" "$NEW" -o markdown -v | tee -a "$GITHUB_STEP_SUMMARY"
     - name: Compare the figures
       if: ${{ !cancelled() && inputs.suite != '' }}
       shell: bash

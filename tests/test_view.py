@@ -70,6 +70,14 @@ def test_a_namespace_leaves_out_the_rows_of_others(place, output):
     assert set(re.findall(r"(shop|mail)/\w+-", place("-n", "shop", "-v", "-o", output))) == {"shop"}
 
 
+@pytest.mark.parametrize("words", ["explain web", "headroom --workload deploy/web", "whatif --scale deploy/web=3"])
+def test_a_name_is_looked_for_in_the_namespace(tmp_path, words):
+    (file := tmp_path / "apps.json").write_text(json.dumps([deployment(name, "web") for name in ("mail", "shop")]))
+    options = ["-f", str(file), "--node-shape", "count=2,cpu=4,memory=8Gi", "-n", "shop"]
+    text = CliRunner().invoke(app, [*words.split(), *options], catch_exceptions=False).stdout
+    assert ("shop/web" in text, "mail/web" in text) == (True, False)
+
+
 def test_an_unknown_namespace_is_refused_with_the_nearest_one(place):
     with pytest.raises(ScenarioError, match="did you mean 'shop'"):
         place("-n", "shp")

@@ -43,7 +43,7 @@ def explain(
     from gxsim.study.case import case_of
 
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
-    explained = explain_pod(case, pod, node, at=at)
+    explained = explain_pod(case, view.in_namespace(pod), node, at=at)
     if isinstance(explained, ExplainedFailure):
         facts = {"object": explained.object, "state": explained.state, "firstCause": explained.first_cause}
         shown = Answer(

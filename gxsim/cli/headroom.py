@@ -44,7 +44,7 @@ def headroom(
         answer = ask(
             filename,
             podspec=podspec,
-            workload=workload,
+            workload=view.in_namespace(workload),
             mix=mix or (),
             by=by,
             max_limit=max_limit,

@@ -29,7 +29,8 @@ GROUPS = {
     "Failures": {
         "run": Entry("What happens in this scenario, and when?", ("gx/node-loss", "scenario.yaml --runs 24")),
         "survive": Entry(
-            "Which nodes, pairs of nodes and zones must not fail?", ("-f cluster.json", "-f cluster.json --duration 6h")
+            "Which nodes, pairs of nodes and zones must not fail?",
+            ("-f cluster.json --owner-label team", "prod.json staging.json"),
         ),
         "drain": Entry(
             "In which order can nodes be drained, and what blocks it?",

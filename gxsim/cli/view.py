@@ -32,6 +32,11 @@ class View(NamedTuple):
     quiet: bool = False
     verbose: bool = False
 
+    def in_namespace(self, name: str) -> str:
+        """The *name* of an object, as ``web`` or ``deploy/web``, with the namespace of ``-n`` before it."""
+        is_whole = not (name and self.namespace) or name.startswith(f"{self.namespace}/")
+        return name if is_whole else f"{self.namespace}/{name}"
+
     @property
     def is_data(self) -> bool:
         """Whether a program reads the output."""

@@ -57,7 +57,7 @@ def whatif(
             strict=strict,
             apply=apply or (),
             sets=sets or (),
-            scale=scale or (),
+            scale=[*map(view.in_namespace, scale or ())],
             add_node=add_node or (),
             remove_node=remove_node or (),
         )
