@@ -109,8 +109,8 @@ def test_the_page_is_smaller_than_a_megabyte(result: Result) -> None:
 
 
 def test_a_fault_that_loses_no_node_is_marked_too() -> None:
-    slow = gxsim.run("gx/noisy-neighbour")
-    assert slow.case.scenario.faults[0].action in [name for _, name in all_marks(slow)]
+    crash = gxsim.run("gx/pod-crash")
+    assert crash.case.scenario.faults[0].action in [name for _, name in all_marks(crash)]
 
 
 def test_the_map_says_what_it_leaves_out(result: Result, monkeypatch: pytest.MonkeyPatch) -> None:

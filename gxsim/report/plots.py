@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -187,12 +187,21 @@ def _ledger(result: Result) -> Chart:
     return Chart("ledger-chart", "Ledger over time", caption, legend, _over_time(result, ledger_picture, shown, 80))
 
 
+def _fullness(load: Mapping[str, Any]) -> float:
+    """The larger of the shares of a node's CPU and memory that pods request."""
+    return max(load[f"requests_{of}"] / max(load[f"allocatable_{of}"], 1) for of in ("cpu_milli", "memory_bytes"))
+
+
 def _load(result: Result) -> Chart:
     coverage = coverage_at_start(result.tables["nodes"])
     usage = () if coverage.is_unknown else (("usage", "answering", False),)
     legend = (("requests", "arrived", False), *usage, ("limits", "bad", False))
     caption = f"In percent of what the node can give (100%: the black line). {usage_note(coverage, 'add nothing')}"
-    shown = list(dict.fromkeys(result.tables["nodes"].columns["node"]))[:MOST_NODES]
+    shown = list(dict.fromkeys(result.tables["nodes"].columns["node"]))
+    if len(shown) > MOST_NODES:
+        caption = f"{caption.strip()} The {MOST_NODES} fullest of {len(shown)} nodes."
+        loads = sorted(result.tables["nodes"].rows(), key=_fullness, reverse=True)
+        shown = list(dict.fromkeys(load["node"] for load in loads))[:MOST_NODES]
 
     def panel(title: str, resource: str) -> Panel:
         return Panel(title, 84 * len(shown), lambda: load_picture(result, resource, shown), MARGIN)

@@ -71,7 +71,7 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
     attributes = f' role="img" aria-label="{escape(label)}"' if label else ""
     if zooms:
         chart = json.dumps({**room._asdict(), "rows": [*map(row, picture.readings)]}, separators=(",", ":"))
-        attributes += f' data-chart="{escape(chart)}"'
+        attributes += " data-chart='" + escape(chart, quote=False).replace("'", "&#39;") + "'"  # its many " stay short
 
     ticks = [(placed((tick.x, low))[0], tick) for tick in picture.ticks]
     areas = [area._replace(polygons=[[*map(placed, corners)] for corners in area.polygons]) for area in picture.areas]

@@ -224,6 +224,7 @@ function placementMap(place) {
   stops.sort((a, b) => a - b);
   const slider = html("input", {type: "range", min: 0, max: stops.length - 1, "aria-label": "Moment of the run"});
   const clock = html("b"), cards = html("div", {class: pods.length > MOST_NAMED_PODS ? "nodes dense" : "nodes"});
+  const hosts = nodes.map(name => name.replace(/\.[a-z].*/, "")), labels = new Set(hosts).size === nodes.length ? hosts : nodes;
 
   function chip(pod, condition) {
     const [words, colour, hatched] = conditions[condition], title = `${pods[pod]}: ${words}`;
@@ -238,10 +239,10 @@ function placementMap(place) {
     slider.value = stop;
     slider.ariaValueText = clock.textContent = timeOfDay(time_s);
     cards.replaceChildren(...nodes.map((name, node) => {
-      const here = now.filter(change => change[2] === node), count = `${here.length} pod${here.length === 1 ? "" : "s"}`;
+      const here = now.filter(change => change[2] === node), count = `${here.length}\u00a0pod${here.length === 1 ? "" : "s"}`;
       if (node === nodes.length - 1 && !here.length) return "";  // nothing is Pending
       return html("div", {class: isDown.get(node) ? "node down" : "node"},
-        html("b", {}, name), html("span", {class: "note"}, ` ${isDown.get(node) ? "down, " : ""}${count}`),
+        html("b", {title: name}, labels[node]), html("span", {class: "note"}, ` ${isDown.get(node) ? "down,\u00a0" : ""}${count}`),
         html("ul", {class: "legend"}, ...here.map(change => chip(change[1], change[3]))));
     }));
   }
