@@ -108,6 +108,10 @@ def test_the_page_is_smaller_than_a_megabyte(result: Result) -> None:
     assert len(render(result).encode()) < 1_000_000
 
 
+def test_a_column_that_is_the_same_in_every_row_is_said_once(result: Result) -> None:
+    assert "In every row: Verdict: holds." in render(result)
+
+
 def test_a_fault_that_loses_no_node_is_marked_too() -> None:
     crash = gxsim.run("gx/pod-crash")
     assert crash.case.scenario.faults[0].action in [name for _, name in all_marks(crash)]

@@ -10,7 +10,7 @@ from markupsafe import Markup, escape
 from gxsim.model.notes import NOT_MODELLED
 from gxsim.report.details import details
 from gxsim.report.footer import footer, input_lines
-from gxsim.report.grid import Grid
+from gxsim.report.grid import Grid, telling
 from gxsim.report.incident import NOTE, TITLE, chronicle
 from gxsim.report.palette import PALETTE
 from gxsim.report.placement_map import placement
@@ -108,7 +108,7 @@ def _closing_lines(result: Result) -> list[str]:
 
 def _parts(grids: list[Grid], pictures: dict[str, dict[str, Any]]) -> list[dict[str, Any]]:
     """Sections, each with its picture if it has one."""
-    return [{"grid": grid, "picture": pictures.get(CHART_OF.get(grid.name, ""))} for grid in grids]
+    return [{"grid": telling(grid), "picture": pictures.get(CHART_OF.get(grid.name, ""))} for grid in grids]
 
 
 def _picture(chart: Chart, runs: int) -> dict[str, Any]:
