@@ -14,6 +14,8 @@ from typing import Annotated, Literal
 from msgspec import DecodeError, Meta, Struct, to_builtins
 from msgspec.json import decode
 
+from gxsim.dependencies.graph import SERVICE
+from gxsim.dependencies.states import FAILS, STATES
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, read_one
@@ -185,11 +187,16 @@ def measure(case: BenchCase, folder: Path, *, speed: bool = True) -> Measured:
 
 
 def _on_clock(case: Case, most: int) -> dict[str, float]:
-    """What single losses leave at the end of an hour, added up over all of them."""
-    rows = list(survive(case, sizes=(1,), most=most, jobs=1).matrix.rows())
+    """What single losses leave at the end of an hour, added up over all of them.
+
+    Services that fail before any loss do not count, as they do not in stored baselines.
+    """
+    survival = survive(case, sizes=(1,), most=most, jobs=1)
+    rows = list(survival.matrix.rows())
+    services = (row for row in survival.failing.rows() if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS]))
     return {
         "clock_quorum_lost": sum(bool(row["quorum_lost"]) for row in rows),
-        "clock_services_lost": sum(row["services_lost"] for row in rows),
+        "clock_services_lost": sum(row["to_s"] is None for row in services),
         "clock_pods_short": sum(row["pods_short"] for row in rows),
     }
 
