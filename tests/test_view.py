@@ -101,3 +101,37 @@ def test_the_help_of_a_command_ends_with_two_examples_that_it_takes(name):
 def test_the_shell_completes_the_values_of_an_option():
     words = {"_GXSIM_COMPLETE": "complete_bash", "COMP_WORDS": "gxsim place -o ya", "COMP_CWORD": "3"}
     assert CliRunner().invoke(app, env=words, prog_name="gxsim").stdout.split() == ["yaml"]
+
+
+def test_a_namespace_that_only_the_change_has_is_left_out_too(tmp_path):
+    (old := tmp_path / "old.json").write_text(json.dumps([deployment("shop", "web")]))
+    (new := tmp_path / "new.json").write_text(json.dumps([deployment("shop", "web"), deployment("mail", "relay")]))
+    words = ["diff", str(old), str(new), "--node-shape", "count=2,cpu=4,memory=8Gi", "-o", "csv", "-n"]
+    rows = [CliRunner().invoke(app, [*words, name]).stdout.count("mail/relay") > 0 for name in ("shop", "mail")]
+    assert rows == [False, True]
+
+
+@pytest.fixture
+def run_quietly(tmp_path):
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db", "namespace": "shop"}}
+    service["spec"] = {"selector": {"app": "db"}, "ports": [{"port": 5432}]}
+    pending = deployment("shop", "db")
+    pending["spec"]["template"]["spec"]["nodeSelector"] = {"disk": "none"}
+    (tmp_path / "apps.json").write_text(json.dumps([pending, service]))
+
+    def run(*expect):
+        spec = {"manifests": ["apps.json"], "horizon": "5m", "expect": expect}
+        scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "quiet"}, "spec": spec}
+        (file := tmp_path / "scenario.json").write_text(json.dumps(scenario))
+        options = ["--node-shape", "count=2,cpu=4,memory=8Gi", "-q", "--no-report", "--out", str(tmp_path / "out")]
+        return CliRunner().invoke(app, ["run", str(file), *options], catch_exceptions=False)
+
+    return run
+
+
+def test_a_quiet_run_without_expectations_gives_its_answer(run_quietly):
+    assert "2 pods do not come up" in run_quietly().stdout
+
+
+def test_a_service_that_never_serves_does_not_pass_as_available(run_quietly):
+    assert run_quietly("unavailable(shop/db) < 1s").exit_code == 1

@@ -37,7 +37,7 @@ def show_answer(answer: Answer, view: View) -> None:
 def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
     if not view.namespace or answer.is_of_namespace or answer.beginning is None:
         return None
-    namespaces = answer.beginning.namespaces
+    namespaces = answer.beginning.namespaces.union(answer.new_namespaces)
     if view.namespace not in namespaces:
         near = nearest_name(view.namespace, namespaces)
         hint = f"; did you mean {near!r}?" if near else f"; it has {listed(sorted(namespaces), MOST_TITLES)}"
@@ -61,7 +61,8 @@ def _show_data(answer: Answer, view: View, only: NamespaceFilter | None) -> None
     tables = _chosen_tables(whole["tables"], view, answer.main_table)
     tables = {name: only.table(table) for name, table in tables.items()} if only else tables
     if view.output == Format.csv:
-        echo_text(document.csv_text(next(iter(tables.values()))["columns"]))
+        columns = next(iter(tables.values()))["columns"]
+        echo_text(document.csv_text({name: [*map(_in_one_field, values)] for name, values in columns.items()}))
         _warn_of_input(answer)
     elif view.output == Format.yaml:
         echo_text(msgspec.yaml.encode(whole | {"tables": tables}).decode())
@@ -69,6 +70,10 @@ def _show_data(answer: Answer, view: View, only: NamespaceFilter | None) -> None
         echo_text(document.by_rows(whole | {"tables": tables}) + "\n")
     else:
         echo_text(document.lines(whole | {"tables": tables}) + "\n")
+
+
+def _in_one_field(value: Any) -> Any:
+    return "; ".join(map(str, value)) if isinstance(value, list) else value
 
 
 def _chosen_tables(tables: dict[str, Any], view: View, main_table: str) -> dict[str, Any]:
@@ -90,7 +95,7 @@ def _show_text(answer: Answer, view: View, only: NamespaceFilter | None) -> None
         closing.append(f"With -v: {_titles(details)}.")
     if only:
         grids = [kept for grid in grids if (kept := only.grid(grid)).rows or not grid.rows]
-        opening.append(f"Rows of other namespaces than {only.namespace} are left out; sentences and sums are of all.")
+        opening.append(f"Objects of {only.namespace} only; sentences, sums and rows of nodes are of all namespaces.")
     if beginning is not None:
         beginning = beginning.in_documents() if view.output == Format.markdown else beginning
         closing += footer(beginning, about=answer.about, full=view.verbose, missing=False)

@@ -38,6 +38,7 @@ def diff(
     from gxsim.report.answer import Answer
     from gxsim.report.changes import change_sentences
     from gxsim.report.document import tables_document
+    from gxsim.report.one_namespace import namespaces_of
     from gxsim.report.planned import changed_nodes_grid, moves_grids
 
     sides = [[*(filename or ()), side] for side in (old, new)]
@@ -58,6 +59,7 @@ def diff(
         document=lambda: tables_document("DiffResult", difference.tables.values()),
         closing=[NOT_COMPARED],
         main_table="moves",
+        new_namespaces=namespaces_of(difference.moves.columns["workload"]),
         beginning=difference.beginning,
     )
     show_answer(shown, view)

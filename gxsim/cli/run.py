@@ -80,9 +80,9 @@ def _print_result(result: Result, view: View) -> None:
     elif view.quiet:
         from gxsim.report.footer import input_lines
         from gxsim.report.outside import outside
-        from gxsim.report.story import verdict
+        from gxsim.report.story import headline, verdict
 
-        echo(verdict(result))
+        echo(verdict(result) if result.verdicts else headline(result))
         for line in (*outside(result.case), *(input_lines(result.beginning) if result.beginning else ())):
             echo(line, err=True)
     else:

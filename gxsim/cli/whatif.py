@@ -47,6 +47,7 @@ def whatif(
     from gxsim.report.answer import Answer
     from gxsim.report.changes import whatif_details, whatif_grids, whatif_sentences
     from gxsim.report.document import tables_document
+    from gxsim.report.one_namespace import namespaces_of
 
     with step(SIMULATE, "the change"):
         answer = ask(
@@ -68,6 +69,7 @@ def whatif(
         grids=lambda: whatif_grids(answer),
         details=lambda: whatif_details(answer),
         document=lambda: tables_document("WhatIfResult", answer.tables.values()),
+        new_namespaces=namespaces_of(answer.difference.moves.columns["workload"]),
         beginning=answer.beginning,
     )
     show_answer(shown, view)

@@ -170,6 +170,20 @@ def _worst(table: str, by: str, column: str, worst: Callable = max) -> Callable[
     return measure
 
 
+def _outage(column: str) -> Callable[[Tables, Expectation], float]:
+    """A measure: the longest time in *column* of the matching Services; unknown where none of them ever served."""
+
+    def measure(tables: Tables, expectation: Expectation) -> float:
+        rows = _matching(tables["services"], "service", expectation)
+        longest_s = float(max(row[column] for row in rows))
+        if not longest_s and all(math.isnan(row["availability_percent"]) for row in rows):
+            names = listed([row["service"] for row in rows], 3)
+            raise NotKnown(f"no ready endpoint at {names} from the start on, so that no outage is measured")
+        return longest_s
+
+    return measure
+
+
 def _outcomes(*names: str) -> Callable[[Tables, Expectation], float]:
     def measure(tables: Tables, _: Expectation) -> float:
         return float(sum(outcome in names for outcome in tables["pods"].columns["outcome"]))
@@ -380,8 +394,8 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "write_gap": _write_gap,
     "commit": _commit,
     "elections": _elections,
-    "unavailable": _worst("services", "service", "failing_s"),
-    "no_endpoint": _worst("services", "service", "none_s"),
+    "unavailable": _outage("failing_s"),
+    "no_endpoint": _outage("none_s"),
     "degraded": _worst("services", "service", "degraded_s"),
     "undetected": _worst("services", "service", "undetected_s"),
     "fewest": _worst("services", "service", "fewest_answering", min),

@@ -18,7 +18,8 @@ class Answer:
 
     ``beginning`` gives the lines on the input, ``about`` says which assumed values the answer rests on
     (``ABOUT_OUTAGES``, …), ``closing`` are lines below the grids. ``is_of_namespace`` says that the command has
-    followed ``-n`` itself; else the rows of other namespaces are left out.
+    followed ``-n`` itself; else the rows of other namespaces are left out; ``new_namespaces`` are those that
+    ``beginning`` does not know.
     """
 
     sentences: Sequence[str] = ()
@@ -31,3 +32,4 @@ class Answer:
     beginning: Beginning | None = None
     about: Collection[str] = ()
     is_of_namespace: bool = False
+    new_namespaces: Collection[str] = ()
