@@ -35,9 +35,11 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
     """An example for each argument that the command *name* needs; a new argument needs one here."""
     scenario = str(folder / "scenario.yaml")
     examples = {"scenario": scenario, "old": scenario, "new": str(folder / "cluster.yaml"), "paths": str(RECORDING)}
-    examples |= {"filename": scenario, "suite": str(folder / "suite.yaml")}
+    examples |= {"filename": scenario, "clusters": scenario, "suite": str(folder / "suite.yaml")}
     examples |= {"nodes": "two", "targets": "two", "pod": "front"}
-    needed = [one.name for one in COMMANDS[name].params if one.required or one.name in ("scenario", "nodes")]
+    needed = [
+        one.name for one in COMMANDS[name].params if one.required or one.name in ("scenario", "nodes", "clusters")
+    ]
     return {argument: examples[argument] for argument in sorted(needed, key=lambda one: one != "filename")}
 
 
