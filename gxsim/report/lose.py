@@ -26,6 +26,7 @@ from gxsim.observe.ranges import (
 )
 from gxsim.observe.table import Table
 from gxsim.plan.lose import LossAnswer
+from gxsim.report.advice import Advice, advice_sentences, advice_title, command_lines
 from gxsim.report.failing import dependents, first_sentences, is_service_or_workload, more_services
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.jobs import job_sentences
@@ -173,19 +174,36 @@ def subject(answer: LossAnswer) -> str:
     return listed(names)
 
 
-def paragraphs(answer: LossAnswer, *, full: bool = False, width: int = WIDTH) -> list[str]:
+def paragraphs(
+    answer: LossAnswer, *, full: bool = False, width: int = WIDTH, advice: Advice | None = None
+) -> list[str]:
     """The whole answer as lines of at most *width* characters; *full* cuts no list."""
     lines = _wrapped(headline(answer), width)
     lines += [line for sentence in _users(answer) for line in _wrapped(sentence, width)]
     lines += _rows(_lost_rows(answer), full=full, width=width) + _rows(_dependent_rows(answer), full=full, width=width)
     missing = input_lines(answer.beginning, about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning, about=ABOUT_LOSSES, full=full, most_characters=MOST_LINES * width, missing=False)
-    for text in (*missing, *_sentences(answer, full=full), *closing):
-        lines += _wrapped(text, width)
+    lines += [line for text in missing for line in _wrapped(text, width)]
+    lines += _advice_lines(answer, advice, width) if advice else []
+    return lines + [line for text in (*_sentences(answer, full=full), *closing) for line in _wrapped(text, width)]
+
+
+def _advised(answer: LossAnswer, advice: Advice) -> list[tuple[str, str]]:
+    return list(
+        advice_sentences(advice, endless="until repaired" if answer.duration_s is None else "longer than the loss")
+    )
+
+
+def _advice_lines(answer: LossAnswer, advice: Advice, width: int) -> list[str]:
+    lines = _wrapped(advice_title(advice), width)
+    for sentence, options in _advised(answer, advice):
+        first, *others = _wrapped(sentence, width - 4)
+        lines += [f"  {first}", *(f"    {line}" for line in others)]
+        lines += command_lines(advice, options, width) if options else []
     return lines
 
 
-def markdown(answer: LossAnswer, *, full: bool = False) -> str:
+def markdown(answer: LossAnswer, *, full: bool = False, advice: Advice | None = None) -> str:
     """The same for a comment on a change: the sentence, a table of the Services, and the rest as a list."""
     rows = _lost_rows(answer) + _dependent_rows(answer)
     lines = [" ".join([f"**{escaped(headline(answer))}**", *map(escaped, _users(answer))]), ""]
@@ -195,6 +213,10 @@ def markdown(answer: LossAnswer, *, full: bool = False) -> str:
         lines += [f"| {' | '.join(map(escaped, row))} |" for row in shown]
         lines += [f"| … and {len(rows) - len(shown)} more | | |"] if len(shown) < len(rows) else []
         lines.append("")
+    if advice:
+        lines.append(f"- {escaped(advice_title(advice))}")
+        for sentence, options in _advised(answer, advice):
+            lines.append(f"  - {escaped(sentence)}{f' To see it, add `{options}`.' if options else ''}")
     missing = input_lines(answer.beginning.in_documents(), about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning.in_documents(), about=ABOUT_LOSSES, full=full, missing=False)
     return "\n".join([*lines, *(f"- {escaped(text)}" for text in (*missing, *_sentences(answer, full=full), *closing))])

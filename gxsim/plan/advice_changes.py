@@ -1,0 +1,159 @@
+"""The small changes of a workload that advice is made of, and a cluster with them: ``lose --with spread=shop/cart``."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import cache
+from typing import NamedTuple
+
+from gxsim.controllers.names import HASH_LABEL
+from gxsim.controllers.node_lifecycle import NOT_READY_KEY, UNREACHABLE_KEY
+from gxsim.errors import ScenarioError
+from gxsim.loader.applied import workload_key
+from gxsim.loader.case import Case
+from gxsim.loader.fields import unknown_name
+from gxsim.loader.targets import Target, choose
+from gxsim.model.cluster import Cluster, Workload
+from gxsim.model.node import HOSTNAME
+from gxsim.model.notes import ASSUMED, Note
+from gxsim.model.pod import Pod, PodTemplate, Toleration, TopologySpreadConstraint
+from gxsim.study.rollout import rolled_out
+
+REPLICA, SPREAD, ZONE_SPREAD, TOLERATION = "replica", "spread", "zone-spread", "toleration"
+TOPOLOGY_KEYS = {SPREAD: HOSTNAME, ZONE_SPREAD: "topology.kubernetes.io/zone"}
+TOLERATED_S = 30  # chosen: a node that is silent for a few seconds keeps its pods
+_RULE = "a topologySpreadConstraint on {} with maxSkew 1, DoNotSchedule and nodeTaintsPolicy Honor"
+MEANINGS = {
+    REPLICA: "at least 2 replicas, also as the minimum of an autoscaler",
+    **{name: _RULE.format(key) for name, key in TOPOLOGY_KEYS.items()},
+    TOLERATION: f"tolerationSeconds {TOLERATED_S} for not-ready and unreachable nodes, with its pods where they are",
+}
+KINDS = ("Deployment", "StatefulSet")  # whose replicas and templates a user sets
+
+
+class Change(NamedTuple):
+    """One of ``MEANINGS`` by its *name*, made to a *workload*."""
+
+    name: str
+    workload: Target
+
+
+def changeable(cluster: Cluster) -> dict[Target, Workload]:
+    """The workloads that can be changed."""
+    return {
+        Target(kind=one.kind, name=one.name, namespace=one.namespace): one
+        for one in cluster.workloads
+        if one.kind in KINDS
+    }
+
+
+def written(change: Change, cluster: Cluster) -> str:
+    """*change* as ``--with`` takes it; with the kind only where two workloads have the name."""
+    target = change.workload
+    namesakes = sum((one.namespace, one.name) == (target.namespace, target.name) for one in changeable(cluster))
+    return f"{change.name}={target.namespace}/{f'{target.kind.lower()}/' if namesakes > 1 else ''}{target.name}"
+
+
+def change_of(text: str, cluster: Cluster, namespace: str = "") -> Change:
+    """The change that *text* names, such as ``spread=shop/cart``. Raises ScenarioError."""
+    where = f"--with {text}"
+    name, _, workload = text.partition("=")
+    if name not in MEANINGS or not workload:
+        raise ScenarioError(
+            where, f"expected CHANGE=WORKLOAD, such as spread=shop/cart; changes: {', '.join(MEANINGS)}"
+        )
+    known = list(changeable(cluster))
+    target = choose(workload, [one for one in known if one.namespace == namespace], where)
+    target = target or choose(workload, known, where)
+    if target is None:
+        nearest = unknown_name(workload, [f"{one.namespace}/{one.name}" for one in known])
+        raise ScenarioError(where, f"there is no Deployment or StatefulSet {workload!r}; {nearest}")
+    return Change(name, target)
+
+
+def with_changes(case: Case, changes: Iterable[Change]) -> Case:
+    """*case* once *changes* are made and rolled out; those of one workload are made together."""
+    by_workload: dict[Target, list[str]] = {}
+    for change in dict.fromkeys(changes):
+        by_workload.setdefault(change.workload, []).append(change.name)
+    for target, names in by_workload.items():
+        cluster = case.cluster
+        if TOLERATION in names:
+            cluster = _with_short_toleration(cluster, changeable(cluster)[target])
+        reason = f"--with gives it {'; '.join(MEANINGS[name] for name in names)}"
+        note = Note(category=ASSUMED, subject=f"{target.kind} {target.namespace}/{target.name}", reason=reason)
+        changed = replace(
+            case, cluster=_applied(cluster, changeable(cluster)[target], names), notes=(*case.notes, note)
+        )
+        if any(workload.live for workload in changed.cluster.workloads):
+            changed = rolled_out(changed)
+        case = replace(
+            changed,
+            served_before=case.served_before | changed.served_before,
+            ran_before=case.ran_before | changed.ran_before,
+        )
+    return case
+
+
+def _applied(cluster: Cluster, old: Workload, names: list[str]) -> Cluster:
+    """*cluster* with the replicas and the spread of *old* changed, as by a manifest beside a snapshot."""
+    new, autoscalers = old, cluster.autoscalers
+    if REPLICA in names:
+        new = replace(old, replicas=2) if old.replicas < 2 else old
+        autoscalers = tuple(
+            replace(one, least=max(one.least, 2), most=max(one.most, 2)) if one.target == old.full_key else one
+            for one in autoscalers
+        )
+    for key in (TOPOLOGY_KEYS[name] for name in names if name in TOPOLOGY_KEYS):
+        new = replace(new, template=_spread(new, key))
+    if new is not old and (old.uid or any(pod.uid for pod in cluster.pods)):
+        new = replace(new, live=old)
+    workloads = tuple(new if workload is old else workload for workload in cluster.workloads)
+    return replace(cluster, workloads=workloads, autoscalers=autoscalers)
+
+
+def _spread(workload: Workload, key: str) -> PodTemplate:
+    """The template of *workload* spread over *key*.
+
+    Without ``Honor`` a lost node would count as a place with too few pods, and keep their successors Pending.
+    """
+    rule = TopologySpreadConstraint(
+        topology_key=key,
+        max_skew=1,
+        when_unsatisfiable="DoNotSchedule",
+        selector=workload.selector,
+        node_taints_policy="Honor",
+        match_label_keys=(HASH_LABEL,) if workload.kind == "Deployment" else (),
+    )
+    others = (other for other in workload.template.topology_spread_constraints if other.topology_key != key)
+    return replace(workload.template, topology_spread_constraints=(*others, rule))
+
+
+def _with_short_toleration(cluster: Cluster, workload: Workload) -> Cluster:
+    """*cluster* where the pods of *workload* leave a lost node soon.
+
+    They stay where they are: a rollout may move them off the node that is lost, which would be luck and no gain.
+    """
+    keys = (NOT_READY_KEY, UNREACHABLE_KEY)
+    short = tuple(Toleration(key, "Exists", "", "NoExecute", TOLERATED_S) for key in keys)
+
+    @cache
+    def shortened(template: PodTemplate) -> PodTemplate:
+        others = (one for one in template.tolerations if one.key not in keys or one.effect == "NoSchedule")
+        return replace(template, tolerations=(*short, *others))
+
+    owners = {workload.full_key} | {
+        one.full_key
+        for one in cluster.workloads
+        if one.owner and (one.owner.kind, one.namespace, one.owner.name) == workload.full_key
+    }
+    workloads = (
+        replace(one, template=shortened(one.template)) if one.full_key in owners else one for one in cluster.workloads
+    )
+
+    def is_own(pod: Pod) -> bool:
+        owner = pod.owner_key
+        hashed = pod.template.labels.get(HASH_LABEL, "")
+        return owner is not None and not owners.isdisjoint((owner, workload_key(owner, hashed, {})))
+
+    pods = (replace(pod, template=shortened(pod.template)) if is_own(pod) else pod for pod in cluster.pods)
+    return replace(cluster, workloads=tuple(workloads), pods=tuple(pods))
