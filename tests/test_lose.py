@@ -716,7 +716,7 @@ def test_the_first_lines_say_who_is_down_how_long_and_why(lose: Lose) -> None:
     assert re.fullmatch(r"  shop/cart     5m\d\ds   both replicas run on node-1", lines[2])
     assert lines[3].startswith("Without a Service: shop/mailer has no ready pod for 5m")
     assert "Reduced: web 2 of 3." in lines
-    assert max(map(len, lines)) <= 80
+    assert max(len(line) for line in lines if "-f /" not in line) <= 80  # a path is not cut
 
 
 def test_a_loss_that_every_service_survives_exits_with_0(lose: Lose) -> None:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gxsim.controllers.names import HASH_LABEL
 from gxsim.controllers.node_lifecycle import NOT_READY_KEY, UNREACHABLE_KEY
-from gxsim.errors import ScenarioError
+from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.applied import workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
@@ -55,7 +55,7 @@ def written(change: Change, cluster: Cluster) -> str:
 
 def change_of(text: str, cluster: Cluster, namespace: str = "") -> Change:
     """The change that *text* names, such as ``spread=shop/cart``. Raises ScenarioError."""
-    where = f"--with {text}"
+    where = Argument("changes", text)
     name, _, workload = text.partition("=")
     if name not in MEANINGS or not workload:
         raise ScenarioError(

@@ -183,9 +183,11 @@ def paragraphs(
     lines += _rows(_lost_rows(answer), full=full, width=width) + _rows(_dependent_rows(answer), full=full, width=width)
     missing = input_lines(answer.beginning, about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning, about=ABOUT_LOSSES, full=full, most_characters=MOST_LINES * width, missing=False)
-    lines += [line for text in missing for line in _wrapped(text, width)]
+    sentences, alone = _sentences(answer, full=full), _without_service(answer, full=full)
+    first = [alone] if advice and alone else []  # all outages stand before the advice
+    lines += [line for text in (*missing, *first) for line in _wrapped(text, width)]
     lines += _advice_lines(answer, advice, width) if advice else []
-    return lines + [line for text in (*_sentences(answer, full=full), *closing) for line in _wrapped(text, width)]
+    return lines + [line for text in (*sentences, *closing) if text not in first for line in _wrapped(text, width)]
 
 
 def _advised(answer: LossAnswer, advice: Advice) -> list[tuple[str, str]]:
