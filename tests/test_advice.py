@@ -127,7 +127,7 @@ def test_large_clusters_and_quiet_try_nothing(lose, monkeypatch):
     assert len(lose(CART, "node-1", "-q", "--advise").splitlines()) <= 2
 
 
-@pytest.mark.parametrize(("change", "said"), [("pin=cart", "expected CHANGE=WORKLOAD"), ("spread=kart", "shop/cart")])
+@pytest.mark.parametrize(("change", "said"), [("pin=cart", "expected CHANGE=WORKLOAD"), ("spread=kart", "cart")])
 def test_a_wrong_change_is_named(lose, change, said):
     with pytest.raises(ScenarioError, match=said):
         lose(CART, "node-1", "--with", change)

@@ -65,7 +65,9 @@ def change_of(text: str, cluster: Cluster, namespace: str = "") -> Change:
     target = choose(workload, [one for one in known if one.namespace == namespace], where)
     target = target or choose(workload, known, where)
     if target is None:
-        nearest = unknown_name(workload, [f"{one.namespace}/{one.name}" for one in known])
+        nearest = unknown_name(
+            workload, [f"{one.namespace}/{one.name}" if "/" in workload else one.name for one in known]
+        )
         raise ScenarioError(where, f"there is no Deployment or StatefulSet {workload!r}; {nearest}")
     return Change(name, target)
 
