@@ -131,3 +131,14 @@ def test_large_clusters_and_quiet_try_nothing(lose, monkeypatch):
 def test_a_wrong_change_is_named(lose, change, said):
     with pytest.raises(ScenarioError, match=said):
         lose(CART, "node-1", "--with", change)
+
+
+def test_with_manifests_alone_the_other_pods_stay_where_they_are(lose):
+    manifests = "".join(
+        part.replace(f" uid: d-{name},", "")
+        for name in "abcdef"
+        for part in (f"---\n{text}" for text in deployment(name, [0]).split("---\n"))
+        if "\nkind: Deployment" in part or "\nkind: Service" in part
+    )
+    found = rows(lose(NODES + manifests, "node-0", "-o", "rows"))
+    assert [(row["change"], row["none_with_change_s"]) for row in found] == [("a second replica", 0)] * 2

@@ -73,6 +73,7 @@ def lose(
     from gxsim.study.case import case_of
 
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+    case = case.with_seed(seed)  # also of the changes
     made = [change_of(text, case.cluster, view.namespace) for text in changes or ()]
     play = partial(play_loss, targets=targets, duration_s=duration or None, at=at, namespace=view.namespace, seed=seed)
     with step(SIMULATE, "runs" if runs > 1 else "the loss") as all_runs:

@@ -15,7 +15,10 @@ from gxsim.loader.targets import Target, choose
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.model.node import HOSTNAME
 from gxsim.model.notes import ASSUMED, Note
+from gxsim.model.placement import PlacedPods, Placement
 from gxsim.model.pod import Pod, PodTemplate, Toleration, TopologySpreadConstraint
+from gxsim.state import PENDING, kind_of, workload_of
+from gxsim.study.play import Start
 from gxsim.study.rollout import rolled_out
 
 REPLICA, SPREAD, ZONE_SPREAD, TOLERATION = "replica", "spread", "zone-spread", "toleration"
@@ -79,6 +82,9 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
         by_workload.setdefault(change.workload, []).append(change.name)
     for target, names in by_workload.items():
         cluster = case.cluster
+        if names != [TOLERATION] and not _is_running(cluster, changeable(cluster)[target]):
+            is_spread = not TOPOLOGY_KEYS.keys().isdisjoint(names)
+            case = replace(case, placement=_as_placed(case, but=target if is_spread else None))
         if TOLERATION in names:
             cluster = _with_short_toleration(cluster, changeable(cluster)[target])
         reason = f"--with gives it {'; '.join(MEANINGS[name] for name in names)}"
@@ -96,6 +102,27 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
     return case
 
 
+def _is_running(cluster: Cluster, workload: Workload) -> bool:
+    """Whether a snapshot has the pods of *workload*, so that a change of it is rolled out."""
+    return bool(workload.uid) or any(pod.uid for pod in cluster.pods)
+
+
+def _as_placed(case: Case, *, but: Target | None) -> Placement:
+    """Where the pods of the manifests are at the start, so that one more of them does not move all others."""
+    state, pods = Start(case).state, list[PlacedPods]()
+    nodes: dict[tuple[str, str], list[str]] = {}
+    for pod, node in enumerate(state.pod_node.tolist()):
+        kind, (namespace, name) = kind_of(state, pod), workload_of(state, pod).split("/", 1)
+        if node == PENDING or not state.pod_active[pod] or Target(kind=kind, name=name, namespace=namespace) == but:
+            continue
+        if kind == "Deployment":
+            nodes.setdefault((namespace, name), []).append(state.nodes[node].name)
+        elif kind in ("StatefulSet", "Pod"):
+            pods.append(PlacedPods(namespace=namespace, pod=state.pod_names[pod], node=state.nodes[node].name))
+    pods += [PlacedPods(namespace=key[0], deployment=key[1], nodes=tuple(names)) for key, names in nodes.items()]
+    return Placement(pods=tuple(pods))
+
+
 def _applied(cluster: Cluster, old: Workload, names: list[str]) -> Cluster:
     """*cluster* with the replicas and the spread of *old* changed, as by a manifest beside a snapshot."""
     new, autoscalers = old, cluster.autoscalers
@@ -107,7 +134,7 @@ def _applied(cluster: Cluster, old: Workload, names: list[str]) -> Cluster:
         )
     for key in (TOPOLOGY_KEYS[name] for name in names if name in TOPOLOGY_KEYS):
         new = replace(new, template=_spread(new, key))
-    if new is not old and (old.uid or any(pod.uid for pod in cluster.pods)):
+    if new is not old and _is_running(cluster, old):
         new = replace(new, live=old)
     workloads = tuple(new if workload is old else workload for workload in cluster.workloads)
     return replace(cluster, workloads=workloads, autoscalers=autoscalers)
