@@ -117,14 +117,14 @@ def _by_arrival(
 
 
 def fifo_lanes(
-    arrivals: NDArray, services: NDArray, lane: NDArray, free: list[NDArray], compiled: Loop | None = None
+    arrivals: NDArray, services: NDArray, replica: NDArray, free: list[NDArray], compiled: Loop | None = None
 ) -> NDArray:
-    """(customers,) starts where each customer, in any order, goes to the station *lane*.
+    """(customers,) starts where each customer, in any order, goes to the station *replica*.
 
-    ``free[lane]`` is brought up to date.
+    ``free[replica]`` is brought up to date.
     """
     starts = np.empty(len(arrivals))
-    for number, customers in by_replica(lane, len(free)):
+    for number, customers in by_replica(replica, len(free)):
         starts[customers], free[number] = fifo_any_order(
             arrivals[customers], services[customers], free[number], compiled
         )

@@ -1,6 +1,6 @@
 """The incident as an operator writes it down afterwards: what truly happened, who believed what and when, what stays.
 
-Equal things that come in one burst are one entry with a count; whom they befell stands in a table of its own.
+Equal things that come in one burst are one entry with a count; their objects stand in a table of their own.
 """
 
 from collections.abc import Iterable, Sequence
@@ -129,10 +129,10 @@ def _end(scene: Scene, unrecovered: Table, series: Sequence[ServiceSeries]) -> l
         pods = sum(row["pods"] for row in mine)
         names = [key_of_pod(row) if row["pod"] else row["workload"] for row in mine]
         workloads = list(dict.fromkeys(row["workload"] for row in mine))
-        whom = names[0] if pods == 1 else f"{counted(pods, 'pod')} of {listed(workloads, 3)}"
+        subject = names[0] if pods == 1 else f"{counted(pods, 'pod')} of {listed(workloads, 3)}"
         why = f": {mine[0]['why']}" if len(mine[0]["why"]) <= SHORT and len({row["why"] for row in mine}) == 1 else ""
         fate = "never up" if pods == sum(row["never_up"] for row in mine) else "not recovered"
-        sentence = f"at the end, {fate}: {whom}: {text_of_cause(cause)}{why}"
+        sentence = f"at the end, {fate}: {subject}: {text_of_cause(cause)}{why}"
         kinds = ["Pod" if row["pod"] else row["kind"] for row in mine]
         told = zip(kinds, names, (row["node"] for row in mine), (row["why"] for row in mine), strict=True)
         found.append(Entry(horizon_s, "control plane", "unrecovered", cause, sentence, count=pods, objects=tuple(told)))
