@@ -68,6 +68,7 @@ def _context(result: Result) -> dict[str, Any]:
         "headline": headline(result),
         "verdict": verdict(result) if result.verdicts else "",
         "tiles": tiles(result),
+        "advice": [],
         "runs": result.runs,
         "placement": {"title": first_run_title("Placement", result.runs), **placement(result)},
         "axis": _axis(result),
