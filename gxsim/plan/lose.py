@@ -60,8 +60,15 @@ from gxsim.plan.roles import back_earlier
 from gxsim.plan.starting import expected
 from gxsim.plan.webhook_refusals import refused_by_webhooks
 from gxsim.state import NO_OWNER, ClusterState, kind_of, roots
-from gxsim.state.names import is_in_namespace, pods_by_root
-from gxsim.state.selection import ever, lasting_services, one_off_pods, pods_on_unknown_nodes, services_of_pods
+from gxsim.state.names import is_in_namespace
+from gxsim.state.selection import (
+    ONLY_WITH_SERVICE,
+    ever,
+    lasting_services,
+    pods_on_unknown_nodes,
+    services_of_pods,
+    workloads_without_service,
+)
 from gxsim.study.arguments import seconds
 from gxsim.study.beginning import Beginning, OneRun, beginning
 from gxsim.study.case import case_of
@@ -72,7 +79,6 @@ from gxsim.units import clock_s, listed
 
 DAY_S = 86_400.0
 PLATFORM_LABELS = ("kubernetes.io/os", "kubernetes.io/arch")  # of nodes: what an image has to be built for
-KEPT_READY = ("Job", "CronJob", "DaemonSet")  # kinds that do not count where no Service selects their pods
 OF_NO_NAMESPACE = (PATH, CHANNEL, DNS.kind)
 WHY = Column("why", str, "Why it has no ready endpoint, or fewer; empty: it has")
 SERVICES_AFTER_LOSS = replace(SERVICES, columns=(*SERVICES.columns, WHY), given_by=("gxsim lose",))
@@ -386,18 +392,10 @@ class _Answer:
     def _members(self, state: ClusterState) -> tuple[dict[str, list[int]], dict[str, list[int]]]:
         """Rows of the pods of each Service and of each workload that no Service selects, by name.
 
-        What runs to an end, and DaemonSets, have no need of a ready pod where no Service selects them. What a loss of
-        nodes does to pods is not known where their nodes are not.
+        What a loss of nodes does to pods is not known where their nodes are not.
         """
         services = {name: ever(periods) for name, periods in lasting_services(state).items()}
-        served, of_root, alone = set[int]().union(*services.values()), pods_by_root(state), {}
-        for index, owner in enumerate(state.owners):
-            if owner.parent == NO_OWNER and owner.kind not in KEPT_READY and served.isdisjoint(of_root[index]):
-                alone[f"{owner.namespace}/{owner.name}"] = of_root[index]
-        one_off = one_off_pods(state)
-        for pod in of_root[NO_OWNER]:
-            if not (pod in served or state.pod_static[pod] or one_off[pod]):
-                alone[state.pod_key(pod)] = [pod]
+        alone = workloads_without_service(state, services.values())
         if self.loss.nodes and (unknown := pods_on_unknown_nodes(state)).any():
             services, alone = (
                 {name: pods for name, pods in members.items() if not unknown[pods].any()}
@@ -413,7 +411,9 @@ class _Answer:
             name = f"{owner.namespace}/{owner.name}"
             if owner.parent != NO_OWNER or row in having_pods or name not in self.loss.start.case.ran_before:
                 continue
-            if owner.kind not in KEPT_READY and not any(s.selects(owner.template) for s in state.cluster.services):
+            if owner.kind not in ONLY_WITH_SERVICE and not any(
+                s.selects(owner.template) for s in state.cluster.services
+            ):
                 yield name
 
     def _anyway(self, after_loss: Sequence[ServiceSeries]) -> tuple[str, ...]:

@@ -12,9 +12,10 @@ from gxsim.state.applied_objects import AppliedObjects, versions_of
 from gxsim.state.cluster_state import ClusterState
 from gxsim.state.columns import NO_OWNER, ORIGIN_SCHEDULER
 from gxsim.state.label_index import LabelIndex, headings_of_pod, index_of_selectors
-from gxsim.state.names import roots
+from gxsim.state.names import pods_by_root, roots
 
 NO_ENDPOINTS = "it has no selector, so that its pods are unknown"  # a Service whose endpoints nothing gives
+ONLY_WITH_SERVICE = ("Job", "CronJob", "DaemonSet")  # kinds that need a ready pod only behind a Service
 Periods = list[tuple[float, list[int]]]  # from when on which pods belong to a set
 
 
@@ -167,6 +168,22 @@ def lasting_services(state: ClusterState) -> dict[str, Periods]:
     one_off = one_off_pods(state) if owned else np.zeros(0, bool)
     passing = {name for name in owned if (pods := ever(members[name])) and one_off[pods].all()}
     return {name: periods for name, periods in members.items() if name not in passing}
+
+
+def workloads_without_service(state: ClusterState, services: Iterable[Iterable[int]]) -> dict[str, list[int]]:
+    """Rows of the pods of each workload and bare pod that none of *services* (rows of pods) has, by name.
+
+    What runs to an end, and DaemonSets, have no need of a ready pod there.
+    """
+    served, of_root, alone = set[int]().union(*services), pods_by_root(state), {}
+    for index, owner in enumerate(state.owners):
+        if owner.parent == NO_OWNER and owner.kind not in ONLY_WITH_SERVICE and served.isdisjoint(of_root[index]):
+            alone[f"{owner.namespace}/{owner.name}"] = of_root[index]
+    one_off = one_off_pods(state)
+    for pod in of_root[NO_OWNER]:
+        if not (pod in served or state.pod_static[pod] or one_off[pod]):
+            alone[state.pod_key(pod)] = [pod]
+    return alone
 
 
 def services_of_pods(state: ClusterState, pods: NDArray[np.bool_]) -> set[str]:
