@@ -323,7 +323,8 @@ def test_volumes_say_what_else_holds_the_data(result: Result) -> None:
 
 
 def test_the_load_is_given_before_during_and_after(result: Result) -> None:
-    first = rows_of(result, "Load of the nodes")[:3]
+    rows = rows_of(result, "Load of the nodes")
+    first = rows[[line[0] for line in rows].index("node-0") :][:3]
     assert first[0] == ["node-0", "cpu", "4", "38→38→25%", "75→75→50%", "20→0→10%"]
     assert [line[:2] for line in first[1:]] == [["", "memory"], ["", "volumes"]]
 
@@ -473,7 +474,7 @@ def test_time_is_marked_at_round_times_of_day() -> None:
 
 def test_moments_that_cannot_be_labelled_are_left_out(result: Result) -> None:
     zoom, whole = spans(result)
-    assert [name for _, name in marks(result, zoom)] == ["lost", "noticed", "evicted"]
+    assert [name for _, name in marks(result, zoom)] == ["lost", "detected", "evicted"]
     assert [name for _, name in marks(result, whole)] == ["lost", "back"]
 
 

@@ -32,15 +32,15 @@ CONDITION_WORDS = {
     ANSWERING: "answering",
     ARRIVED: "new and answering",
     STARTING: "not Ready yet",
-    DEAD: "dead but believed Ready",
+    DEAD: "dead, still marked Ready",
     DOWN: "down",
     WAITING: "Pending",
 }
 LEDGER_QUANTITIES = {
-    "committed": "committed per minute, {:,.0f} in the fullest",
+    "committed": "committed per minute, at most {:,.0f}",
     "most_outbox": "commands in the outbox, at most {:,.0f}",
-    "commit_p99_s": "submission to commit, 99 of 100 within {:,.1f} s in the worst minute",
-    "most_behind": "blocks that the slowest peer lacks, at most {:,.0f}",
+    "commit_p99_s": "p99 of commit latency, at most {:,.1f} s",
+    "most_behind": "blocks a peer is behind, at most {:,.0f}",
     "projector_lag_s": "lag of the projector, at most {:,.1f} s",
 }
 SERVICE_STATES = {"none": "bad", "degraded": "warn", "whole": "whole"}
@@ -74,7 +74,7 @@ def node_picture(result: Result, span: Span, shown: Sequence[NodePods]) -> Pictu
 
 
 def service_picture(result: Result, span: Span, shown: Sequence[str]) -> Picture:
-    """Two bars per Service, whole, degraded or none: what was true, hatched while unnoticed, and what was believed."""
+    """Two bars per Service, whole, degraded or none: the actual state, hatched until detected, and its slices."""
     intervals: dict[str, list[dict[str, Any]]] = defaultdict(list)
     for row in result.tables["service_intervals"].rows():
         intervals[row["service"]].append(row)
@@ -86,7 +86,9 @@ def service_picture(result: Result, span: Span, shown: Sequence[str]) -> Picture
             unnoticed = row["knowledge"] == "not yet detected"
             bars.add(base, row["from_s"], row["to_s"], SERVICE_STATES[row["state"]], hatched=unnoticed, part=TRUE)
             bars.add(base, row["from_s"], row["to_s"], SERVICE_STATES[row["believed"]], part=BELIEVED)
-    return _over_time(result, span, shown, bars.areas(), said=[_endpoints(intervals[name]) for name in shown])
+    worst_last = sorted(bars.areas(), key=lambda area: (area.colour != "whole", area.colour == "bad"))
+    areas = [area._replace(outlined=area.colour != "whole") for area in worst_last]
+    return _over_time(result, span, shown, areas, said=[_endpoints(intervals[name]) for name in shown])
 
 
 def _endpoints(intervals: Sequence[dict[str, Any]]) -> Steps:
@@ -131,7 +133,7 @@ def quorum_picture(result: Result, span: Span, shown: Sequence[QuorumSeries]) ->
             areas.append(Area([_steps(times, np.full(len(times), base), top)], colour))
         height = base + BAND * needed / group.voters
         lines.append(Line((span.from_s, height), (span.to_s, height), dashes=(4, 3)))
-        labels.append(f"{group.name}: {group.voters} members, {needed} needed")
+        labels.append(f"{group.name}: {counted(group.voters, 'member')}, {needed} needed")
         said.append([(float(time_s), f"{members} up") for time_s, members in zip(times, up, strict=True)])
     return _over_time(result, span, labels, areas, lines=lines, said=said)
 
@@ -146,7 +148,7 @@ def ledger_picture(result: Result, span: Span, shown: Sequence[tuple[LedgerSerie
         outline = _steps(times, np.full(len(times), base), base + BAND * level / (highest or 1.0))
         areas.append(Area([outline], "answering" if quantity == "committed" else "warn"))
         labels.append(f"{series.name}: {LEDGER_QUANTITIES[quantity].format(highest)}")
-        said.append([(float(time_s), f"{round(value, 2):,g}") for time_s, value in zip(times, level, strict=True)])
+        said.append([(float(time_s), f"{round(value, 2):,.10g}") for time_s, value in zip(times, level, strict=True)])
     return _over_time(result, span, labels, areas, said=said)
 
 
@@ -165,11 +167,12 @@ def load_picture(result: Result, resource: str, shown: Sequence[str]) -> Picture
         requests.append(rectangle(0, share["requests"], y - 0.12, y + 0.12))
         if "usage" in share:
             usages.append(rectangle(0, share["usage"], y - 0.05, y + 0.05))
-        lines.append(Line((share["limits"], y - 0.13), (share["limits"], y + 0.13), "bad", 2.4))
+        if share["limits"]:
+            lines.append(Line((share["limits"], y - 0.13), (share["limits"], y + 0.13), "bad", 2.4))
         texts.append(Text((-1.5, y), row["moment"], "faint", 11.5, "right", centred=True))
         most = max(most, *share.values())
     for base, node in zip(_bases(shown), shown, strict=True):
-        is_unknown = any(row[f"usage_{amount}"] is None for row in rows if row["node"] == node)
+        is_unknown = usages and any(row[f"usage_{amount}"] is None for row in rows if row["node"] == node)
         texts.append(Text((0, base + 0.93), f"{node} (usage unknown)" if is_unknown else node, centred=True))
     top = len(shown) + 0.1
     step = next(step for step in (20, 50, 100, 200, 500, 10**9) if most / step <= 7)
@@ -196,9 +199,9 @@ def _row_of(row: dict[str, Any], rows: list[dict[str, Any]], shown: Sequence[str
 
 def _clipped(times_s: NDArray, values: NDArray, span: Span) -> tuple[NDArray, NDArray]:
     """The steps of a series within *span*, with a point at both ends."""
-    inside = (times_s > span.from_s) & (times_s < span.to_s)
-    first, last = (max(0, int(np.searchsorted(times_s, t, side="right")) - 1) for t in (span.from_s, span.to_s))
-    times = np.concatenate([[span.from_s], times_s[inside], [span.to_s]])
+    inside = (times_s > span.from_s) & (times_s < span.drawn_to_s)
+    first, last = np.maximum(0, np.searchsorted(times_s, (span.from_s, span.drawn_to_s), side="right") - 1)
+    times = np.concatenate([[span.from_s], times_s[inside], [span.drawn_to_s]])
     return times, np.concatenate([values[[first]], values[inside], values[[last]]])
 
 
@@ -231,7 +234,7 @@ class _Bars:
         part: tuple[float, float] = WHOLE_BAND,
     ) -> None:
         """A bar on *part* of the row above *base*, cut to the span; later colours lie over earlier ones."""
-        start, end = max(from_s, self.span.from_s), min(to_s, self.span.to_s)
+        start, end = max(from_s, self.span.from_s), min(to_s, self.span.drawn_to_s)
         if end > start:
             self.corners[colour, hatched].append(rectangle(start, end, base + part[0], base + part[1]))
 
@@ -252,6 +255,7 @@ def _over_time(
     bottom, top = -0.06, max(len(labels), 1) + 0.12
     moments = marks(result, span)
     bases = _bases(labels)
+    beyond = [(span.cut_s, "not drawn")] if span.cut_s < span.to_s else []
     return Picture(
         x_limits=(span.from_s, span.to_s),
         y_limits=(bottom, top),
@@ -263,7 +267,7 @@ def _over_time(
             *(Text((second, top), f" {name}", size=12.5, italic=True) for second, name in moments),
         ],
         readings=[
-            Reading(label, base + LABEL, base, [step for step in steps if step[0] < span.to_s])
+            Reading(label, base + LABEL, base, [*(step for step in steps if step[0] < span.drawn_to_s), *beyond])
             for base, label, steps in zip(bases, labels, said, strict=True)
         ],
     )

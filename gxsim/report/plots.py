@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.observe.nodes import coverage_at_start
 from gxsim.report.charts import (
+    CONDITION_WORDS,
+    CONDITIONS,
     LEDGER_QUANTITIES,
     ledger_picture,
     load_picture,
@@ -16,19 +19,20 @@ from gxsim.report.charts import (
     quorum_picture,
     service_picture,
 )
+from gxsim.report.node_load import MOST_NODES, rank_nodes
 from gxsim.report.palette import LIGHT
 from gxsim.report.picture_file import drawing
-from gxsim.report.pods_over_time import node_pods, places
+from gxsim.report.pods_over_time import DEAD, node_pods, places
 from gxsim.report.shapes import FONT_SIZE, HATCH_WIDTH, Picture
 from gxsim.report.svg_picture import Room, svg_element
-from gxsim.report.time_axis import Span, spans
-from gxsim.report.unknown import usage_note
+from gxsim.report.time_axis import Span, first_loss_s, spans
+from gxsim.report.words import time_of_day
 from gxsim.study.result import Result
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-MOST_NODES, MOST_SERVICES, MOST_PLACES = 10, 24, 40
+MOST_SERVICES, MOST_PLACES, MOST_GROUPS, MOST_CHANNELS, FEWEST_ROWS = 24, 40, 24, 8, 3
 WIDTH = 480  # of a panel; one unit of the picture is one pixel of a page at its natural size
 TITLE, ABOVE, BELOW, SIDE, MARGIN = 70, 24, 32, 6, 62
 Draw = Callable[..., Picture]  # result, span, what is shown
@@ -55,7 +59,10 @@ class Panel:
 
 @dataclass(frozen=True, slots=True)
 class Chart:
-    """Panels that share a legend (label, colour, whether hatched); what is no ``overview`` is for a page only."""
+    """Panels that share a legend (label, colour, whether hatched); what is no ``overview`` is for a page only.
+
+    ``left_out`` says what it does not show, and ``table`` is the table of the result that has it.
+    """
 
     name: str
     title: str
@@ -63,12 +70,49 @@ class Chart:
     legend: tuple[tuple[str, str, bool], ...]
     panels: tuple[Panel, ...]
     overview: bool = True
+    left_out: str = ""
+    table: str = ""
+
+
+class Extent(NamedTuple):
+    """How much of a chart is drawn: shares of the rows that it may have, and of the time after the first loss."""
+
+    rows: float = 1.0
+    time: float = 1.0
+
+    def most(self, rows: int) -> int:
+        return max(FEWEST_ROWS, int(rows * self.rows))
+
+    def cut_s(self, result: Result) -> float:
+        first_s = first_loss_s(result) or 0.0
+        return first_s + self.time * (result.timeline.horizon_s - first_s) if self.time < 1 else math.inf
+
+
+EXTENTS = (Extent(), Extent(1 / 2), Extent(1 / 4), *(Extent(1 / 8, 2.0**-halvings) for halvings in range(16)))
 
 
 def charts(result: Result) -> list[Chart]:
     """Every chart that has something to show."""
-    figures = [build(result) for build in (_nodes, _services, _quorum, _ledger, _load, _places)]
+    figures = [build(result, Extent()) for build in BUILDERS]
     return [chart for chart in figures if any(panel.height for panel in chart.panels)]
+
+
+def page_charts(result: Result, most_bytes: float) -> list[tuple[Chart, list[str]]]:
+    """The charts with the SVG of their panels. One of more than *most_bytes* gets fewer rows, and then ends earlier."""
+    drawn = []
+    for build in BUILDERS:
+        for extent in EXTENTS:
+            chart = build(result, extent)
+            label = f"{chart.title}; the figures are in the table below"
+            images = [svg(panel, f"{chart.name}/{i}", label) for i, panel in enumerate(chart.panels) if panel.height]
+            if sum(map(len, images)) <= most_bytes or not any(panel.is_whole_run for panel in chart.panels):
+                break
+        if extent.time < 1:
+            end = time_of_day(extent.cut_s(result), result.case.scenario.clock_s)
+            chart = replace(chart, left_out=f"{chart.left_out} Nothing is drawn after {end}.".strip())
+        if images:
+            drawn.append((chart, images))
+    return drawn
 
 
 def figure(result: Result) -> Figure:
@@ -115,96 +159,95 @@ def svg(panel: Panel, name: str, label: str = "") -> str:
     return svg_element(panel.draw(), room, name, label=label, zooms=panel.is_whole_run)
 
 
-def _over_time(result: Result, draw: Draw, shown: Sequence[Any], row_height: int) -> tuple[Panel, ...]:
+def _over_time(result: Result, draw: Draw, shown: Sequence[Any], row_height: int, extent: Extent) -> tuple[Panel, ...]:
     """A panel for each stretch of time, with a row for each of *shown*."""
 
     def panel(span: Span) -> Panel:
         is_whole = (span.from_s, span.to_s) == (0, result.timeline.horizon_s)
         return Panel(span.title, row_height * len(shown), lambda: draw(result, span, shown), is_whole_run=is_whole)
 
-    return tuple(panel(span) for span in spans(result))
+    return tuple(panel(span._replace(cut_s=extent.cut_s(result))) for span in spans(result))
 
 
-def _nodes(result: Result) -> Chart:
-    legend = (
-        ("answers", "answering", False),
-        ("answers, created since", "arrived", False),
-        ("not Ready yet", "starting", False),
-        ("dead, still believed Ready", "bad", True),
-        ("down, and known to be", "down", False),
-        ("Pending", "waiting", False),
-    )
+def _left_out(shown: int, total: int, which: str) -> str:
+    return f"Drawn: {shown} of {total} {which}." if shown < total else ""
+
+
+def _nodes(result: Result, extent: Extent) -> Chart:
+    legend = tuple((words, *CONDITIONS[kind]) for kind, words in CONDITION_WORDS.items())
     caption = "Every pod bound to a node counts in its row, also one that is being deleted and waits for its node."
-    shown = node_pods(result.timeline, MOST_NODES)
-    return Chart("node-chart", "Pods on each node", caption, legend, _over_time(result, node_picture, shown, 80))
+    most = extent.most(MOST_NODES)
+    shown = node_pods(result.timeline, most)
+    panels = _over_time(result, node_picture, shown, 80 if len(shown) <= MOST_NODES // 2 else 56, extent)
+    left_out = _left_out(most, len(result.timeline.state.nodes), "nodes, those where most changes")
+    return Chart("node-chart", "Pods on each node", caption, legend, panels, left_out=left_out, table="pods")
 
 
-def _services(result: Result) -> Chart:
+def _services(result: Result, extent: Extent) -> Chart:
     legend = (
         ("every endpoint", "whole", False),
         ("fewer endpoints", "warn", False),
-        ("none", "bad", False),
-        ("… and not yet detected", "faint", True),
+        ("no endpoint", "bad", False),
+        ("not yet detected", "down", True),
     )
     touched = [row for row in result.tables["services"].rows() if row["degraded_s"] or row["none_s"]]
     touched.sort(key=lambda row: (-row["none_s"], -row["degraded_s"], row["service"]))
-    shown = [row["service"] for row in touched[:MOST_SERVICES]]
-    caption = (
-        "Services that had fewer answering endpoints than at the start. Upper bar: what truly answers; lower bar: what "
-        f"the control plane believes, so where traffic goes.{_left_out(touched, MOST_SERVICES)}"
-    )
-    panels = _over_time(result, service_picture, shown, 46)
-    return Chart("service-chart", "Service availability", caption, legend, panels)
+    shown = [row["service"] for row in touched[: extent.most(MOST_SERVICES)]]
+    caption = "Upper bar: the actual state. Lower bar: the EndpointSlices, which decide where traffic goes."
+    panels = _over_time(result, service_picture, shown, 46, extent)
+    left_out = _left_out(len(shown), len(touched), "Services that lost endpoints, the worst first")
+    title = "Service availability"
+    return Chart("service-chart", title, caption, legend, panels, left_out=left_out, table="service_intervals")
 
 
-def _places(result: Result) -> Chart:
+def _places(result: Result, extent: Extent) -> Chart:
     legend = (
-        ("answers", "answering", False),
-        ("answers on another node", "arrived", False),
-        ("dead, still believed Ready", "bad", True),
-        ("missing, and known to be", "down", False),
+        ("answering", "answering", False),
+        ("answering on another node", "arrived", False),
+        (CONDITION_WORDS[DEAD], "bad", True),
+        ("missing", "down", False),
     )
     lost_places = places(result.tables["pods"])
-    caption = f"Each pod that stopped answering, and those that took its place.{_left_out(lost_places, MOST_PLACES)}"
-    panels = _over_time(result, place_picture, lost_places[:MOST_PLACES], 42)
-    return Chart("place-chart", "Lost pods", caption, legend, panels, overview=False)
+    shown = lost_places[: extent.most(MOST_PLACES)]
+    caption = "Each pod that stopped answering, and those that took its place."
+    panels = _over_time(result, place_picture, shown, 42, extent)
+    left_out = _left_out(len(shown), len(lost_places), "pods, the first that were lost")
+    return Chart("place-chart", "Lost pods", caption, legend, panels, overview=False, left_out=left_out, table="pods")
 
 
-def _left_out(items: Sequence[Any], most: int) -> str:
-    return f" {len(items) - most} more are left out." if len(items) > most else ""
-
-
-def _quorum(result: Result) -> Chart:
+def _quorum(result: Result, extent: Extent) -> Chart:
     legend = (("members up, with quorum", "answering", False), ("members up, no quorum", "bad", False))
-    panels = _over_time(result, quorum_picture, result.quorum, 80)
-    return Chart("quorum-chart", "Members of consensus groups", "The dashed line is the majority.", legend, panels)
+    groups, most = result.quorum, extent.most(MOST_GROUPS)
+    shown = groups if len(groups) <= most else sorted(groups, key=lambda group: group.up.min() / group.voters)[:most]
+    panels = _over_time(result, quorum_picture, shown, 80, extent)
+    left_out = _left_out(len(shown), len(groups), "groups, those that lose most members")
+    title, caption = "Members of consensus groups", "The dashed line is the majority."
+    return Chart("quorum-chart", title, caption, legend, panels, left_out=left_out, table="quorum")
 
 
-def _ledger(result: Result) -> Chart:
-    legend = (("committed", "answering", False), ("piled up", "warn", False))
-    shown = [(series, quantity) for series in result.ledgers for quantity in LEDGER_QUANTITIES]
+def _ledger(result: Result, extent: Extent) -> Chart:
+    legend = (("committed", "answering", False), ("backlog and delay", "warn", False))
+    channels = result.ledgers[: extent.most(MOST_CHANNELS)]
+    shown = [(series, quantity) for series in channels for quantity in LEDGER_QUANTITIES]
     caption = "Each row against its own highest value."
-    return Chart("ledger-chart", "Ledger over time", caption, legend, _over_time(result, ledger_picture, shown, 80))
+    panels = _over_time(result, ledger_picture, shown, 80, extent)
+    left_out = _left_out(len(channels), len(result.ledgers), "channels")
+    return Chart("ledger-chart", "Ledger over time", caption, legend, panels, left_out=left_out, table="ledger")
 
 
-def _fullness(load: Mapping[str, Any]) -> float:
-    """The larger of the shares of a node's CPU and memory that pods request."""
-    return max(load[f"requests_{of}"] / max(load[f"allocatable_{of}"], 1) for of in ("cpu_milli", "memory_bytes"))
-
-
-def _load(result: Result) -> Chart:
-    coverage = coverage_at_start(result.tables["nodes"])
-    usage = () if coverage.is_unknown else (("usage", "answering", False),)
-    legend = (("requests", "arrived", False), *usage, ("limits", "bad", False))
-    caption = f"In percent of what the node can give (100%: the black line). {usage_note(coverage, 'add nothing')}"
-    shown = list(dict.fromkeys(result.tables["nodes"].columns["node"]))
-    if len(shown) > MOST_NODES:
-        caption = f"{caption.strip()} The {MOST_NODES} fullest of {len(shown)} nodes."
-        loads = sorted(result.tables["nodes"].rows(), key=_fullness, reverse=True)
-        shown = list(dict.fromkeys(load["node"] for load in loads))[:MOST_NODES]
+def _load(result: Result, extent: Extent) -> Chart:
+    nodes = result.tables["nodes"]
+    usage = () if coverage_at_start(nodes).is_unknown else (("usage", "answering", False),)
+    has_limits = any(nodes.columns["limits_cpu_milli"]) or any(nodes.columns["limits_memory_bytes"])
+    legend = (("requests", "arrived", False), *usage, *((("limits", "bad", False),) if has_limits else ()))
+    ranked = rank_nodes(nodes)
+    caption = f"The solid line is 100%. {ranked.note}".strip()
 
     def panel(title: str, resource: str) -> Panel:
-        return Panel(title, 84 * len(shown), lambda: load_picture(result, resource, shown), MARGIN)
+        return Panel(title, 84 * len(ranked.shown), lambda: load_picture(result, resource, ranked.shown), MARGIN)
 
     panels = (panel("CPU", "cpu"), panel("Memory", "memory"))
-    return Chart("load-chart", "Requests, limits and usage against what nodes offer", caption.strip(), legend, panels)
+    return Chart("load-chart", "Requests, limits and usage against what nodes offer", caption, legend, panels)
+
+
+BUILDERS = (_nodes, _services, _quorum, _ledger, _load, _places)

@@ -18,6 +18,7 @@ from gxsim.report.degradations import degradations
 from gxsim.report.failing import dependents_grid
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.incident import unrecovered
+from gxsim.report.node_load import rank_nodes
 from gxsim.report.ranges import of_first_run, range_grid, span, uptime_grid
 from gxsim.report.returns import returns_grid
 from gxsim.report.scalings import scalings_grid
@@ -252,7 +253,8 @@ def _load(result: Result) -> Grid:
     for node_load in result.tables["nodes"].rows():
         by_node[node_load["node"]].append(node_load)
     rows = []
-    for node, moments in by_node.items():
+    for node in rank_nodes(result.tables["nodes"]).names:
+        moments = by_node[node]
         for resource, offered, amount in (
             ("cpu", "allocatable_cpu_milli", "cpu_milli"),
             ("memory", "allocatable_memory_bytes", "memory_bytes"),
@@ -299,9 +301,13 @@ def _share(amount: int, offered: int) -> float:
 
 
 def _headroom(result: Result) -> Grid:
+    def fullest(loss: dict[str, Any]) -> float:
+        return max(loss["largest_cpu_percent"], loss["largest_memory_percent"])
+
     rows = []
-    for loss in result.tables["headroom"].rows():
-        full = max(loss["largest_cpu_percent"], loss["largest_memory_percent"])
+    losses = result.tables["headroom"].rows()
+    for loss in sorted(losses, key=lambda loss: (-loss["pending"], not loss["first_refusal"], -fullest(loss))):
+        full = fullest(loss)
         rows.append(
             row(
                 loss["node_lost"],

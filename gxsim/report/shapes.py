@@ -16,11 +16,12 @@ EDGE = 0.06  # of a picture's width: ticks nearer to its edge have their label i
 
 
 class Area(NamedTuple):
-    """Polygons of one colour."""
+    """Polygons of one colour; on a page those that are ``outlined`` can be seen however narrow they are."""
 
     polygons: Sequence[Sequence[Point]]
     colour: str
     hatched: bool = False
+    outlined: bool = False
 
 
 class Line(NamedTuple):

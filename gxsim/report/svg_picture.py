@@ -101,7 +101,8 @@ def _hatch(name: str) -> str:
 
 def _area(area: Area, hatch: str) -> str:
     outline = "".join(f"M{' '.join(f'{x:.11g},{y:g}' for (x, y), _ in groupby(corners))}Z" for corners in area.polygons)
-    fills = [f"var(--{area.colour})", *([f"url(#{hatch})"] if area.hatched else [])]
+    colour = f"var(--{area.colour})"
+    fills = [f"{colour};stroke:{colour}" if area.outlined else colour, *([f"url(#{hatch})"] if area.hatched else [])]
     return "".join(f'<path class="shape" d="{outline}" style="fill:{fill}"/>' for fill in fills)
 
 

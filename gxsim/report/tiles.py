@@ -65,15 +65,15 @@ def _detected(result: Result) -> Tile:
     if noticed:
         after_s, node = max(noticed)
         which = f", the slowest of {len(noticed)}" if len(noticed) > 1 else ""
-        missed = f"; {len(losses) - len(noticed)} not noticed" if len(losses) > len(noticed) else ""
+        missed = f"; {len(losses) - len(noticed)} not detected" if len(losses) > len(noticed) else ""
         return Tile(title, duration(after_s), f"the loss of {node}{which}{missed}", "warn")
     if losses:
-        return Tile(title, "not noticed", f"the loss of {listed([row['node'] for row in losses], MOST_NAMED)}", "warn")
+        return Tile(title, "not detected", f"the loss of {listed([row['node'] for row in losses], MOST_NAMED)}", "warn")
     dead = [(row["undetected_s"], row["pod"]) for row in result.tables["pods"].rows() if row["undetected_s"]]
     if not dead:
-        return Tile(title, "–", "no dead pod is believed Ready")
+        return Tile(title, "–", "no dead pod is marked Ready")
     after_s, pod = max(dead)
-    return Tile(title, duration(after_s), f"{pod} is dead and believed Ready for so long", "warn")
+    return Tile(title, duration(after_s), f"{pod} is dead and still marked Ready", "warn")
 
 
 def _pending(result: Result) -> Tile:

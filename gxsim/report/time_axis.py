@@ -8,15 +8,21 @@ from gxsim.study.result import Result
 
 STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, DAY_S, 2 * DAY_S)
 LEAD_S, CLOSE_S = 30.0, 600.0
+LOSS_MARKS = {"lost_s": "lost", "noticed_s": "detected", "back_s": "back"}
 LETTER = 0.0135  # width of a letter in widths of a panel
 
 
 class Span(NamedTuple):
-    """A stretch of the run in seconds, and its name."""
+    """A stretch of the run in seconds, and its name. A picture of it is empty after ``cut_s``."""
 
     title: str
     from_s: float
     to_s: float
+    cut_s: float = math.inf
+
+    @property
+    def drawn_to_s(self) -> float:
+        return min(self.to_s, self.cut_s)
 
 
 def spans(result: Result) -> list[Span]:
@@ -56,9 +62,9 @@ def _label(second: int, step_s: int, new_day: bool) -> str:
 
 
 def all_marks(result: Result) -> list[tuple[float, str]]:
-    """Moments worth a line, in order: a node lost, noticed, its pods evicted, back; any other fault begins or ends."""
+    """Moments worth a line, in order: a node lost, detected, its pods evicted, back; another fault begins or ends."""
     losses = list(result.tables["node_losses"].rows())
-    moments = [(row[f"{name}_s"], name) for row in losses for name in ("lost", "noticed", "back")]
+    moments = [(row[column], name) for row in losses for column, name in LOSS_MARKS.items()]
     evicted = [second for second in result.tables["pods"].columns["evicted_s"] if second is not None]
     moments += [(min(evicted), "evicted")] if evicted else []
     lost = {row["node"] for row in losses}

@@ -1,8 +1,9 @@
-// What the report page does where scripts run: sort, search, zoom, values on hover, the placement map.
+// What the report page does where scripts run: sort, search, zoom, values on hover and by keys, the placement map.
 // Text of the input is only ever set as text.
 (() => {
 "use strict";
-const DAY_S = 86400, LETTER = 7, SHORTEST_S = 2, LEAST_ROWS_TO_SEARCH = 6, MOST_NAMED_PODS = 150;
+const DAY_S = 86400, LETTER = 7, SHORTEST_S = 2, LEAST_ROWS_TO_SEARCH = 6, MOST_NAMED_PODS = 150, MOST_LINES = 30;
+const KEYS = "Left and right arrows go to the next change, up and down to another row; + and - zoom.";
 const run = JSON.parse(document.body.dataset.run);
 const all = (selector, within = document) => [...within.querySelectorAll(selector)];
 const clamp = (value, low, high) => Math.min(Math.max(value, low), high);
@@ -62,7 +63,8 @@ function sorted(groups, heading, sign) {
 function makeSortable(table, groups) {
   const headings = all("th", table);
   for (const heading of headings) {
-    heading.replaceChildren(button(heading.textContent, () => {
+    // Chromium prints no button in the heading that it repeats on each sheet.
+    heading.replaceChildren(html("span", {class: "on-paper"}, heading.textContent), button(heading.textContent, () => {
       const order = {ascending: "descending", descending: null, null: "ascending"}[heading.getAttribute("aria-sort")];
       headings.forEach(other => other.removeAttribute("aria-sort"));
       if (order) heading.setAttribute("aria-sort", order);
@@ -85,7 +87,11 @@ function makeSearchable(table, groups) {
   box.previousElementSibling.append(field, found);
 }
 
+const overflow = new ResizeObserver(entries => requestAnimationFrame(() => entries.forEach(({target}) =>
+  target.classList.toggle("wide", target.scrollWidth > target.clientWidth + 1))));
+
 for (const table of all("table")) {
+  overflow.observe(table.closest(".box"));
   const groups = groupsOf(table);
   if (groups.length > 1) makeSortable(table, groups);
   if (groups.flat().length >= LEAST_ROWS_TO_SEARCH) makeSearchable(table, groups);
@@ -93,8 +99,10 @@ for (const table of all("table")) {
 
 // ---- charts on one time axis ----
 
-const tip = html("div", {class: "tip", hidden: ""});
+const tip = html("div", {class: "tip", hidden: ""}), spoken = html("div", {class: "unseen", role: "status"});
 const charts = [];
+let tipScroll = 0;
+addEventListener("scroll", () => { if (scrollY !== tipScroll) tip.hidden = true; });
 let [, from_s, to_s] = run.spans[0];
 
 function zoom(start_s, end_s) {
@@ -127,17 +135,18 @@ function ticks(most) {
 // A chart that is drawn anew for each stretch of time, from the shapes of the picture of the whole run.
 function liveChart(still, number) {
   const {left, right, top, bottom, rows} = JSON.parse(still.dataset.chart), height = still.viewBox.baseVal.height;
-  const picture = svg("svg", {height, role: "img", "aria-label": still.ariaLabel}), shown = html("span", {class: "note shown"});
+  const described = {role: "application", "aria-roledescription": "chart", "aria-label": `${still.ariaLabel}. ${KEYS}`};
+  const picture = svg("svg", {height, tabindex: 0, ...described}), shown = html("span", {class: "note shown"});
   const cursor = svg("path", {class: "cursor"}), brush = svg("rect", {class: "brush", y: top, height: bottom - top});
   const hatch = still.querySelector("pattern")?.cloneNode(true);
   if (hatch) hatch.id = `live-hatch-${number}`;
-  let width = 0, pressed_s = null;
+  let width = 0, pressed_s = null, keyed_s = null, keyedRow = 0;
   const x = time_s => (time_s - from_s) / (to_s - from_s) * width;
   const timeAt = event => from_s + clamp((event.clientX - picture.getBoundingClientRect().left) / width, 0, 1) * (to_s - from_s);
   const upright = time_s => `M${x(time_s)},${top}V${bottom}`;
 
   function moved(shape) {
-    const copy = shape.cloneNode(), place = old => clamp(x((old - left) / (right - left) * run.horizon_s), 0, width);
+    const copy = shape.cloneNode(), place = old => clamp(x((old - left) / (right - left) * run.horizon_s), -2, width + 2);
     copy.setAttribute("d", shape.getAttribute("d").replace(/[\d.]+(?=,)/g, old => place(old).toFixed(2)));
     if (copy.style.fill.startsWith("url")) copy.style.fill = `url(#${hatch.id})`;
     return copy;
@@ -145,10 +154,11 @@ function liveChart(still, number) {
 
   function marks() {
     let free = 0;
-    return run.marks.filter(([time_s]) => from_s <= time_s && time_s <= to_s).flatMap(([time_s, name]) => {
+    const inside = run.marks.filter(([time_s]) => from_s <= time_s && time_s <= to_s);
+    return inside.flatMap(([time_s, name]) => {
       const line = svg("path", {class: "mark", d: upright(time_s)}), room = LETTER * (name.length + 1);
       const at = Math.min(x(time_s) + 3, width - room);
-      if (at < free) return [line];
+      if (at < free) return inside.length > MOST_LINES ? [] : [line];
       free = at + room;
       return [line, svg("text", {class: "moment", x: at, y: top - 4}, name)];
     });
@@ -173,13 +183,48 @@ function liveChart(still, number) {
     );
   }
 
-  function tell(event, time_s) {
-    const y = event.clientY - picture.getBoundingClientRect().top, row = rows.find(one => y <= one.bottom) ?? rows.at(-1);
+  // Shows the value of a row at a moment, beside a point of the window.
+  function showValue(row, time_s, left, top) {
     const value = row.values[row.steps.findLast(([since_s]) => since_s <= time_s)?.[1]] ?? "";
     tip.replaceChildren(html("b", {}, timeOfDay(time_s)), ` ${row.label}`, html("div", {}, value));
     tip.hidden = false;
-    tip.style.left = `${clamp(event.clientX + 14, 0, document.documentElement.clientWidth - tip.offsetWidth)}px`;
-    tip.style.top = `${Math.min(event.clientY + 16, innerHeight - tip.offsetHeight)}px`;
+    tipScroll = scrollY;
+    tip.style.left = `${clamp(left + 14, 0, document.documentElement.clientWidth - tip.offsetWidth)}px`;
+    tip.style.top = `${clamp(top, 0, innerHeight - tip.offsetHeight)}px`;
+    return value;
+  }
+
+  function tell(event, time_s) {
+    const y = event.clientY - picture.getBoundingClientRect().top;
+    showValue(rows.find(row => y <= row.bottom) ?? rows.at(-1), time_s, event.clientX, event.clientY + 16);
+  }
+
+  function hide() {
+    tip.hidden = true;
+    charts.forEach(chart => chart.point(null));
+  }
+
+  function onKey(event) {
+    if (event.altKey || event.ctrlKey || event.metaKey) return;
+    if (event.key === "Escape") return hide();
+    const now_s = clamp(keyed_s ?? from_s, from_s, to_s), changes = rows[keyedRow].steps.map(([since_s]) => since_s);
+    const [time_s, down, factor] = {
+      ArrowRight: [changes.find(since_s => since_s > now_s) ?? run.horizon_s, 0, 1],
+      ArrowLeft: [changes.findLast(since_s => since_s < now_s) ?? 0, 0, 1],
+      ArrowDown: [now_s, 1, 1], ArrowUp: [now_s, -1, 1], Home: [0, 0, 1], End: [run.horizon_s, 0, 1],
+      "+": [now_s, 0, 0.5], "-": [now_s, 0, 2],
+    }[event.key] ?? [];
+    if (time_s === undefined) return;
+    event.preventDefault();
+    keyed_s = time_s;
+    keyedRow = clamp(keyedRow + down, 0, rows.length - 1);
+    const half_s = factor * (to_s - from_s) / 2, row = rows[keyedRow];
+    if (factor !== 1 || time_s < from_s || time_s > to_s) zoom(time_s - half_s, time_s + half_s);
+    const y = picture.getBoundingClientRect().top + row.bottom;
+    scrollBy({top: y - clamp(y, 90, innerHeight - 90), behavior: "instant"});
+    const box = picture.getBoundingClientRect();
+    charts.forEach(chart => chart.point(time_s));
+    spoken.textContent = `${timeOfDay(time_s)}, ${row.label}: ${showValue(row, time_s, box.left + x(time_s), box.top + row.bottom + 2)}`;
   }
 
   function release() {
@@ -201,10 +246,12 @@ function liveChart(still, number) {
     if (x(ends[1]) - x(ends[0]) > 5) zoom(...ends);
   });
   picture.onpointercancel = release;
-  picture.onpointerleave = () => { tip.hidden = true; charts.forEach(chart => chart.point(null)); };
+  picture.onpointerleave = picture.onblur = hide;
+  picture.onkeydown = onKey;
   picture.ondblclick = () => zoom(0, run.horizon_s);
 
-  const panels = still.closest(".panels"), hint = html("span", {class: "note"}, "Drag across a chart to zoom all.");
+  const unmarked = run.all_marks > run.marks.length ? ` Faults after ${timeOfDay(run.marks.at(-1)[0])} are not marked.` : "";
+  const panels = still.closest(".panels"), hint = html("span", {class: "note"}, `Drag to zoom; arrow keys give values.${unmarked}`);
   const live = html("div", {class: "live"}, html("div", {class: "filter"}, ...zoomButtons(), shown, hint), picture);
   panels.classList.add("on-paper");
   panels.before(live);
@@ -212,7 +259,7 @@ function liveChart(still, number) {
   return {draw, point: time_s => cursor.setAttribute("d", time_s === null ? "" : upright(time_s))};
 }
 
-document.body.append(tip);
+document.body.append(tip, spoken);
 charts.push(...all("svg[data-chart]").map(liveChart));
 zoom(from_s, to_s);
 
