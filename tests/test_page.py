@@ -18,6 +18,7 @@ from gxsim.report import html as page_module
 from gxsim.report import placement_map
 from gxsim.report.html import render
 from gxsim.report.plots import page_charts
+from gxsim.report.pods_over_time import places
 from gxsim.report.tiles import tiles
 from gxsim.report.time_axis import all_marks
 from gxsim.study.result import Result
@@ -207,6 +208,16 @@ def test_the_load_of_forty_nodes_shows_what_changes_fullest_first_and_folds_the_
     shares = [load[f"requests_{of}"] / load[f"allocatable_{of}"] for of in ("cpu_milli", "memory_bytes")]
     fullest = shares[0].combine(shares[1], max).groupby(load["node"]).max()
     assert fullest[shown].is_monotonic_decreasing
+
+
+def test_a_pod_that_moves_again_and_again_is_named_by_its_first_and_last_node(forty: Result) -> None:
+    fates = forty.tables["pods"]
+    first = next(fate for fate in fates.rows() if fate["outcome"] == "moved")
+    moves = [
+        dict(first, pod=f"p{i}", successor=f"p{i + 1}", node=f"n{i}", successor_node=f"n{i + 1}") for i in range(9)
+    ]
+    (place,) = places(fates.schema.table(moves))
+    assert place.name.endswith(": n0 → … → n9, 9 moves")
 
 
 def test_the_other_tables_of_forty_nodes_are_folded_too(forty: Result) -> None:

@@ -13,6 +13,7 @@ from gxsim.state import PENDING, PHASE_RUNNING, ClusterState
 from gxsim.timeline import BLANKS, Timeline
 
 ANSWERING, ARRIVED, STARTING, DEAD, DOWN, WAITING = range(6)
+MOST_NODES_IN_NAME = 3
 QUANTITIES = ("pod_exists", "pod_node", "pod_phase", "pod_ready", "pod_serving")
 
 
@@ -119,4 +120,7 @@ def _place(chain: list[Mapping[str, Any]]) -> Place:
     first = chain[0]
     interchangeable = first["kind"] not in ("StatefulSet", "Pod")
     name = first["workload"].rpartition("/")[2] if interchangeable else first["pod"]
-    return Place(f"{name}: {' → '.join(nodes)}", len(nodes) > 1, tuple(chain))
+    way = " → ".join(nodes)
+    if len(nodes) > MOST_NODES_IN_NAME:
+        way = f"{nodes[0]} → … → {nodes[-1]}, {len(nodes) - 1} moves"
+    return Place(f"{name}: {way}", len(nodes) > 1, tuple(chain))
