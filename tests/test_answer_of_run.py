@@ -8,8 +8,9 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.model.expectation import Expectation
-from gxsim.observe.expectations import MEASURERS
+from gxsim.observe.expectations import MEASURERS, judge
 from gxsim.observe.placement import _rule
+from gxsim.report.document import document
 from gxsim.report.story import headline
 from gxsim.report.terminal import run_answer
 from gxsim.study.result import Result
@@ -44,7 +45,7 @@ def test_without_a_question_the_outage_comes_first(tmp_path: Path) -> None:
 
 def test_a_service_that_the_question_names_comes_before_worse_news(tmp_path: Path) -> None:
     answer = run_answer(asked(tmp_path, "Does web stay up?", *served("cart", "b"), *served("web", "c")))
-    assert answer.sentences[:2] == ["Does web stay up?", "default/web keeps at least 1 of 1 endpoint."]
+    assert answer.sentences[:2] == ["Does web stay up?", "default/web keeps its endpoint throughout."]
     assert "default/cart" in answer.sentences[2]
 
 
@@ -98,3 +99,79 @@ def test_a_pod_that_is_replaced_during_a_stuck_rollout_is_not_stuck(tmp_path: Pa
 @pytest.mark.parametrize("nodes", [["a"], ["a", "b"], ["a", "a", "b"]])
 def test_a_rule_that_forces_a_placement_has_its_price_beside_it(nodes: list[str]) -> None:
     assert "price: no failover" in _rule("Deployment", nodes)
+
+
+MAILER, SAFE = workload("Deployment", "mailer", pod_spec("b")), workload("Deployment", "safe", pod_spec("c"))
+
+
+@pytest.mark.parametrize(
+    ("question", "first"),
+    [
+        ("", "1 workload without a Service has no ready pod: default/mailer for 10m"),
+        ("Does mailer survive?", "default/mailer has no ready pod for 10m"),
+        ("Does deploy/safe survive?", "default/safe keeps a ready pod throughout."),
+        ("Does default/save fail?", "The run has no workload, and no Service with pods, named default/save."),
+        ("Do we lose data?", "No volume is lost."),
+        ("Does etcd keep quorum?", "etcd keeps its quorum (1 of 1 up)."),
+        ("Is anything Pending?", "No pod is Pending at the end."),
+        ("Who runs out of memory?", "No pod is killed or evicted for want of memory."),
+        ("When does it recover?", "The lost pod of default/mailer is back after 10m"),
+    ],
+)
+def test_the_fact_that_is_asked_for_comes_first(tmp_path: Path, question: str, first: str) -> None:
+    result = asked(tmp_path, question, MAILER, SAFE, *served("web", "c"))
+    answer = document(result)["answer"]
+    assert answer[0].startswith(first)
+    assert answer == run_answer(result).sentences[bool(question) :]
+
+
+@pytest.mark.parametrize(
+    ("text", "holds", "is_known"),
+    [("< 1h", False, False), ("== 0s", False, True), ("< 1m", False, True), (">= 5m", True, True)],
+)
+def test_a_service_that_never_serves_is_not_hidden_by_another(
+    tmp_path: Path, text: str, holds: bool, is_known: bool
+) -> None:
+    tables = asked(tmp_path, "", *served("cart", "b"), *served("big", "nowhere")).tables
+    (verdict,) = judge((Expectation.parse(f"unavailable(default/*) {text}"),), tables)
+    assert (verdict.holds, not verdict.why_unknown) == (holds, is_known)
+
+
+def scale(at: str, replicas: int, kind: str = "Deployment") -> Object:
+    return operation("scale", f"{kind}/web", at, replicas=replicas)
+
+
+FULL = workload("Deployment", "web", pod_spec(cpu="3"), replicas=3)  # one on each node, and no room for a fourth
+
+
+@pytest.mark.parametrize(
+    ("web", "faults", "pending", "stuck", "without_s"),
+    [
+        (obj("Pod", "web", spec=pod_spec(cpu="9")), (), 1, 1, 1200),
+        (FULL, (scale("5m", 5),), 2, 2, 900),
+        (FULL, (scale("5m", 5), scale("8m", 3)), 0, 0, 0),
+        (FULL, (scale("1m", 1), scale("15m", 3)), 0, 0, 0),
+        (FULL, (operation("rolling-update", "Deployment/web", "1m"),), 1, 0, 0),
+        (FULL, (fault("node-stop", "b"),), 1, 1, 1100),
+        (workload("StatefulSet", "web", replicas=3), (scale("1m", 1, "sts"), scale("15m", 3, "sts")), 0, 0, 0),
+        (workload("Deployment", "web", pod_spec("b")), (fault("node-stop", "b"), scale("5m", 0)), 0, 0, 200),
+    ],
+)
+def test_expectations_count_pods_that_are_desired_and_missing(
+    tmp_path: Path, web: Object, faults: tuple[Object, ...], pending: int, stuck: int, without_s: float
+) -> None:
+    result = asked(tmp_path, "", web, faults=faults)
+    assert (measured(result, "pending"), measured(result, "stuck")) == (pending, stuck)
+    assert measured(result, "without", "default/web") == pytest.approx(without_s, abs=1)
+
+
+def test_a_workload_lacks_no_pod_while_it_is_scaled_to_zero(tmp_path: Path) -> None:
+    web = workload("Deployment", "web", pod_spec("b"))
+    result = asked(tmp_path, "", web, faults=(fault("node-stop", "b"), scale("5m", 0)))
+    assert run_answer(result).sentences[0].endswith("no ready pod: default/web for 3m20s.")
+
+
+def test_a_node_that_is_away_from_the_start_is_not_lost(tmp_path: Path) -> None:
+    status = {"allocatable": {"cpu": "4", "pods": "110"}, "conditions": [{"type": "Ready", "status": "Unknown"}]}
+    said = headline(asked(tmp_path, "", obj("Node", "d", status=status), SAFE, faults=()))
+    assert said.startswith("d is away from the start. No other node is lost")

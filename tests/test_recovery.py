@@ -95,7 +95,7 @@ def test_pods_that_are_scaled_away_are_not_stuck(play) -> None:
     assert outcomes(result, "shop/web") == ["no longer wanted"] * 2
     assert outcomes(result, "shop/db") == ["no longer wanted"]
     assert set(result.table("pods")["without_s"]) == {0.0}
-    assert "all 3 lost pods got no successor, as none is needed" in headline(result).lower()
+    assert "3 pods of shop/web and shop/db are deleted as no longer wanted." in headline(result)
 
 
 def test_a_daemon_pod_goes_with_a_node_that_is_deleted_and_stays_away_with_one_that_is_lost(play) -> None:

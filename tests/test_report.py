@@ -258,7 +258,8 @@ def printed(result: Result, width: int, *, full: bool = False) -> str:
 def test_the_headline_says_what_was_lost_and_what_that_meant(result: Result) -> None:
     assert headline(result) == (
         "node-0 is lost at 23:01:00, noticed after 50s, back after 39m. Quorum is kept by db (at worst 2 of 3 up); "
-        "every Service keeps an endpoint, 2 of 2 fewer than before; for up to 50s traffic goes to dead endpoints; "
+        "no Service loses its last endpoint; shop/db drops to 2 of 3, and 1 more loses some; "
+        "for up to 50s traffic goes to dead endpoints; "
         "of 2 lost pods 1 moved and 1 came back in place."
     )
 
@@ -363,9 +364,9 @@ def test_names_are_whole_at_eighty_columns(result: Result) -> None:
 def test_the_incident_of_a_terminal_is_short_and_keeps_what_matters_most(result: Result) -> None:
     whole, short = told_incident(result, most=100), told_incident(result, most=4)
     assert [[cell.text for cell in cells] for cells in whole.rows] == [
-        ["23:01:00", "truth", "2 pods of shop/web and shop/db0 stop answering"],
-        ["23:01:00", "truth", "the majority is kept by db (2 of 3 up)"],
-        ["23:01:00", "service", "2 Services (shop/web and shop/db) have fewer endpoints answering"],
+        ["23:01:00", "actual state", "2 pods of shop/web and shop/db0 stop answering"],
+        ["23:01:00", "actual state", "the majority is kept by db (2 of 3 up)"],
+        ["23:01:00", "clients", "2 Services (shop/web and shop/db) have fewer endpoints answering"],
         [
             "23:01:00",
             "control plane",
@@ -377,11 +378,11 @@ def test_the_incident_of_a_terminal_is_short_and_keeps_what_matters_most(result:
         ["23:06:50", "control plane", "pod shop/web-3 is created: bound nowhere yet"],
         ["23:06:55", "control plane", "pod shop/web-3 is bound: on node-1"],
         ["23:06:55", "control plane", "pod shop/web-3 is Ready"],
-        ["23:06:55", "service", "shop/web has all endpoints ready again, after 5m55s with fewer"],
-        ["23:40:00", "truth", "every member is up again of db (3 of 3 up)"],
+        ["23:06:55", "clients", "shop/web has all endpoints ready again, after 5m55s with fewer"],
+        ["23:40:00", "actual state", "every member is up again of db (3 of 3 up)"],
         ["23:40:00", "control plane", "pod shop/db0-0 is Ready again"],
         ["23:40:00", "control plane", "node-0 is marked Ready again"],
-        ["23:40:00", "service", "shop/db has all endpoints ready again, after 39m with fewer"],
+        ["23:40:00", "clients", "shop/db has all endpoints ready again, after 39m with fewer"],
     ]
     assert [cells[2].text.split()[0] for cells in short.rows] == ["2", "nothing", "node-0", "shop/web"]
     assert short.note.endswith("11 events of less weight left out.")

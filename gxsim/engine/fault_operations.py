@@ -24,7 +24,7 @@ from gxsim.model.fields import spec
 from gxsim.model.pod import PodTemplate
 from gxsim.state import NO_OWNER, ClusterState, Event, Owner
 from gxsim.state.applied_objects import store_objects
-from gxsim.state.workloads import EarlierTemplates
+from gxsim.state.workloads import EarlierTemplates, Resize, Resized
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"  # defaultObjectRestarter in kubectl pkg/polymorphichelpers
 
@@ -44,7 +44,14 @@ def scale_workload(context: FaultContext, owner: int) -> None:
     replicas = autoscaler.replicas(asked, 0) if autoscaler else asked
     if autoscaler and replicas != asked:
         state.emit(rescale_event(autoscaler, replicas, out_of_bounds(autoscaler, asked), context.now))
+    before = state.owners[owner].replicas
     state.scale(owner, replicas)
+    _record_resize(context, owner, before)
+
+
+def _record_resize(context: FaultContext, owner: int, before: int) -> None:
+    if (after := context.state.owners[owner].replicas) != before:
+        context.state.records.take(Resized).resizes.append(Resize(context.now, owner, before, after))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -198,8 +205,9 @@ def _apply_workloads(context: FaultContext, objects: Cluster) -> None:
         if row is None:
             row, before = state.own(Owner.of(replace(workload, added=False), created_s=context.now)), None
         else:
-            before = state.owners[row].template
+            before, replicas_before = state.owners[row].template, state.owners[row].replicas
             update_workload(state, row, workload, context.components.admission.context)
+            _record_resize(context, row, replicas_before)
         if state.owners[row].template is not before:
             _release(state, row, context.parameters.new_pods)
 

@@ -1,8 +1,8 @@
 """Expectations of a scenario held against its run."""
 
 import math
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Any
@@ -14,8 +14,10 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
 from gxsim.model.expectation import MEASURES, Expectation
 from gxsim.model.notes import UNKNOWN
+from gxsim.observe.causes import REFUSERS
 from gxsim.observe.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.observe.nodes import GIVE_DISK_SIZE
+from gxsim.observe.ranges import NOT_RECOVERED
 from gxsim.observe.table import Table
 from gxsim.units import human_duration, listed
 
@@ -114,7 +116,7 @@ def _longer_s(tables: Tables, expectation: Expectation, spans: Sequence[Span], o
 
 def _fewer_answered(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed: float) -> float:
     """The share that is answered if a path fails in *spans*, too, and requests come at an even rate."""
-    own, horizon_s = _own(tables, expectation), max(tables["nodes"].columns["time_s"])
+    own, horizon_s = _own(tables, expectation), _horizon_s(tables)
     return observed if own is None else min(observed, max(0.0, own - 100.0 * _total_s(spans) / horizon_s))
 
 
@@ -171,13 +173,20 @@ def _worst(table: str, by: str, column: str, worst: Callable = max) -> Callable[
 
 
 def _outage(column: str) -> Callable[[Tables, Expectation], float]:
-    """A measure: the longest time in *column* of the matching Services; unknown where none of them ever served."""
+    """A measure: the longest time in *column* of the matching Services; unknown where one of them never served.
+
+    The outages of the others decide if no longer one could change the verdict.
+    """
 
     def measure(tables: Tables, expectation: Expectation) -> float:
         rows = _matching(tables["services"], "service", expectation)
         longest_s = float(max(row[column] for row in rows))
-        if not longest_s and all(math.isnan(row["availability_percent"]) for row in rows):
-            names = listed([row["service"] for row in rows], 3)
+        never = [row["service"] for row in rows if math.isnan(row["availability_percent"]) and not row[column]]
+        is_decided = expectation.holds(longest_s) == expectation.holds(math.inf)
+        if expectation.comparison in ("==", "!="):
+            is_decided = longest_s > float(expectation.value)
+        if never and not (longest_s and is_decided):
+            names = listed(never, 3)
             raise NotKnown(f"no ready endpoint at {names} from the start on, so that no outage is measured")
         return longest_s
 
@@ -227,9 +236,47 @@ def _elections(tables: Tables, expectation: Expectation) -> float:
 
 def _without(tables: Tables, expectation: Expectation) -> float:
     rows = [r for r in tables["pods"].rows() if fnmatchcase(r["workload"], expectation.argument)]
-    if not rows:
+    never_up = (row for row in _never_up(tables) if fnmatchcase(row["workload"], expectation.argument))
+    waits_s = [_horizon_s(tables) - row["since_s"] for row in never_up]
+    if not rows and not waits_s:
         _matching(tables["workloads"], "workload", expectation)
-    return max((float(row["without_s"]) for row in rows), default=0.0)
+    return float(max((*waits_s, *(row["without_s"] for row in rows)), default=0.0))
+
+
+def _stuck(tables: Tables, _: Expectation) -> float:
+    """Lost pods in whose place none answers, and those that never came up; ``missing`` has those that were refused."""
+    stuck = _unreplaced(tables)
+    for row in _never_up(tables):
+        if row["cause"] not in (*REFUSERS, "starting"):
+            stuck[row["workload"], row["kind"]] += row["never_up"]
+    for row in tables["workloads"].rows():
+        if row["kind"] in (*TO_AN_END, "Pod"):  # what runs to an end is not in the table unrecovered
+            key = row["workload"], row["kind"]
+            stuck[key] = max(stuck[key], row["pending"])
+    return float(stuck.total())
+
+
+def _unreplaced(tables: Tables) -> Counter[tuple[str, str]]:
+    """How many lost pods of each workload and kind have no successor that answers."""
+    return Counter((row["workload"], row["kind"]) for row in tables["pods"].rows() if row["outcome"] in NOT_RECOVERED)
+
+
+def _never_up(tables: Tables) -> Iterator[dict[str, Any]]:
+    """Rows of ``unrecovered`` with pods that are desired and never answered; the surge of a rollout is not desired."""
+    unreplaced = _unreplaced(tables)
+    short = {
+        (key := (row["workload"], row["kind"])): row["desired"] - row["answering_end"] - unreplaced[key]
+        for row in tables["workloads"].rows()
+    }
+    for row in tables["unrecovered"].rows():
+        key = row["workload"], row["kind"]
+        if (pods := min(row["never_up"], short.setdefault(key, row["never_up"]))) > 0:
+            short[key] -= pods
+            yield row | {"never_up": pods}
+
+
+def _horizon_s(tables: Tables) -> float:
+    return float(max(tables["nodes"].columns["time_s"]))
 
 
 def _detected(tables: Tables, expectation: Expectation) -> float:
@@ -404,7 +451,7 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "without": _without,
     "moved": _outcomes("moved"),
     "in_place": _outcomes("back in place", "recreated in place"),
-    "stuck": _outcomes("stuck", "Pending", "not ready yet"),
+    "stuck": _stuck,
     "pending": lambda tables, _: float(sum(tables["workloads"].columns["pending"])),
     "missing": lambda tables, _: float(sum(tables["workloads"].columns["missing"])),
     "succeeded": _succeeded,

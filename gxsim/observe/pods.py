@@ -12,7 +12,7 @@ from gxsim.kernels.intervals import at, combine, count, steps
 from gxsim.observe.causes import NO_CAUSE, Cause, Causes, pinned, stays
 from gxsim.observe.job_pods import JobPods
 from gxsim.observe.jobs import job_ends
-from gxsim.observe.scalings import scaled_pods
+from gxsim.observe.scalings import resized_pods, scaled_pods
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import NO_OWNER, PENDING, PHASE_SUCCEEDED, ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import pods_by_root
@@ -64,7 +64,8 @@ POD_COUNTS = TableSchema(
 def pod_fates(timeline: Timeline, causes: Causes) -> Table:
     """One row per pod that stopped answering during the run, with the pod that took its place.
 
-    Durations count up to the horizon. A pod that an autoscaler takes away is not lost.
+    Durations count up to the horizon. A pod that an autoscaler takes away is not lost; one that an operator scales
+    away is missed only until then.
     """
     changes = [timeline.changes(q) for q in ("pod_serving", "pod_terminating")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
@@ -123,7 +124,7 @@ def _fate(
         cause = NO_CAUSE if is_done else causes.of_missing(int(state.pod_owner[pod]))
         outcome, until_s = "no longer wanted" if is_done else "stuck", max(lost_s, job_end_s)
     elif serving_s is None and not successors.is_needed(pod if successor == PENDING else successor):
-        wanted_s = _first(timeline.changes("pod_terminating"), successor, 1, lost_s) if new else None
+        wanted_s = _first(timeline.changes("pod_terminating"), successor, 1, lost_s) if new else evicted_s
         outcome, cause, until_s = "no longer wanted", NO_CAUSE, wanted_s or lost_s
     else:
         outcome, cause = _outcome(state, causes, pod, successor, serving_s, node, new_node)
@@ -177,6 +178,8 @@ class Successors:
     def __init__(self, state: ClusterState):
         self.state, self.root = state, roots(state)
         self.taken = np.zeros(len(self.root), bool)
+        added, self._scaled_away = resized_pods(state)
+        self.taken[list(added)] = True
         self._active = state.pod_active
         self._never_ran = ~self._active & np.isnan(state.pod_started_s)  # over or deleted without having started
         self._active_of_root = Counter(self.root[self._active].tolist())
@@ -217,7 +220,7 @@ class Successors:
 
         A rollout may have made it before. One that ended before it ran took no place, unless no other came.
         """
-        if self.root[pod] == NO_OWNER:
+        if self.root[pod] == NO_OWNER or pod in self._scaled_away:
             return PENDING
         state, free = self.state, self._free_after(pod)
         created_s = state.pod_created_s[free]
@@ -239,7 +242,7 @@ class Successors:
         A ReplicaSet's pod that comes much later takes another place: that one was scaled away.
         """
         state = self.state
-        if self._active[successor]:
+        if self._active[successor] or successor in self._scaled_away:
             return PENDING
         free, latest_s = self._free_after(successor), math.inf
         if state.pod_ordinal[successor] < 0 and kind_of(state, successor) not in ("Job", "CronJob"):
@@ -258,6 +261,8 @@ class Successors:
         state, root = self.state, int(self.root[pod])
         if self._active[pod] or root == NO_OWNER:
             return True
+        if pod in self._scaled_away:
+            return False
         controller = state.owners[root]
         if state.owners[state.pod_owner[pod]].kind == "Job":
             return not state.owners[state.pod_owner[pod]].deleted

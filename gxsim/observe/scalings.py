@@ -1,6 +1,7 @@
 """What HorizontalPodAutoscalers did in a run and why, and whether their new pods found a node."""
 
 import math
+from collections.abc import Sequence
 
 import numpy as np
 
@@ -8,6 +9,7 @@ from gxsim.model.autoscaler import UTILIZATION
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import ClusterState, roots
 from gxsim.state.autoscaling import Autoscaled, Scaling
+from gxsim.state.workloads import Resize, Resized
 from gxsim.timeline import Timeline
 
 ACTS_WITHIN_S = 10.0  # chosen: what a ReplicaSet creates or deletes later is not for a scaling
@@ -44,7 +46,7 @@ def scaling_table(timeline: Timeline) -> Table:
         return SCALINGS.table(())
     unscheduled = {event.name: event for event in timeline.events if event.reason == "FailedScheduling"}
     rows = []
-    for scaling, pods in zip(scalings, _pods_by_scaling(state), strict=True):
+    for scaling, pods in zip(scalings, _pods_by_scaling(state, scalings), strict=True):
         owner, new = state.owners[scaling.owner], pods if scaling.after > scaling.before else []
         events = filter(None, (unscheduled.get(state.pod_key(pod)) for pod in new))
         messages = [event.message for event in events if (event.last_s or event.time_s) >= scaling.time_s]
@@ -70,15 +72,23 @@ def scaling_table(timeline: Timeline) -> Table:
 
 def scaled_pods(state: ClusterState) -> tuple[set[int], set[int]]:
     """The pods that autoscalers added, and those that they took away: neither takes the place of another one."""
+    return _added_and_removed(state, state.records.take(Autoscaled).scalings)
+
+
+def resized_pods(state: ClusterState) -> tuple[set[int], set[int]]:
+    """The same for the replicas that operators changed."""
+    return _added_and_removed(state, state.records.take(Resized).resizes)
+
+
+def _added_and_removed(state: ClusterState, scalings: Sequence[Scaling | Resize]) -> tuple[set[int], set[int]]:
     added, removed = set[int](), set[int]()
-    for scaling, pods in zip(state.records.take(Autoscaled).scalings, _pods_by_scaling(state), strict=True):
+    for scaling, pods in zip(scalings, _pods_by_scaling(state, scalings), strict=True):
         (added if scaling.after > scaling.before else removed).update(pods)
     return added, removed
 
 
-def _pods_by_scaling(state: ClusterState) -> list[list[int]]:
+def _pods_by_scaling(state: ClusterState, scalings: Sequence[Scaling | Resize]) -> list[list[int]]:
     """The pods that were created or deleted for each scaling; of a StatefulSet the first of each ordinal."""
-    scalings = state.records.take(Autoscaled).scalings
     root = roots(state) if scalings else np.empty(0)
     pods_of = {owner: np.flatnonzero(root == owner) for owner in {scaling.owner for scaling in scalings}}
     by_scaling = []
@@ -87,6 +97,9 @@ def _pods_by_scaling(state: ClusterState) -> list[list[int]]:
         fewer, more = sorted((scaling.before, scaling.after))
         times_s = (state.pod_created_s if scaling.after == more else state.pod_deleted_s)[pods]
         until_s = math.inf if owner.kind == "StatefulSet" else scaling.time_s + ACTS_WITHIN_S
+        if isinstance(scaling, Resize) and scaling.after == fewer:  # what is wanted again is no longer deleted for it
+            again = (one for one in scalings if one.owner == scaling.owner and one.after >= more)
+            until_s = min([until_s, *(one.time_s for one in again if one.time_s > scaling.time_s)])
         pods = pods[(times_s >= scaling.time_s) & (times_s <= until_s)]
         if owner.kind == "StatefulSet":
             numbers, first = np.unique(state.pod_ordinal[pods] - owner.workload.first_ordinal, return_index=True)

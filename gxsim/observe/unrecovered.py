@@ -13,6 +13,7 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import pods_by_root
 from gxsim.state.selection import one_off_pods
+from gxsim.state.workloads import Resized
 from gxsim.timeline import Timeline
 
 UNRECOVERED = TableSchema(
@@ -50,8 +51,8 @@ class Place(NamedTuple):
 def unrecovered(timeline: Timeline, fates: Table, causes: Causes) -> Table:
     """One row per pod that should answer at the end and does not; one per workload for pods that do not exist.
 
-    *since* is when its place was left, or its workload was created if no pod ever was in it, 0 at the earliest;
-    *fates* is the table ``pods``.
+    *since* is when its place was left, or its workload was created or scaled up if no pod ever was in it, 0 at the
+    earliest; *fates* is the table ``pods``.
     """
     left_s = {
         (row["workload"], row["successor"] or row["pod"]): row["lost_s"]
@@ -138,6 +139,9 @@ def _unmade(state: ClusterState, owner: int, pods: int, causes: Causes) -> Place
     """The places of so many *pods* that a controller has not made."""
     controller = state.owners[owner]
     name, since_s = f"{controller.namespace}/{controller.name}", max(0.0, controller.created_s)
+    for resize in state.records.take(Resized).resizes:
+        if resize.owner == owner and resize.before <= controller.replicas - pods < resize.after:
+            since_s = resize.time_s
     return Place(name, controller.kind, "", pods, "", since_s, causes.of_missing(owner))
 
 

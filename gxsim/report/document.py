@@ -19,7 +19,7 @@ from gxsim.observe.expectations import Verdict
 from gxsim.observe.table import Table
 from gxsim.report.footer import footer_document
 from gxsim.report.printable import OBEYED, printable
-from gxsim.report.story import headline
+from gxsim.report.story import answer_sentences, headline
 from gxsim.study.result import SCHEMA_VERSION, Result
 from gxsim.version import VERSION
 
@@ -39,6 +39,7 @@ def document(result: Result) -> dict[str, Any]:
             "schemaVersion": SCHEMA_VERSION,
             "metadata": {"name": case.scenario.name},
             "provenance": {**result.provenance, "seed": result.seed, "digests": dict(sorted(case.digests.items()))},
+            "answer": answer_sentences(result),
             "headline": headline(result),
             "passed": result.passed,
             **({"runs": result.runs, "failedSeeds": result.failed_seeds} if result.runs > 1 else {}),

@@ -7,6 +7,7 @@ from typing import Any
 from gxsim.observe.causes import text_of_cause
 from gxsim.observe.incident import INCIDENT
 from gxsim.observe.incident_needs import FAILING, WORKING_AGAIN
+from gxsim.observe.incident_scene import CONTROL_PLANE, PEOPLE, SERVICE, TRUTH
 from gxsim.observe.unrecovered import UNRECOVERED
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.words import counted, duration, time_of_day
@@ -33,9 +34,8 @@ WEIGHT = (
     *("returned", "tainted"),
 )
 TITLE = "What happened"
-NOTE = (
-    "Truth: the actual state. Control plane: what it knew and did. Service: what clients met. People: operator actions."
-)
+NOTE = "The actual state, what the control plane knew and did, what clients met, and what an operator did."
+LABELS = {TRUTH: "actual state", CONTROL_PLANE: "control plane", SERVICE: "clients", PEOPLE: "operator"}
 
 
 def incident(result: Result, most: int) -> Grid:
@@ -49,7 +49,9 @@ def incident(result: Result, most: int) -> Grid:
     shown = sorted(ranked[:most], key=lambda entry: int(entry["entry"]))
     rows = [
         row(
-            time_of_day(entry["time_s"], start_s), entry["what"], Cell(entry["sentence"], TONES.get(entry["event"], ""))
+            time_of_day(entry["time_s"], start_s),
+            LABELS[entry["what"]],
+            Cell(entry["sentence"], TONES.get(entry["event"], "")),
         )
         for entry in shown
     ]
@@ -118,6 +120,7 @@ def chronicle(result: Result) -> dict[str, Any]:
             if entry["until_s"] - entry["time_s"] >= 1.0
             else "",
             "what": entry["what"],
+            "label": LABELS[entry["what"]],
             "tone": TONES.get(entry["event"], ""),
             "sentence": entry["sentence"],
             "classes": _classes(services[entry["entry"]], objects[entry["entry"]], number),

@@ -1,15 +1,15 @@
 """What happened in a run, in sentences; every figure comes from the tables."""
 
-import re
+import math
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple
 
 from gxsim.consensus.leaderless import LEADERLESS
 from gxsim.controllers.horizontal_autoscaler import RESCALED
 from gxsim.dependencies.endpoints import ServiceSeries
-from gxsim.dependencies.graph import SERVICE
+from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE
 from gxsim.engine.fault_kinds import WORKFLOW, kind_of
 from gxsim.kernels.intervals import durations, runs
 from gxsim.model.fault import Fault, FaultSelector
@@ -19,23 +19,37 @@ from gxsim.observe.expectations import Verdict
 from gxsim.observe.jobs import run_time_assumption
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_figure
+from gxsim.observe.ready_pods import ready_pods, without_service
 from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
 from gxsim.observe.table import Table
 from gxsim.report.connections import refused_connections
+from gxsim.report.facts import (
+    channel_facts,
+    data_facts,
+    drain_facts,
+    named_facts,
+    no_pod_for,
+    pending_facts,
+    placement_facts,
+    played_requests,
+    quorum_facts,
+    recovery_facts,
+)
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
+from gxsim.report.question import MOST_NAMED, named_objects, subjects
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.words import counted, duration, listed, time_of_day
-from gxsim.state import workload_of
+from gxsim.state import READY, workload_of
 from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
-MOST_NAMED = 3  # objects with a sentence each
+MOST_SENTENCES = 3  # of the answer
 PAST = {
     "moved": "moved",
     "back in place": "came back in place",
@@ -48,7 +62,7 @@ PAST = {
 
 
 class Findings(NamedTuple):
-    """The sentences of a run by subject. ``tables`` are the result's, without the pods that rollouts replaced."""
+    """The sentences of a run by subject. ``tables`` are the result's, with only the pods and nodes that are lost."""
 
     tables: Tables
     of_users: list[str]  # these speak of all runs
@@ -61,28 +75,64 @@ def headline(result: Result) -> str:
     """What the run never came to, if anything; then two sentences: what was lost, and what that meant."""
     tables, of_users, of_causes, lost, last = _findings(result)
     if len(tables["node_losses"]) or len(tables["pods"]):
-        meant = [_quorum(tables), _services(result), _dependents(tables), _pods(tables), *_short(tables)]
+        meant = [_quorum(tables), _services(result), _dependents(tables), _without_service(result), _pods(tables)]
+        meant += _short(tables)
     else:
         meant = [_services(result) if _tells_of_services(result) else "", _dependents(tables), *_short(tables)]
     return " ".join([*outside(result.case), *of_users, *_first_run(result), *of_causes, lost, *_sentence(meant), *last])
 
 
+def answer_sentences(result: Result) -> list[str]:
+    """The answer in at most three sentences, of which the last is the verdict if the scenario expects something."""
+    judged = [verdict(result)] if result.verdicts else []
+    return [*ranked_sentences(result)[: MOST_SENTENCES - len(judged)], *judged]
+
+
 def ranked_sentences(result: Result) -> list[str]:
     """What the headline says, in short sentences and the weightiest first; before all, what the question names."""
     tables, of_users, of_causes, lost, last = _findings(result)
-    named, has_news = _named_services(result), _tells_of_services(result)
+    named, has_news = named_objects(result), _tells_of_services(result)
     quorum = _sentence([_quorum(tables)])
     returns = list(filter(None, [returns_sentence(tables["returns"], tables.get("ranges"))]))
-    by_word = {"memory": list(_out_of_memory(result)), "quorum": quorum, "order": returns}
-    asked = _sentence([_fate_of_service(tables, service) for service in named], capital=False)
-    asked += [sentence for word, own in by_word.items() if word in _words_of_question(result) for sentence in own]
-    outage = _outage(tables, beside={service["service"] for service in named}) if has_news else ""
+    outage = _outage(tables, beside={service["service"] for service in named.services}) if has_news else ""
     services = _sentence([outage or (_reduced(tables) if has_news else ""), _dependents(tables)])
-    harm = [*(() if all(tables["quorum"].columns["quorum"]) else quorum), *(services if outage else ())]
-    rest = [*of_causes, *services, *_sentence(_short(tables)), lost, *returns, *quorum]
-    rest += [*_sentence([_pods(tables), _dead_endpoints(result) if has_news else ""]), *last]
+    unserved = _sentence([_without_service(result, beside=named.workloads)])
+    dead = _dead_endpoints(result) if has_news else ""
+    requests, ledger = played_requests(tables), channel_facts(result)
+    outages = [*(services if outage else ()), *unserved]
+    kept = [] if _silent(tables) else _sentence([_reduced(tables) or _all_kept(tables), _dependents(tables), dead])
+    of_paths = of_users[:1] if PATH in tables["failing"].columns["kind"] else []
+    asked_for, groups = (
+        subjects(result.case.scenario.question),
+        named.groups or [series.name for series in result.quorum],
+    )
+    facts: dict[str, Callable[[], list[str]]] = {
+        "memory": lambda: list(_out_of_memory(result)) or ["No pod is killed or evicted for want of memory."],
+        "quorum": lambda: [] if named.groups else quorum_facts(result, groups),
+        "order": lambda: returns,
+        "data": lambda: data_facts(result),
+        "pending": lambda: pending_facts(tables),
+        "placement": lambda: placement_facts(result),
+        "drain": lambda: drain_facts(result),
+        "recovery": lambda: recovery_facts(tables),
+        "ledger": lambda: ledger,
+        "users": lambda: of_paths or requests or ([] if named.services else outages[:1] or kept),
+        "outage": lambda: [] if named.services or named.workloads else [*of_paths, *outages][:1] or kept,
+    }
+    asked = _sentence([_fate_of_service(tables, service) for service in named.services], capital=False)
+    asked += named_facts(result, named)
+    asked += [sentence for subject in asked_for for sentence in facts[subject]()]
+    if kept and kept[0] in asked:
+        services, dead = [], ""
+    if "quorum" in asked_for and set(tables["quorum"].columns["group"]) == set(groups) and not groups[MOST_NAMED:]:
+        quorum = []
+    has_quorum = all(tables["quorum"].columns["quorum"])
+    harm = [*(() if has_quorum else quorum), *(services if outage else unserved)]
+    played = [*requests, *(() if CHANNEL in tables["failing"].columns["kind"] else ledger)]
+    rest = [*unserved, *of_causes, *played, *services, *_sentence(_short(tables)), lost, *returns, *quorum]
+    rest += [*_sentence([_pods(tables), dead]), *last]
     if result.runs > 1:
-        first, *others = dict.fromkeys((*asked, *harm, *rest))
+        first, *others = dict.fromkeys(sentence for sentence in (*asked, *harm, *rest) if sentence not in of_users)
         return [*outside(result.case), *of_users, " ".join([*_first_run(result), first]), *others]
     return list(dict.fromkeys((*outside(result.case), *asked, *of_users[:1], *harm, *of_users[1:], *rest)))
 
@@ -90,10 +140,14 @@ def ranked_sentences(result: Result) -> list[str]:
 def _findings(result: Result) -> Findings:
     start_s = result.case.scenario.clock_s
     replaced, tables = _without_rollouts(result)
+    removed, tables = _without_surplus(tables)
+    away, tables = _without_absent_nodes(result, tables)
     if len(tables["node_losses"]) or len(tables["pods"]):
         lost = _lost(tables, start_s)
     else:
-        lost = "No node and no pod is lost." if replaced else "No node is lost and no pod stops answering."
+        node = "No other node" if away else "No node"
+        lost = f"{node} and no pod is lost." if replaced or removed else f"{node} is lost and no pod stops answering."
+    lost = " ".join([lost, *away] if len(tables["node_losses"]) else [*away, lost])
     of_load, of_callers = _request_sentences(tables, start_s)
     of_users = [
         *uptime_sentences(result),
@@ -121,6 +175,7 @@ def _findings(result: Result) -> Findings:
         *_skewed(tables),
         *job_sentences(tables, start_s),
         *_rollouts(replaced),
+        *_removed(removed),
     ]
     last = [*of_callers, *filter(None, [only_in_other_runs(tables.get("ranges"))])]
     return Findings(tables, of_users, of_causes, lost, last)
@@ -137,17 +192,6 @@ def _tells_of_services(result: Result) -> bool:
     return has_unready or len(tables["pods"]) + len(tables["node_losses"]) > 0
 
 
-def _words_of_question(result: Result) -> set[str]:
-    return {word.rstrip(".") for word in re.findall(r"[\w./-]+", result.case.scenario.question.lower())}
-
-
-def _named_services(result: Result) -> list[dict]:
-    """The rows of the Services that the scenario's question names, with or without their namespace."""
-    words = _words_of_question(result)
-    services = result.tables["services"].rows()
-    return [row for row in services if words & {row["service"], row["service"].partition("/")[2]}][:MOST_NAMED]
-
-
 def _fate_of_service(tables: Tables, service: Mapping) -> str:
     name, none_s, failing_s = service["service"], service["none_s"], service["failing_s"]
     if none_s:
@@ -159,9 +203,10 @@ def _fate_of_service(tables: Tables, service: Mapping) -> str:
         return f"{name} has no ready endpoint for {_silent_for(tables, service)}{more}"
     if not service["answering_at_start"]:
         return f"{name} has no ready endpoint at the start"
-    kept = (
-        f"{name} keeps at least {service['fewest_answering']} of {counted(service['answering_at_start'], 'endpoint')}"
-    )
+    fewest, at_start = service["fewest_answering"], service["answering_at_start"]
+    kept = f"{name} keeps at least {fewest} of {at_start} endpoints"
+    if fewest >= at_start:
+        kept = f"{name} keeps {f'all {at_start} endpoints' if at_start > 1 else 'its endpoint'} throughout"
     if failing_s:
         return f"{kept}, but fails by a dependency for {duration(failing_s)}"
     may_fail = any((row["kind"], row["object"]) == (SERVICE, name) for row in tables["failing"].rows())
@@ -211,6 +256,39 @@ def _without_rollouts(result: Result) -> tuple[Counter[str], Tables]:
             lost.append(fate)
             replaced.pop(key, None)
     return Counter(replaced.values()), {**result.tables, "pods": fates.schema.table(lost)}
+
+
+def _without_surplus(tables: Tables) -> tuple[Counter[str], Tables]:
+    """How many pods were deleted as they were no longer wanted, by workload, and the tables without those."""
+    lost, removed = [], Counter[str]()
+    for fate in tables["pods"].rows():
+        if fate["outcome"] == "no longer wanted" and fate["evicted_s"] == fate["lost_s"] and not fate["without_s"]:
+            removed[fate["workload"]] += 1
+        else:
+            lost.append(fate)
+    return removed, {**tables, "pods": tables["pods"].schema.table(lost)}
+
+
+def _removed(removed: Counter[str]) -> list[str]:
+    if not removed:
+        return []
+    pods = f"{counted(removed.total(), 'pod')} of {listed(list(removed), MOST_NAMED)}"
+    return [f"{pods} {'are' if removed.total() > 1 else 'is'} deleted as no longer wanted."]
+
+
+def _without_absent_nodes(result: Result, tables: Tables) -> tuple[list[str], Tables]:
+    """Which nodes are down and not Ready when the clock starts, and the tables without that among the losses."""
+    was_ready, lost, away = result.timeline.at("node_ready", 0.0) == READY, [], dict[str, list[str]]()
+    for loss in tables["node_losses"].rows():
+        if loss["lost_s"] > 0 or was_ready[result.state.node_index[loss["node"]]]:
+            lost.append(loss)
+        else:
+            back = "" if loss["back_s"] is None else f", and back after {duration(loss['back_s'])}"
+            away.setdefault(back, []).append(loss["node"])
+    sentences = [
+        f"{listed(nodes)} {'are' if nodes[1:] else 'is'} away from the start{back}." for back, nodes in away.items()
+    ]
+    return sentences, {**tables, "node_losses": tables["node_losses"].schema.table(lost)}
 
 
 def _rollouts(replaced: Counter[str]) -> list[str]:
@@ -472,10 +550,35 @@ def _outage(tables: Tables, *, beside: set[str]) -> str:
 
 def _reduced(tables: Tables) -> str:
     """How many Services have fewer endpoints, if some have and none is without."""
-    degraded = sum(time_s > 0 for time_s in tables["services"].columns["degraded_s"])
+    degraded = sorted(
+        (row for row in tables["services"].rows() if row["degraded_s"]), key=lambda row: -row["degraded_s"]
+    )
     if not degraded or _silent(tables):
         return ""
-    return f"every Service keeps an endpoint, {degraded} of {len(tables['services'])} fewer than before"
+    worst = min(degraded, key=lambda row: row["fewest_answering"] / max(1, row["answering_at_start"]))
+    drops = f"{worst['service']} drops to {worst['fewest_answering']} of {worst['answering_at_start']}"
+    if degraded[1:]:
+        drops += f", and {len(degraded) - 1} more {'lose' if degraded[2:] else 'loses'} some"
+    return f"no Service loses its last endpoint; {drops}"
+
+
+def _all_kept(tables: Tables) -> str:
+    never = [row["service"] for row in tables["services"].rows() if math.isnan(row["availability_percent"])]
+    if never:
+        verb = "have" if never[1:] else "has"
+        return f"no Service loses an endpoint, but {listed(never, MOST_NAMED)} {verb} none at the start"
+    return "no Service loses an endpoint" if len(tables["services"]) else ""
+
+
+def _without_service(result: Result, *, beside: Collection[str] = ()) -> str:
+    """Which workloads that no Service selects miss all their pods for a time, *beside* these; the longest first."""
+    missing = {fate["workload"] for fate in result.tables["pods"].rows() if fate["without_s"]}.difference(beside)
+    alone = {name: pods for name, pods in without_service(result.state).items() if name in missing} if missing else {}
+    down = sorted((pods for pods in ready_pods(result.timeline, alone) if pods.none_s), key=lambda pods: -pods.none_s)
+    if not down:
+        return ""
+    names = listed([f"{pods.workload} {no_pod_for(pods)}" for pods in down], MOST_NAMED)
+    return f"{counted(len(down), 'workload')} without a Service {'have' if down[1:] else 'has'} no ready pod: {names}"
 
 
 def _dead_endpoints(result: Result) -> str:

@@ -2,7 +2,7 @@
 
 import math
 from dataclasses import dataclass, field
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from gxsim.model.job import JobEnd
 from gxsim.model.node import Taint
@@ -37,6 +37,22 @@ class ScaledDown:
     """Of each StatefulSet the ordinals whose pods are being deleted as surplus, and whose claims go with them."""
 
     ordinals: dict[int, set[int]] = field(default_factory=dict)
+
+
+class Resize(NamedTuple):
+    """An operator changed the replicas of the workload *owner*."""
+
+    time_s: float
+    owner: int
+    before: int
+    after: int
+
+
+@dataclass(slots=True)
+class Resized:
+    """What operators did to the replicas of workloads, in the order of time."""
+
+    resizes: list[Resize] = field(default_factory=list)
 
 
 @dataclass(slots=True)

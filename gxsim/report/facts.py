@@ -1,0 +1,210 @@
+"""The plain fact about one object or subject of a run, also where it is good news: for a question that asks for it."""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from gxsim.model.fault import Effect
+from gxsim.observe.ready_pods import ReadyPods, lasting_workloads, ready_pods
+from gxsim.observe.table import Table
+from gxsim.report.question import MOST_NAMED, Named
+from gxsim.report.words import counted, duration, listed, percent, time_of_day
+from gxsim.state import PENDING
+from gxsim.study.result import Result
+
+Tables = Mapping[str, Table]
+Row = Mapping[str, Any]
+
+
+def named_facts(result: Result, named: Named) -> list[str]:
+    """What became of the workloads, Jobs and consensus groups that are *named*, and which names are of nothing."""
+    members = lasting_workloads(result.state) if named.workloads else {}
+    ready = {pods.workload: pods for pods in ready_pods(result.timeline, {n: members[n] for n in named.workloads})}
+    parts = [f"{name} {_of_workload(ready.get(name))}" for name in named.workloads]
+    parts += [_of_job(result.tables, name) for name in named.jobs]
+    return [
+        *([f"{'; '.join(parts)}."] if parts else []),
+        *(quorum_facts(result, named.groups) if named.groups else ()),
+        *(
+            [f"The run has no workload, and no Service with pods, named {listed(named.absent)}."]
+            if named.absent
+            else []
+        ),
+    ]
+
+
+def no_pod_for(pods: ReadyPods) -> str:
+    """``for 6m``, and whether that lasts."""
+    return f"for {duration(pods.none_s)}{' (still none at the end)' if pods.lasts else ''}"
+
+
+def _of_workload(pods: ReadyPods | None) -> str:
+    if pods is None or pods.first_s is None:
+        return "has no ready pod at any time"
+    if pods.none_s:
+        return f"has no ready pod {no_pod_for(pods)}"
+    if pods.at_start and not pods.fewest:
+        return "has no ready pod only while it is scaled to 0"
+    if not pods.at_start:
+        return f"has its first ready pod after {duration(pods.first_s)}, and keeps one while it is wanted"
+    if pods.fewest < pods.at_start:
+        return f"keeps a ready pod throughout (at worst {pods.fewest} of {pods.at_start})"
+    return f"keeps all {pods.at_start} ready pods throughout" if pods.at_start > 1 else "keeps a ready pod throughout"
+
+
+def _of_job(tables: Tables, name: str) -> str:
+    for cron in tables["cron_jobs"].rows():
+        if cron["cron_job"] == name:
+            return f"CronJob {name}: {counted(cron['due'], 'run')} due, {cron['succeeded']} complete"
+    job = next(job for job in tables["jobs"].rows() if job["job"] == name)
+    assumed = f" (if its pods run for {duration(job['assumed_run_s'])}, as assumed)" if job["assumed_run_s"] else ""
+    if job["ended_s"] is None:
+        return f"Job {name} is not complete by the end{assumed}"
+    return f"Job {name} ends as {job['outcome']} after {duration(job['took_s'])}{assumed}"
+
+
+def quorum_facts(result: Result, groups: Iterable[str]) -> list[str]:
+    """Whether each of the consensus *groups* keeps its majority, and its longest time without a write."""
+    tables, parts = result.tables, []
+    gaps = list(tables["write_gaps"].rows()) if "write_gaps" in tables else []
+    for group in dict.fromkeys(groups):
+        rows = [row for row in tables["quorum"].rows() if row["group"] == group]
+        if not rows:
+            parts.append((False, f"Whether {group} keeps its quorum is unknown: the input does not show its members"))
+            continue
+        least = min(rows, key=lambda row: row["up"])
+        lost_s = sum(row["to_s"] - row["from_s"] for row in rows if not row["quorum"])
+        gap_s = max((gap["gap_s"] for gap in gaps if gap["group"] == group), default=0.0)
+        fate = f"loses its quorum for {duration(lost_s)}" if lost_s else "keeps its quorum"
+        up = f"{'at worst ' if least['up'] < least['voters'] else ''}{least['up']} of {least['voters']} up"
+        gap = f", no write for up to {duration(gap_s)}" if gap_s and not lost_s else ""
+        parts.append((not lost_s, f"{group} {fate} ({up}{gap})"))
+    if not parts:
+        return ["Whether a quorum is kept is unknown: the input shows no consensus group; a Model can name one."]
+    shown = [text for _, text in sorted(parts, key=lambda part: part[0])]
+    more = [f"{len(shown) - MOST_NAMED} more in the table quorum"] if shown[MOST_NAMED:] else []
+    return [f"{'; '.join([*shown[:MOST_NAMED], *more])}."]
+
+
+def data_facts(result: Result) -> list[str]:
+    """Which volumes are lost or out of reach, and what is not known of data."""
+    volumes = list(result.tables["volumes"].rows())
+    if lost := [row["claim"] for row in volumes if row["lost"]]:
+        return [f"The data of {counted(len(lost), 'volume')} is lost: {listed(lost, MOST_NAMED)}."]
+    if result.case.cluster.lacking("PersistentVolumeClaim", "PersistentVolume"):
+        return ["Whether data on volumes is lost is unknown: the input lacks claims or volumes."]
+    parts = ["No volume is lost"]
+    if away := [row for row in volumes if row["unreachable_s"]]:
+        longest = duration(max(row["unreachable_s"] for row in away))
+        names = listed([row["claim"] for row in away], 2)
+        parts.append(f"{names} {'are' if away[1:] else 'is'} out of reach for {'up to ' if away[1:] else ''}{longest}")
+    return [f"{'; '.join(parts)}. Data in memory, emptyDir and hostPath is not counted."]
+
+
+def pending_facts(tables: Tables) -> list[str]:
+    """Which pods have no node at the end, and how many were refused."""
+    pending = {row["workload"]: row["pending"] for row in tables["workloads"].rows() if row["pending"]}
+    pods, missing = sum(pending.values()), sum(tables["workloads"].columns["missing"])
+    unmade = f"; {counted(missing, 'desired pod')} {'are' if missing > 1 else 'is'} not created" if missing else ""
+    if not pods:
+        return [f"No pod is Pending at the end{unmade}."]
+    names = listed(list(pending), MOST_NAMED)
+    return [f"{counted(pods, 'pod')} {'are' if pods > 1 else 'is'} Pending at the end: {names}{unmade}."]
+
+
+def placement_facts(result: Result) -> list[str]:
+    """How many pods run on each node when the clock starts."""
+    timeline = result.timeline
+    nodes = timeline.at("pod_node", 0.0)[timeline.at("pod_serving", 0.0) > 0].tolist()
+    counts = Counter(timeline.node_names[int(node)] for node in nodes if node != PENDING)
+    places = listed([f"{count} on {node}" for node, count in counts.most_common()], 2 * MOST_NAMED)
+    return [f"Pods that run at the start: {places or 'none'}."]
+
+
+def drain_facts(result: Result) -> list[str]:
+    """How the first drain of each node ends."""
+    timeline, begun = result.timeline, dict[str, float]()
+    for fault in timeline.fault_events:
+        if fault.effect is Effect.DRAINS_NODES and fault.begins:
+            begun = dict.fromkeys(fault.targets, fault.time_s) | begun
+    verbs, parts = {"NodeDrained": "is done", "DrainFailed": "is given up"}, []
+    ends = [event for event in timeline.events if event.reason in verbs]
+    for node, from_s in sorted(begun.items(), key=lambda drain: drain[1]):
+        end = next((event for event in ends if event.name == node and event.time_s >= from_s), None)
+        fate = f"{verbs[end.reason]} after {duration(end.time_s - from_s)}" if end else "does not finish"
+        parts.append((end is not None and end.reason == "NodeDrained", f"of {node} {fate}"))
+    shown = [text for _, text in sorted(parts, key=lambda part: part[0])]
+    return [f"The drain {listed(shown, MOST_NAMED)}."] if shown else []
+
+
+def recovery_facts(tables: Tables) -> list[str]:
+    """Whether pods answer again in the places of the lost ones, and after what time the last does."""
+    lost = [fate for fate in tables["pods"].rows() if fate["outcome"] != "no longer wanted"]
+    if away := [fate["workload"] for fate in lost if fate["serving_s"] is None]:
+        names = listed(list(dict.fromkeys(away)), MOST_NAMED)
+        return [f"{counted(len(away), 'lost pod')} {'are' if away[1:] else 'is'} not back by the end: {names}."]
+    if not lost:
+        return []
+    last = max(lost, key=lambda fate: fate["without_s"])
+    after = duration(last["without_s"])
+    if len(lost) == 1:
+        return [f"The lost pod of {last['workload']} is back after {after}."]
+    return [f"Every lost pod is back or replaced, the slowest after {after} ({last['workload']})."]
+
+
+def played_requests(tables: Tables) -> list[str]:
+    """Which share of the requests that were played is answered before, during and after the faults, and how fast."""
+    if "paths" not in tables:
+        return []
+    from gxsim.observe.traffic import ALL  # start-up time: most runs follow no request
+    from gxsim.report.paths import latency_sentence
+
+    rows = [row for row in tables["paths"].rows() if row["path"] == ALL and row["sent"]]
+    of_all = [row for row in rows if row["population"] == ALL] or rows
+    if not of_all:
+        return []
+    if all(row["answered"] == row["sent"] for row in of_all):
+        return [" ".join(["Every request is answered.", *latency_sentence(tables["paths"])])]
+    before, after = ([row for row in of_all if row["phase"] == phase] for phase in ("before", "after"))
+    during = [row for row in of_all if row["phase"] not in ("before", "after")]
+    if not during:
+        return [f"{_answered(of_all)} of the requests are answered."]
+    others = [f"{_answered(own)} {when}" for own, when in ((before, "before"), (after, "after")) if own]
+    text = f"{_answered(during)} of the requests are answered during the faults"
+    text += f" ({', '.join(others)})" if others else ""
+    if queued := max(row["endless_queue_percent"] or 0.0 for row in during):
+        text += f"; {percent(queued)} wait in a queue that grows"
+    unanswered_s = Counter[str]()
+    for row in rows:
+        if not row["answered"] and row not in of_all:
+            unanswered_s[row["population"]] += row["lasts_s"]
+    cut_off = [f"{name} for {duration(time_s)}" for name, time_s in unanswered_s.most_common()]
+    if cut_off:
+        return [f"{text}; users without any answer: {listed(cut_off, MOST_NAMED)}."]
+    return [" ".join([f"{text}.", *(() if queued else latency_sentence(tables["paths"]))])]
+
+
+def _answered(phases: Sequence[Row]) -> str:
+    """The share of answers, rounded down: 100% is all of them."""
+    return f"{1000 * sum(row['answered'] for row in phases) // sum(row['sent'] for row in phases) / 10:g}%"
+
+
+def channel_facts(result: Result) -> list[str]:
+    """Of each channel that was played: its longest stall, its backlog and when it has caught up; the worst first."""
+    if not result.ledgers:
+        return []
+    from gxsim.report.ledger import drained, stall_s  # start-up time: most runs follow no ledger
+
+    sentences = []
+    for series in sorted(result.ledgers, key=lambda series: -stall_s(series))[:MOST_NAMED]:
+        if stall_s(series):
+            caught_up = f"has caught up at {time_of_day(drained(series), result.case.scenario.clock_s)}"
+            end = "has not caught up by the end" if drained(series) is None else caught_up
+            outbox = f", with up to {most:,} commands in the outbox" if (most := int(series.most_outbox.max())) else ""
+            sentences.append(f"Channel {series.name} stalls for {duration(stall_s(series))}{outbox}, and {end}.")
+            continue
+        latencies = (row for row in result.tables["ledger_latency"].rows() if row["channel"] == series.name)
+        p99_s = next((row["p99_s"] for row in latencies if row["latency"] == "created_to_committed"), None)
+        slow = "" if p99_s is None else f"; a write takes {duration(p99_s)} at p99"
+        sentences.append(f"Channel {series.name} does not stall{slow}.")
+    return sentences

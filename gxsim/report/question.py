@@ -1,0 +1,86 @@
+"""What the ``question:`` of a scenario names: objects of the run, and subjects by their words. Never its grammar."""
+
+import re
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from gxsim.observe.ready_pods import lasting_workloads
+from gxsim.study.result import Result
+
+MOST_NAMED = 3  # objects with a sentence each
+ETCD = "etcd"  # other groups have names that are words, such as orderers, and count only beside a word for quorum
+SUBJECTS = {
+    "memory": r"memory|oom\w*",
+    "quorum": r"quorums?|majority|consensus",
+    "order": r"order",
+    "data": r"data|volumes?",
+    "pending": r"pending|unschedulable|fits?",
+    "placement": r"what runs|where (?:do|does) \S+ run",
+    "drain": r"drain\w*",
+    "recovery": r"recover\w*|restarted|comes? back|(?:is|are) \S+ back",
+    "ledger": r"ledger|channels?|piles? up|writes",
+    "users": r"users?|clients?|customers?|requests (?:fail|are answered)|latency|who notices",
+    "outage": r"outages?|downtime|what (?:stops|fails|breaks)",
+}
+
+
+class Named(NamedTuple):
+    """The objects that a question names; ``services`` are rows of their table, the others names.
+
+    ``absent`` are names in a namespace of the input that none of them has.
+    """
+
+    services: list[dict[str, Any]]
+    workloads: list[str]
+    jobs: list[str]
+    groups: list[str]
+    absent: list[str]
+
+
+def subjects(question: str) -> list[str]:
+    """The keys of ``SUBJECTS`` that *question* has a word for, in its order; a part of a name is no word."""
+    found = (
+        (re.search(rf"(?<![\w/-])(?:{words})(?![\w/-])", question.lower()), key) for key, words in SUBJECTS.items()
+    )
+    return [key for _, key in sorted((match.start(), key) for match, key in found if match)]
+
+
+def named_objects(result: Result) -> Named:
+    """What the scenario's question names, as ``web``, ``shop/web``, ``deploy/web`` or ``shop/deploy/web``.
+
+    A Service stands for the workload of its name.
+    """
+    tables = result.tables
+    words = [word.rstrip(".") for word in re.findall(r"[\w./-]+", result.case.scenario.question.lower())]
+    if not words:
+        return Named([], [], [], [], [])
+    services = {row["service"]: row for row in tables["services"].rows()}
+    workloads = [name for name in lasting_workloads(result.state) if name not in services]
+    jobs = [*tables["cron_jobs"].columns["cron_job"], *tables["jobs"].columns["job"]]
+    known = {*services, *workloads, *jobs, *tables["workloads"].columns["workload"]}
+    known |= {*map(result.state.pod_key, range(len(result.state.pod_names))), *result.state.storage.claims}
+    namespaces = {name.partition("/")[0] for name in known}
+
+    def is_meant(word: str, name: str) -> bool:
+        (namespace, _, own), (*before, last) = name.partition("/"), word.split("/")
+        return last == own and (
+            not before or before[0] == namespace or (before[0] not in namespaces and not before[1:])
+        )
+
+    def among(names: Iterable[str]) -> list[str]:
+        return list(dict.fromkeys(name for word in words for name in names if is_meant(word, name)))[:MOST_NAMED]
+
+    qualified = [
+        word for word in words if word.count("/") == 1 and word.split("/")[0] in namespaces and word[-1] != "/"
+    ]
+    groups = [group for group in dict.fromkeys(tables["quorum"].columns["group"]) if group.lower() in words]
+    is_of_quorum = "quorum" in subjects(result.case.scenario.question)
+    if ETCD in words and not groups and is_of_quorum:
+        groups = [ETCD]
+    return Named(
+        [services[name] for name in among(services)],
+        among(workloads),
+        among(jobs),
+        groups if is_of_quorum else [group for group in groups if group == ETCD],
+        [word for word in qualified if word not in known],
+    )
