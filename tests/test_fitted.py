@@ -12,6 +12,7 @@ from rich.console import Console
 from gxsim.report.column_widths import folded
 from gxsim.report.fitted import FittedGrid
 from gxsim.report.grid import Grid, Heading, row, telling
+from gxsim.report.wrapping import wrapped
 
 WORDS = ("7", "128 ms", "node-a", "shop/web-5d8f7c9b6d-x2x4q", "no node fits:", "Insufficient", "数据库", "é–")
 
@@ -74,3 +75,44 @@ def test_a_lesser_column_without_room_is_named():
 def test_a_wide_table_has_every_column_and_each_row_in_one_line():
     grid = grid_of(LESSER, *[(name * 30, "n" * 30, "no room " * 9 + "at all") for name in "ab"])
     assert printed(grid, 80, wide=True).splitlines()[3] == "   ".join(cell.text for cell in grid.rows[0])
+
+
+def test_a_name_in_a_sentence_wraps_after_a_slash_or_a_hyphen_only():
+    assert wrapped("Then payments-platform/gateway-5d8f7c9b6d0123456789 fails.", 18) == [
+        "Then payments-",
+        "platform/gateway-",
+        "5d8f7c9b6d0123456789",
+        "fails.",
+    ]
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["kubectl get ns,pods -A -o json > more.json", "gxsim drain worker-2", 'kubectl patch a -p \'{"b": 1, "c": 2}\''],
+)
+def test_a_command_in_a_sentence_stays_in_one_line(command):
+    for width in range(10, 70):
+        lines = wrapped(f"What helps is this: {command}, and then a few more words.", width)
+        assert any(command in line for line in lines)
+        assert all(len(line) <= width or line == f"{command}," for line in lines)
+
+
+def test_a_command_in_the_last_column_stays_in_one_line():
+    command = f"kubectl drain {'long-' * 12}name --ignore-daemonsets"
+    assert command in printed(grid_of(("kubectl",), (command,)), 80)
+
+
+def test_a_column_that_is_not_shown_is_not_explained():
+    columns = (
+        "Pod",
+        Heading("Node", meaning="where"),
+        Heading("Why", False, 200, "cause"),
+        Heading("Age", meaning="old"),
+    )
+    text = printed(grid_of(columns, ("a" * 30, "n" * 30, "no room " * 9, "–")), 80)
+    assert text.splitlines()[1] == "Node: where."
+
+
+def test_a_brief_legend_has_two_lines_at_most():
+    grid = grid_of([Heading(title, meaning="word " * 13 + "end") for title in "ABC"], "abc")
+    assert [printed(grid, 80, brief=brief).count("end.") for brief in (True, False)] == [2, 3]

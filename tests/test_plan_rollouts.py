@@ -77,7 +77,7 @@ def test_a_rollout_that_waits_for_its_own_old_pods_gets_stuck(file: Path) -> Non
     """One more pod beside three that may not share a node, while none of them may go."""
     file.write_text(file.read_text().replace("maxUnavailable: 1", "maxUnavailable: 0"))
     found = gxsim.whatif(file, set=IMAGE).difference
-    text = "The rollout of Deployment default/api gets stuck: 1 new pod does not get ready (0/3 nodes are available"
+    text = "The rollout of Deployment default/api gets stuck: 1 new pod does not get ready, as no node fits"
     assert verdict(found).startswith(text)
     assert found.fails
     assert not len(found.interrupted_services)
@@ -237,7 +237,7 @@ def test_a_stateful_set_goes_on_once_its_pending_pod_has_a_node(
 
 def test_pods_without_room_are_in_the_verdict_on_a_node_that_goes(file: Path) -> None:
     found = gxsim.whatif(file, remove_node="ash").difference
-    assert verdict(found).startswith("Deployment default/api: 1 new pod does not get ready (0/2 nodes are available")
+    assert verdict(found).startswith("Deployment default/api: 1 new pod does not get ready, as no node fits")
 
 
 @pytest.mark.parametrize(
@@ -277,7 +277,7 @@ def test_a_rollout_that_does_not_begin_is_no_success(file: Path, field: str, why
 
 def test_the_verdict_counts_what_is_pending_after_all_changes(file: Path) -> None:
     found = gxsim.whatif(file, scale="api=6", add_node="like=ash").difference
-    assert verdict(found).startswith("Deployment default/api: 2 new pods do not get ready (0/4 nodes are available")
+    assert verdict(found).startswith("Deployment default/api: 2 new pods do not get ready, as no node fits")
 
 
 def test_a_twin_does_not_reach_the_disks_of_its_original(file: Path) -> None:

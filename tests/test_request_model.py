@@ -213,7 +213,7 @@ def test_a_rollout_shows_a_missing_readiness_probe_and_the_strategy_recreate(tmp
 def test_the_printed_model_is_the_one_that_is_played(tmp_path: Path) -> None:
     parts = service("proxy", image=NGINX), service("web", "db", "api"), service("api"), service("db")
     file = written(tmp_path, *parts, ingress("web"), ingress("api"), own("Model", kubernetes="v1.30.1"))
-    (tmp_path / "model.yaml").write_text(CliRunner().invoke(app, ["paths", "-f", str(file), "-o", "yaml"]).stdout)
+    (tmp_path / "model.yaml").write_text(CliRunner().invoke(app, ["paths", "-f", str(file), "-o", "model"]).stdout)
     one, other = (with_requests(gxsim.load(files)) for files in ([file], [file, tmp_path / "model.yaml"]))
     assert replace(other.model, name=one.model.name) == one.model
     assert other.scenario.horizon_s == one.scenario.horizon_s

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.report.capacity import headroom_grids
+from gxsim.report.capacity import headroom_closing, headroom_grids
 from gxsim.report.changes import whatif_details
 from gxsim.report.grid import Grid
 from gxsim.report.quorum import groups_grid
@@ -108,7 +108,7 @@ def test_headroom_without_usage_does_not_repeat_the_requests(tmp_path: Path) -> 
 
 
 def test_headroom_says_of_how_many_pods_the_usage_is_known(tmp_path: Path) -> None:
-    assert "known for 2 of 4 pods" in headroom_grids(gxsim.headroom(scenario(tmp_path, model=WEB_USAGE)))[0].legend
+    assert "known for 2 of 4 pods" in headroom_closing(gxsim.headroom(scenario(tmp_path, model=WEB_USAGE)))[0]
 
 
 def test_allocation_without_usage_does_not_repeat_the_requests(tmp_path: Path) -> None:

@@ -112,6 +112,65 @@ def test_a_namespace_that_only_the_change_has_is_left_out_too(tmp_path):
 
 
 @pytest.fixture
+def ask(tmp_path, monkeypatch):
+    """Runs a command beside old.json, where the pods of mail are Pending, and new.json, where there are more."""
+    web, relay = deployment("shop", "web"), deployment("mail", "relay")
+    relay["spec"]["template"]["spec"]["nodeSelector"] = {"disk": "none"}
+    quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "few", "namespace": "shop"}}
+    objects = [web, relay, quota | {"spec": {"hard": {"pods": "5"}}}]
+    (tmp_path / "old.json").write_text(json.dumps(objects))
+    relay["spec"]["replicas"] = 3
+    (tmp_path / "new.json").write_text(json.dumps(objects))
+    monkeypatch.chdir(tmp_path)
+    shape = ["--node-shape", "count=2,cpu=4,memory=8Gi,zone=b"]
+    return lambda words: CliRunner().invoke(app, [*words.split(), *shape], catch_exceptions=False)
+
+
+@pytest.mark.parametrize(
+    "words", ["place -f old.json", "diff old.json new.json", "whatif -f old.json --apply new.json"]
+)
+def test_a_pending_pod_counts_in_its_own_namespace_only(ask, words):
+    shop, mail = ask(f"{words} -n shop"), ask(f"{words} -n mail")
+    assert (shop.exit_code, "mail/" in shop.stdout, mail.exit_code, "mail/" in mail.stdout) == (0, False, 1, True)
+
+
+def test_what_a_change_does_to_other_namespaces_is_said_behind_the_answer(ask):
+    lines = ask("diff old.json new.json -n shop").stdout.splitlines()
+    assert lines[:2] == [
+        "For shop, the change can be applied: no pod moves.",
+        "Not counted: trouble in mail, which the answer without -n shows.",
+    ]
+
+
+def test_a_field_is_set_in_the_namespace_and_on_a_node(ask):
+    node = json.loads(ask("place -f old.json -o rows").stdout)["tables"]["nodes"][0]["node"]
+    changes = f"--set web:spec.replicas=3 --set node/{node}:metadata.labels.rack=a"
+    assert "1 pod is new" in ask(f"whatif -f old.json {changes} -n shop -q").stdout
+
+
+def test_the_headroom_of_a_namespace_is_within_its_quota(ask):
+    assert re.match(r"3 more pods .* in shop fit, limited by quota few", ask("headroom -f old.json -n shop -q").stdout)
+
+
+def test_a_change_names_the_cause_in_a_few_words_and_the_whole_message_with_v(ask):
+    assert "not get ready, as no node fits (node affinity)." in ask("diff old.json new.json -q").stdout
+    assert "0/2 nodes are available" in ask("diff old.json new.json -v").stdout.partition("Pods that do not get")[2]
+
+
+def test_a_forecast_without_growth_gives_a_model_that_it_takes(ask, tmp_path):
+    with pytest.raises(ScenarioError, match="no growth") as refusal:
+        ask("forecast -f old.json")
+    _, model, _, file = shlex.split(str(refusal.value)[str(refusal.value).index("echo ") :])
+    (tmp_path / file).write_text(model)
+    assert ask(f"forecast -f old.json -f {file} --paths 100").exit_code == 0
+
+
+def test_a_label_in_place_of_a_zone_is_pointed_to_the_zone(ask):
+    with pytest.raises(ScenarioError, match="did you mean 'zone/b'"):
+        ask("lose topology.kubernetes.io/zone=b -f old.json")
+
+
+@pytest.fixture
 def run_quietly(tmp_path):
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db", "namespace": "shop"}}
     service["spec"] = {"selector": {"app": "db"}, "ports": [{"port": 5432}]}

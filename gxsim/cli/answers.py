@@ -29,6 +29,8 @@ def show_answer(answer: Answer, view: View) -> None:
         _show_data(answer, view, only)
     elif view.quiet:
         echo(*answer.sentences)
+        if only and not answer.of_all_namespaces:
+            echo(_of_all_namespaces(answer, only), err=True)
         _warn_of_input(answer)
     else:
         _show_text(answer, view, only)
@@ -43,6 +45,13 @@ def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
         hint = f"; did you mean {near!r}?" if near else f"; it has {listed(sorted(namespaces), MOST_TITLES)}"
         raise ScenarioError("-n", f"the input has no namespace {view.namespace!r}{hint}")
     return NamespaceFilter(view.namespace, namespaces - {view.namespace})
+
+
+def _of_all_namespaces(answer: Answer, only: NamespaceFilter) -> str:
+    """What ``-n`` does not narrow."""
+    if answer.of_all_namespaces:
+        return f"Of {only.namespace} only; {answer.of_all_namespaces} are of the whole cluster."
+    return f"This answer is of the whole cluster; -n {only.namespace} only leaves out rows."
 
 
 def _warn_of_input(answer: Answer) -> None:
@@ -88,17 +97,20 @@ def _chosen_tables(tables: dict[str, Any], view: View, main_table: str) -> dict[
 
 def _show_text(answer: Answer, view: View, only: NamespaceFilter | None) -> None:
     grids, details = list(answer.grids()), [grid for grid in answer.details() if grid.rows]
+    if only:
+        grids = [kept for grid in grids if (kept := only.grid(grid)).rows or not grid.rows]
+        details = [kept for grid in details if (kept := only.grid(grid)).rows]
     opening, closing, beginning = [*answer.sentences, *answer.lines], list(answer.closing), answer.beginning
     if view.verbose:
         grids += details
     elif details:
         closing.append(f"With -v: {_titles(details)}.")
     if only:
-        grids = [kept for grid in grids if (kept := only.grid(grid)).rows or not grid.rows]
-        opening.append(f"Objects of {only.namespace} only; sentences, sums and rows of nodes are of all namespaces.")
+        opening.append(_of_all_namespaces(answer, only))
     if beginning is not None:
         beginning = beginning.in_documents() if view.output == Format.markdown else beginning
-        closing += footer(beginning, about=answer.about, full=view.verbose, missing=False)
+        namespace = view.namespace if answer.of_all_namespaces else ""
+        closing += footer(beginning, about=answer.about, full=view.verbose, missing=False, namespace=namespace)
         if opening or not grids:
             opening += input_lines(beginning, about=answer.about, full=view.verbose)
         else:
@@ -108,16 +120,16 @@ def _show_text(answer: Answer, view: View, only: NamespaceFilter | None) -> None
 
         echo(*summary(grids, opening=opening, closing=closing).split("\n"))
     else:
-        _show_in_terminal(opening, grids, closing, wide=view.output == Format.wide)
+        _show_in_terminal(opening, grids, closing, view)
 
 
-def _show_in_terminal(opening: list[str], grids: list[Grid], closing: Iterable[str], *, wide: bool) -> None:
+def _show_in_terminal(opening: list[str], grids: list[Grid], closing: Iterable[str], view: View) -> None:
     from gxsim.report.fitted import FittedGrid, text_line  # start-up time
 
     for line in (*opening, *[""] * bool(opening and grids)):
         show(text_line(line))
     for grid in grids:
-        show(FittedGrid(grid, most_rows=len(grid.rows), wide=wide))
+        show(FittedGrid(grid, most_rows=len(grid.rows), wide=view.output == Format.wide, brief=not view.verbose))
     for line in closing:
         show(text_line(line))
 

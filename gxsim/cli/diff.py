@@ -36,9 +36,8 @@ def diff(
     from gxsim.cli.output import variables_of
     from gxsim.plan.diff import diff as compare
     from gxsim.report.answer import Answer
-    from gxsim.report.changes import change_sentences
+    from gxsim.report.changes import change_sentences, unready_grid
     from gxsim.report.document import tables_document
-    from gxsim.report.one_namespace import namespaces_of
     from gxsim.report.planned import changed_nodes_grid, moves_grids
 
     sides = [[*(filename or ()), side] for side in (old, new)]
@@ -50,17 +49,18 @@ def diff(
             variables=variables_of(set_var),
             strict=strict,
         )
-    sentences, lines = change_sentences(difference)
+    sentences, lines = change_sentences(difference, namespace=view.namespace)
     shown = Answer(
         sentences=sentences,
         lines=lines,
         grids=lambda: moves_grids(difference),
-        details=lambda: [changed_nodes_grid(difference)],
+        details=lambda: [unready_grid(difference), changed_nodes_grid(difference)],
         document=lambda: tables_document("DiffResult", difference.tables.values()),
         closing=[NOT_COMPARED],
         main_table="moves",
-        new_namespaces=namespaces_of(difference.moves.columns["workload"]),
+        new_namespaces=difference.namespaces,
+        of_all_namespaces="the figures of nodes",
         beginning=difference.beginning,
     )
     show_answer(shown, view)
-    raise typer.Exit(1 if difference.fails else 0)
+    raise typer.Exit(1 if difference.in_namespace(view.namespace).fails else 0)

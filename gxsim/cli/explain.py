@@ -54,6 +54,7 @@ def explain(
             ),
             beginning=explained.beginning,
             about=ABOUT_OUTAGES,
+            is_of_namespace=True,
         )
         show_answer(shown, view)
         raise typer.Exit(1 if explained.state == "fails" else 0)
@@ -62,6 +63,7 @@ def explain(
         sentences=explained_sentences(explained),
         grids=lambda: [explained_grid(explained)],
         document=lambda: tables_document("ExplainResult", explained.tables.values(), **choice),
+        is_of_namespace=True,
         beginning=explained.beginning,
     )
     show_answer(shown, view)

@@ -9,7 +9,9 @@ from gxsim.cli.output import MoreFiles, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.view import Format, View, with_view
 
 
-@with_view(more_formats=("dot", "svg"), formats_help="yaml: a Model to correct and give with -f; dot, svg: a drawing")
+@with_view(
+    more_formats=("model", "dot", "svg"), formats_help="yaml, model: a Model to give with -f; dot, svg: a drawing"
+)
 def graph(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -47,10 +49,10 @@ def graph(
             echo(*dot_lines(drawing))
         elif output == "svg":
             echo(*picture_bytes(lambda: figure(drawing), ".svg").decode().splitlines())
-    if output == Format.yaml:
+    if output in (Format.yaml, "model"):
         echo(*model_lines(answer))
     notes = input_lines(answer.beginning, about=(ABOUT_SERVICES,), full=verbose)
-    if output in (Format.yaml, "dot", "svg"):
+    if output in (Format.yaml, "model", "dot", "svg"):
         for line in notes:
             echo(line, err=True)
         return

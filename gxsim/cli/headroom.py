@@ -29,14 +29,15 @@ def headroom(
     """How many more pods, replicas or tenants fit, also with one node less?
 
     Counts them now, at peak, without any one node and without any two.
-    Without --podspec, --workload or --mix, a pod of the cluster's median size is asked for.
+    Without --podspec, --workload or --mix, a pod of the median size is asked for: with -n one of that namespace,
+    within its quotas.
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
     from gxsim.model.notes import ABOUT_USAGE
     from gxsim.plan.headroom import headroom as ask
     from gxsim.report.answer import Answer
-    from gxsim.report.capacity import headroom_details, headroom_grids
+    from gxsim.report.capacity import headroom_closing, headroom_details, headroom_grids
     from gxsim.report.document import tables_document
     from gxsim.report.headroom_sentences import headroom_lines, headroom_sentences
 
@@ -46,6 +47,7 @@ def headroom(
             podspec=podspec,
             workload=view.in_namespace(workload),
             mix=mix or (),
+            namespace=view.namespace,
             by=by,
             max_limit=max_limit,
             ignore_quota=ignore_quota,
@@ -56,11 +58,13 @@ def headroom(
         )
     shown = Answer(
         sentences=headroom_sentences(answer),
-        lines=headroom_lines(answer),
+        lines=headroom_lines(answer, view.namespace),
         grids=lambda: headroom_grids(answer, by_domain=bool(by)),
         details=lambda: headroom_details(answer, by_domain=bool(by)),
         document=lambda: tables_document("HeadroomResult", answer.tables.values(), increment=answer.name),
         beginning=answer.beginning,
         about=(ABOUT_USAGE,),
+        closing=headroom_closing(answer),
+        of_all_namespaces="" if podspec or mix else "nodes, their loss and the peak",
     )
     show_answer(shown, view)

@@ -8,11 +8,11 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
-from gxsim.cli.view import Format, View, with_view
+from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
 
-@with_view(formats_help="yaml: the Model, to correct and give with -f")
+@with_view(more_formats=("model",), formats_help="model: the Model, to correct and give with -f")
 def paths(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -51,7 +51,7 @@ def paths(
     from gxsim.study.request_model import with_requests
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-    if view.output == Format.yaml:
+    if view.output == "model":
         echo(*model_file_lines(with_requests(case, rate)))
         return
     with step(SIMULATE, "runs" if runs > 1 else "requests") as all_runs:

@@ -38,11 +38,12 @@ def place(
         filename, node_shape or (), scheduler=scheduler_config, variables=variables, seed=seed, strict=strict
     )
     shown = Answer(
-        sentences=placed_sentences(placed, placed.beginning.notes),
+        sentences=placed_sentences(placed, placed.beginning.notes, view.namespace),
         grids=lambda: placed_grids(placed),
         document=lambda: tables_document("PlaceResult", placed.tables.values()),
         main_table="placement",
+        of_all_namespaces="the figures of nodes",
         beginning=placed.beginning,
     )
     show_answer(shown, view)
-    raise typer.Exit(1 if placed.waiting else 0)
+    raise typer.Exit(1 if placed.waiting_in(view.namespace) else 0)

@@ -60,8 +60,7 @@ def with_view(
         _option("output", formats, formats.table, "-o", "; ".join(filter(None, (FORMATS_HELP, formats_help))) + "."),
         _option("json", bool, False, "", "Short for -o json."),
         _option("table", str, "", "", "Only this table of -o csv, json, yaml or rows; csv has the main one otherwise."),
-        *[_option("namespace", str, "", "-n", "Look names up in this namespace, and leave out the rows of others.")]
-        * has_namespaces,
+        *[_option("namespace", str, "", "-n", "Answer for this namespace, and look names up in it.")] * has_namespaces,
         _option("quiet", bool, False, "-q", "The answer only; of a scenario with expectations, their verdict."),
         _option("verbose", bool, False, "-v", "All details, and every object that is not modelled or assumed."),
     ]

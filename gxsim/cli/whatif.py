@@ -43,11 +43,11 @@ def whatif(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
+    from gxsim.loader.targets import is_of_cluster
     from gxsim.plan.whatif import whatif as ask
     from gxsim.report.answer import Answer
     from gxsim.report.changes import whatif_details, whatif_grids, whatif_sentences
     from gxsim.report.document import tables_document
-    from gxsim.report.one_namespace import namespaces_of
 
     with step(SIMULATE, "the change"):
         answer = ask(
@@ -57,20 +57,22 @@ def whatif(
             variables=variables_of(set_var),
             strict=strict,
             apply=apply or (),
-            sets=sets or (),
+            sets=[text if is_of_cluster(text) else view.in_namespace(text) for text in sets or ()],
             scale=[*map(view.in_namespace, scale or ())],
             add_node=add_node or (),
             remove_node=remove_node or (),
         )
-    sentences, lines = whatif_sentences(answer)
+    sentences, lines = whatif_sentences(answer, view.namespace)
     shown = Answer(
         sentences=sentences,
         lines=lines,
         grids=lambda: whatif_grids(answer),
         details=lambda: whatif_details(answer),
         document=lambda: tables_document("WhatIfResult", answer.tables.values()),
-        new_namespaces=namespaces_of(answer.difference.moves.columns["workload"]),
+        new_namespaces=answer.difference.namespaces,
+        of_all_namespaces="room, sums and nodes",
         beginning=answer.beginning,
     )
     show_answer(shown, view)
-    raise typer.Exit(1 if answer.after.waiting > answer.before.waiting or answer.difference.fails else 0)
+    fails = answer.more_waiting(view.namespace) > 0 or answer.difference.in_namespace(view.namespace).fails
+    raise typer.Exit(1 if fails else 0)

@@ -269,8 +269,16 @@ def is_kind(word: str, kind: str) -> bool:
     return not group or known is None or group in (known.group, *(f"{v}.{known.group}" for v in known.versions))
 
 
+def is_of_cluster(text: str) -> bool:
+    """Whether *text* begins with a kind whose objects have no namespace: ``node/worker-2``."""
+    word, slash, _ = text.partition("/")
+    return bool(slash) and any(is_kind(word, kind.name) for kind in API_KINDS.values() if not kind.namespaced)
+
+
 def _nearest(text: str, known: Sequence[Target]) -> str:
     """The nearest name, written as *text* is, or in full where that alone says which object is meant."""
+    if "=" in text and (meant := _by_label(text, known)):
+        return f"did you mean {meant!r}?"
     nodes = [target.name for target in known if target.kind == "Node"]
     near = [name for name in nodes if name.startswith(f"{text}.")][:1] or get_close_matches(text, nodes, n=1)
     if not near:
@@ -284,6 +292,14 @@ def _nearest(text: str, known: Sequence[Target]) -> str:
     if near:
         return f"did you mean {near[0]!r}?"
     return f"its nodes are {', '.join(nodes[:6])}{' …' if len(nodes) > 6 else ''}" if nodes else "it has no node"
+
+
+def _by_label(text: str, known: Sequence[Target]) -> str:
+    """``zone/b`` for ``topology.kubernetes.io/zone=b`` or ``zone=b``, or the nearest of its kind; else nothing."""
+    key, _, value = text.partition("=")
+    word = key.rpartition("/")[2].replace("hostname", "node")
+    of_kind = {target.name: target.written for target in known if is_kind(word, target.kind)}
+    return next((of_kind[name] for name in get_close_matches(value, of_kind, n=1, cutoff=0.0)), "")
 
 
 def _spellings(target: Target) -> list[str]:

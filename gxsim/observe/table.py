@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import groupby
 from typing import TYPE_CHECKING, Any
@@ -111,6 +111,11 @@ class Table:
         """Each row as a mapping, in order."""
         for values in zip(*self.columns.values(), strict=True):
             yield dict(zip(self.columns, values, strict=True))
+
+    def where(self, is_kept: Callable[[dict[str, Any]], bool]) -> Table:
+        """The same table with the rows that are kept."""
+        rows = [*filter(is_kept, self.rows())]
+        return replace(self, columns={name: [row[name] for row in rows] for name in self.columns})
 
     def frame(self) -> pandas.DataFrame:
         """The table as a DataFrame."""

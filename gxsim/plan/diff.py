@@ -1,14 +1,16 @@
 """What differs between two placements: pods moved, newly Pending, and the headroom of nodes."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from gxsim.loader.case import Case
 from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.inputs import items_of
 from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates, said_once
+from gxsim.model.names import namespace_in
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.keep_placement import place_sides
@@ -70,6 +72,13 @@ SURVIVAL_BEFORE_AND_AFTER = TableSchema(
     ),
     GIVEN_BY,
 )
+SUBJECTS = {  # the tables of a Difference whose rows are about objects, and the column that names these
+    **dict.fromkeys(("moves", "unready_rollouts", "held_rollouts", "preempted"), "workload"),
+    **dict.fromkeys(("refused_replacements", "still_waiting"), "workload"),
+    **dict.fromkeys(("interrupted_services", "drain_gaps"), "service"),
+    "refused_updates": "object",
+    "drain_obstacles": "pod",
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -115,6 +124,27 @@ class Difference(Answer):
     def same(self) -> bool:
         """Whether no pod moves, comes or goes."""
         return len(self.moves) == 0
+
+    @property
+    def namespaces(self) -> set[str]:
+        """The namespaces that the change has an effect on."""
+        names = (name for table, subject in SUBJECTS.items() for name in getattr(self, table).columns[subject])
+        return set(filter(None, map(namespace_in, names)))
+
+    def in_namespace(self, namespace: str) -> "Difference":
+        """What concerns one *namespace*; all of it without one."""
+        return self.of_namespaces([namespace]) if namespace else self
+
+    def of_namespaces(self, namespaces: Collection[str]) -> "Difference":
+        """The same without the rows about objects of other *namespaces*; those about nodes and the cluster stay."""
+
+        def rows_of(name: str) -> Table:
+            table: Table = getattr(self, name)
+            return table.where(lambda row: namespace_in(row[SUBJECTS[name]]) in ("", *namespaces))
+
+        tables: dict[str, Any] = {name: rows_of(name) for name in SUBJECTS}
+        is_of_others = not len(tables["moves"]) and not self.namespaces <= {*namespaces}
+        return replace(self, **tables, rolled_out=self.rolled_out and not is_of_others)
 
 
 def diff(

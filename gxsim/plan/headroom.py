@@ -164,6 +164,7 @@ def headroom(
     podspec: str | Path | None = None,
     workload: str = "",
     mix: str | Path | Sequence[str | Path] = (),
+    namespace: str = "",
     by: str = "",
     max_limit: int = 1000,
     ignore_quota: bool = False,
@@ -175,9 +176,9 @@ def headroom(
     """How many more fit into the cluster at *paths*: manifests, or one scenario, which starts as it says.
 
     One of *podspec* (a manifest), *workload* (``[namespace/][kind/]name``) and *mix* (manifests of a tenant) says what;
-    without, it is a pod of the median size. Manifests are admitted as that cluster admits new objects. *by* is a node
-    label to tell domains apart by; *scheduler* and *variables* are as for ``place``, as is ``case``, another name of
-    *paths*. Raises ScenarioError.
+    without, it is a pod of the median size, that of *namespace* and within its quotas if one is given. Manifests are
+    admitted as that cluster admits new objects. *by* is a node label to tell domains apart by; *scheduler* and
+    *variables* are as for ``place``, as is ``case``, another name of *paths*. Raises ScenarioError.
     """
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
     mix, quotas = items_of(mix), not ignore_quota
@@ -192,7 +193,7 @@ def headroom(
         increment = tenant_of(objects, placed.state, quotas=quotas)
         notes = (*notes, *increment.notes())
     else:
-        increment = replica_of(placed.state, workload) if workload else median_pod(placed.state)
+        increment = replica_of(placed.state, workload) if workload else median_pod(placed.state, namespace=namespace)
     search = Search(profile=placed.framework.profile, most=max_limit, quotas=quotas)
     answer = headroom_of(placed.state, increment, placed.case.model, search, label=by)
     new_volumes = notes_on_new_volumes(placed.case.cluster, _with_copy(placed.state, increment))

@@ -11,6 +11,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.loader.node_shape import EXAMPLE
+from gxsim.model.names import is_in
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.nodes import capacity
 from gxsim.observe.table import Column, Table, TableSchema
@@ -66,17 +67,26 @@ class Placed(Answer):
     @property
     def waiting(self) -> int:
         """Pods that are Pending, and pods that admission refused."""
-        pending = int(np.count_nonzero(self.state.pod_active & (self.state.pod_node == PENDING)))
-        return pending + sum(self.refused().columns["missing"])
+        return self.waiting_in("")
+
+    def waiting_in(self, namespace: str) -> int:
+        """As ``waiting``, of one *namespace* if it is given."""
+        pending = np.flatnonzero(self.state.pod_active & (self.state.pod_node == PENDING)).tolist()
+        refused = (row["missing"] for row in self.refused().rows() if is_in(row["workload"], namespace))
+        return sum(is_in(self.state.pod_key(pod), namespace) for pod in pending) + sum(refused)
 
     @property
     def unattached(self) -> int:
         """Pods that have a node and do not start, as another node has their volume."""
+        return self.unattached_in("")
+
+    def unattached_in(self, namespace: str) -> int:
+        """As ``unattached``, of one *namespace* if it is given."""
         state = self.state
         bound = state.pod_active & (state.pod_node != PENDING)
         waiting = np.flatnonzero(bound & ~state.pod_running).tolist()
         holders = VolumeHolders(state, np.flatnonzero(bound & state.pod_running).tolist() if waiting else ())
-        return sum(holders.take(pod) is not None for pod in waiting)
+        return sum(holders.take(pod) is not None and is_in(state.pod_key(pod), namespace) for pod in waiting)
 
     def pods(self) -> Table:
         """One row per pod: its node, or nothing and the scheduler's own sentence; Pending pods first."""
@@ -124,9 +134,9 @@ class Placed(Answer):
         """Where the pods come from, and what there is to say about the input."""
         return beginning(self.case, self.state)
 
-    def unplaced(self) -> dict[str, int]:
-        """Workloads by kind that get no pods here, as they run to an end."""
-        workloads = self.state.cluster.workloads
+    def unplaced(self, namespace: str = "") -> dict[str, int]:
+        """Workloads by kind that get no pods here, as they run to an end; those of one *namespace* if it is given."""
+        workloads = [workload for workload in self.state.cluster.workloads if namespace in ("", workload.namespace)]
         kinds = [workload.kind for workload in workloads if workload.kind in TO_AN_END and not workload.finished]
         return {kind: kinds.count(kind) for kind in sorted(set(kinds))}
 

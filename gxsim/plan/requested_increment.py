@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case, admitted_objects
@@ -81,32 +82,46 @@ def pod_of(cluster: Cluster) -> OnePod | OneMember:
     return OnePod(name=name, single=template, claims=cluster.claims)
 
 
-def median_pod(*states: ClusterState) -> OnePod:
+def median_pod(*states: ClusterState, namespace: str = "") -> OnePod:
     """A plain pod of the median size of the pods in the first of *states* that has some, else a small one.
 
-    What DaemonSets run is left out, unless there is nothing else.
+    What DaemonSets run is left out, unless there is nothing else. With a *namespace* it is a pod of that one, as
+    its quotas count it, and of the median size there if it has pods.
     """
+    for state in states if namespace else ():
+        own = np.array([template.namespace == namespace for template in state.templates], bool)
+        pods = state.pod_template[state.pod_active]
+        if (templates := pods[own[pods]]).size:
+            size = _median(state, templates)
+            return _plain_pod(f"a pod of the median size in {namespace}", *size, namespace=namespace, is_median=True)
     for with_daemons in (False, True):
         for state in states:
             daemon_sets = [row for row, owner in enumerate(state.owners) if owner.kind == "DaemonSet"]
             counted = state.pod_active & (with_daemons | ~np.isin(roots(state), daemon_sets))
             if counted.any():
-                requests = state.template_requests[state.pod_template[counted]]
-                cpu, memory = (int(np.median(requests[:, r])) for r in (CPU, MEMORY))
-                return _plain_pod("a pod of the median size here", cpu, memory, is_median=True)
-    return _plain_pod("a small pod, as the cluster runs none", *SMALL_POD)
+                size = _median(state, state.pod_template[counted])
+                return _plain_pod("a pod of the median size here", *size, namespace=namespace, is_median=True)
+    return _plain_pod("a small pod, as the cluster runs none", *SMALL_POD, namespace=namespace)
 
 
-def _plain_pod(name: str, cpu: int, memory: int, *, is_median: bool = False) -> OnePod:
+def _median(state: ClusterState, templates: NDArray[np.integer]) -> tuple[int, int]:
+    """The median requests of CPU and memory of pods with these *templates*."""
+    cpu, memory = (int(np.median(state.template_requests[templates, resource])) for resource in (CPU, MEMORY))
+    return cpu, memory
+
+
+def _plain_pod(name: str, cpu: int, memory: int, *, namespace: str, is_median: bool = False) -> OnePod:
     requests = {"cpu": cpu, "memory": memory}
-    container = Container(name="main", requests=requests)
+    limits = {name: amount for name, amount in requests.items() if amount and namespace}  # a quota may ask for them
+    container = Container(name="main", requests=requests, limits=limits)
     template = PodTemplate(
-        namespace="", containers=(container,), requests=requests, limits={}, scored_requests=(cpu, memory)
+        namespace=namespace, containers=(container,), requests=requests, limits=limits, scored_requests=(cpu, memory)
     )
     size = f"{human_cpu(cpu)}, {human_bytes(memory)}" if cpu or memory else "no requests: it fits on the fullest node"
     amounts = [f"{human_cpu(cpu)} CPU"] * bool(cpu) + [human_bytes(memory)] * bool(memory)
     short = f"of {' and '.join(amounts)}" if amounts else "without requests"
-    return OnePod(name=f"{name} ({size})", single=template, size=f"{short}{' (the median)' * is_median}")
+    short += " (the median)" * is_median + f" in {namespace}" * bool(namespace)
+    return OnePod(name=f"{name} ({size})", single=template, size=short)
 
 
 def replica_of(state: ClusterState, name: str) -> OneReplica:

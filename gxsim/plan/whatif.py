@@ -87,7 +87,7 @@ class WhatIf(Answer):
     """``figures``: one row per figure with its value before and after every edit; ``steps``: what each edit moved.
 
     ``difference`` compares the first and the last placement; ``emptying`` is about the last one, as is
-    ``usage``, which says of how many pods the usage is known.
+    ``usage``, which says of how many pods the usage is known. ``typical`` names the pod that headroom is for.
     """
 
     before: Placed
@@ -98,10 +98,15 @@ class WhatIf(Answer):
     emptying: Table
     usage: UsageCoverage = UsageCoverage()
     difference: Difference
+    typical: str = ""
 
     @property
     def tables(self) -> Mapping[str, Table]:
         return {**by_name(self.figures, self.steps), **self.difference.tables, **by_name(self.emptying)}
+
+    def more_waiting(self, namespace: str = "") -> int:
+        """So many more pods are Pending or refused after the changes; those of one *namespace* if it is given."""
+        return self.after.waiting_in(namespace) - self.before.waiting_in(namespace)
 
     @property
     def beginning(self) -> Beginning:
@@ -159,6 +164,7 @@ def whatif(
         before=placed[0],
         after=placed[-1],
         names=names,
+        typical=typical.name,
         figures=replace(FIGURES_BY_CHANGE.for_each("CHANGE", names), about=about).table(
             {"figure": figure, **dict(zip(names, values, strict=True))} for figure, values in rows.items()
         ),

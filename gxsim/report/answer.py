@@ -19,7 +19,7 @@ class Answer:
     ``beginning`` gives the lines on the input, ``about`` says which assumed values the answer rests on
     (``ABOUT_OUTAGES``, …), ``closing`` are lines below the grids. ``is_of_namespace`` says that the command has
     followed ``-n`` itself; else the rows of other namespaces are left out; ``new_namespaces`` are those that
-    ``beginning`` does not know.
+    ``beginning`` does not know. Where sentences and exit code follow ``-n``, ``of_all_namespaces`` names what does not.
     """
 
     sentences: Sequence[str] = ()
@@ -32,4 +32,5 @@ class Answer:
     beginning: Beginning | None = None
     about: Collection[str] = ()
     is_of_namespace: bool = False
+    of_all_namespaces: str = ""
     new_namespaces: Collection[str] = ()

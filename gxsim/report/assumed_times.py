@@ -31,7 +31,7 @@ def closing_lines(answer: PathsAnswer, *, verbose: bool) -> list[str]:
     lines = [] if verbose else [DECIDING]
     if _assumed_steps(answer):
         unknown = "Service times are assumed" if _has_stated_times(answer) else "Latency and capacity are unknown"
-        lines.insert(0, f"{unknown}: -o yaml prints the Model; state service times and servers, and give it with -f.")
+        lines.insert(0, f"{unknown}: -o model prints the Model; state service times and servers, and give it with -f.")
     return lines
 
 

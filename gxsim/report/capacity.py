@@ -12,7 +12,7 @@ from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
 from gxsim.report.headroom_sentences import binds_of
 from gxsim.report.limits import short_limits
 from gxsim.report.unknown import UNKNOWN_CELL, disk_cell, disk_note, usage_note
-from gxsim.units import human_bytes, human_cpu
+from gxsim.units import counted, human_bytes, human_cpu
 
 MOST_ADVISED = 10
 SITUATIONS = {"now": "Now", "peak": "At peak", "n-1": "Without any one node", "n-2": "Without any two nodes"}
@@ -40,6 +40,11 @@ def headroom_details(answer: Headroom, *, by_domain: bool = False) -> list[Grid]
     return [_nodes(answer), *(() if by_domain else _domains(answer)), *_shapes(answer), *_requests(answer)]
 
 
+def headroom_closing(answer: Headroom) -> list[str]:
+    """Of how many pods the usage is known, unless it is of all."""
+    return [*filter(None, [usage_note(answer.usage, "count by their requests")])]
+
+
 def _fits(answer: Headroom) -> Grid:
     rows = []
     fits = list(answer.fits.rows())
@@ -64,26 +69,23 @@ def _fits(answer: Headroom) -> Grid:
     asked = {fit["situation"]: (fit["losses_asked"], fit["losses"]) for fit in fits}
     some = [f"{a} of {n} losses, the largest" for a, n in asked.values() if a < n]
     pending = max((fit["pending"] for fit in fits if fit["situation"] == "peak"), default=0)
-    note = "How many more copies fit: by requests, as the scheduler counts; by limits; by usage"
-    note += "; " if answer.usage.is_unknown else f" ({_source(answer)}; a copy without one counts by requests); "
-    note += "by disk and pods per node"
-    note += " (a disk size is unknown: so is the count, unless a copy takes no disk)" * (
-        None in answer.nodes.columns["disk_bytes"]
-    )
-    note += "; by quota. At peak: "
-    note += "HorizontalPodAutoscalers have their maxReplicas, " if len(answer.autoscalers) else ""
-    note += "all Deployments roll out at once and all Jobs run."
-    note += f" {pending} of their pods are then refused or Pending." if pending else ""
+    note = f"Refused or Pending at peak: {counted(pending, 'pod')}." if pending else ""
     note += f" Played: {'; '.join(some)}." if some else ""
-    note = f"{note} {usage_note(answer.usage, 'count by their requests')}".strip()
+    scaled = "HorizontalPodAutoscalers have their maxReplicas, " if len(answer.autoscalers) else ""
+    meanings = {
+        "usage": "" if answer.usage.is_unknown else f"{_source(answer)}; a copy without one counts by requests",
+        "volumes": "a disk size is unknown: so is the count, unless a copy takes no disk"
+        if None in answer.nodes.columns["disk_bytes"]
+        else "by disk space and the most pods of a node",
+    }
     columns = (
-        heading(FITS["situation"]),
-        *(Heading(title, True) for title in COUNTS.values()),
+        heading(FITS["situation"], meaning=f"at peak, {scaled}all Deployments roll out at once and all Jobs run"),
+        *(Heading(title, True, meaning=meanings.get(name, "")) for name, title in COUNTS.items()),
         heading(FITS["worst_loss"], 100),
         heading(FITS["binds"]),
     )
     title = f"Headroom for {answer.name}"
-    return Grid(name="headroom", title=title, legend=note, columns=columns, rows=tuple(rows))
+    return Grid(name="headroom", title=title, note=note.strip(), columns=columns, rows=tuple(rows))
 
 
 def _source(answer: Headroom) -> str:
@@ -174,10 +176,12 @@ def _nodes(answer: Headroom) -> Grid:
     columns = (
         heading(FREE_ON_NODES["node"]),
         *(Heading(f"By {name}", True, 100 if name == "limits" else 0) for name in ("requests", "limits", "usage")),
-        *headings(FREE_ON_NODES, "disk_bytes", "pods", "takes", "binds"),
+        *headings(FREE_ON_NODES, "disk_bytes", "pods"),
+        heading(FREE_ON_NODES["takes"], meaning="how many of the copies go there now"),
+        heading(FREE_ON_NODES["binds"]),
     )
-    note = "CPU and memory that are free by each count; below zero: the pods add up to more than the node has. "
-    note += "Takes: how many of the copies go there now." + disk_note(answer.nodes.columns["disk_bytes"])
+    note = "CPU and memory that are free by each count; below zero: the pods add up to more than the node has."
+    note += disk_note(answer.nodes.columns["disk_bytes"])
     return Grid(name="nodes", title="Free on each node", note=note, columns=columns, rows=tuple(rows))
 
 

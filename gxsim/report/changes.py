@@ -8,8 +8,10 @@ from typing import Any
 
 from gxsim.plan.diff import Difference
 from gxsim.plan.quality import FIGURES, HIGHER, LOWER
+from gxsim.plan.rollouts import UNREADY_ROLLOUTS
 from gxsim.plan.whatif import EMPTYING, FIGURES_BY_CHANGE, STEPS, WhatIf
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, headings, row
+from gxsim.report.limits import NO_NODE, short_refusal
 from gxsim.report.planned import changed_nodes_grid, moves_grids
 from gxsim.report.unknown import usage_note
 from gxsim.report.words import counted, duration
@@ -23,21 +25,36 @@ MOST_NAMED = 6  # objects in one sentence
 _BETTER = {title: better for better, title in FIGURES.values()}
 
 
-def change_sentences(difference: Difference, *, more_waiting: int = 0) -> tuple[list[str], list[str]]:
+def change_sentences(
+    difference: Difference, *, more_waiting: int = 0, namespace: str = ""
+) -> tuple[list[str], list[str]]:
     """The sentences that answer whether a change can be applied, and the lines that follow them.
 
-    *more_waiting* pods are Pending or refused than before, where the caller knows it.
+    *more_waiting* pods are Pending or refused than before, where the caller knows it. With a *namespace* the sentences
+    are about that one, and one line says what harm the change does to others.
     """
-    lines = [_headline(difference, more_waiting), *change_verdict(difference)]
-    return lines[:MOST_SENTENCES], [*lines[MOST_SENTENCES:], *_after_a_loss(difference)]
+    own = difference.in_namespace(namespace)
+    subject = f"For {namespace}, the change" if namespace else "The change"
+    lines = [f"{subject} {_outcome(own, more_waiting)}.", *change_verdict(own)]
+    elsewhere = _in_other_namespaces(difference, namespace) if namespace else ()
+    return lines[:MOST_SENTENCES], [*lines[MOST_SENTENCES:], *elsewhere, *_after_a_loss(difference)]
 
 
-def _headline(difference: Difference, more_waiting: int) -> str:
+def _in_other_namespaces(difference: Difference, namespace: str) -> Iterator[str]:
+    sides = {name: difference.of_namespaces([name]) for name in sorted(difference.namespaces - {namespace})}
+    if harmed := [name for name, side in sides.items() if side.fails or len(side.preempted) or _is_blocked(side)]:
+        yield f"Not counted: trouble in {listed(harmed, MOST_NAMED)}, which the answer without -n shows."
+
+
+def _is_blocked(difference: Difference) -> bool:
+    return any(difference.drain_obstacles.columns["blocks"])
+
+
+def _outcome(difference: Difference, more_waiting: int) -> str:
+    """``can be applied: no pod moves``."""
     if not (difference.fails or more_waiting > 0):
-        is_blocked = any(difference.drain_obstacles.columns["blocks"])
-        return (
-            f"The change {'needs a drain that is blocked' if is_blocked else 'can be applied'}: {_moves(difference)}."
-        )
+        verdict = "needs a drain that is blocked" if _is_blocked(difference) else "can be applied"
+        return f"{verdict}: {_moves(difference)}"
     pending, refused = difference.newly_pending, len(difference.refused_updates)
     unready, services = len(difference.unready_rollouts), len(difference.interrupted_services)
     harms = [f"{counted(refused, 'object')} {_form(refused, 'is', 'are')} refused"] * bool(refused)
@@ -49,7 +66,7 @@ def _headline(difference: Difference, more_waiting: int) -> str:
         harms.append(f"{counted(more_waiting, 'more pod')} {_form(more_waiting, 'does', 'do')} not start")
     if services:
         harms.append(f"{counted(services, 'Service')} {_form(services, 'loses its', 'lose their')} last ready endpoint")
-    return f"The change is not safe: {listed(harms)}."
+    return f"is not safe: {listed(harms)}"
 
 
 def _form(count: int, singular: str, plural: str) -> str:
@@ -74,12 +91,13 @@ def _after_a_loss(difference: Difference) -> Iterator[str]:
         yield f"The loss of one node then leaves {now} Pending (before: {old}); pods with a volume on it do not count."
 
 
-def whatif_sentences(answer: WhatIf) -> tuple[list[str], list[str]]:
+def whatif_sentences(answer: WhatIf, namespace: str = "") -> tuple[list[str], list[str]]:
     """As ``change_sentences``, with the room that is left; without a change, the nodes that can be emptied."""
     if not len(answer.steps):
         nodes = [node["node"] for node in answer.emptying.rows() if node["together"]]
         return [NO_CHANGE, f"{listed(nodes, MOST_NAMED) if nodes else 'No node'} can be emptied."], []
-    sentences, lines = change_sentences(answer.difference, more_waiting=answer.after.waiting - answer.before.waiting)
+    more_waiting = answer.more_waiting(namespace)
+    sentences, lines = change_sentences(answer.difference, more_waiting=more_waiting, namespace=namespace)
     return sentences, [*lines, *_room(answer)]
 
 
@@ -109,7 +127,7 @@ def change_verdict(difference: Difference) -> list[str]:
         pods = f"{counted(found['unready'], 'new pod')} {'does' if found['unready'] == 1 else 'do'} not get ready"
         pods = pods if found["unready"] else "its new pods are refused"
         name = f"The rollout of {found['workload']} gets stuck" if found["stuck"] else found["workload"]
-        lines.append(f"{name}: {pods}{' (' + found['why'].rstrip('.') + ')' if found['why'] else ''}.")
+        lines.append(f"{name}: {pods}{_cause(found['why'])}.")
     if others := [found["workload"] for found in unready[MOST_LINES:]]:
         lines.append(f"New pods of {listed(others, MOST_NAMED)} do not get ready either.")
     for found in difference.held_rollouts.rows():
@@ -130,6 +148,20 @@ def change_verdict(difference: Difference) -> list[str]:
     if not lines and difference.rolled_out:
         lines = [_without_trouble(difference)]
     return lines
+
+
+def _cause(why: str) -> str:
+    """Why pods do not get ready, as the end of a sentence; the scheduler's message in a few words."""
+    if NO_NODE.fullmatch(why):
+        return f", as {short_refusal(why)}"
+    return f" ({why.rstrip('.')})" if why else ""
+
+
+def unready_grid(difference: Difference) -> Grid:
+    """The whole message for each workload whose new pods do not get ready."""
+    rows = tuple(row(one["workload"], str(one["unready"]), one["why"]) for one in difference.unready_rollouts.rows())
+    columns = headings(UNREADY_ROLLOUTS, "workload", "unready", "why")
+    return Grid(name=UNREADY_ROLLOUTS.name, title="Pods that do not get ready", columns=columns, rows=rows)
 
 
 def _without_trouble(difference: Difference) -> str:
@@ -177,8 +209,9 @@ def whatif_grids(answer: WhatIf) -> list[Grid]:
 
 
 def whatif_details(answer: WhatIf) -> list[Grid]:
-    """The nodes before and after, and those that can be emptied."""
-    return [changed_nodes_grid(answer.difference), *([_emptying(answer)] if len(answer.steps) else [])]
+    """Why pods do not get ready, the nodes before and after, and those that can be emptied."""
+    emptying = [_emptying(answer)] if len(answer.steps) else []
+    return [unready_grid(answer.difference), changed_nodes_grid(answer.difference), *emptying]
 
 
 def _figures(answer: WhatIf) -> Grid:
@@ -195,8 +228,7 @@ def _figures(answer: WhatIf) -> Grid:
         rows.append(row(figure["figure"], *cells))
     titles = ["Before", *(f"{i}" for i in list(shown)[1:-1]), "After"][: len(shown)]
     columns = (heading(FIGURES_BY_CHANGE["figure"]), *(Heading(title, True) for title in titles))
-    note = f"{answer.figures.about}. Figures that stay the same are left out."
-    note += " In the figures on losses, pods with a volume on the lost node do not count."
+    note = f"Typical: {answer.typical}. Left out: figures that stay the same, pods with a volume on a lost node."
     return Grid(name="figures", title="Before and after", note=note, columns=columns, rows=tuple(rows))
 
 

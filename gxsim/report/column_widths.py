@@ -75,7 +75,12 @@ def folded(text: str, width: int) -> list[str]:
 def _pieces(text: str, width: int) -> Iterator[str]:
     """The words of *text* with the spaces after them; those beyond *width* in parts that end in a slash or hyphen."""
     for word in _WORD.findall(text):
-        yield from [word] if _width(word.rstrip()) <= width else _PART.findall(word)
+        yield from [word] if _width(word.rstrip()) <= width else name_parts(word)
+
+
+def name_parts(name: str) -> list[str]:
+    """*name* in parts of which all but the last end in a slash or hyphen."""
+    return _PART.findall(name)
 
 
 def padded(text: str, width: int, *, numeric: bool) -> str:

@@ -38,11 +38,13 @@ def leaders(result: Result) -> Grid:
         if groups.count(term["group"]) > 1 or term["group"] in slowed
     ]
     names = ("group", "from_s", "leader", "term", "commit_s", "slowest_commit_s", "rival")
-    columns = tuple(heading(LEADERS[name], 92 if name == "rival" else 0) for name in names)
-    note = (
-        "Groups whose leader changed or slowed down. Commit: time to commit a write through that leader, by the delays "
-        "of network and disks; slowest: the same at worst. Old leader: it was cut off, and acted as leader for so long."
-    ) + assumptions_note(result.tables)
+    meanings = {
+        "commit_s": "of a write through that leader, by the delays of network and disks",
+        "slowest_commit_s": "the same at worst",
+        "rival": "it was cut off, and acted as leader for so long",
+    }
+    columns = tuple(heading(LEADERS[name], 92 * (name == "rival"), meaning=meanings.get(name, "")) for name in names)
+    note = f"Groups whose leader changed or slowed down.{assumptions_note(result.tables)}"
     return Grid(name="leaders", title="Leaders", note=note, columns=columns, rows=tuple(rows))
 
 
@@ -66,8 +68,8 @@ def write_gaps(result: Result) -> Grid:
         )
         for gap in (table.rows() if table else ())
     ]
-    names = ("group", "from_s", "gap_s", "led", "leads", "patience_s")
-    columns = tuple(heading(WRITE_GAPS[name], 84 if name == "patience_s" else 0) for name in names)
-    note = "Times in which no write was committed. Client timeout: when a request to the failed leader gives up."
+    patience = heading(WRITE_GAPS["patience_s"], 84, meaning="when a request to the failed leader gives up")
+    columns = (*(heading(WRITE_GAPS[name]) for name in ("group", "from_s", "gap_s", "led", "leads")), patience)
+    note = "Times in which no write was committed."
     note += assumptions_note(result.tables)
     return Grid(name="write_gaps", title="Write gaps", note=note, columns=columns, rows=tuple(rows))

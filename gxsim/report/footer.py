@@ -34,13 +34,14 @@ def footer(
     option: str = "-v",
     most_characters: float = math.inf,
     missing: bool = True,
+    namespace: str = "",
 ) -> list[str]:
     """The closing lines of an answer; one short line where there is nothing to report.
 
     The ``input_lines`` come before them, unless *missing* is False. *about* says which values the answer rests on
     (``ABOUT_NODE_LOSS``, …); others are no news in it. With *full* every object and value is named. Otherwise a line is
     shortened to *most_characters*, if it can be, and names the *option* that shows all. Notes of the categories
-    *without* are left out.
+    *without* are left out, and with a *namespace* the pods and Services of others.
     """
     first = _origins(beginning)
     if NOT_MODELLED not in {*without, *(note.category for note in beginning.notes)}:
@@ -49,7 +50,8 @@ def footer(
     unknown, workloads = beginning.unknown_needs
     lines += one_run(beginning)
     lines += [f"Needs unknown: {unknown} of {counted(workloads, 'workload')} (see gxsim graph)."] if unknown else []
-    lines += [first, *_problems_at_start(beginning, full=full, option=option, most_characters=most_characters)]
+    own = beginning.with_problems_of(namespace)
+    lines += [first, *_problems_at_start(own, full=full, option=option, most_characters=most_characters)]
     for category in [category for category in CATEGORIES if category not in without]:
         notes = [note for note in beginning.notes if note.category == category and not (note.missing or note.first)]
         notes = [note for note in notes if full or not note.about or note.about in about]

@@ -152,13 +152,10 @@ def outage_grid(outages: Sequence[Outage], forecast: Forecast, start: date | Non
         heading(FAILING_SERVICES["name"]),
         Heading("Full", True, 110),
         Heading("Services that fail"),
-        Heading("May fail"),
+        Heading("May fail", meaning="by an inferred need, with a program that refuses writes, or by an enforced claim"),
         heading(FAILING_SERVICES["what"], 160),
     )
-    note = (
-        "Each row by itself, as the dependency graph says; Services whose needs are unknown may fail too. May fail: "
-        "by an inferred need, with a program that refuses writes, or if the size of the claim is enforced."
-    )
+    note = "Each row by itself, as the dependency graph says; Services whose needs are unknown may fail too."
     return Grid(name="failing_services", title="What fails then", note=note, columns=columns, rows=tuple(rows))
 
 
@@ -248,15 +245,13 @@ def exposure_grid(exposures: Sequence[Exposure], without_store: Sequence[str] = 
     columns = (
         Heading("Workloads"),
         *headings(EXPOSURES, "variant", "loss"),
-        Heading("RPO"),
-        Heading("RTO"),
+        Heading("RPO", meaning="how far back acknowledged writes are lost"),
+        Heading("RTO", meaning="how long the data is not served"),
         Heading("One copy less for", False, 110),
         heading(EXPOSURES["how"], 140),
     )
-    note = (
-        "P50, and P90 in brackets, over the time of the failure, with the data of a year ahead. RPO: how far back "
-        "acknowledged writes are lost. RTO: how long the data is not served. Dimmed: variants that are not in use."
-    )
+    note = "P50, and P90 in brackets, over the time of the failure, with the data of a year ahead."
+    note += " Dimmed: variants that are not in use."
     title = "Recovery time (RTO) and data loss (RPO)"
     return Grid(name="exposures", title=title, note=note, columns=columns, rows=tuple(rows))
 
@@ -276,16 +271,13 @@ def second_loss_grid(losses: Sequence[SecondLoss], left_out: int = 0) -> Grid:
     ]
     columns = (
         Heading("Disks of"),
-        *headings(SECOND_LOSSES, "exposed_s", "probability", "gone_together"),
-        Heading("Lost with one of them"),
+        heading(SECOND_LOSSES["exposed_s"], meaning="until all data of the first disk is restored (P90)"),
+        heading(SECOND_LOSSES["probability"], meaning="that the second disk fails in that time"),
+        heading(SECOND_LOSSES["gone_together"]),
+        Heading("Lost with one of them", meaning="data without a copy on another disk"),
         heading(SECOND_LOSSES["quorums"]),
     )
-    note = (
-        "Restore time: until all data of the first disk is restored (P90). Probability: that the second disk fails "
-        "in that time. Lost with one of them: data without a copy on another disk."
-    )
-    if left_out:
-        note += f" {left_out:,} pairs are left out: {WHICH_PAIRS}."
+    note = f"{left_out:,} pairs are left out: {WHICH_PAIRS}." if left_out else ""
     title = "Second disk failure during a restore"
     return Grid(name="second_losses", title=title, note=note, columns=columns, rows=tuple(rows))
 
@@ -430,18 +422,14 @@ def _purchases(purchases: Sequence[Purchase], start: date | None) -> Grid:
         for purchase, *others in groups.values()
     ]
     columns = (
-        heading(PURCHASES["by_days"]),
+        heading(PURCHASES["by_days"], meaning="the day on which 85 % are used, in one of ten draws"),
         Heading("Disk or claim"),
         Heading("Kind"),
         Heading("Size now", True),
-        heading(PURCHASES["needed_bytes"]),
-        Heading("Downtime", True),
+        heading(PURCHASES["needed_bytes"], meaning="keeps the P90 level under 85 % to the end of the forecast"),
+        Heading("Downtime", True, meaning="a volume that cannot be expanded is copied while its pod is stopped"),
     )
-    note = (
-        "Resize by: the day on which 85 % are used, in one of ten draws. Size needed: keeps the P90 level under 85 % "
-        "to the end of the forecast. Downtime: a volume that cannot be expanded is copied while its pod is stopped."
-    )
-    return Grid(name="purchases", title="Resize by", note=note, columns=columns, rows=tuple(rows))
+    return Grid(name="purchases", title="Resize by", columns=columns, rows=tuple(rows))
 
 
 def move_grid(moves: Sequence[Move]) -> Grid:

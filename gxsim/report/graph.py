@@ -34,9 +34,9 @@ def summary(answer: GraphAnswer) -> str:
 def graph_grids(answer: GraphAnswer, *, verbose: bool = False) -> list[Grid]:
     """The dependencies, and the workloads that have none; with *verbose* all of both."""
     edges = [edge for edge in answer.edges if verbose or edge.origin != FROM_OBJECTS]
-    note = "A workload may fail with what it is inferred to need. -o yaml prints the list with reasons, to correct."
+    note = "A workload may fail with what it is inferred to need. -o yaml prints the list, to correct."
     if more := len(answer.edges) - len(edges):
-        note += f" -v adds {more} that follow from the objects, such as volumes and the workloads of Services."
+        note += f" -v adds {more} that follow from the objects, such as volumes."
     several = len({workload.namespace for workload in answer.known}) > 1
     first = int(not several)  # the column of namespaces says nothing where there is one
     columns = headings(DEPENDENCIES, "namespace", "from", "to", "kind", "source", "why")[first:]

@@ -17,16 +17,20 @@ class Cell(NamedTuple):
 
 
 class Heading(NamedTuple):
-    """The title of a column. A table narrower than ``least_width`` characters leaves it out if it lacks room."""
+    """The title of a column. A table narrower than ``least_width`` characters leaves it out if it lacks room.
+
+    ``meaning`` is what the legend says of the column, wherever that is shown.
+    """
 
     title: str
     numeric: bool = False
     least_width: int = 0
+    meaning: str = ""
 
 
-def heading(column: Column, least_width: int = 0) -> Heading:
+def heading(column: Column, least_width: int = 0, *, meaning: str = "") -> Heading:
     """The heading of a *column* of a table, with the title that the table declares."""
-    return Heading(column.title or column.name, column.type in (int, float), least_width)
+    return Heading(column.title or column.name, column.type in (int, float), least_width, meaning)
 
 
 def headings(schema: TableSchema, *names: str) -> tuple[Heading, ...]:
@@ -39,7 +43,7 @@ class Grid:
     """One section: the title, what to know before reading, and rows of cells; worst news stands first.
 
     ``name`` is that of the result's table with the figures behind it. ``note`` has the verdict, if there is one,
-    ``missing`` the lines on what the input lacks for it, ``legend`` what the columns mean.
+    ``missing`` the lines on what the input lacks for it, ``legend`` how to read it beside the meanings of its columns.
     """
 
     name: str
@@ -51,11 +55,17 @@ class Grid:
     rows: tuple[tuple[Cell, ...], ...]
 
     @property
+    def whole_legend(self) -> str:
+        """What the columns mean, then the ``legend``."""
+        meanings = (f"{column.title}: {column.meaning}." for column in self.columns if column.meaning)
+        return " ".join([*meanings, self.legend]).strip()
+
+    @property
     def paragraphs(self) -> list[str]:
         """What stands between title and table: one paragraph, unless something is missing."""
         if self.missing:
-            return [text for text in (self.note, *self.missing, self.legend) if text]
-        text = f"{self.note} {self.legend}".strip()
+            return [text for text in (self.note, *self.missing, self.whole_legend) if text]
+        text = f"{self.note} {self.whole_legend}".strip()
         return [text] if text else []
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from gxsim.model.names import is_in
 from gxsim.plan.free_capacity import SEARCH_LIMIT
 from gxsim.plan.headroom import Headroom
 from gxsim.plan.shapes import SMALLEST
@@ -24,10 +25,11 @@ def headroom_sentences(answer: Headroom) -> list[str]:
     return [first, *(_without_one_node(fits["n-1"]) if "n-1" in fits else ["With one node less, no node is left."])]
 
 
-def headroom_lines(answer: Headroom) -> list[str]:
+def headroom_lines(answer: Headroom, namespace: str = "") -> list[str]:
     """Pods that lack a node even without a copy, counts below that by requests, and what a further node gives."""
     fits = _by_requests(answer)
-    return [*_pending(fits), *_lower_counts(answer, fits["now"]["fits"]), *_autoscalers(answer), *_new_node(answer)]
+    lower = _lower_counts(answer, fits["now"]["fits"])
+    return [*_pending(fits), *lower, *_autoscalers(answer, namespace), *_new_node(answer)]
 
 
 def binds_of(fit: Row, *, all_nodes: bool = False) -> str:
@@ -82,8 +84,9 @@ def _lower_counts(answer: Headroom, by_requests: int) -> Iterator[str]:
             yield f"{OTHER_COUNTS[fit['counting']]}, {count} fit{'s' * (fit['fits'] < 2)} now."
 
 
-def _autoscalers(answer: Headroom) -> Iterator[str]:
-    if short := sum(row["fit"] < row["max_replicas"] for row in answer.autoscalers.rows()):
+def _autoscalers(answer: Headroom, namespace: str) -> Iterator[str]:
+    own = (row for row in answer.autoscalers.rows() if is_in(row["autoscaler"], namespace))
+    if short := sum(row["fit"] < row["max_replicas"] for row in own):
         yield f"At peak, {counted(short, 'HorizontalPodAutoscaler')} cannot reach maxReplicas."
 
 

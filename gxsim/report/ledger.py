@@ -44,25 +44,20 @@ def channels(result: Result, *, with_capacity: bool = True) -> Grid:
                 duration(float(series.projector_lag_s.max())),
             )
         )
+    peers = ", ".join(dict.fromkeys(series.ledger.event_peer for series in result.ledgers))
     columns = (
         Heading("Channel"),
-        Heading("Committed", True),
-        Heading("Blocks", True, 92),
-        Heading("Stalled", True),
-        Heading("Idle", True),
-        Heading("Largest outbox", True),
-        Heading("Caught up at", True),
+        Heading("Committed", True, meaning=f"by the event peer ({peers})"),
+        Heading("Blocks", True, 92, "of the orderers"),
+        Heading("Stalled", True, meaning="the longest time in which commands waited and that peer committed none"),
+        Heading("Idle", True, meaning="the longest time without a command"),
+        Heading("Largest outbox", True, meaning="commands without an acknowledgement"),
+        Heading("Caught up at", True, meaning="after the longest stall"),
         Heading("Largest projector lag", True),
     )
     sentences = (sentence for series in result.ledgers for sentence in _sentences(result.tables, series, with_capacity))
     note = " ".join(filter(None, sentences))
-    peers = ", ".join(dict.fromkeys(series.ledger.event_peer for series in result.ledgers))
-    legend = (
-        f"Committed, Stalled and Idle follow the event peer ({peers}), Blocks the orderers. Stalled: the longest time "
-        "in which commands waited and that peer committed none; Caught up: after that. Idle: the longest time without "
-        "a command. Outbox: commands without an acknowledgement."
-    )
-    return Grid(name="ledger", title="Ledger", note=note, legend=legend, columns=columns, rows=tuple(rows))
+    return Grid(name="ledger", title="Ledger", note=note, columns=columns, rows=tuple(rows))
 
 
 def _sentences(tables: Mapping[str, Table], series: LedgerSeries, with_capacity: bool) -> Iterator[str]:
@@ -162,13 +157,15 @@ def clients(result: Result) -> Grid:
         for client in (table.rows() if table else ())
         if any(client[name] for name in counts)
     )
-    shown = (heading(LEDGER_CLIENTS[name]) for name in counts)
+    meanings = {
+        "lost": "acknowledged, and lost before it was ordered",
+        "void": "what it read had changed before the commit",
+        "refused": "by a full gateway, and sent when that had room",
+        "timed_out": "committed after commitTimeout",
+    }
+    shown = (heading(LEDGER_CLIENTS[name], meaning=meanings.get(name, "")) for name in counts)
     columns = (heading(LEDGER_CLIENTS["channel"]), Heading("Stream, resubmission"), *shown)
-    note = (
-        "An acknowledged command can be lost before it is ordered. Void: what it read had changed before the commit. "
-        "Refused: by a full gateway, and sent when that had room. Timed out: committed after commitTimeout."
-    )
-    return Grid(name="ledger_clients", title="Lost and repeated commands", note=note, columns=columns, rows=rows)
+    return Grid(name="ledger_clients", title="Lost and repeated commands", columns=columns, rows=rows)
 
 
 def idle_s(series: LedgerSeries) -> float:

@@ -122,10 +122,11 @@ def saturation(table: Table) -> Grid:
         for rate in table.rows()
     )
     names = ("channel", "offered_per_s", "committed_per_s", "confirmed_per_s", "failed_per_s", "latency_s", "stage")
-    note = (
-        "Even rates while nothing fails, with the most likely costs. Confirmed: the client hears of the commit. "
-        "Failed: refused by a full gateway, or later than commitTimeout; in brackets those that get through "
-        "when they are sent again. What the submitter cannot take waits."
-    )
-    columns = tuple(heading(LEDGER_SATURATION[name]) for name in names)
+    note = "Even rates while nothing fails, with the most likely costs. What the submitter cannot take waits."
+    meanings = {
+        "confirmed_per_s": "the client hears of the commit",
+        "failed_per_s": "refused by a full gateway, or later than commitTimeout; in brackets those that get through "
+        "when they are sent again",
+    }
+    columns = tuple(heading(LEDGER_SATURATION[name], meaning=meanings.get(name, "")) for name in names)
     return Grid(name="ledger_saturation", title="Saturation", note=note, columns=columns, rows=rows)

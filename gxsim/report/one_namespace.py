@@ -39,8 +39,3 @@ class NamespaceFilter:
         subjects = (match[1] for text in texts[:2] if (match := _SUBJECT.fullmatch(text)))
         is_of_other = any(subject in self.others for subject in subjects) or any(t in self.others for t in texts[:1])
         return not is_of_other or any(self.namespace in _NAMED.findall(text) for text in texts)
-
-
-def namespaces_of(names: Iterable[str]) -> set[str]:
-    """The namespaces of objects with these *names*."""
-    return {name.partition("/")[0] for name in names if "/" in name}

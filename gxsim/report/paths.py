@@ -36,6 +36,12 @@ GOOD_PERCENT = 99.0  # of answers: a tone, not a verdict
 SLOWER = 1.5  # chosen: a phase whose p99 is so many times that of the first is named
 MAIN_GRIDS = ("outside", "ranges", "paths", "delays", "load_latency")  # the others are details
 PHASE_WORDS = {"before": "before the first fault", "after": "after the faults"}
+PHASE_MEANINGS = {
+    "degraded": "Degraded: only slowed down.",
+    "undetected": "Undetected: dead endpoints still get traffic.",
+    "outage": "Outage: detected and not over.",
+    "stopped": "Stopped: requests get no answers.",
+}
 
 
 def latency_sentence(table: Table) -> Iterator[str]:
@@ -150,12 +156,8 @@ def _users(table: Table) -> Grid:
         heading(PATHS["p50_s"]),
         heading(PATHS["p99_s"]),
     )
-    note = (
-        "All paths together. Phases: degraded, something is slowed down only; undetected, dead endpoints still get "
-        "traffic; outage, the failure is detected and not over."
-    )
-    if "stopped" in table.columns["phase"]:
-        note += " Stopped: the part of a phase in which requests get no answers."
+    shown = {phase["phase"] for phase in lines}
+    note = " ".join(["All paths together.", *(text for name, text in PHASE_MEANINGS.items() if name in shown)])
     if any(is_endless(phase, "p99") for phase in lines):
         note += f" {GROWS.capitalize()}: the longer the run, the longer these requests wait."
     if any(phase["attempts"] > phase["sent"] for phase in lines):

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from operator import itemgetter
 from typing import Any
 
+from gxsim.model.names import is_in
 from gxsim.model.notes import LEFT_OUT, Note
 from gxsim.plan.diff import MOVES, Difference
 from gxsim.plan.explain import EXPLAIN, Explained
@@ -15,21 +16,25 @@ from gxsim.study.beginning import REFUSED_PODS
 from gxsim.units import human_bytes, human_cpu
 
 
-def placed_sentences(placed: Placed, notes: Iterable[Note]) -> list[str]:
-    """How many pods have no node, which and why, and the fullest node; *notes* are those of *placed*."""
-    pods = list(placed.pods().rows())
+def placed_sentences(placed: Placed, notes: Iterable[Note], namespace: str = "") -> list[str]:
+    """How many pods have no node, which and why, and the fullest node; *notes* are those of *placed*.
+
+    With a *namespace*, only its pods count.
+    """
+    pods = [pod for pod in placed.pods().rows() if is_in(pod["pod"], namespace)]
     pending = [pod for pod in pods if not pod["node"]]
-    left_out = listed([f"{count} {kind}" for kind, count in placed.unplaced().items()])
-    missing = sum(placed.refused().columns["missing"])
+    left_out = listed([f"{count} {kind}" for kind, count in placed.unplaced(namespace).items()])
+    missing = sum(row["missing"] for row in placed.refused().rows() if is_in(row["workload"], namespace))
     lacking = [counted(len(pending), "Pending pod")] if pending else []
     lacking += [f"{missing}{' more' if pods else ''} refused by admission"] if missing else []
-    if unattached := placed.unattached:
+    if unattached := placed.unattached_in(namespace):
         verb = "does not start as its volume is" if unattached == 1 else "do not start as their volumes are"
         lacking.append(f"{unattached} {verb} attached to another node")
-    count = f"{counted(len(pods), 'pod')}, {', '.join(lacking) or 'none Pending'}."
+    where = f" in {namespace}" if namespace else ""
+    count = f"{counted(len(pods), 'pod')}{where}, {', '.join(lacking) or 'none Pending'}."
     invalid = sum(n.category == LEFT_OUT and n.first for n in notes)
     count += f" Not counted: {counted(invalid, 'object')} left out, as listed below." if invalid else ""
-    count += f" Not placed, as they run to an end: {left_out}." if placed.unplaced() else ""
+    count += f" Not placed, as they run to an end: {left_out}." if placed.unplaced(namespace) else ""
     return [count, *filter(None, (_pending_sentence(pending), _fullest_sentence(placed)))]
 
 
@@ -175,12 +180,12 @@ def changed_nodes_grid(difference: Difference) -> Grid:
                 Cell(_arrow(old, new), tone),
             )
         )
+    meaning = "pods that no other node could take; those with a volume on the node do not count"
     columns = (
         *headings(NODE_REQUESTS, "node", "pods", "requests_cpu_milli", "requests_memory_bytes"),
-        Heading("Pending without it", True),
+        Heading("Pending without it", True, meaning=meaning),
     )
-    legend = "Pending without it: pods that no other node could take; those with a volume on the node do not count."
-    return Grid(name="nodes", title="Nodes", legend=legend, columns=columns, rows=tuple(rows))
+    return Grid(name="nodes", title="Nodes", columns=columns, rows=tuple(rows))
 
 
 def _share(node: dict[str, Any], side: str, amount: str) -> str | None:

@@ -78,28 +78,28 @@ def groups_grid(tables: Tables) -> Grid:
     columns = (
         heading(CONSENSUS_GROUPS["group"]),
         Heading("Timers", False, 112),
-        *((Heading("Leader"), Heading("Term", True, 98)) if has_leaders else ()),
+        *((Heading("Leader", meaning="at the end of the run"), Heading("Term", True, 98)) if has_leaders else ()),
         Heading("Members", True, 98),
         heading(CONSENSUS_GROUPS["needed"], 98),
-        heading(CONSENSUS_GROUPS["tolerates_members"]),
+        heading(CONSENSUS_GROUPS["tolerates_members"], meaning="how many may fail at the start"),
         heading(CONSENSUS_GROUPS["tolerates_nodes"]),
-        Heading("Commit", True),
-        heading(CONSENSUS_GROUPS["forwarded_s"], 124),
-        Heading("Failover", True),
+        Heading("Commit", True, meaning="best to worst leader"),
+        heading(CONSENSUS_GROUPS["forwarded_s"], 124, meaning="a commit through the farthest follower"),
+        Heading("Failover", True, meaning="time without writes, mean and p99"),
     )
-    # A run says in its section on quorum which groups are judged.
-    leads = "Leader: at the end of the run." if has_leaders else groups_note(group["group"] for group in groups)
-    note = (
-        f"{leads} Tolerates: how many members, or whole nodes, can fail at the start with quorum kept. Commit: time to "
-        "commit a write, from the best leader to the worst. Forwarded: the same through the farthest follower. "
-        "Failover: time without writes when the leader fails, mean and p99."
-    )
-    note += assumptions_note(tables)
-    if any(group["least_commit_s"] is None and group["members"] > 1 for group in groups):
-        note += " The network of a Model makes the time to commit known."
+    note = " ".join(groups_caveats(tables))
     note += f" {SOLO}" if any(group["members"] == 1 for group in groups) else ""
     note += f" {ELECTION_TICK}" if any(group["protocol"] == "fabric" for group in groups) else ""
     return Grid(name="consensus_groups", title="Consensus groups", note=note, columns=columns, rows=tuple(rows))
+
+
+def groups_caveats(tables: Tables) -> list[str]:
+    """Which groups are judged, and what their times rest on; a run says the first in its section on quorum."""
+    groups = _rows(tables, "consensus_groups")
+    judged = "" if "leaders" in tables else groups_note(group["group"] for group in groups)
+    lacks_network = any(group["least_commit_s"] is None and group["members"] > 1 for group in groups)
+    times = assumptions_note(tables) + " The network of a Model makes the time to commit known." * lacks_network
+    return [*filter(None, (judged, times.strip()))]
 
 
 def assumptions_note(tables: Tables) -> str:
@@ -177,11 +177,13 @@ def failover_grid(tables: Tables) -> Grid:
         for timers in _rows(tables, "failover")
     ]
     narrow = ("median_s", "election_timeout_s")
-    columns = tuple(heading(column, 92 if column.name in narrow else 0) for column in FAILOVER.columns)
-    note = (
-        "Time from the failure of the leader to the next leader, and mean time without writes. More than one term: "
-        "share of failovers with a split or refused vote."
-    ) + assumptions_note(tables)
+    meanings = {"more_than_one_term": "share of failovers with a split or refused vote"}
+    columns = tuple(
+        heading(column, 92 if column.name in narrow else 0, meaning=meanings.get(column.name, ""))
+        for column in FAILOVER.columns
+    )
+    note = "Time from the failure of the leader to the next leader, and mean time without writes."
+    note += assumptions_note(tables)
     return Grid(name="failover", title="Failover by timers", note=note, columns=columns, rows=tuple(rows))
 
 

@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.own_kinds import API_VERSION
 from gxsim.model.model import Model, Monitoring
 from gxsim.model.storage import Backup, Growth, HostGrowth, SampleStore
 from gxsim.nodes.disks import NETWORK, disk_bytes
@@ -115,6 +116,19 @@ class Disks:
         return dataclasses.replace(self, places=beside, nodes=[place.node])
 
 
+def _how_to_state_growth(state: ClusterState) -> str:
+    """A command that writes a Model in which the largest claim of a workload grows, or else the disk of each node."""
+    used = [place for place in places(state, network=True) if place.workload]
+    field, entry = "hostGrowth", "name: logs"
+    if used:
+        largest = max(used, key=lambda place: place.size_bytes)
+        field, entry = "growth", f'name: data, namespace: "{largest.namespace}", workload: "{largest.workload}"'
+    spec = f"{{{field}: [{{{entry}, perDay: [100Mi, 500Mi], source: guess}}]}}"
+    model = f"{{apiVersion: {API_VERSION}, kind: Model, metadata: {{name: growth}}, spec: {spec}}}"
+    how = f"Put this {field}, with your own perDay, into your Model; without one, run this and add -f growth.yaml"
+    return f"{how}: echo '{model}' > growth.yaml"
+
+
 def plan(
     state: ClusterState, model: Model, draws: Draws | Middles, *, from_traffic: bool = False, disks: Disks | None = None
 ) -> Plan:
@@ -124,7 +138,7 @@ def plan(
     ScenarioError where no growth is stated at all.
     """
     if not (model.growth or model.host_growth):
-        raise ScenarioError("model", "there is no growth to forecast; give 'growth' or 'hostGrowth'")
+        raise ScenarioError("model", f"there is no growth to forecast. {_how_to_state_growth(state)}")
     builder = _Builder(state, disks or Disks.of(state), draws, model.control_plane.etcd_quota_bytes)
     for growth in coupled(model, every=from_traffic).growth:
         builder.grow(growth)

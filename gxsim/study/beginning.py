@@ -16,6 +16,7 @@ from gxsim.loader.case import Case, only_namespaces
 from gxsim.loader.file_names import note_in_documents
 from gxsim.model.cluster import Cluster, Service, Unmodelled
 from gxsim.model.export_command import BESIDE_PODS, EXPORTED_KINDS
+from gxsim.model.names import is_in
 from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, UNKNOWN, Note, unknown_without
 from gxsim.model.pod import PodTemplate
 from gxsim.observe.table import Column, Table, TableSchema
@@ -124,6 +125,18 @@ class Beginning:
         failing = [v.key for v, state in states.items() if (v.kind, state) == (SERVICE, FAILS) and v not in unready]
         needs = (unknown, len(graph.known))
         return replace(self.with_notes(graph.notes), unknown_needs=needs, failing_services=tuple(failing))
+
+    def with_problems_of(self, namespace: str) -> "Beginning":
+        """The same with only those Pending or refused pods and unready Services that are of *namespace*, if given."""
+        if not namespace:
+            return self
+        return replace(
+            self,
+            pending=self.pending.where(lambda row: is_in(row["pod"], namespace)),
+            refused=self.refused.where(lambda row: is_in(row["workload"], namespace)),
+            unready_services=tuple(name for name in self.unready_services if is_in(name, namespace)),
+            taken_down=tuple(name for name in self.taken_down if is_in(name, namespace)),
+        )
 
     def in_documents(self) -> "Beginning":
         """The same with the names that stored documents have for files."""

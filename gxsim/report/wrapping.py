@@ -1,0 +1,44 @@
+"""Where a sentence breaks: between words, within a long name after ``/`` or ``-``, and never within a command."""
+
+import re
+from collections.abc import Iterator
+
+from rich.cells import cell_len
+
+from gxsim.report.column_widths import name_parts
+
+_VERBS = (
+    "bench|diff|drain|explain|forecast|graph|headroom|ledger|lose|paths|place|quorum|run|scenarios|snapshot|survive|"
+    "validate|whatif"
+)
+_PROSE = "and|asks|brings|does|for|gives|has|is|lists|or|prints|saves|says|shows|takes|that|then|to|which|with|writes"
+_ARGUMENT = r"""(?:'[^']*'|"[^"]*"|\S)++"""
+# A command ends with the punctuation of the sentence around it, or before a word of that sentence.
+_COMMAND = rf"\(?(?:gxsim (?:{_VERBS})\b|kubectl [a-z-]+)\S*(?:(?<![,;:.)]) (?!(?:{_PROSE})\b(?![/=-])){_ARGUMENT})*"
+_PIECE = re.compile(rf"(?:(?P<command>{_COMMAND})|\S+) *| +")
+_CONTINUED = re.compile(r" +--?[a-z].*|.* \\")  # one of several lines of a command
+
+
+def wrapped(text: str, width: int) -> list[str]:
+    """The lines of *text*; only a command, or a part of a name, that is longer than *width* goes beyond it."""
+    if cell_len(text) <= width or _CONTINUED.fullmatch(text):
+        return [text]
+    lines = [""]
+    for piece in _pieces(text, width):
+        if lines[-1].strip() and cell_len((lines[-1] + piece).rstrip()) > width:
+            lines.append("")
+        lines[-1] += piece
+    return [line.rstrip() for line in lines]
+
+
+def is_command(text: str) -> bool:
+    """Whether *text* is a command and nothing else."""
+    return re.fullmatch(_COMMAND, text) is not None
+
+
+def _pieces(text: str, width: int) -> Iterator[str]:
+    """What stays in one line, with the spaces after it."""
+    indent = len(text) - len(text.lstrip())
+    for piece in _PIECE.finditer(text):
+        room = width - indent * (piece.start() == indent)
+        yield from [piece[0]] if piece["command"] or cell_len(piece[0].rstrip()) <= room else name_parts(piece[0])
