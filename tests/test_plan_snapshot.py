@@ -1,5 +1,6 @@
 """What the planning commands say about a cluster that runs: nothing moves that the change does not touch."""
 
+import json
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from gxsim.plan.drain import drain
 from gxsim.plan.explain import explain
 from gxsim.plan.place import place
 from gxsim.plan.whatif import WhatIf, whatif
+from gxsim.report.survival import drain_sentences
 from gxsim.study.case import case_of
 from gxsim.study.simulate import simulate
 
@@ -145,6 +147,30 @@ def test_the_drain_of_a_node_that_does_not_answer_names_the_pods_it_waits_for(sn
     assert not plan.done
     assert set(plan.obstacles.columns["cause"]) == {"node down"}
     assert plan.nodes.columns["evicted"][0] == len(plan.obstacles) > 0
+
+
+def test_a_pod_that_was_terminating_before_blocks_the_drain_of_a_node_that_does_not_answer(tmp_path: Path) -> None:
+    status = {"allocatable": {"cpu": "1", "memory": "1Gi", "pods": "10"}}
+    nodes = [
+        {
+            "kind": "Node",
+            "metadata": {"name": name},
+            "status": status | {"conditions": [{"type": "Ready", "status": is_up}]},
+        }
+        for name, is_up in (("up", "True"), ("down", "Unknown"))
+    ]
+    pod = {
+        "kind": "Pod",
+        "metadata": {"name": "web", "deletionTimestamp": "2026-12-01T08:00:00Z"},
+        "spec": {"nodeName": "down", "containers": [{"name": "c", "image": "c"}]},
+        "status": {"phase": "Running"},
+    }
+    items = [{"apiVersion": "v1", **one} for one in (*nodes, pod)]
+    (path := tmp_path / "cluster.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+    assert drain_sentences(drain(path, "down"))[0].startswith(
+        "The drain of down does not end: the node does not answer, so default/web stays Terminating. "
+        "To end it, once the machine is off: kubectl taint node down node.kubernetes.io/out-of-service="
+    )
 
 
 def test_no_pod_goes_to_a_node_that_is_drained_in_the_same_call(snapshot: Path) -> None:

@@ -11,16 +11,19 @@ from typer.testing import CliRunner, Result
 import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.plan.blocked_drains import blocked_drains
 from gxsim.plan.fleet import fleet
+from gxsim.study.play import Start
 
 Object = dict[str, Any]
+ZONE = "topology.kubernetes.io/zone"
 
 
-def node(name: str) -> Object:
+def node(name: str, **labels: str) -> Object:
     return {
         "apiVersion": "v1",
         "kind": "Node",
-        "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
+        "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, **labels}},
         "status": {"allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"}},
     }
 
@@ -44,6 +47,11 @@ def served(name: str, *, on: str = "", replicas: int = 1, cpu: str = "100m", **l
             "spec": {"selector": {"app": name}, "ports": [{"port": 80}]},
         },
     ]
+
+
+def budget(name: str, least: int = 1) -> Object:
+    spec = {"minAvailable": least, "selector": {"matchLabels": {"app": name}}}
+    return {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": name}, "spec": spec}
 
 
 def written(folder: Path, objects: list[Object], name: str = "cluster", nodes: str = "abc") -> str:
@@ -124,15 +132,9 @@ def test_the_owner_is_that_of_the_service_else_of_workload_pods_or_namespace(tmp
 
 
 def test_each_row_of_several_clusters_is_the_answer_for_that_file_alone(tmp_path: Path) -> None:
-    budget = {
-        "apiVersion": "policy/v1",
-        "kind": "PodDisruptionBudget",
-        "metadata": {"name": "db"},
-        "spec": {"minAvailable": 1, "selector": {"matchLabels": {"app": "db"}}},
-    }
     good = written(tmp_path, served("web", replicas=3), "good")
     tiny = written(tmp_path, served("web"), "tiny", nodes="a")
-    bad = written(tmp_path, [*served("db", on="b"), budget], "bad")
+    bad = written(tmp_path, [*served("db", on="b"), budget("db")], "bad")
     result = survive(good, bad, tiny, "-o", "json")
     columns = json.loads(result.stdout)["tables"]["clusters"]["columns"]
     assert (result.exit_code, columns["cluster"], columns["safe"]) == (1, [tiny, bad, good], [False, False, True])
@@ -153,6 +155,75 @@ def test_the_age_of_a_snapshot_counts_from_when_it_was_taken() -> None:
     now_unix_s = case.cluster.taken_unix_s + 3600
     answer = fleet([path], lambda _: case, partial(gxsim.survive, sizes=1, jobs=1), now_unix_s=now_unix_s)
     assert answer.clusters.columns["age_s"] == [3600]
+
+
+@pytest.mark.parametrize(
+    ("words", "areas"),
+    [((), "zones"), (("--region", ZONE), "zones"), (("--region", "rack"), "groups of nodes by rack")],
+)
+def test_zones_are_lost_by_default_and_do_not_change_the_exit_code(tmp_path: Path, words: Any, areas: str) -> None:
+    nodes = [node(name, **{ZONE: zone, "rack": zone}) for name, zone in zip("abc", "xxy", strict=True)]
+    result = survive("-q", written(tmp_path, [*nodes, *served("web", replicas=2, on="")], nodes=""), *words)
+    assert (result.exit_code, result.stderr) == (0, "")
+    assert result.stdout.count(f" of 2 {areas} ") == 1
+
+
+def test_a_zone_with_all_replicas_is_unsafe(tmp_path: Path) -> None:
+    nodes = [node(name, **{ZONE: zone}) for name, zone in zip("abc", "xxy", strict=True)]
+    path = written(tmp_path, [*nodes, *served("db", on="a")], nodes="")
+    assert [damage.lost for damage in gxsim.survive(path, sizes=1).unsafe("zone")] == ["x (2)"]
+    assert "zone" not in gxsim.survive(path, sizes=1, zones=False).asked
+
+
+def test_workloads_without_a_service_stop_as_in_lose(tmp_path: Path) -> None:
+    mailer, spread = served("mailer", on="a", workload={"team": "post"})[0], served("worker", replicas=3)[0]
+    spec = {"nodeName": "b", "containers": [{"name": "c", "image": "c"}]}
+    bare = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare"}, "spec": spec}
+    path = written(tmp_path, [mailer, spread, bare, served("never", cpu="9")[0]])
+    answer = gxsim.survive(path, sizes=1, owner_label="team")
+    by_lose = [tuple(row["workload"] for row in gxsim.lose(path, name).lost_workloads) for name in "abc"]
+    assert answer.matrix.columns["failing_workloads"] == by_lose == [("default/mailer",), ("default/bare",), ()]
+    assert answer.matrix.columns["owners"] == [("post",), (), ()]
+    result = survive("-q", path)
+    assert (result.exit_code, "a (Deployment default/mailer)" in result.stdout) == (1, True)
+
+
+def test_losses_that_are_not_played_are_counted(tmp_path: Path) -> None:
+    path = written(tmp_path, served("web", replicas=3))
+    assert "were lost: 2 of 3 single nodes and 2 of 3 pairs; --max-losses" in survive(path, "--max-losses", "2").stdout
+    assert "were lost" not in survive(written(tmp_path, served("web", replicas=2), nodes="ab")).stdout
+
+
+def test_a_file_that_cannot_be_read_gets_a_row_and_exit_code_2(tmp_path: Path) -> None:
+    (broken := tmp_path / "broken.json").write_text('{"items": ?}')
+    good = written(tmp_path, served("web", replicas=3))
+    result = survive(str(broken), good, str(tmp_path / "missing.json"), "-o", "json")
+    columns = json.loads(result.stdout)["tables"]["clusters"]["columns"]
+    assert (result.exit_code, columns["cluster"][0], columns["safe"]) == (2, good, [True, None, None])
+    assert ("not JSON" in columns["error"][1], "no such file" in columns["error"][2]) == (True, True)
+    assert survive(str(broken), good).stdout.startswith("No answer for broken.json.\ncluster.json can lose any one")
+
+
+def test_a_wrong_option_is_no_error_of_each_cluster(tmp_path: Path) -> None:
+    paths = (written(tmp_path, served("web"), name) for name in ("one", "two"))
+    assert isinstance(survive(*paths, "--horizon", "soon").exception, ScenarioError)
+
+
+def test_of_a_large_cluster_the_drains_that_can_be_held_up_are_played(tmp_path: Path) -> None:
+    slow = served("slow", on="n3")
+    slow[0]["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = 7200
+    timings = {"podTimings": [{"stop": "1h"}]}
+    model = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "m"}, "spec": timings}
+    pair = [*served("pair", on="n2", replicas=2), budget("pair")]
+    objects = [*served("db", on="n1"), budget("db"), *pair, *slow, *served("web", replicas=5), budget("web"), model]
+    case = gxsim.load(written(tmp_path, [*(node(f"n{n}") for n in range(70)), *objects], nodes=""))
+    drains = blocked_drains(Start(case), 64)
+    causes = {name: [blocker.cause for blocker in blockers] for name, blockers in drains.blockers.items()}
+    assert (causes, drains.unplayed) == ({"n1": ["budget"], "n2": ["budget"], "n3": ["still stopping"]}, 0)
+    for name, blockers in drains.blockers.items():
+        alone = gxsim.drain(case, name, with_range=False).obstacles.rows()
+        assert [row for row in alone if row["blocks"]] == [blocker._asdict() for blocker in blockers]
+    assert blocked_drains(Start(case), 2).unplayed == 1
 
 
 def test_a_cluster_has_to_be_named() -> None:

@@ -134,7 +134,9 @@ def test_a_surge_deletes_local_volumes(tmp_path: Path) -> None:
 
 def test_a_bare_pod_is_named_in_the_first_line(tmp_path: Path) -> None:
     pod = made("Pod", "debug", spec={"containers": [{"name": "main", "image": "app:1"}]})
-    assert upgrade_lines(upgrade(written(tmp_path, *workers(2), pod)))[0].endswith("It deletes 1 bare pod for good.")
+    assert upgrade_lines(upgrade(written(tmp_path, *workers(2), pod)))[0].endswith(
+        "The upgrade deletes 1 bare pod for good."
+    )
 
 
 def test_a_negative_surge_is_refused(tmp_path: Path) -> None:
@@ -223,3 +225,19 @@ def test_a_lost_quorum_gives_exit_code_1_on_request(tmp_path: Path, servers: str
     path = written(tmp_path, *(node(f"s{n}", server=True) for n in servers))
     result = CliRunner().invoke(app, ["drain", *words.split(), "-f", str(path)])
     assert ("Quorum is lost" in result.stdout, result.exit_code) == (len(servers) == 2, code)
+
+
+def test_the_answer_has_three_sentences_with_the_harm_first_and_the_nodes_need_v(tmp_path: Path) -> None:
+    path = str(written(tmp_path, node("s1", server=True), *workers(2)))
+    brief, usual, full = (
+        CliRunner().invoke(app, ["drain", "--all", "-f", path, *more]) for more in (["-q"], [], ["-v"])
+    )
+    assert [line.split(" is ")[0] for line in brief.stdout.splitlines()[1:]] == ["Quorum", "The API server"]
+    assert ("\nNodes\n" in usual.stdout, "\nNodes\n" in full.stdout) == (False, True)
+
+
+@pytest.mark.parametrize("nodes", ["--all", "n1"])
+def test_a_drain_that_ends_is_blocked_by_nothing(tmp_path: Path, nodes: str) -> None:
+    path = str(written(tmp_path, *workers(1), *workload("web", 1)))
+    text = CliRunner().invoke(app, ["drain", nodes, "-f", path]).stdout
+    assert ("Blocked by" in text, "Side effects" in text) == (False, True)

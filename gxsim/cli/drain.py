@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from gxsim.plan.drain import DrainPlan
     from gxsim.plan.upgrade import UpgradePlan
 
+MOST_SENTENCES = 3  # of the answer; further ones follow it as lines
 OF_RUNS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
 
 
@@ -105,21 +106,20 @@ def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -
 
 def _print_upgrade(plan: "UpgradePlan", view: View) -> None:
     from gxsim.cli.answers import show_answer
-    from gxsim.cli.output import echo
     from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
-    from gxsim.report.upgrade import upgrade_grids, upgrade_lines
+    from gxsim.report.upgrade import upgrade_details, upgrade_grids, upgrade_lines, upgrade_sentences
 
-    lines, about = upgrade_lines(plan), (*ABOUT_OUTAGES, ABOUT_SERVERS)
+    sentences, about = upgrade_sentences(plan), (*ABOUT_OUTAGES, ABOUT_SERVERS)
     names = (*OF_RUNS, "keeps_quorum", "surge", "away_s")
     fields = {name: getattr(plan, name) for name in names}
-    if view.is_terminal and not view.quiet:
-        echo(*lines, "")  # not folded, so that they stay three lines when they are copied
     shown = Answer(
-        sentences=() if view.is_terminal and not view.quiet else lines,
+        sentences=sentences[:MOST_SENTENCES],
+        lines=sentences[MOST_SENTENCES:],
         grids=lambda: upgrade_grids(plan),
-        document=lambda: tables_document("UpgradeResult", plan.tables.values(), summary=lines, **fields),
+        details=lambda: upgrade_details(plan),
+        document=lambda: tables_document("UpgradeResult", plan.tables.values(), summary=upgrade_lines(plan), **fields),
         beginning=plan.beginning,
         about=about,
     )

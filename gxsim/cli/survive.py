@@ -1,4 +1,4 @@
-"""``gxsim survive``: every loss of one or two nodes, and of a region; several clusters side by side."""
+"""``gxsim survive``: every loss of one or two nodes, of a zone and of a region; several clusters side by side."""
 
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -29,7 +29,7 @@ def survive(
         ),
     ] = None,
     filename: MoreFiles = None,
-    region: Annotated[str, typer.Option(help="Node label whose values are lost as a whole.")] = "",
+    region: Annotated[str, typer.Option(help="Node label whose values are lost as a whole, beside the zones.")] = "",
     duration: Annotated[str, typer.Option(help="How long nodes are gone, such as 6h; for ever unless given.")] = "",
     horizon: Annotated[str, typer.Option(help="When to look at what is left.")] = "1h",
     max_losses: Annotated[
@@ -48,8 +48,8 @@ def survive(
 ) -> None:
     """Which nodes, pairs of nodes and zones must not fail? Which of my clusters needs me first?
 
-    Exits with 1 if the loss of a single node stops a Service, a quorum or the control plane, for however long, or if a
-    Service has no endpoint even before.
+    Exits with 1 if the loss of a single node stops a Service, a workload without one, a quorum or the control plane,
+    for however long, or if a Service has no endpoint even before; with 2 if one of several clusters has no answer.
     """
     from gxsim.cli.output import variables_of
     from gxsim.plan.survive import survive as lose_all
@@ -72,8 +72,9 @@ def survive(
         owner_label=owner_label,
     )
     names = list(dict.fromkeys(map(str, clusters or ())))
-    is_safe = _show_several(names, load, play, view) if len(names) > 1 else _show_one(load(*names), play, view)
-    raise typer.Exit(0 if is_safe else 1)
+    if len(names) > 1:
+        raise typer.Exit(_show_several(names, load, play, view, most=max_losses))
+    raise typer.Exit(0 if _show_one(load(*names), play, view) else 1)
 
 
 def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool:
@@ -108,8 +109,11 @@ def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool
     return answer.is_safe
 
 
-def _show_several(names: list[str], load: Callable[[str], "Case"], play: Callable[..., "Survival"], view: View) -> bool:
-    """Print one row for each of the clusters *names*; returns whether all are safe."""
+def _show_several(
+    names: list[str], load: Callable[[str], "Case"], play: Callable[..., "Survival"], view: View, *, most: int
+) -> int:
+    """Print one row for each of the clusters *names*; returns the exit code."""
+    from gxsim.cli import BAD_INPUT
     from gxsim.cli.answers import show_answer
     from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
     from gxsim.plan.fleet import fleet
@@ -119,7 +123,7 @@ def _show_several(names: list[str], load: Callable[[str], "Case"], play: Callabl
 
     if view.namespace:
         raise typer.BadParameter("-n is for one cluster; the rows of several are about whole clusters")
-    answer = fleet(names, load, partial(play, sizes=1), now_unix_s=datetime.now(UTC).timestamp())
+    answer = fleet(names, load, partial(play, sizes=1), now_unix_s=datetime.now(UTC).timestamp(), most=most)
     notes = fleet_notes(answer, (*ABOUT_OUTAGES, ABOUT_SERVERS), full=view.verbose)
     shown = Answer(
         sentences=fleet_sentences(answer),
@@ -128,4 +132,6 @@ def _show_several(names: list[str], load: Callable[[str], "Case"], play: Callabl
         document=lambda: tables_document("SurviveClustersResult", answer.tables.values(), warnings=notes),
     )
     show_answer(shown, view)
-    return all(answer.clusters.columns["safe"])
+    for name, error in answer.errors.items():
+        echo(f"error: {error}" if error.startswith(name) else f"error: {name}: {error}", err=True)
+    return BAD_INPUT if answer.errors else int(not all(answer.clusters.columns["safe"]))

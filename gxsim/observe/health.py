@@ -70,10 +70,10 @@ def health_table(health: Health, vertices: Iterable[Vertex] | None = None) -> Ta
     return HEALTH.table(sorted(rows, key=lambda row: (row["from_s"], row["kind"], row["object"])))
 
 
-def failing_table(health: Health, from_s: float) -> Table:
-    """The table ``failing`` of what begins to fail at *from_s* or later."""
+def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = ()) -> Table:
+    """The table ``failing`` of what begins to fail at *from_s* or later; *workloads* count also by themselves."""
     causes, rows = FirstCauses(health), list[dict[str, Any]]()
-    for vertex in _of_interest(health):
+    for vertex in dict.fromkeys((*_of_interest(health), *workloads)):
         intervals = [interval for interval in health.intervals(vertex, from_s) if interval.state >= MAY_FAIL]
         state = max((interval.state for interval in intervals), default=None)
         if state is None:

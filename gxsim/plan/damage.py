@@ -6,15 +6,18 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, service_vertex
+from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, Vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, STATES, failing_without
+from gxsim.dependencies.workloads import workloads_of_pods
 from gxsim.kernels.intervals import at
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.majorities import judged_groups
+from gxsim.state import ClusterState
+from gxsim.state.selection import ever, lasting_services, workloads_without_service
 from gxsim.study.beginning import Beginning
 
-ONE_NODE, TWO_NODES, REGIONS = "1 node", "2 nodes", "region"  # kinds of losses
+ONE_NODE, TWO_NODES, ZONES, REGIONS = "1 node", "2 nodes", "zone", "region"  # kinds of losses
 OWNER = Column("owner", str, "Its value of the label that --owner-label names; empty: none, or not asked", "Owner")
 FAILING_BEFORE = TableSchema(
     "failing_before",
@@ -29,15 +32,20 @@ FAILING_BEFORE = TableSchema(
 
 
 class Outage(NamedTuple):
-    """A Service, a consensus group or the control plane that a loss stops; it *lasts* until the end of the run.
+    """A Service, a workload without one, a consensus group or the control plane that a loss stops.
 
-    Only Services have *failing_s*.
+    It *lasts* until the end of the run. Only Services and workloads have *failing_s*.
     """
 
     kind: str
     name: str
     lasts: bool
     failing_s: float = 0.0
+
+    @property
+    def is_workload(self) -> bool:
+        """Whether it is that of a workload or a bare pod, whose own kind is *kind*."""
+        return self.kind not in (SERVICE, GROUP, CONTROL_PLANE.kind)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,12 +65,24 @@ class Damage:
         return [outage for outage in self.outages if outage.kind == SERVICE]
 
     @property
+    def workloads(self) -> list[Outage]:
+        """The outages of workloads that no Service selects."""
+        return [outage for outage in self.outages if outage.is_workload]
+
+    @property
     def severity(self) -> tuple[float, ...]:
-        """Larger is worse: Services that stay down, then quorums, all Services, their time, and missing pods."""
-        services = self.services
-        lasting, others = sum(outage.lasts for outage in services), len(self.outages) - len(services)
-        total_s = round(sum(outage.failing_s for outage in services))
-        return lasting, others, len(services), total_s, len(self.may_fail), self.pods_short
+        """Larger is worse: Services that stay down, quorums, all Services, the same of workloads, time, pods."""
+        services, workloads = self.services, self.workloads
+        return (
+            sum(outage.lasts for outage in services),
+            len(self.outages) - len(services) - len(workloads),
+            len(services),
+            sum(outage.lasts for outage in workloads),
+            len(workloads),
+            round(sum(outage.failing_s for outage in self.outages)),
+            len(self.may_fail),
+            self.pods_short,
+        )
 
     def beyond(self, singles: Mapping[str, "Damage"]) -> tuple[Outage, ...]:
         """The outages that the loss of none of its nodes alone has, or only for a while; *singles* are by node."""
@@ -84,12 +104,14 @@ def outages_of(
     *failing* are the rows of that table, *without_majority* the groups that end so.
     """
     from_s, to_s = gone_s
-    outages = [
-        Outage(SERVICE, row["object"], row["to_s"] is None, row["failing_s"])
+    kinds = {SERVICE, *(workload.kind for workload in health.graph.workloads)}
+    stopped = [
+        Outage(row["kind"], row["object"], row["to_s"] is None, row["failing_s"])
         for row in failing
-        if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS])
+        if row["kind"] in kinds and row["state"] == STATES[FAILS]
     ]
-    outages.sort(key=lambda outage: (not outage.lasts, -round(outage.failing_s), outage.name))
+    stopped.sort(key=lambda outage: (not outage.lasts, -round(outage.failing_s), outage.name))
+    outages = [outage for outage in stopped if not outage.is_workload]
     for name, votes in judged_groups(health):
         up = votes.up[max(int(np.searchsorted(votes.times_s, from_s)) - 1, 0) :]
         if name in without_majority or up[0] >= votes.needed > up.min():
@@ -98,7 +120,14 @@ def outages_of(
     control_plane = health.own(CONTROL_PLANE)
     if control_plane.at(np.nextafter(to_s, 0.0)) == FAILS != control_plane.at(np.nextafter(from_s, 0.0)):
         outages.append(Outage(CONTROL_PLANE.kind, CONTROL_PLANE.name, bool(control_plane.states[-1] == FAILS)))
-    return tuple(outages)
+    return (*outages, *(outage for outage in stopped if outage.is_workload))
+
+
+def unselected_workloads(state: ClusterState, graph: Graph) -> tuple[Vertex, ...]:
+    """The workloads and bare pods that no Service selects and that need a ready pod, as ``lose`` counts them."""
+    alone = workloads_without_service(state, map(ever, lasting_services(state).values()))
+    of_pods = workloads_of_pods(state, graph) if alone else []
+    return tuple(dict.fromkeys(of_pods[pods[0]] for pods in alone.values() if pods))
 
 
 def without_endpoint(health: Health, unready: Collection[str], lost_s: float) -> dict[str, bool]:

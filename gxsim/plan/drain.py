@@ -31,11 +31,11 @@ from gxsim.plan.drain_obstacles import (
     lost_voters,
     lost_webhooks,
     not_by_uncordon,
+    not_gone,
     obstacles_on,
     out_of_memory,
     preempted,
     refused_evictions,
-    unconfirmed,
     without_majority,
 )
 from gxsim.plan.drain_ranges import as_range, figures_of, lower_s, paired, ranges_of, upper_s, wider
@@ -106,6 +106,11 @@ class Drains:
     starts: tuple[float, ...]
     ends: tuple[float | None, ...]
     future: Future
+
+    def given_up_s(self, order: Sequence[int], timeout_s: float) -> dict[int, float]:
+        """When the drains that do not end are given up, by their nodes in *order*."""
+        times = zip(order, self.starts, self.ends, strict=True)
+        return {node: starts_s + timeout_s for node, starts_s, ends_s in times if ends_s is None}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -192,6 +197,15 @@ def drain(
     return replace(plan, beginning=plan.beginning and replace(plan.beginning, one_run=one_run))
 
 
+def blockers_alone(start: Start, nodes: Sequence[int]) -> list[Obstacle] | None:
+    """What blocks the drain of *nodes*, as in the plan of ``drain``; None where it ends."""
+    drains = _play_drains(start, nodes, TIMEOUT_S)
+    if not (given_up_s := drains.given_up_s(nodes, TIMEOUT_S)):
+        return None
+    refusals = refused_evictions(start.state, nodes, drains.future, start.case.profile)
+    return [*(one.row for one in refusals if one.row.blocks), *not_gone(start.state, given_up_s, drains.future)]
+
+
 def _figures(plan: DrainPlan) -> dict[Figure, float | None]:
     return figures_of(
         plan.duration_s, services=plan.away, quorums=plan.quorums, jobs=plan.jobs, obstacles=plan.obstacles
@@ -224,7 +238,7 @@ def _run(case: Case, seed: int | None, *, nodes: str | Sequence[str], most_s: fl
         *as_played(known_obstacles, pods),
         *staying,
         *(refusal.row for refusal in refusals),
-        *unconfirmed(state, order, drains.ends, drains.future),
+        *not_gone(state, drains.given_up_s(order, most_s), drains.future),
         *without_majority(state, order, drains.future, health),
         *lost_webhooks(state, order, drains.future),
         *lost_voters(uncordoned or drains.future, state.nodes[order[0]].name),

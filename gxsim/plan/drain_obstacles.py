@@ -9,6 +9,7 @@ import numpy as np
 from gxsim.consensus.lost_voters import VOTER_LOST
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.stores import stores
+from gxsim.kernels.intervals import at
 from gxsim.nodes.empty_dirs import IN_CONTAINER, data_directories, empty_dirs
 from gxsim.nodes.host_paths import host_paths, required_paths
 from gxsim.observe.causes import FAILED_JOB, REFUSERS, Causes
@@ -33,6 +34,7 @@ BEGIN_S = 1.0  # on the clock of the run, whose change-points at 0 are its start
 LOCAL_DATA = "emptyDir"
 NO_ROOM = "nothing fits"
 LOST_VOTER = "lost voter"
+NODE_DOWN = "node down"
 PREEMPTED = "preempted"
 OUT_OF_MEMORY = "out of memory"
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
@@ -72,7 +74,7 @@ REMEDIES = {  # of causes as everywhere, but for a node that is going to come ba
     LOST_VOTER: "give its log a persistent volume; else remove and add each such member before the next node",
     "majority": "wait until all members are ready, and drain one of their nodes at a time",
     "webhook": "give the webhook a ready pod on another node first, and a PodDisruptionBudget",
-    "node down": f"once the machine is off: kubectl taint node {{node}} {OUT_OF_SERVICE}",
+    NODE_DOWN: f"once the machine is off: kubectl taint node {{node}} {OUT_OF_SERVICE}",
     NO_ROOM: "add a node or free what is short first; else it is Pending until kubectl uncordon {node}",
 }
 
@@ -124,23 +126,21 @@ def _why_away(future: Future, profile: Profile, fate: Mapping[str, Any]) -> str:
     return "; ".join(filter(None, [why_no_node_fits(state, profile, pod, ()), new_node(state, pod)]))
 
 
-def unconfirmed(
-    state: ClusterState, order: Sequence[int], ends: Sequence[float | None], future: Future
-) -> Iterator[Obstacle]:
-    """Pods that are evicted and stay Terminating, as the kubelet of their node does not say that they ended.
+def not_gone(state: ClusterState, given_up_s: Mapping[int, float], future: Future) -> Iterator[Obstacle]:
+    """Pods that are evicted and still there when the drain of their node is given up; *given_up_s* is by node.
 
-    ``kubectl drain`` waits for each of them to be gone (``waitForDelete`` in pkg/drain/drain.go).
+    ``kubectl drain`` waits for each of them to be gone (``waitForDelete`` in pkg/drain/drain.go), also for one that was
+    being deleted before. On a node that does not answer, no kubelet says that they ended.
     """
-    evicted = evicted_pods(future)
-    for node, ends_s in zip(order, ends, strict=True):
-        if ends_s is not None or state.nodes[node].ready:
+    then = future.state
+    for pod in sorted(evicted_pods(future)) if given_up_s else ():
+        if (node := int(then.pod_node[pod])) not in given_up_s:
             continue
-        name = state.nodes[node].name
-        for pod in np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist():
-            if pod in evicted:
-                why = "never gone: it is evicted, but its node does not answer, so it stays Terminating"
-                remedy = REMEDIES["node down"].format(node=name)
-                yield Obstacle(name, state.pod_key(pod), "node down", why, remedy, blocks=True)
+        if not state.nodes[node].ready:
+            name, why = state.nodes[node].name, "never gone: its node does not answer, so it stays Terminating"
+            yield Obstacle(name, then.pod_key(pod), NODE_DOWN, why, REMEDIES[NODE_DOWN].format(node=name), blocks=True)
+        elif at(*future.timeline.changes("pod_exists").of(pod), np.nextafter(given_up_s[node], 0.0)):
+            yield still_stopping(then, pod)
 
 
 def still_stopping(state: ClusterState, pod: int) -> Obstacle:

@@ -5,15 +5,18 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
+from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.observe.answer import Answer
+from gxsim.observe.causes import text_of_cause
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.plan.damage import ONE_NODE, REGIONS
-from gxsim.plan.drain import drain
+from gxsim.plan.blocked_drains import blocked_drains
+from gxsim.plan.damage import ONE_NODE, REGIONS, ZONES
 from gxsim.plan.headroom import headroom
 from gxsim.plan.snapshot_pair import taken_unix_s
-from gxsim.plan.survive import Survival
+from gxsim.plan.survive import Survival, most_losses
 from gxsim.progress import SIMULATE, step
+from gxsim.study.play import Start
 
 CLUSTERS = TableSchema(
     "clusters",
@@ -22,9 +25,11 @@ CLUSTERS = TableSchema(
         Column("cluster", str, "Its file, as it was named", "Cluster"),
         Column("safe", bool, "Whether no Service fails before a loss, and the loss of no single node stops anything"),
         Column("nodes", int, "Nodes that it has"),
-        Column("unsafe_nodes", tuple, "Nodes whose loss stops a Service, a quorum or the control plane, worst first"),
+        Column("unsafe_nodes", tuple, "Nodes whose loss stops a Service, a workload, a quorum or the control plane"),
+        Column("unsafe_zones", tuple, "The same of zones; both have the worst first"),
         Column("unsafe_regions", tuple, "The same of regions"),
         Column("failing_services", tuple, "Services that the loss of the first of these nodes stops"),
+        Column("failing_workloads", tuple, "The same of workloads that no Service selects"),
         Column("failing_before", tuple, "Services that fail before any loss"),
         Column("owners", tuple, "Values of --owner-label of what fails before or by the loss of one node", "Owners"),
         Column("room", int, "Pods of the median size that fit by requests after the worst loss of one node"),
@@ -35,13 +40,16 @@ CLUSTERS = TableSchema(
         Column("pending", int, "Pods without a node after that loss"),
         Column("blocked_nodes", tuple, "Nodes whose drain does not end, each drained alone"),
         Column("drain_blockers", tuple, "Pods that block these drains, each with the cause"),
+        Column("drain_causes", tuple, "These causes, each once"),
+        Column("drains_not_played", int, "Further nodes of a very large cluster whose drain may be blocked"),
         Column("taken", str, "When the snapshot was taken, in UTC; empty: the input is no snapshot"),
         Column("age_s", float, "How long ago that is; empty: the input is no snapshot", "Age"),
+        Column("error", str, "Why there is no answer for it, so that the other columns are empty; empty: there is one"),
     ),
     given_by=("gxsim survive",),
 )
 
-
+OF_ONE_CLUSTER = ("label", "owner_label")  # arguments that may be right for the other clusters
 ROOM = {  # the column of headroom's table behind each, and the value for a cluster of one node
     "room": ("fits", 0),
     "room_limited": ("limited", False),
@@ -53,7 +61,7 @@ ROOM = {  # the column of headroom's table behind each, and the value for a clus
 
 
 class Member(NamedTuple):
-    """One of the clusters: its *row* of the table, and its *survival* of the loss of single nodes and regions."""
+    """One of the clusters: its *row* of the table, and its *survival* of single nodes, zones and regions."""
 
     row: dict[str, Any]
     survival: Survival
@@ -61,19 +69,45 @@ class Member(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fleet(Answer):
-    """The table ``clusters``, and its ``members`` in the same order."""
+    """The table ``clusters``: the ``members`` in their order, then those with ``errors``, which are by name."""
 
     clusters: Table
     members: tuple[Member, ...]
+    errors: Mapping[str, str]
 
 
 def fleet(
-    names: Sequence[str], load: Callable[[str], Case], survive: Callable[[Case], Survival], *, now_unix_s: float
+    names: Sequence[str],
+    load: Callable[[str], Case],
+    survive: Callable[[Case], Survival],
+    *,
+    now_unix_s: float,
+    most: int = 0,
 ) -> Fleet:
-    """Ask each of the clusters *names* on its own; only one of them is held in memory at a time."""
-    members = [_member(name, load(name), survive, now_unix_s) for name in dict.fromkeys(names)]
+    """Ask each of the clusters *names* on its own; only one of them is held in memory at a time.
+
+    One that cannot be read or is refused gets a row with the reason. Of each at most *most* drains are played; 0: as
+    many as ``survive`` plays losses of one node. Raises ScenarioError for an argument that is wrong for any cluster.
+    """
+    members, errors = list[Member](), dict[str, str]()
+    for name in dict.fromkeys(names):
+        try:
+            members.append(_member(name, load(name), survive, now_unix_s=now_unix_s, most=most))
+        except ScenarioError as error:
+            is_argument = isinstance(error.args[0], Argument)
+            if is_argument and error.path not in OF_ONE_CLUSTER:
+                raise
+            errors[name] = error.problem if is_argument or error.path in (name, "survive") else str(error)
+        except OSError as error:
+            if error.filename is None:
+                raise
+            errors[name] = f"{error.filename}: {error.strerror}".removeprefix(f"{name}: ")
     members.sort(key=_severity, reverse=True)
-    return Fleet(clusters=CLUSTERS.table(member.row for member in members), members=tuple(members))
+    empty = {
+        column.name: () if column.type is tuple else "" if column.type is str else None for column in CLUSTERS.columns
+    }
+    rows = [*(member.row for member in members), *(empty | {"cluster": n, "error": why} for n, why in errors.items())]
+    return Fleet(clusters=CLUSTERS.table(rows), members=tuple(members), errors=errors)
 
 
 def _severity(member: Member) -> tuple[Any, ...]:
@@ -83,7 +117,7 @@ def _severity(member: Member) -> tuple[Any, ...]:
         not row["safe"],
         len(row["failing_before"]),
         row["nodes"] == 1,
-        unsafe[0].severity[:3] if unsafe else (),
+        unsafe[0].severity[:5] if unsafe else (),
         len(unsafe) / row["nodes"],
         row["pending"] or 0,
         len(row["blocked_nodes"]),
@@ -91,7 +125,7 @@ def _severity(member: Member) -> tuple[Any, ...]:
     )
 
 
-def _member(name: str, case: Case, survive: Callable[[Case], Survival], now_unix_s: float) -> Member:
+def _member(name: str, case: Case, survive: Callable[[Case], Survival], *, now_unix_s: float, most: int) -> Member:
     with step(SIMULATE, name):
         survival = survive(case)
         unsafe = survival.unsafe(ONE_NODE)
@@ -101,13 +135,16 @@ def _member(name: str, case: Case, survive: Callable[[Case], Survival], now_unix
             "safe": survival.is_safe,
             "nodes": len(survival.nodes),
             "unsafe_nodes": survival.nodes if len(survival.nodes) == 1 else tuple(damage.lost for damage in unsafe),
+            "unsafe_zones": tuple(damage.lost for damage in survival.unsafe(ZONES)),
             "unsafe_regions": tuple(damage.lost for damage in survival.unsafe(REGIONS)),
             "failing_services": tuple(outage.name for damage in unsafe[:1] for outage in damage.services),
+            "failing_workloads": tuple(outage.name for damage in unsafe[:1] for outage in damage.workloads),
             "failing_before": tuple(survival.failing_before.columns["service"]),
             "owners": tuple(sorted({*owners, *survival.failing_before.columns["owner"]} - {""})),
             **_room(case),
-            **_drains(case, survival.nodes),
+            **_drains(case, most),
             **_age(case, now_unix_s),
+            "error": "",
         }
     return Member(row, survival)
 
@@ -118,14 +155,16 @@ def _room(case: Case) -> Mapping[str, Any]:
     return {name: row[column] if row else alone for name, (column, alone) in ROOM.items()}
 
 
-def _drains(case: Case, nodes: Sequence[str]) -> Mapping[str, Any]:
-    blocked, blockers = [], list[str]()
-    for node in nodes:
-        plan = drain(case, node, with_range=False)
-        if not plan.done:
-            blocked.append(node)
-            blockers += [f"{row['pod']} ({row['cause']})" for row in plan.obstacles.rows() if row["blocks"]]
-    return {"blocked_nodes": tuple(blocked), "drain_blockers": tuple(dict.fromkeys(blockers))}
+def _drains(case: Case, most: int) -> Mapping[str, Any]:
+    start = Start(case)
+    drains = blocked_drains(start, most or most_losses(start.state))
+    blockers = [blocker for own in drains.blockers.values() for blocker in own]
+    return {
+        "blocked_nodes": tuple(drains.blockers),
+        "drain_blockers": tuple(dict.fromkeys(f"{blocker.pod} ({blocker.cause})" for blocker in blockers)),
+        "drain_causes": tuple(dict.fromkeys(text_of_cause(blocker.cause) for blocker in blockers)),
+        "drains_not_played": drains.unplayed,
+    }
 
 
 def _age(case: Case, now_unix_s: float) -> Mapping[str, Any]:

@@ -1,8 +1,8 @@
-"""What survives: every single and double loss of nodes, and of each region, played through on the clock."""
+"""What survives: every single and double loss of nodes, and of each zone and region, played through on the clock."""
 
 import gc
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
@@ -13,13 +13,15 @@ from numpy.typing import NDArray
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.endpoints import since
-from gxsim.dependencies.graph import SERVICE, Graph
+from gxsim.dependencies.graph import SERVICE, Graph, Vertex
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.dependencies.stores import store_names
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.loader.node_shape import EXAMPLE
+from gxsim.loader.targets import LABELS
+from gxsim.model.node import Node
 from gxsim.observe.answer import Answer
 from gxsim.observe.health import FAILING, failing_table
 from gxsim.observe.nodes import KINDS_OF_LOAD, capacity
@@ -31,10 +33,12 @@ from gxsim.plan.damage import (
     ONE_NODE,
     OWNER,
     REGIONS,
+    ZONES,
     Damage,
     Outage,
     failing_before,
     outages_of,
+    unselected_workloads,
     with_callers,
     without_endpoint,
     worst_first,
@@ -43,6 +47,7 @@ from gxsim.plan.majorities import without_majority_at_end
 from gxsim.plan.owner_labels import owners_by_label
 from gxsim.plan.quality import quorum_tolerance
 from gxsim.plan.roles import back_earlier
+from gxsim.state import ClusterState
 from gxsim.state.usage import UsageCoverage, usage_coverage
 from gxsim.study.arguments import no_label, seconds
 from gxsim.study.beginning import Beginning, OneRun, beginning
@@ -64,8 +69,8 @@ SURVIVAL = TableSchema(
     "lost node, and all by their cause; the largest shares of any node that is left, and what is over the limit of "
     "a node",
     (
-        Column("loss", str, "Kind of the loss: 1 node, 2 nodes, region"),
-        Column("lost", str, "Names of the lost nodes, or of the region", "Lost"),
+        Column("loss", str, "Kind of the loss: 1 node, 2 nodes, zone, region"),
+        Column("lost", str, "Names of the lost nodes, or of the zone or region", "Lost"),
         Column("quorum_lost", str, "Consensus groups without a majority at the end", "Quorum"),
         Column("services_lost", int, "Services that fail at the end, by themselves or by their needs", "Services lost"),
         Column("services_interrupted", int, "Services that fail at any time, also before the loss"),
@@ -84,8 +89,9 @@ SURVIVAL = TableSchema(
         Column("usage_percent", float, "The same of usage, as far as it is known; empty: unknown", "Usage"),
         Column("over", str, "What is more than a remaining node can give", "Over the limit"),
         Column("rank", int, "Place by damage among the losses of its kind; 1 is the worst"),
-        Column("unsafe", bool, "Whether it stops a Service, a quorum or the control plane, for however long"),
+        Column("unsafe", bool, "Whether it stops a Service, a workload, a quorum or the control plane, for any time"),
         Column("failing_services", tuple, "Services that it stops, worst first, without those that fail before"),
+        Column("failing_workloads", tuple, "The same of workloads and bare pods that no Service selects"),
         Column("owners", tuple, "Values of the label that --owner-label names, of what it stops", "Owners"),
     ),
     given_by=("gxsim survive",),
@@ -98,9 +104,10 @@ FAILING_BY_LOSS = replace(
     given_by=("gxsim survive",),
 )
 KEPT_UP = ("Deployment", "ReplicaSet", "StatefulSet")  # whose lost pods are to be made anew elsewhere
-REGION = "topology.kubernetes.io/region"
+REGION, ZONE_LABELS = LABELS["Region"][0], LABELS["Zone"]
 POD_RUNS = 1_000_000  # pods of all losses of one size together that are played unless asked for
 FULL_PERCENT = 100.0
+Areas = dict[str, tuple[str, ...]]  # the nodes of each zone or region
 
 
 class Outcome(NamedTuple):
@@ -137,11 +144,13 @@ class Survival(Answer):
     damages: tuple[Damage, ...] = field(default=(), repr=False)
     nodes: tuple[str, ...] = field(default=(), repr=False)
     has_services: bool = True
+    has_unselected: bool = False  # whether there are workloads that no Service selects
+    region_label: str = ""  # where another one than that of the Model or of Kubernetes was asked for
     owner_label: str = ""
     owners: Mapping[tuple[str, str], str] = field(default_factory=dict, repr=False)
 
     def unsafe(self, kind: str = ONE_NODE) -> list[Damage]:
-        """The losses of a *kind* that stop a Service, a quorum or the control plane, worst first."""
+        """The losses of a *kind* that stop a Service, a workload, a quorum or the control plane, worst first."""
         return worst_first(damage for damage in self.damages if damage.kind == kind and damage.outages)
 
     def owners_of(self, outages: Iterable[Outage]) -> tuple[str, ...]:
@@ -170,6 +179,7 @@ def survive(
     *,
     sizes: int | Sequence[int] = (1, 2),
     label: str = "",
+    zones: bool = True,
     horizon_s: float | str = HORIZON_S,
     duration_s: float | str | None = None,
     most: int = 0,
@@ -181,10 +191,11 @@ def survive(
     """Lose nodes at 60 s, for *duration_s* or for ever, and look at what is left at *horizon_s*.
 
     *case* may be files of any kind; its own faults are left out. Durations are seconds, or texts such as ``6h``.
-    Regions are the values of the node label *label*, else of the model's. Of more than *most* losses of a size those
-    that cost most are run; 0: all but in very large clusters. *jobs* workers, 0: as many as pay. *progress* gets how
-    many of how many are done. Single nodes are lost first; *after_singles* gets the answer so far, if more follows.
-    *owner_label* names who owns what fails. Raises ScenarioError where there is no node, or nothing has a label.
+    Regions are the values of the node label *label*, else of the model's; with *zones* each zone is lost, too, where
+    there are several. Of more than *most* losses of a size those that cost most are run; 0: all but in very large
+    clusters. *jobs* workers, 0: as many as pay. *progress* gets how many of how many are done. Single nodes are lost
+    first; *after_singles* gets the answer so far, if more follows. *owner_label* names who owns what fails.
+    Raises ScenarioError where there is no node, or nothing has a label.
     """
     until_s = seconds("horizon_s", horizon_s)
     lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
@@ -193,33 +204,37 @@ def survive(
     state = start.state
     if not state.nodes:
         raise ScenarioError("survive", "the input has no node; add some, for example ", EXAMPLE)
-    most = most or max(MOST_LOSSES, POD_RUNS // max(1, len(state.pod_names)))
+    most = most or most_losses(state)
     sets: dict[str, list[tuple[str, tuple[str, ...]]]] = {}
     for size in sizes:
         node_sets = [tuple(state.nodes[node].name for node in lost) for lost in losses(state, size, most)]
         sets[f"{size} node{'s' if size > 1 else ''}"] = [(", ".join(names), names) for names in node_sets]
-    regions, warnings = _regions(case, label)
-    if regions:
-        sets[REGIONS] = [(f"{name} ({len(nodes)})", nodes) for name, nodes in regions.items()]
+    areas, warnings = _areas(case, label, with_zones=zones)
+    for kind, area in areas.items():
+        sets[kind] = [(f"{name} ({len(nodes)})", nodes) for name, nodes in area.items()]
     if len(state.nodes) == 1:
         warnings = (*warnings, "there is one node only: its loss is the loss of everything")
     runs = [(kind, name, nodes) for kind, named in sets.items() for name, nodes in named]
     graph = graph_of(state, case.model)
+    workloads = unselected_workloads(state, graph)
     possible = {f"{size} node{'s' if size > 1 else ''}": math.comb(len(state.nodes), size) for size in sizes}
     asked = Survival(
         matrix=SURVIVAL.table(()),
         asked={kind: len(named) for kind, named in sets.items()},
-        possible=possible | {kind: len(named) for kind, named in sets.items() if kind == REGIONS},
+        possible=possible | {kind: len(named) for kind, named in sets.items() if kind in areas},
         warnings=warnings,
         groups=(*quorum_tolerance(state, case.model), *store_names(state, case.model)),
         usage=usage_coverage(state, case.model.usage, case.model.host_usage),
         nodes=tuple(node.name for node in state.nodes),
         has_services=bool(state.cluster.services),
+        has_unselected=bool(workloads),
+        region_label=label,
         owner_label=owner_label,
         owners=owners_by_label(case, state, graph, owner_label),
     )
     started, played = beginning(case, state), list[Played]()
-    outcomes = _play_losses(start, [nodes for *_, nodes in runs], (until_s, lasting_s, started.unready_services), jobs)
+    question = Question(until_s, lasting_s, started.unready_services, workloads, _unsteady(start, workloads, until_s))
+    outcomes = _play_losses(start, [nodes for *_, nodes in runs], question, jobs)
     for run, outcome in zip(runs, outcomes, strict=True):
         played.append(Played(*run, outcome))
         if progress is not None:
@@ -227,6 +242,33 @@ def survive(
         if after_singles is not None and len(played) == asked.asked.get(ONE_NODE) and len(played) < len(runs):
             after_singles(_answered(asked, played, start=start, graph=graph, started=started))
     return _answered(asked, played, start=start, graph=graph, started=started)
+
+
+def most_losses(state: ClusterState) -> int:
+    """How many losses of one size are played unless more are asked for."""
+    return max(MOST_LOSSES, POD_RUNS // max(1, len(state.pod_names)))
+
+
+class Question(NamedTuple):
+    """What is the same for all losses; *unready* are the Services without an endpoint when the clock starts.
+
+    No Service selects the *workloads*; the *unsteady* of them, by kind and name, stop at times without a loss, too.
+    """
+
+    horizon_s: float
+    duration_s: float | None
+    unready: tuple[str, ...]
+    workloads: tuple[Vertex, ...]
+    unsteady: frozenset[tuple[str, str]]
+
+
+def _unsteady(start: Start, workloads: Sequence[Vertex], horizon_s: float) -> frozenset[tuple[str, str]]:
+    """Kind and name of those *workloads* that begin to fail without any loss, as their pods crash again."""
+    if not workloads:
+        return frozenset()
+    health = RunTables(start.case, next(play(start, (), [Loss(faults=(), horizon_s=horizon_s)])).timeline).health
+    failing = (one for one in workloads if any(time.state == FAILS for time in health.intervals(one, AT_S)))
+    return frozenset((workload.kind, workload.key) for workload in failing)
 
 
 class Played(NamedTuple):
@@ -255,6 +297,7 @@ def _answered(asked: Survival, played: Sequence[Played], *, start: Start, graph:
             "rank": ranks[damage.kind, damage.lost],
             "unsafe": bool(damage.outages),
             "failing_services": tuple(outage.name for outage in damage.services),
+            "failing_workloads": tuple(outage.name for outage in damage.workloads),
             "owners": _owners_of(owners, damage.outages),
         }
         for loss, damage in zip(played, damages, strict=True)
@@ -315,18 +358,12 @@ def _owners_of(owners: Mapping[tuple[str, str], str], outages: Iterable[Outage])
 
 
 def _play_losses(
-    start: Start,
-    node_sets: Sequence[tuple[str, ...]],
-    arguments: tuple[float, float | None, tuple[str, ...]],
-    jobs: int,
+    start: Start, node_sets: Sequence[tuple[str, ...]], question: Question, jobs: int
 ) -> Iterator[Outcome]:
-    """What comes of losing each of *node_sets*, in their order, whichever worker plays it; each is played once.
-
-    *arguments* are the further ones of ``_outcome``.
-    """
+    """What comes of losing each of *node_sets*, in their order, whichever worker plays it; each is played once."""
     distinct = dict.fromkeys(node_sets)
     workers = jobs or max(1, min(len(distinct) // RUNS_PER_WORKER, cpu_count()))
-    played = in_workers(_outcome, [(nodes, *arguments) for nodes in distinct], workers, shared=(start,))
+    played = in_workers(_outcome, [(nodes,) for nodes in distinct], workers, shared=(start, question))
     outcomes: dict[tuple[str, ...], Outcome] = {}
     for nodes in node_sets:
         if nodes not in outcomes:
@@ -335,36 +372,57 @@ def _play_losses(
     next(played, None)  # so that the workers know that all was asked for
 
 
-def _regions(case: Case, label: str) -> tuple[dict[str, tuple[str, ...]], tuple[str, ...]]:
-    """The nodes of each region, none where there are fewer than two, and what is to be said about that."""
-    network = case.model.network
-    key = label or (network.region_label if network is not None else REGION)
-    regions: dict[str, tuple[str, ...]] = {}
-    for node in case.cluster.nodes:
+def _areas(case: Case, label: str, *, with_zones: bool) -> tuple[dict[str, Areas], tuple[str, ...]]:
+    """The zones and the regions that are lost, by these kinds, and what is to be said about them.
+
+    A kind that is not lost is named only if none is, and then once, or if *label* asks for it.
+    """
+    network, nodes = case.model.network, case.cluster.nodes
+    known = {key for node in nodes for key in node.labels}
+    if label and label not in known:
+        raise no_label(Argument("label"), label, nodes)
+    labels = {REGIONS: label or (network.region_label if network is not None else REGION)}
+    zone_label = next((key for key in ZONE_LABELS if key in known), "")
+    if with_zones and zone_label not in ("", labels[REGIONS]):
+        labels = {ZONES: zone_label, **labels}
+    areas, notes = dict[str, Areas](), dict[str, str]()
+    for kind, key in labels.items():
+        areas[kind], notes[kind] = _nodes_by_label(nodes, key, ZONES if key in ZONE_LABELS else kind)
+    areas = {kind: area for kind, area in areas.items() if area}
+    said = {*(areas or list(labels)[:1]), *[REGIONS] * bool(label)}
+    return areas, tuple(note for kind, note in notes.items() if note and kind in said)
+
+
+def _nodes_by_label(nodes: Sequence[Node], key: str, noun: str) -> tuple[Areas, str]:
+    """The *nodes* of each value of the label *key*, none where there are fewer than two, and a note on that."""
+    areas = defaultdict[str, list[str]](list)
+    for node in nodes:
         if key in node.labels:
-            regions[node.labels[key]] = (*regions.get(node.labels[key], ()), node.name)
-    without = sum(key not in node.labels for node in case.cluster.nodes)
-    if not regions and label:
-        raise no_label(Argument("label"), label, case.cluster.nodes)
-    if not regions:
-        return {}, (f"no node has the label {key}: no region is lost; name another label",)
-    if len(regions) == 1:
-        return {}, (f"every node with the label {key} is in {next(iter(regions))}: no region is lost",)
-    notes = (f"{counted(without, 'node')} without the label {key} stay in every loss of a region",) if without else ()
-    return dict(sorted(regions.items())), notes
+            areas[node.labels[key]].append(node.name)
+    if not areas:
+        return {}, f"no node has the label {key}: no {noun} is lost; name another label"
+    if len(areas) == 1:
+        return {}, f"every node with the label {key} is in {next(iter(areas))}: no {noun} is lost"
+    without = len(nodes) - sum(map(len, areas.values()))
+    note = f"{counted(without, 'node')} without the label {key} stay{'s' * (without == 1)} in every loss of a {noun}"
+    return {name: tuple(names) for name, names in sorted(areas.items())}, note if without else ""
 
 
-def _outcome(
-    start: Start, nodes: tuple[str, ...], horizon_s: float, duration_s: float | None, unready: tuple[str, ...]
-) -> Outcome:
+def _outcome(start: Start, question: Question, nodes: tuple[str, ...]) -> Outcome:
     """What comes of the loss of *nodes*; of all tables of its run only what the columns need is worked out."""
+    horizon_s, duration_s = question.horizon_s, question.duration_s
     gc.collect(1)  # the future before this one, whose parts refer to one another
     loss = Loss(faults=(node_stop(nodes, AT_S, duration_s),), horizon_s=horizon_s)
     timeline, state = next(play(start, (), [loss])).timeline, start.state
     run = RunTables(start.case, timeline)
     # A Service that only gets ready in the first seconds counts as well.
     touched = [since(series, AT_S) for series in run.services if len(series.times_s) > 1 or series.undetected[0]]
-    services, failing = list(service_table(touched, horizon_s).rows()), list(failing_table(run.health, AT_S).rows())
+    services = list(service_table(touched, horizon_s).rows())
+    failing = [
+        row
+        for row in failing_table(run.health, AT_S, question.workloads).rows()
+        if row["from_s"] == AT_S or (row["kind"], row["object"]) not in question.unsteady
+    ]
     out = [row["service"] for row in services if row["none_s"] > 0]
     lost = [state.node_index[node] for node in nodes]
     without_majority = without_majority_at_end(run.health, AT_S)
@@ -381,7 +439,7 @@ def _outcome(
     }
     gone_s = (AT_S, horizon_s if duration_s is None else min(horizon_s, AT_S + duration_s))
     outages = outages_of(run.health, failing, without_majority=without_majority, gone_s=gone_s)
-    return Outcome(row, failing, has_preempted(timeline), outages, without_endpoint(run.health, unready, AT_S))
+    return Outcome(row, failing, has_preempted(timeline), outages, without_endpoint(run.health, question.unready, AT_S))
 
 
 def _service_figures(failing: Sequence[Mapping[str, Any]]) -> dict[str, Any]:

@@ -4,30 +4,33 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
-from gxsim.plan.damage import ONE_NODE, REGIONS
+from gxsim.plan.damage import ONE_NODE, REGIONS, ZONES
 from gxsim.plan.fleet import Fleet, Member
 from gxsim.report.footer import input_lines
 from gxsim.report.grid import Cell, Grid, Heading, row
-from gxsim.report.survive import outage_names, single_node_sentences
+from gxsim.report.survive import area_noun, outage_names, single_node_sentences
 from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL
 from gxsim.report.words import DAY_S, counted, duration, listed
 
-LEGEND = (
-    "Room: pods of the median size that fit after the worst loss of one node. Drain: each node alone. Age: of the "
-    "snapshot. gxsim survive, headroom and drain with -f FILE give the details."
-)
+LEGEND = "Room: further pods of the median size with one node less. Drain: of each node alone. Age: of the snapshot."
 
 
 def fleet_sentences(fleet: Fleet) -> list[str]:
-    """How many clusters are not safe, and the answer for the worst of them."""
+    """How many clusters are not safe, the answer for the worst of them, and for which there is none."""
+    names, clusters = _short_names(fleet), counted(len(fleet.members), "cluster")
+    missing = [f"No answer for {listed([names[name] for name in fleet.errors], 3)}."] if fleet.errors else []
     unsafe = [member.row["cluster"] for member in fleet.members if not member.row["safe"]]
+    if not fleet.members:
+        return missing
     if not unsafe:
-        return [f"Each of the {len(fleet.members)} clusters can lose any one node: no Service or known quorum stops."]
-    verb = "does" if len(unsafe) == 1 else "do"
-    count = f"{len(unsafe)} of {counted(len(fleet.members), 'cluster')} {verb} not survive every loss of one node"
+        subject = f"Each of the {'other ' * bool(missing)}{clusters}"
+        subject = subject if len(fleet.members) > 1 else names[fleet.members[0].row["cluster"]]
+        return [*missing, f"{subject} can lose any one node: no Service, workload or known quorum stops."]
+    count = f"{len(unsafe)} of {clusters}{' with an answer' * bool(missing)} {'does' if len(unsafe) == 1 else 'do'}"
     return [
-        f"Look at {_short_names(fleet)[unsafe[0]]} first: {count}.",
-        *single_node_sentences(fleet.members[0].survival),
+        f"Look at {names[unsafe[0]]} first: {count} not survive every loss of one node.",
+        *single_node_sentences(fleet.members[0].survival)[: 2 - len(missing)],
+        *missing,
     ]
 
 
@@ -57,28 +60,38 @@ def fleet_grids(fleet: Fleet) -> list[Grid]:
         )
         for member in fleet.members
     )
+    rows += tuple(
+        row(names[name], Cell(f"no answer: {error}", "bad"), *["–"] * (len(titles) - 2))
+        for name, error in fleet.errors.items()
+    )
     return [Grid(name="clusters", title="Clusters", legend=LEGEND, columns=tuple(map(Heading, titles)), rows=rows)]
 
 
 def _short_names(fleet: Fleet) -> dict[str, str]:
     """The files of the clusters without their folders, unless that makes two of them equal."""
-    names = {name: Path(name).name if Path(name).is_file() else name for name in fleet.clusters.columns["cluster"]}
+    names = {name: name if Path(name).is_dir() else Path(name).name for name in fleet.clusters.columns["cluster"]}
     return names if len(set(names.values())) == len(names) else {name: name for name in names}
 
 
 def _stops(member: Member) -> Cell:
     survival, before = member.survival, member.row["failing_before"]
+    played = survival.asked.get(ONE_NODE, 0)
     parts = [f"{counted(len(before), 'Service')} failing before"] if before else []
     if survival.runs_nothing:
         parts.append("no pod runs")
     elif len(survival.nodes) == 1:
         parts.append("everything: it has one node")
     elif unsafe := survival.unsafe(ONE_NODE):
-        share = f"{len(unsafe)} of {len(survival.nodes)} nodes unsafe"
+        share = f"{len(unsafe)} of {played} nodes{' played' * (played < len(survival.nodes))} unsafe"
         parts[:0] = [f"{listed(outage_names(unsafe[0].outages), 2)} ({unsafe[0].lost})", share]
-    if not parts and (regions := survival.unsafe(REGIONS)):
-        return Cell(f"nothing; {counted(len(regions), 'region')} unsafe", "warn")
-    return Cell("; ".join(parts), "bad") if parts else Cell("nothing", "good")
+    if parts:
+        return Cell("; ".join(parts), "bad")
+    nothing = (
+        "nothing" if played == len(survival.nodes) else f"nothing ({played} of {len(survival.nodes)} nodes played)"
+    )
+    counts = {kind: len(survival.unsafe(kind)) for kind in (ZONES, REGIONS)}
+    areas = [f"{count} {area_noun(survival, kind, count)}" for kind, count in counts.items() if count]
+    return Cell(f"{nothing}; {listed(areas)} unsafe", "warn") if areas else Cell(nothing, "good")
 
 
 def _room(cluster: Mapping[str, Any]) -> Cell:
@@ -92,10 +105,15 @@ def _room(cluster: Mapping[str, Any]) -> Cell:
 
 
 def _drain(cluster: Mapping[str, Any]) -> Cell:
+    """``shop/db-0 (budget) on n1``; where more pods block, their causes."""
+    unplayed = f"; {counted(cluster['drains_not_played'], 'node')} not played" * bool(cluster["drains_not_played"])
     if not cluster["blocked_nodes"]:
-        return Cell("nothing", "good")
-    blockers = listed(cluster["drain_blockers"], 2) if cluster["drain_blockers"] else "the time-out"
-    return Cell(f"{blockers}; {counted(len(cluster['blocked_nodes']), 'node')}", "warn")
+        return Cell(f"nothing{unplayed}", "warn" if unplayed else "good")
+    blockers, nodes = cluster["drain_blockers"], listed(cluster["blocked_nodes"], 2)
+    if not blockers:
+        return Cell(f"an unknown cause on {nodes}{unplayed}", "warn")
+    pods = blockers[0] if len(blockers) == 1 else f"{len(blockers)} pods ({listed(cluster['drain_causes'])})"
+    return Cell(f"{pods} on {nodes}{unplayed}", "warn")
 
 
 def _age(age_s: float | None) -> Cell:

@@ -1,13 +1,14 @@
 """The grids of ``gxsim drain``."""
 
 from collections import defaultdict
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from gxsim.observe.causes import text_of_cause
 from gxsim.observe.table import Table
 from gxsim.plan.drain import DRAINS, INTERRUPTED, DrainPlan
-from gxsim.plan.drain_obstacles import LOST_VOTER, OBSTACLES
+from gxsim.plan.drain_obstacles import LOST_VOTER, NODE_DOWN, OBSTACLES
 from gxsim.plan.evictions import EVICTIONS, LONGER, NEVER, NEW_NODE, NOT_READY, UNCORDON
 from gxsim.report.drain_outages import (
     MOST_NAMED,
@@ -28,6 +29,7 @@ from gxsim.report.ranges import of_first_run
 from gxsim.report.words import counted, duration, listed
 from gxsim.study.beginning import Beginning
 
+BLOCKED_BY = "Blocked by"
 UNTIL = {UNCORDON: "until uncordon", LONGER: "after uncordon, too", NEVER: "for good"}
 
 
@@ -97,6 +99,11 @@ def _blocked(plan: DrainPlan) -> str:
     if not blockers:
         return f"The drain of {nodes} does not end within the time-out."
     pods = list(dict.fromkeys(blocker["pod"] for blocker in blockers))
+    if {blocker["cause"] for blocker in blockers} == {NODE_DOWN}:
+        down = list(dict.fromkeys(blocker["node"] for blocker in blockers))
+        silent = "the node" if listed(down, MOST_NAMED) == nodes and len(down) == 1 else listed(down, MOST_NAMED)
+        stay = f"{listed(pods, MOST_NAMED)} stay{'s' * (len(pods) == 1)} Terminating"
+        return f"The drain of {nodes} does not end: {silent} do{'es' * (len(down) == 1)} not answer, so {stay}."
     causes = listed(list(dict.fromkeys(text_of_cause(blocker["cause"]) for blocker in blockers)))
     return f"The drain of {nodes} does not end: {listed(pods, MOST_NAMED)} block{'s' * (len(pods) == 1)} it ({causes})."
 
@@ -107,6 +114,8 @@ def drain_sentences(plan: DrainPlan) -> list[str]:
     if plan.helped_s is not None:
         took = duration_range(plan.fastest_helped_s, plan.slowest_helped_s)
         course += f" After the steps under What to do it takes {took}{_basis(plan)}"
+    if len(remedies := {one["remedy"] for one in plan.obstacles.rows() if one["cause"] == NODE_DOWN}) == 1:
+        course += f" To end it, {remedies.pop()}"
     voters = plan.obstacles.columns["cause"].count(LOST_VOTER)
     losses = [
         f"{counted(voters, 'member')} of a consensus group cannot vote afterwards." if voters else "",
@@ -147,14 +156,22 @@ def _drains(plan: DrainPlan) -> Grid:
 
 
 def obstacle_grids(obstacles: Table) -> list[Grid]:
-    """Obstacles with equal words as one row, those that block the drain first."""
+    """The obstacles that block a drain, and those that do not; none without rows."""
+    grids = (
+        _obstacle_grid(title, [obstacle for obstacle in obstacles.rows() if obstacle["blocks"] == blocks])
+        for title, blocks in ((BLOCKED_BY, True), ("Side effects", False))
+    )
+    return [grid for grid in grids if grid.rows]
+
+
+def _obstacle_grid(title: str, obstacles: Sequence[Mapping[str, Any]]) -> Grid:
+    """Obstacles with equal words as one row."""
     groups: dict[tuple[Any, ...], list[str]] = defaultdict(list)
-    for obstacle in obstacles.rows():
+    for obstacle in obstacles:
         groups[tuple(obstacle[name] for name in ("blocks", "node", "cause", "why", "remedy"))].append(obstacle["pod"])
-    ordered = sorted(groups.items(), key=lambda item: not item[0][0])
     rows = tuple(
         row(node, listed(pods, 3), Cell(text_of_cause(cause), "bad" if blocks else "warn"), why, remedy)
-        for (blocks, node, cause, why, remedy), pods in ordered
+        for (blocks, node, cause, why, remedy), pods in groups.items()
     )
     columns = (
         heading(OBSTACLES["node"]),
@@ -162,8 +179,7 @@ def obstacle_grids(obstacles: Table) -> list[Grid]:
         heading(OBSTACLES["cause"], 96),
         *headings(OBSTACLES, "why", "remedy"),
     )
-    note = "Pods that stop the drain come first, then pods that are not ready again before kubectl uncordon, or ever."
-    return [Grid(name="obstacles", title="Blocked by", note=note, columns=columns, rows=rows)] if rows else []
+    return Grid(name="obstacles", title=title, columns=columns, rows=rows)
 
 
 def _evictions(plan: DrainPlan) -> list[Grid]:

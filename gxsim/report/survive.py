@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.dependencies.graph import GROUP, SERVICE
+from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
 from gxsim.observe.causes import text_of_cause
-from gxsim.plan.damage import FAILING_BEFORE, ONE_NODE, REGIONS, TWO_NODES, Damage, Outage, worst_first
-from gxsim.plan.survive import FAILING_BY_LOSS, FULL_PERCENT, SURVIVAL, Survival
+from gxsim.plan.damage import FAILING_BEFORE, ONE_NODE, REGIONS, TWO_NODES, ZONES, Damage, Outage, worst_first
+from gxsim.plan.survive import FAILING_BY_LOSS, FULL_PERCENT, REGION, SURVIVAL, ZONE_LABELS, Survival
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, headings, row
 from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL, groups_note, usage_note
 from gxsim.report.words import counted, duration, listed, percent
@@ -23,9 +23,10 @@ PAIRS_NOTE = "What fails beyond the loss of either node alone."
 
 
 def survival_sentences(answer: Survival) -> list[str]:
-    """Which single nodes are unsafe to lose, what fails before any loss, and the same of pairs and regions."""
+    """Which single nodes are unsafe to lose, what fails before any loss, and the same of zones, regions and pairs."""
     sentences = single_node_sentences(answer)
-    larger = "" if answer.runs_nothing else "; ".join(filter(None, (_regions(answer), _pairs(answer))))
+    areas = (_areas(answer, kind) for kind in (ZONES, REGIONS))
+    larger = "" if answer.runs_nothing else "; ".join(filter(None, (*areas, _pairs(answer))))
     return [*sentences, *([f"{larger[0].upper()}{larger[1:]}."] if larger else [])]
 
 
@@ -37,15 +38,17 @@ def single_node_sentences(answer: Survival) -> list[str]:
     if len(answer.nodes) == 1:
         return [f"Unsafe to lose: {answer.nodes[0]}, the only node.", *before]
     asked, possible = answer.asked.get(ONE_NODE, 0), answer.possible.get(ONE_NODE, 0)
-    played = "" if asked == possible else f" played, of {possible}"
+    nodes = counted(asked, "node") if asked == possible else f"the {counted(asked, 'node')} played ({possible} in all)"
     if unsafe := answer.unsafe():
         named = listed([_with_outages(damage.lost, damage.outages) for damage in unsafe], 4 if len(unsafe) > 4 else 5)
-        verdict = f"Unsafe to lose: {named}; {len(unsafe)} of {counted(asked, 'node')}{played}"
+        verdict = f"Unsafe to lose: {named}; {len(unsafe)} of {nodes}"
         return [_if_placed(verdict, answer), *before]
     stops = (
         "no further Service" if before else "no Service" if answer.has_services else "no Service (the input has none)"
     )
-    verdict = f"The loss of any one of {counted(asked, 'node')}{played} stops {stops} and no known quorum"
+    verdict = (
+        f"The loss of any one of {nodes} stops {stops}{', no workload' * answer.has_unselected} and no known quorum"
+    )
     singles = worst_first(damage for damage in answer.damages if damage.kind == ONE_NODE)
     if doubtful := [damage for damage in singles if damage.may_fail]:
         verdict += f", but {listed(doubtful[0].may_fail, 2)} may fail without {doubtful[0].lost}"
@@ -61,15 +64,13 @@ def _if_placed(verdict: str, answer: Survival) -> str:
 
 
 def outage_names(outages: Sequence[Outage]) -> list[str]:
-    """``shop/cart``, ``quorum of etcd``, ``control plane``."""
-    return [
-        one.name if one.kind == SERVICE else f"quorum of {one.name}" if one.kind == GROUP else "control plane"
-        for one in outages
-    ]
+    """``shop/cart``, ``quorum of etcd``, ``control plane``, ``Deployment shop/mailer``."""
+    texts = {SERVICE: "{name}", GROUP: "quorum of {name}", CONTROL_PLANE.kind: "control plane"}
+    return [texts.get(one.kind, "{kind} {name}").format(kind=one.kind, name=one.name) for one in outages]
 
 
 def _with_outages(lost: str, outages: Sequence[Outage]) -> str:
-    return f"{lost} ({listed(outage_names(outages), 2)})"
+    return f"{lost} ({listed(outage_names(outages), 3)})"
 
 
 def _failing_before(answer: Survival) -> list[str]:
@@ -77,13 +78,23 @@ def _failing_before(answer: Survival) -> list[str]:
     return [f"Failing before any loss: {listed(names, MOST_BEFORE)}."] if names else []
 
 
-def _regions(answer: Survival) -> str:
-    if REGIONS not in answer.asked:
+def area_noun(answer: Survival, kind: str, count: int = 1) -> str:
+    """What *count* losses of a *kind* are called: zones, regions, or groups by the label that stands in for regions."""
+    label, plural = answer.region_label if kind == REGIONS else "", "s" * (count != 1)
+    if label in ("", REGION):
+        return kind + plural
+    return ZONES + plural if label in ZONE_LABELS else f"group{plural} of nodes by {label}"
+
+
+def _areas(answer: Survival, kind: str) -> str:
+    """Which zones or regions are unsafe to lose; empty where none was played."""
+    if kind not in answer.asked:
         return ""
-    if not (unsafe := answer.unsafe(REGIONS)):
-        return f"any one of {answer.asked[REGIONS]} regions can be lost"
+    areas = f"{answer.asked[kind]} {area_noun(answer, kind, answer.asked[kind])}"
+    if not (unsafe := answer.unsafe(kind)):
+        return f"any one of {areas} can be lost"
     names = listed([damage.lost.rpartition(" (")[0] for damage in unsafe], 3)
-    return f"{len(unsafe)} of {answer.asked[REGIONS]} regions {'is' if len(unsafe) == 1 else 'are'} unsafe ({names})"
+    return f"{len(unsafe)} of {areas} {'is' if len(unsafe) == 1 else 'are'} unsafe ({names})"
 
 
 def _pairs(answer: Survival) -> str:
@@ -92,7 +103,7 @@ def _pairs(answer: Survival) -> str:
     played = "" if asked == answer.possible[TWO_NODES] else " played"
     pairs = [pair for pair in _beyond_singles(answer) if pair.outages]
     if not pairs:
-        return f"no pair of nodes{played} stops more than either node alone"
+        return f"no pair of nodes{played and ' that was played'} stops more than either node alone"
     worst = _with_outages(" with ".join(pairs[0].nodes), pairs[0].outages)
     stop = "stops" if len(pairs) == 1 else "stop"
     return f"{len(pairs)} of {counted(asked, 'pair')}{played} {stop} more than either node alone, above all {worst}"
@@ -117,35 +128,40 @@ def survival_lines(answer: Survival) -> list[str]:
 
 
 def _owners(answer: Survival) -> str:
-    """The Services that fail before a loss or by that of one node, by their owner."""
+    """The Services and workloads that fail before a loss or by that of one node, by their owner."""
     if not answer.owner_label:
         return ""
-    stopped = (outage.name for damage in answer.unsafe() for outage in damage.services)
+    stopped = ((one.kind, one.name) for damage in answer.unsafe() for one in (*damage.services, *damage.workloads))
     services: dict[str, list[str]] = {}
-    for name in dict.fromkeys((*answer.failing_before.columns["service"], *stopped)):
-        services.setdefault(answer.owners.get((SERVICE, name)) or "without the label", []).append(name)
+    for kind, name in dict.fromkeys((*((SERVICE, one) for one in answer.failing_before.columns["service"]), *stopped)):
+        services.setdefault(answer.owners.get((kind, name)) or "without the label", []).append(name)
     owners = [f"{owner} ({listed(names, 3)})" for owner, names in services.items()]
     return f"Owners by {answer.owner_label}: {listed(owners, MOST_OUTAGES)}." if owners else ""
 
 
 def survival_closing(answer: Survival) -> list[str]:
     """Which consensus groups were judged, and which losses were not played."""
+    nouns = {ONE_NODE: "single nodes", TWO_NODES: "pairs"}
     some = [
-        f"{n} of {answer.possible[kind]} with {kind}" for kind, n in answer.asked.items() if n < answer.possible[kind]
+        f"{asked} of {answer.possible[kind]} {nouns.get(kind, f'sets of {kind}')}"
+        for kind, asked in answer.asked.items()
+        if 0 < asked < answer.possible[kind]
     ]
-    return [groups_note(answer.groups), *([f"Played: {'; '.join(some)}, those that lose most."] if some else [])]
+    played = f"Only the largest and fullest nodes were lost: {listed(some)}; --max-losses plays more."
+    return [groups_note(answer.groups), *[played] * bool(some)]
 
 
 def damage_grids(answer: Survival) -> Iterator[Grid]:
-    """The losses that do damage, each kind worst first: single nodes, what fails before, regions, pairs."""
-    singles, regions = (
+    """The losses that do damage, each kind worst first: single nodes, what fails before, zones, regions, pairs."""
+    singles, zones, regions = (
         worst_first(damage for damage in answer.damages if damage.kind == kind and any(damage.severity))
-        for kind in (ONE_NODE, REGIONS)
+        for kind in (ONE_NODE, ZONES, REGIONS)
     )
     grids = (
         _damage_grid("Loss of one node", singles, answer),
         _before_grid(answer),
-        _damage_grid("Loss of a region", regions, answer),
+        _damage_grid("Loss of a zone", zones, answer),
+        _damage_grid(f"Loss of a {area_noun(answer, REGIONS)}", regions, answer),
         _damage_grid("Loss of two nodes", _beyond_singles(answer), answer, PAIRS_NOTE),
     )
     return (grid for grid in grids if grid.rows)
@@ -183,15 +199,15 @@ def _damage_grid(title: str, damages: Sequence[Damage], answer: Survival, note: 
 def _what_fails(damage: Damage) -> Cell:
     """``down at the end: shop/db; for a while: shop/cart (5m37s); may fail: shop/web``."""
     lasting = [outage for outage in damage.outages if outage.lasts]
-    lasting.sort(key=lambda outage: outage.kind == SERVICE)  # so that many Services do not hide a quorum
+    lasting.sort(key=lambda one: one.kind == SERVICE or one.is_workload)  # so that many Services do not hide a quorum
     passing = [outage for outage in damage.outages if not outage.lasts]
     timed = [
-        f"{name} ({duration(outage.failing_s)})" if outage.kind == SERVICE else name
+        f"{name} ({duration(outage.failing_s)})" if outage.failing_s else name
         for name, outage in zip(outage_names(passing), passing, strict=True)
     ]
     parts = {"down at the end": outage_names(lasting), "for a while": timed, "may fail": damage.may_fail}
     text = "; ".join(f"{words}: {listed(names, MOST_OUTAGES)}" for words, names in parts.items() if names)
-    return Cell(text or "no Service", "bad" if lasting else "warn" if text else "quiet")
+    return Cell(text or "nothing", "bad" if lasting else "warn" if text else "quiet")
 
 
 def survival_grids(answer: Survival) -> list[Grid]:

@@ -1,4 +1,4 @@
-"""What ``gxsim drain --all`` prints: three lines that can be forwarded, and the grids behind them."""
+"""What ``gxsim drain --all`` prints: the answer in three sentences, what else happens, and the grids behind them."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -23,7 +23,7 @@ from gxsim.report.drain_outages import (
 )
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
 from gxsim.report.ranges import of_first_run
-from gxsim.report.survival import if_placed, obstacle_grids
+from gxsim.report.survival import BLOCKED_BY, if_placed, obstacle_grids
 from gxsim.report.words import counted, duration, listed
 
 Row = Mapping[str, Any]
@@ -38,25 +38,47 @@ STOPS = {NOT_BACK: "it is not Ready again after its reboot", NO_API: "no API ser
 
 
 def upgrade_lines(plan: UpgradePlan) -> list[str]:
-    """Order and duration or where it stops, the Services and Jobs that suffer, and whether quorum holds."""
-    costs = filter(
-        None,
+    """Three lines to forward: order and duration or where it stops, what suffers, and whether quorum holds."""
+    parts = (
+        [*_course(plan), *_deleted(plan), _left_out(plan)],
         [services_sentence(plan.services, plan.runs), jobs_sentence(plan.jobs, plan.runs), other_runs_sentence(plan)],
+        [*_quorum_sentences(plan), _api_server(plan)],
     )
-    return [if_placed(_course(plan), plan.beginning), " ".join(costs), _quorum_line(plan)]
+    return [" ".join(filter(None, sentences)) for sentences in parts]
 
 
-def _course(plan: UpgradePlan) -> str:
+def upgrade_sentences(plan: UpgradePlan) -> list[str]:
+    """The same sentence by sentence: how long it takes or where it stops, then the harm, then what holds."""
+    course, further = _course(plan)
+    services, (lost, kept) = services_sentence(plan.services, plan.runs), _quorum_sentences(plan)
+    is_away = STATES[FAILS] in plan.services.columns["state"]
+    volumes, bare_pods = _deleted(plan)
+    harm = [volumes, services * is_away, lost, jobs_sentence(plan.jobs, plan.runs), bare_pods, _api_server(plan)]
+    rest = [_left_out(plan), other_runs_sentence(plan), services * (not is_away), kept, further]
+    return list(filter(None, [course, *harm, *rest]))
+
+
+def _course(plan: UpgradePlan) -> tuple[str, str]:
+    """How long the upgrade takes or where it stops, and what other cases or later nodes add to that."""
     nodes = [node for node in plan.nodes.rows() if node["outcome"] != NOT_READY]
-    left_out = [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]
     if not nodes:
-        return "No node is Ready, so that none is upgraded."
-    text = _duration(plan, nodes) if plan.done else _stop(plan, nodes) + _other_ends(plan)
-    if volumes := plan.obstacles.columns["why"].count(LOST_VOLUME):
-        text += f" The local volumes of {counted(volumes, 'pod')} are deleted with their nodes."
-    if bare := plan.obstacles.columns["cause"].count("bare pod"):
-        text += f" It deletes {counted(bare, 'bare pod')} for good."
-    return text + (f" Left out as not Ready: {listed(left_out, 3)}." if left_out else "")
+        return "No node is Ready, so that none is upgraded.", ""
+    course, further = _duration(plan, nodes) if plan.done else _stop(plan, nodes)
+    return if_placed(course, plan.beginning), further + ("" if plan.done else _other_ends(plan))
+
+
+def _deleted(plan: UpgradePlan) -> tuple[str, str]:
+    """The local volumes and the bare pods that are deleted; each empty where there is none."""
+    volumes, bare = plan.obstacles.columns["why"].count(LOST_VOLUME), plan.obstacles.columns["cause"].count("bare pod")
+    return (
+        f"The local volumes of {counted(volumes, 'pod')} are deleted with their nodes." if volumes else "",
+        f"The upgrade deletes {counted(bare, 'bare pod')} for good." if bare else "",
+    )
+
+
+def _left_out(plan: UpgradePlan) -> str:
+    names = [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]
+    return f"Left out as not Ready: {listed(names, 3)}." if 0 < len(names) < len(plan.nodes) else ""
 
 
 def _basis(plan: UpgradePlan) -> str:
@@ -68,14 +90,14 @@ def _basis(plan: UpgradePlan) -> str:
     return "; ".join(given + [f"assumed: {', '.join(assumed)}"] * bool(assumed) + played)
 
 
-def _duration(plan: UpgradePlan, nodes: Sequence[Row]) -> str:
+def _duration(plan: UpgradePlan, nodes: Sequence[Row]) -> tuple[str, str]:
     takes = duration_range(plan.fastest_duration_s, plan.slowest_duration_s)
     text = f"The upgrade of {counted(len(nodes), 'node')} takes {takes} ({_basis(plan)}): {_order(plan, nodes)}."
     if plan.slowest_duration_s is None:
         stops = [node["node"] for node in nodes if node["slowest_blocked"] or node["slowest_ends_s"] is None]
         often = how_often(plan.runs - plan.done_runs, plan.runs)
         text += f" {often.capitalize()} it runs into the time-out, at {listed(stops, 3)}."
-    return text
+    return text, ""
 
 
 def _other_ends(plan: UpgradePlan) -> str:
@@ -99,7 +121,7 @@ def _order(plan: UpgradePlan, nodes: Sequence[Row]) -> str:
     return ", then ".join(parts)
 
 
-def _stop(plan: UpgradePlan, nodes: Sequence[Row]) -> str:
+def _stop(plan: UpgradePlan, nodes: Sequence[Row]) -> tuple[str, str]:
     stops = [(number, node) for number, node in enumerate(nodes, 1) if node["blocked"] or node["ends_s"] is None]
     number, node = stops[0]
     why = STOPS.get(node["outcome"], "its drain does not end")
@@ -109,28 +131,30 @@ def _stop(plan: UpgradePlan, nodes: Sequence[Row]) -> str:
     text = f"The upgrade stops at {node['node']}, node {number} of {len(nodes)}: {why}."
     later = f" at {listed([node['node'] for _, node in stops[1:]], 3)}" if stops[1:] else " nowhere else"
     if not node["blocked"]:
-        played_on = f" Played on, it stops{later}." if number < len(nodes) else ""
-        return f"{text}{played_on} Times rest on this: {_basis(plan)}."
-    text += f" Played on with blocking pods deleted, it stops{later}"
+        played_on = f"Played on, the upgrade stops{later}. " if number < len(nodes) else ""
+        return text, f"{played_on}Times rest on this: {_basis(plan)}."
+    played_on = f"With blocking pods deleted, the upgrade stops{later}"
     if any(one["ends_s"] is None for one in nodes):
-        return f"{text} ({_basis(plan)})."
+        return text, f"{played_on} ({_basis(plan)})."
     slowest = [one["slowest_ends_s"] for one in nodes]
     takes = duration_range(max(one["fastest_ends_s"] for one in nodes), None if None in slowest else max(slowest))
-    return f"{text}, and takes {takes} without the waits ({_basis(plan)})."
+    return text, f"{played_on}, and takes {takes} without the waits ({_basis(plan)})."
 
 
-def _quorum_line(plan: UpgradePlan) -> str:
-    groups = [one for one in plan.quorums.rows() if one["group"] != API_SERVER]
-    api = [f" The API server is away {_when(plan, one)}." for one in plan.quorums.rows() if one["group"] == API_SERVER]
-    kept = [one for one in groups if not is_ever_away(one)]
-    if text := lost_quorum_sentence(plan.quorums, lambda group: _when(plan, group)):
-        text += f" It holds for {listed([one['group'] for one in kept], 3)}." if kept else ""
-    elif kept:
-        counts = [f"{one['group']} (at least {one['lowest_up']} of {one['members']} up)" for one in kept]
-        text = f"Quorum holds throughout: {listed(counts, MOST_NAMED + 1)}."
-    else:
-        text = "Quorum is unknown: the input shows no consensus group; consensusGroups in a Model state them."
-    return "".join([text, *api])
+def _quorum_sentences(plan: UpgradePlan) -> tuple[str, str]:
+    """Which groups lose their majority, and which keep it or that none is known; each may be empty."""
+    kept = [one for one in plan.quorums.rows() if one["group"] != API_SERVER and not is_ever_away(one)]
+    if lost := lost_quorum_sentence(plan.quorums, lambda group: _when(plan, group)):
+        return lost, f"Quorum holds for {listed([one['group'] for one in kept], 3)}." if kept else ""
+    if not kept:
+        return "", "Quorum is unknown: the input shows no consensus group; consensusGroups in a Model state them."
+    counts = [f"{one['group']} (at least {one['lowest_up']} of {one['members']} up)" for one in kept]
+    return "", f"Quorum holds throughout: {listed(counts, MOST_NAMED + 1)}."
+
+
+def _api_server(plan: UpgradePlan) -> str:
+    outages = (one for one in plan.quorums.rows() if one["group"] == API_SERVER)
+    return " ".join(f"The API server is away {_when(plan, one)}." for one in outages)
 
 
 def _when(plan: UpgradePlan, outages: Row) -> str:
@@ -139,10 +163,24 @@ def _when(plan: UpgradePlan, outages: Row) -> str:
 
 
 def upgrade_grids(plan: UpgradePlan) -> list[Grid]:
-    """The nodes in order, the Services that are away, the consensus groups, and the obstacles."""
-    obstacles = (of_first_run(grid, plan.runs) for grid in obstacle_grids(plan.obstacles))
-    grids = [_services(plan), _quorums(plan), *runs_grids(plan), *obstacles]
-    return [of_first_run(_nodes(plan), plan.runs, "Evicted and outcome"), *(grid for grid in grids if grid.rows)]
+    """What blocks the upgrade, the Services that are away, the consensus groups if one is lost, and side effects."""
+    obstacles = obstacle_grids(plan.obstacles)
+    grids = [
+        *(of_first_run(grid, plan.runs) for grid in obstacles if grid.title == BLOCKED_BY),
+        _services(plan),
+        *([_quorums(plan)] if plan.keeps_quorum is False else []),
+        *(of_first_run(grid, plan.runs) for grid in obstacles if grid.title != BLOCKED_BY),
+        *runs_grids(plan),
+    ]
+    return [grid for grid in grids if grid.rows]
+
+
+def upgrade_details(plan: UpgradePlan) -> list[Grid]:
+    """The nodes in order, and the consensus groups if all keep their majority."""
+    return [
+        of_first_run(_nodes(plan), plan.runs, "Evicted and outcome"),
+        *([_quorums(plan)] if plan.keeps_quorum else []),
+    ]
 
 
 def _nodes(plan: UpgradePlan) -> Grid:
@@ -165,7 +203,7 @@ def _nodes(plan: UpgradePlan) -> Grid:
         heading(UPGRADES["role"], 96),
         *headings(UPGRADES, "evicted", "drain_s", "ends_s", "outcome"),
     )
-    note = "Pods that block a drain are deleted after the time-out, to show all obstacles. Times leave that wait out."
+    note = "Blocking pods are deleted after the time-out; times leave that wait out."
     note = note if any(plan.nodes.columns["blocked"]) else ""
     return Grid(name=UPGRADES.name, title="Nodes", note=note, columns=columns, rows=rows)
 
