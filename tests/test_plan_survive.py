@@ -212,13 +212,13 @@ def two_on_each(**of_a: str) -> Cluster:
 
 
 def test_a_cluster_without_regions_is_warned_of() -> None:
-    one_zone = survive(case(two_on_each()), sizes=(1,))
+    one_zone = survive(case(two_on_each()))
     assert one_zone.warnings == ("every node with the label topology.kubernetes.io/zone is in a: no zone is lost",)
-    found = survive(case(two_on_each()), sizes=(1,), zones=False)
+    found = survive(case(two_on_each()), sizes=(1,))
     assert found.warnings == (
         "no node has the label topology.kubernetes.io/region: no region is lost; name another label",
     )
-    one = survive(case(two_on_each(**{"topology.kubernetes.io/region": "eu"})), sizes=(1,), zones=False)
+    one = survive(case(two_on_each(**{"topology.kubernetes.io/region": "eu"})), sizes=(1,))
     assert one.warnings == ("every node with the label topology.kubernetes.io/region is in eu: no region is lost",)
     with pytest.raises(ScenarioError) as refused:
         survive(case(two_on_each(rack="1")), sizes=(1,), label="rak")

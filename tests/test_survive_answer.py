@@ -171,8 +171,8 @@ def test_zones_are_lost_by_default_and_do_not_change_the_exit_code(tmp_path: Pat
 def test_a_zone_with_all_replicas_is_unsafe(tmp_path: Path) -> None:
     nodes = [node(name, **{ZONE: zone}) for name, zone in zip("abc", "xxy", strict=True)]
     path = written(tmp_path, [*nodes, *served("db", on="a")], nodes="")
-    assert [damage.lost for damage in gxsim.survive(path, sizes=1).unsafe("zone")] == ["x (2)"]
-    assert "zone" not in gxsim.survive(path, sizes=1, zones=False).asked
+    assert [damage.lost for damage in gxsim.survive(path).unsafe("zone")] == ["x (2)"]
+    assert "zone" not in gxsim.survive(path, sizes=1).asked
 
 
 def test_workloads_without_a_service_stop_as_in_lose(tmp_path: Path) -> None:
@@ -194,19 +194,20 @@ def test_losses_that_are_not_played_are_counted(tmp_path: Path) -> None:
     assert "were lost" not in survive(written(tmp_path, served("web", replicas=2), nodes="ab")).stdout
 
 
-def test_a_file_that_cannot_be_read_gets_a_row_and_exit_code_2(tmp_path: Path) -> None:
+def test_a_file_that_cannot_be_read_gets_a_row_and_ends_the_command_with_an_error(tmp_path: Path) -> None:
     (broken := tmp_path / "broken.json").write_text('{"items": ?}')
     good = written(tmp_path, served("web", replicas=3))
     result = survive(str(broken), good, str(tmp_path / "missing.json"), "-o", "json")
     columns = json.loads(result.stdout)["tables"]["clusters"]["columns"]
-    assert (result.exit_code, columns["cluster"][0], columns["safe"]) == (2, good, [True, None, None])
+    assert (type(result.exception), columns["cluster"][0], columns["safe"]) == (ScenarioError, good, [True, None, None])
     assert ("not JSON" in columns["error"][1], "no such file" in columns["error"][2]) == (True, True)
     assert survive(str(broken), good).stdout.startswith("No answer for broken.json.\ncluster.json can lose any one")
 
 
 def test_a_wrong_option_is_no_error_of_each_cluster(tmp_path: Path) -> None:
     paths = (written(tmp_path, served("web"), name) for name in ("one", "two"))
-    assert isinstance(survive(*paths, "--horizon", "soon").exception, ScenarioError)
+    result = survive(*paths, "--horizon", "soon")
+    assert (result.stdout, str(result.exception).startswith("--horizon")) == ("", True)
 
 
 def test_of_a_large_cluster_the_drains_that_can_be_held_up_are_played(tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ import typer
 
 from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.view import View, with_view
+from gxsim.errors import ScenarioError
 from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
@@ -73,8 +74,10 @@ def survive(
     )
     names = list(dict.fromkeys(map(str, clusters or ())))
     if len(names) > 1:
-        raise typer.Exit(_show_several(names, load, play, view, most=max_losses))
-    raise typer.Exit(0 if _show_one(load(*names), play, view) else 1)
+        is_safe = _show_several(names, load, play, view, most=max_losses)
+    else:
+        is_safe = _show_one(load(*names), play, view)
+    raise typer.Exit(0 if is_safe else 1)
 
 
 def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool:
@@ -111,9 +114,11 @@ def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool
 
 def _show_several(
     names: list[str], load: Callable[[str], "Case"], play: Callable[..., "Survival"], view: View, *, most: int
-) -> int:
-    """Print one row for each of the clusters *names*; returns the exit code."""
-    from gxsim.cli import BAD_INPUT
+) -> bool:
+    """Print one row for each of the clusters *names*; returns whether all are safe.
+
+    Raises ScenarioError afterwards if there is no answer for one of them.
+    """
     from gxsim.cli.answers import show_answer
     from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
     from gxsim.plan.fleet import fleet
@@ -123,7 +128,7 @@ def _show_several(
 
     if view.namespace:
         raise typer.BadParameter("-n is for one cluster; the rows of several are about whole clusters")
-    answer = fleet(names, load, partial(play, sizes=1), now_unix_s=datetime.now(UTC).timestamp(), most=most)
+    answer = fleet(names, load, partial(play, sizes=1, zones=True), now_unix_s=datetime.now(UTC).timestamp(), most=most)
     notes = fleet_notes(answer, (*ABOUT_OUTAGES, ABOUT_SERVERS), full=view.verbose)
     shown = Answer(
         sentences=fleet_sentences(answer),
@@ -132,6 +137,7 @@ def _show_several(
         document=lambda: tables_document("SurviveClustersResult", answer.tables.values(), warnings=notes),
     )
     show_answer(shown, view)
-    for name, error in answer.errors.items():
-        echo(f"error: {error}" if error.startswith(name) else f"error: {name}: {error}", err=True)
-    return BAD_INPUT if answer.errors else int(not all(answer.clusters.columns["safe"]))
+    if answer.errors:
+        reasons = (why if why.startswith(name) else f"{name}: {why}" for name, why in answer.errors.items())
+        raise ScenarioError("", "\n".join(reasons))
+    return all(answer.clusters.columns["safe"])

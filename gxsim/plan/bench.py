@@ -189,9 +189,9 @@ def measure(case: BenchCase, folder: Path, *, speed: bool = True) -> Measured:
 def _on_clock(case: Case, most: int) -> dict[str, float]:
     """What single losses leave at the end of an hour, added up over all of them.
 
-    Zones, and Services that fail before any loss, do not count, as they do not in stored baselines.
+    Services that fail before any loss do not count, as they do not in stored baselines.
     """
-    survival = survive(case, sizes=(1,), zones=False, most=most, jobs=1)
+    survival = survive(case, sizes=(1,), most=most, jobs=1)
     rows = list(survival.matrix.rows())
     services = (row for row in survival.failing.rows() if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS]))
     return {

@@ -179,7 +179,7 @@ def survive(
     *,
     sizes: int | Sequence[int] = (1, 2),
     label: str = "",
-    zones: bool = True,
+    zones: bool | None = None,
     horizon_s: float | str = HORIZON_S,
     duration_s: float | str | None = None,
     most: int = 0,
@@ -192,10 +192,10 @@ def survive(
 
     *case* may be files of any kind; its own faults are left out. Durations are seconds, or texts such as ``6h``.
     Regions are the values of the node label *label*, else of the model's; with *zones* each zone is lost, too, where
-    there are several. Of more than *most* losses of a size those that cost most are run; 0: all but in very large
-    clusters. *jobs* workers, 0: as many as pay. *progress* gets how many of how many are done. Single nodes are lost
-    first; *after_singles* gets the answer so far, if more follows. *owner_label* names who owns what fails.
-    Raises ScenarioError where there is no node, or nothing has a label.
+    there are several; None: unless *sizes* is 1. Of more than *most* losses of a size those that cost most are run;
+    0: all but in very large clusters. *jobs* workers, 0: as many as pay. *progress* gets how many of how many are done.
+    Single nodes are lost first; *after_singles* gets the answer so far, if more follows. *owner_label* names who owns
+    what fails. Raises ScenarioError where there is no node, or nothing has a label.
     """
     until_s = seconds("horizon_s", horizon_s)
     lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
@@ -209,7 +209,7 @@ def survive(
     for size in sizes:
         node_sets = [tuple(state.nodes[node].name for node in lost) for lost in losses(state, size, most)]
         sets[f"{size} node{'s' if size > 1 else ''}"] = [(", ".join(names), names) for names in node_sets]
-    areas, warnings = _areas(case, label, with_zones=zones)
+    areas, warnings = _areas(case, label, with_zones=sizes != [1] if zones is None else zones)
     for kind, area in areas.items():
         sets[kind] = [(f"{name} ({len(nodes)})", nodes) for name, nodes in area.items()]
     if len(state.nodes) == 1:
