@@ -235,6 +235,11 @@ def test_the_load_of_four_nodes_is_not_folded(result: Result) -> None:
     assert "more node" not in render(result).partition('<h2 id="nodes">')[2].partition("</section>")[0]
 
 
+def test_the_incident_is_labelled_in_the_words_of_the_glossary(forty: Result) -> None:
+    labels = re.findall(r'<td class="what"><span[^>]*>([^<]+)', render(forty))
+    assert set(labels) == {"actual state", "control plane", "clients"}
+
+
 def test_a_column_that_is_the_same_in_every_row_is_said_once(result: Result) -> None:
     assert "In every row: Verdict: holds." in render(result)
 
