@@ -227,5 +227,14 @@ def test_of_a_large_cluster_the_drains_that_can_be_held_up_are_played(tmp_path: 
     assert blocked_drains(Start(case), 2).unplayed == 1
 
 
+def test_a_control_plane_that_is_down_is_named_as_what_blocks_drains(tmp_path: Path) -> None:
+    server = node("cp", **{"node-role.kubernetes.io/control-plane": ""})
+    server["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
+    down = written(tmp_path, [server, *served("web", replicas=2)], "down", nodes="ab")
+    assert "no API server on a and 2 more" in survive(down, written(tmp_path, served("web"))).stdout
+    alone = CliRunner().invoke(app, ["drain", "a", "-q", "-f", down])
+    assert alone.stdout.startswith("The drain of a does not end: no API server answers.")
+
+
 def test_a_cluster_has_to_be_named() -> None:
     assert survive().exit_code == 2

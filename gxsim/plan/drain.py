@@ -36,6 +36,7 @@ from gxsim.plan.drain_obstacles import (
     out_of_memory,
     preempted,
     refused_evictions,
+    without_api_server,
     without_majority,
 )
 from gxsim.plan.drain_ranges import as_range, figures_of, lower_s, paired, ranges_of, upper_s, wider
@@ -203,7 +204,11 @@ def blockers_alone(start: Start, nodes: Sequence[int]) -> list[Obstacle] | None:
     if not (given_up_s := drains.given_up_s(nodes, TIMEOUT_S)):
         return None
     refusals = refused_evictions(start.state, nodes, drains.future, start.case.profile)
-    return [*(one.row for one in refusals if one.row.blocks), *not_gone(start.state, given_up_s, drains.future)]
+    return [
+        *(refusal.row for refusal in refusals if refusal.row.blocks),
+        *without_api_server(given_up_s, Health(drains.future.timeline, start.case.model)),
+        *not_gone(start.state, given_up_s, drains.future),
+    ]
 
 
 def _figures(plan: DrainPlan) -> dict[Figure, float | None]:
@@ -238,6 +243,7 @@ def _run(case: Case, seed: int | None, *, nodes: str | Sequence[str], most_s: fl
         *as_played(known_obstacles, pods),
         *staying,
         *(refusal.row for refusal in refusals),
+        *without_api_server(drains.given_up_s(order, most_s), health),
         *not_gone(state, drains.given_up_s(order, most_s), drains.future),
         *without_majority(state, order, drains.future, health),
         *lost_webhooks(state, order, drains.future),

@@ -7,7 +7,9 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.consensus.lost_voters import VOTER_LOST
+from gxsim.dependencies.graph import CONTROL_PLANE
 from gxsim.dependencies.health import Health
+from gxsim.dependencies.states import FAILS
 from gxsim.dependencies.stores import stores
 from gxsim.kernels.intervals import at
 from gxsim.nodes.empty_dirs import IN_CONTAINER, data_directories, empty_dirs
@@ -35,6 +37,7 @@ LOCAL_DATA = "emptyDir"
 NO_ROOM = "nothing fits"
 LOST_VOTER = "lost voter"
 NODE_DOWN = "node down"
+NO_API_SERVER = "no API server"
 PREEMPTED = "preempted"
 OUT_OF_MEMORY = "out of memory"
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
@@ -43,7 +46,7 @@ OBSTACLES = TableSchema(
     "Pods that block the drain or stay away with the node, and what helps",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("pod", str, "Namespace and name of the pod"),
+        Column("pod", str, "Namespace and name of the pod; empty: the cause is none of a pod"),
         Column("cause", str, "What blocks it, in a word or two", "Cause"),
         Column("why", str, "The cause in a sentence", "Why"),
         Column("remedy", str, "What to do", "What to do"),
@@ -141,6 +144,14 @@ def not_gone(state: ClusterState, given_up_s: Mapping[int, float], future: Futur
             yield Obstacle(name, then.pod_key(pod), NODE_DOWN, why, REMEDIES[NODE_DOWN].format(node=name), blocks=True)
         elif at(*future.timeline.changes("pod_exists").of(pod), np.nextafter(given_up_s[node], 0.0)):
             yield still_stopping(then, pod)
+
+
+def without_api_server(given_up_s: Mapping[int, float], health: Health) -> Iterator[Obstacle]:
+    """One obstacle without a pod for each node whose drain is given up while the control plane is down."""
+    for node, time_s in given_up_s.items():
+        if health.own(CONTROL_PLANE).at(np.nextafter(time_s, 0.0)) == FAILS:
+            why, name = "the control plane is down, so that no pod is evicted", health.timeline.state.nodes[node].name
+            yield Obstacle(name, "", NO_API_SERVER, why, "bring the control plane back first", blocks=True)
 
 
 def still_stopping(state: ClusterState, pod: int) -> Obstacle:

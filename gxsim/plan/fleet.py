@@ -161,7 +161,9 @@ def _drains(case: Case, most: int) -> Mapping[str, Any]:
     blockers = [blocker for own in drains.blockers.values() for blocker in own]
     return {
         "blocked_nodes": tuple(drains.blockers),
-        "drain_blockers": tuple(dict.fromkeys(f"{blocker.pod} ({blocker.cause})" for blocker in blockers)),
+        "drain_blockers": tuple(
+            dict.fromkeys(f"{blocker.pod} ({blocker.cause})" for blocker in blockers if blocker.pod)
+        ),
         "drain_causes": tuple(dict.fromkeys(text_of_cause(blocker.cause) for blocker in blockers)),
         "drains_not_played": drains.unplayed,
     }

@@ -111,7 +111,7 @@ def _drain(cluster: Mapping[str, Any]) -> Cell:
         return Cell(f"nothing{unplayed}", "warn" if unplayed else "good")
     blockers, nodes = cluster["drain_blockers"], listed(cluster["blocked_nodes"], 2)
     if not blockers:
-        return Cell(f"an unknown cause on {nodes}{unplayed}", "warn")
+        return Cell(f"{', '.join(cluster['drain_causes']) or 'an unknown cause'} on {nodes}{unplayed}", "warn")
     pods = blockers[0] if len(blockers) == 1 else f"{len(blockers)} pods ({listed(cluster['drain_causes'])})"
     return Cell(f"{pods} on {nodes}{unplayed}", "warn")
 

@@ -8,7 +8,7 @@ from typing import Any
 from gxsim.observe.causes import text_of_cause
 from gxsim.observe.table import Table
 from gxsim.plan.drain import DRAINS, INTERRUPTED, DrainPlan
-from gxsim.plan.drain_obstacles import LOST_VOTER, NODE_DOWN, OBSTACLES
+from gxsim.plan.drain_obstacles import LOST_VOTER, NO_API_SERVER, NODE_DOWN, OBSTACLES
 from gxsim.plan.evictions import EVICTIONS, LONGER, NEVER, NEW_NODE, NOT_READY, UNCORDON
 from gxsim.report.drain_outages import (
     MOST_NAMED,
@@ -98,6 +98,8 @@ def _blocked(plan: DrainPlan) -> str:
     blockers = [obstacle for obstacle in plan.obstacles.rows() if obstacle["blocks"]]
     if not blockers:
         return f"The drain of {nodes} does not end within the time-out."
+    if any(blocker["cause"] == NO_API_SERVER for blocker in blockers):
+        return f"The drain of {nodes} does not end: no API server answers."
     pods = list(dict.fromkeys(blocker["pod"] for blocker in blockers))
     if {blocker["cause"] for blocker in blockers} == {NODE_DOWN}:
         down = list(dict.fromkeys(blocker["node"] for blocker in blockers))
@@ -170,7 +172,7 @@ def _obstacle_grid(title: str, obstacles: Sequence[Mapping[str, Any]]) -> Grid:
     for obstacle in obstacles:
         groups[tuple(obstacle[name] for name in ("blocks", "node", "cause", "why", "remedy"))].append(obstacle["pod"])
     rows = tuple(
-        row(node, listed(pods, 3), Cell(text_of_cause(cause), "bad" if blocks else "warn"), why, remedy)
+        row(node, listed(pods, 3) or "–", Cell(text_of_cause(cause), "bad" if blocks else "warn"), why, remedy)
         for (blocks, node, cause, why, remedy), pods in groups.items()
     )
     columns = (
