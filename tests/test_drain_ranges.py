@@ -101,7 +101,7 @@ def test_no_run_is_refused(tmp_path: Path) -> None:
 def test_jobs_that_fail_for_good_are_named_and_those_that_are_tried_again_are_not(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(1), job("migrate"), job("patient", backoffLimit=6), timings(run="2h"))
     assert upgrade_lines(upgrade(path))[1].endswith(" Failing for good: Job default/migrate.")
-    assert drain_sentences(drain(path, "n1"))[-1].endswith("Failing for good: Job default/migrate.")
+    assert "Failing for good: Job default/migrate." in drain_sentences(drain(path, "n1"))
 
 
 def test_a_job_that_fails_anyway_is_not_put_down_to_the_upgrade(tmp_path: Path) -> None:

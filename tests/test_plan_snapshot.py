@@ -167,7 +167,7 @@ def test_a_pod_that_was_terminating_before_blocks_the_drain_of_a_node_that_does_
     }
     items = [{"apiVersion": "v1", **one} for one in (*nodes, pod)]
     (path := tmp_path / "cluster.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
-    assert drain_sentences(drain(path, "down"))[0].startswith(
+    assert " ".join(drain_sentences(drain(path, "down"))).startswith(
         "The drain of down does not end: the node does not answer, so default/web stays Terminating. "
         "To end it, once the machine is off: kubectl taint node down node.kubernetes.io/out-of-service="
     )

@@ -236,5 +236,68 @@ def test_a_control_plane_that_is_down_is_named_as_what_blocks_drains(tmp_path: P
     assert alone.stdout.startswith("The drain of a does not end: no API server answers.")
 
 
+def in_namespace(namespace: str, objects: list[Object]) -> list[Object]:
+    return [one | {"metadata": one["metadata"] | {"namespace": namespace}} for one in objects]
+
+
+def shop_and_blog(folder: Path, name: str = "cluster") -> str:
+    shop = in_namespace("shop", [*served("db", on="a"), budget("db"), *served("big", cpu="9")])
+    news = in_namespace("news", served("feed", on="b"))
+    return written(folder, [*shop, *news, *in_namespace("blog", served("web", replicas=3))], name)
+
+
+@pytest.mark.parametrize(
+    ("namespace", "first"),
+    [
+        ("blog", "The loss of any one of 3 nodes stops no Service in blog and no known quorum."),
+        ("news", "Unsafe to lose: b (news/feed); 1 of 3 nodes."),
+    ],
+)
+def test_sentences_and_exit_code_follow_the_namespace_as_in_lose(tmp_path: Path, namespace: str, first: str) -> None:
+    path = shop_and_blog(tmp_path)
+    result = survive(path, "-n", namespace)
+    by_lose = [gxsim.lose(path, name, namespace=namespace).is_outage for name in "abc"]
+    assert (result.stdout.splitlines()[0], result.exit_code, "shop/" in result.stdout) == (first, any(by_lose), False)
+    assert gxsim.survive(path, sizes=1, namespace=namespace).matrix.columns["pods_short"] == list(map(int, by_lose))
+    assert survive(path, shop_and_blog(tmp_path, "other"), "-n", namespace).exit_code == result.exit_code
+
+
+def test_a_cluster_without_the_namespace_has_no_answer(tmp_path: Path) -> None:
+    other = written(tmp_path, served("web"), "other")
+    assert survive(shop_and_blog(tmp_path), other, "-n", "blog").stdout.startswith("No answer for other.json.")
+    assert "there is no 'blog'" in str(survive(other, "-n", "blog").exception)
+
+
+@pytest.mark.parametrize("nodes", [("a", "b"), ("--all",)])
+def test_a_drain_names_the_services_of_a_namespace_and_the_blockers_of_all(tmp_path: Path, nodes: Any) -> None:
+    words = ["drain", *nodes, "-f", shop_and_blog(tmp_path), "-n", "news"]
+    result = CliRunner().invoke(app, words, env={"COLUMNS": "200"})
+    assert (result.exit_code, "1 Service in news is away: news/feed" in result.stdout) == (1, True)
+    assert "Of news only; what blocks a drain, side effects, times and quorums are of the whole" in result.stdout
+    assert "shop/db" in result.stdout.partition("Blocked by")[2]
+    assert len(CliRunner().invoke(app, [*words, "-q"]).stdout.splitlines()) <= 3
+
+
+def test_no_node_is_blamed_for_a_majority_that_is_missing_before(tmp_path: Path) -> None:
+    role = {"node-role.kubernetes.io/control-plane": "", "node-role.kubernetes.io/etcd": "true"}
+    servers = [node(name, **role) for name in ("s1", "s2", "s3")]
+    for server in servers[1:]:
+        server["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
+    path = written(tmp_path, [*servers, *served("web", replicas=3)], nodes="ab")
+    result, answer = survive(path), gxsim.survive(path, sizes=1)
+    assert result.stdout.startswith("Failing before any loss: etcd (no majority: 1 of 3 up), control plane (down)")
+    assert (result.exit_code, answer.unsafe()) == (1, [])
+    assert "etcd, control plane and" in survive(path, written(tmp_path, served("web"), "other")).stdout
+
+
+def test_no_node_is_blamed_for_a_service_that_fails_without_a_loss_too(tmp_path: Path) -> None:
+    spec = {"nodeName": "a", "activeDeadlineSeconds": 900, "containers": [{"name": "c", "image": "c"}]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "batch", "labels": {"app": "batch"}}, "spec": spec}
+    path = written(tmp_path, [pod, served("batch")[1]])
+    assert gxsim.lose(path, "b").anyway == ("default/batch",)
+    assert [damage.lost for damage in gxsim.survive(path, sizes=1).unsafe()] == ["a"]
+    assert "Failing at times also without a loss: default/batch." in survive(path).stdout
+
+
 def test_a_cluster_has_to_be_named() -> None:
     assert survive().exit_code == 2

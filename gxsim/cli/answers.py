@@ -44,13 +44,18 @@ def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
         near = nearest_name(view.namespace, namespaces)
         hint = f"; did you mean {near!r}?" if near else f"; it has {listed(sorted(namespaces), MOST_TITLES)}"
         raise ScenarioError("-n", f"the input has no namespace {view.namespace!r}{hint}")
-    return NamespaceFilter(view.namespace, namespaces - {view.namespace})
+    return NamespaceFilter(view.namespace, namespaces - {view.namespace}, answer.whole_tables)
+
+
+def of_namespace_only(namespace: str, of_all_namespaces: str) -> str:
+    """That an answer is about *namespace*, and what of it is not."""
+    return f"Of {namespace} only; {of_all_namespaces} are of the whole cluster."
 
 
 def _of_all_namespaces(answer: Answer, only: NamespaceFilter) -> str:
     """What ``-n`` does not narrow."""
     if answer.of_all_namespaces:
-        return f"Of {only.namespace} only; {answer.of_all_namespaces} are of the whole cluster."
+        return of_namespace_only(only.namespace, answer.of_all_namespaces)
     return f"This answer is of the whole cluster; -n {only.namespace} only leaves out rows."
 
 
@@ -68,7 +73,9 @@ def _show_data(answer: Answer, view: View, only: NamespaceFilter | None) -> None
         notes = document.plain(footer_document(answer.beginning, about=answer.about))
         whole = whole | {name: value for name, value in notes.items() if name not in whole}
     tables = _chosen_tables(whole["tables"], view, answer.main_table)
-    tables = {name: only.table(table) for name, table in tables.items()} if only else tables
+    tables = (
+        {name: table if name in only.whole else only.table(table) for name, table in tables.items()} if only else tables
+    )
     if view.output == Format.csv:
         columns = next(iter(tables.values()))["columns"]
         echo_text(document.csv_text({name: [*map(_in_one_field, values)] for name, values in columns.items()}))

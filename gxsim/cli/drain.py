@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from gxsim.plan.upgrade import UpgradePlan
 
 MOST_SENTENCES = 3  # of the answer; further ones follow it as lines
+OF_ALL_NAMESPACES = "what blocks a drain, side effects, times and quorums"
+WHOLE_TABLES = ("obstacles", "upgrade_quorums")
 OF_RUNS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
 
 
@@ -57,7 +59,7 @@ def drain(
     With --all every node is drained, rebooted and uncordoned in turn, as in an upgrade.
 
     Exits with 1 if a drain does not end within the time-out, in any of the runs. A lost quorum gives 1 only
-    with --fail-on quorum.
+    with --fail-on quorum. Both count whatever the namespace: -n narrows Services and Jobs.
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
@@ -84,13 +86,17 @@ def drain(
     with step(SIMULATE, "drains") as drains:
         plan = plan_drain(case, nodes, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance)
     times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
+    sentences = drain_sentences(plan, view.namespace)
     shown = Answer(
-        sentences=drain_sentences(plan),
+        sentences=sentences[:MOST_SENTENCES],
+        lines=sentences[MOST_SENTENCES:],
         grids=lambda: drain_grids(plan),
         details=lambda: drain_details(plan),
         document=lambda: tables_document("DrainResult", plan.tables.values(), **times),
         beginning=plan.beginning,
         about=ABOUT_OUTAGES,
+        of_all_namespaces=OF_ALL_NAMESPACES,
+        whole_tables=WHOLE_TABLES,
     )
     show_answer(shown, view)
     raise typer.Exit(_exit_code(plan, fail_on))
@@ -111,16 +117,18 @@ def _print_upgrade(plan: "UpgradePlan", view: View) -> None:
     from gxsim.report.document import tables_document
     from gxsim.report.upgrade import upgrade_details, upgrade_grids, upgrade_lines, upgrade_sentences
 
-    sentences, about = upgrade_sentences(plan), (*ABOUT_OUTAGES, ABOUT_SERVERS)
+    sentences, about = upgrade_sentences(plan, view.namespace), (*ABOUT_OUTAGES, ABOUT_SERVERS)
     names = (*OF_RUNS, "keeps_quorum", "surge", "away_s")
-    fields = {name: getattr(plan, name) for name in names}
+    fields = {name: getattr(plan, name) for name in names} | {"summary": upgrade_lines(plan, view.namespace)}
     shown = Answer(
         sentences=sentences[:MOST_SENTENCES],
         lines=sentences[MOST_SENTENCES:],
         grids=lambda: upgrade_grids(plan),
         details=lambda: upgrade_details(plan),
-        document=lambda: tables_document("UpgradeResult", plan.tables.values(), summary=upgrade_lines(plan), **fields),
+        document=lambda: tables_document("UpgradeResult", plan.tables.values(), **fields),
         beginning=plan.beginning,
         about=about,
+        of_all_namespaces=OF_ALL_NAMESPACES,
+        whole_tables=WHOLE_TABLES,
     )
     show_answer(shown, view)

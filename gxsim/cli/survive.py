@@ -50,7 +50,7 @@ def survive(
     """Which nodes, pairs of nodes and zones must not fail? Which of my clusters needs me first?
 
     Exits with 1 if the loss of a single node stops a Service, a workload without one, a quorum or the control plane,
-    for however long, or if a Service has no endpoint even before; with 2 if one of several clusters has no answer.
+    for however long, or if one of them fails even before; with 2 if one of several clusters has no answer.
     """
     from gxsim.cli.output import variables_of
     from gxsim.plan.survive import survive as lose_all
@@ -71,6 +71,7 @@ def survive(
         most=max_losses,
         jobs=jobs,
         owner_label=owner_label,
+        namespace=view.namespace,
     )
     names = list(dict.fromkeys(map(str, clusters or ())))
     if len(names) > 1:
@@ -95,6 +96,7 @@ def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool
     with step(SIMULATE, "losses") as losses:
         answer = play(case, progress=losses.advance, after_singles=show_singles)
     fields = {"warnings": answer.warnings, "groups": answer.groups, "safe": answer.is_safe}
+    fields |= {"down_before": tuple(answer.down_before), "anyway": answer.anyway}
     shown = Answer(
         sentences=report.survival_sentences(answer),
         lines=report.survival_lines(answer),
@@ -105,6 +107,7 @@ def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool
         main_table=answer.matrix.name,
         beginning=answer.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
+        of_all_namespaces="the control plane and the figures of nodes",
     )
     show_answer(shown, view)
     for warning in answer.warnings:
@@ -119,19 +122,18 @@ def _show_several(
 
     Raises ScenarioError afterwards if there is no answer for one of them.
     """
-    from gxsim.cli.answers import show_answer
+    from gxsim.cli.answers import of_namespace_only, show_answer
     from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
     from gxsim.plan.fleet import fleet
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.fleet import fleet_grids, fleet_notes, fleet_sentences
 
-    if view.namespace:
-        raise typer.BadParameter("-n is for one cluster; the rows of several are about whole clusters")
     answer = fleet(names, load, partial(play, sizes=1, zones=True), now_unix_s=datetime.now(UTC).timestamp(), most=most)
     notes = fleet_notes(answer, (*ABOUT_OUTAGES, ABOUT_SERVERS), full=view.verbose)
     shown = Answer(
         sentences=fleet_sentences(answer),
+        lines=[of_namespace_only(view.namespace, "the control plane, room and drains")] if view.namespace else [],
         grids=lambda: fleet_grids(answer),
         closing=notes,
         document=lambda: tables_document("SurviveClustersResult", answer.tables.values(), warnings=notes),

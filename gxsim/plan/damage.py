@@ -8,12 +8,15 @@ import numpy as np
 
 from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, Vertex, service_vertex
 from gxsim.dependencies.health import Health
+from gxsim.dependencies.own_states import Votes
 from gxsim.dependencies.states import FAILS, STATES, failing_without
 from gxsim.dependencies.workloads import workloads_of_pods
 from gxsim.kernels.intervals import at
+from gxsim.model.model import Model
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.majorities import judged_groups
 from gxsim.state import ClusterState
+from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import ever, lasting_services, workloads_without_service
 from gxsim.study.beginning import Beginning
 
@@ -112,15 +115,48 @@ def outages_of(
     ]
     stopped.sort(key=lambda outage: (not outage.lasts, -round(outage.failing_s), outage.name))
     outages = [outage for outage in stopped if not outage.is_workload]
-    for name, votes in judged_groups(health):
-        up = votes.up[max(int(np.searchsorted(votes.times_s, from_s)) - 1, 0) :]
-        if name in without_majority or up[0] >= votes.needed > up.min():
-            outages.append(Outage(GROUP, name, name in without_majority))
+    outages += [Outage(GROUP, name, name in without_majority) for name in majorities_lost_s(health, from_s)]
     # Asked when the loss ends, as the election of a new leader stops the control plane for a moment, too.
     control_plane = health.own(CONTROL_PLANE)
     if control_plane.at(np.nextafter(to_s, 0.0)) == FAILS != control_plane.at(np.nextafter(from_s, 0.0)):
         outages.append(Outage(CONTROL_PLANE.kind, CONTROL_PLANE.name, bool(control_plane.states[-1] == FAILS)))
     return (*outages, *(outage for outage in stopped if outage.is_workload))
+
+
+def majorities_lost_s(health: Health, from_s: float) -> dict[str, float]:
+    """When each consensus group that has a majority just before *from_s* first loses it, if it does."""
+    lost = {}
+    for name, votes in judged_groups(health):
+        first = _last_before(votes, from_s)
+        without = votes.up[first:] < votes.needed
+        if without.any() and not without[0]:
+            lost[name] = float(votes.times_s[first + int(without.argmax())])
+    return lost
+
+
+def _last_before(votes: Votes, time_s: float) -> int:
+    """The place of the last change of *votes* before *time_s*."""
+    return max(int(np.searchsorted(votes.times_s, time_s)) - 1, 0)
+
+
+def down_before(health: Health, lost_s: float, namespace: str) -> dict[str, str]:
+    """The consensus groups without a majority just before *lost_s*, and the control plane if it is down, with why."""
+    down = {
+        name: f"no majority: {up} of {votes.members} up"
+        for name, votes in judged_groups(health)
+        if (up := votes.up[_last_before(votes, lost_s)]) < votes.needed
+        and concerns(namespace, GROUP, name, health.model)
+    }
+    is_down = health.own(CONTROL_PLANE).at(np.nextafter(lost_s, 0.0)) == FAILS
+    return down | ({"control plane": "down"} if is_down else {})
+
+
+def concerns(namespace: str, kind: str, name: str, model: Model) -> bool:
+    """Whether an answer about *namespace* counts this object: those of no namespace, such as etcd, concern all."""
+    stated = (group.namespace for group in model.consensus_groups if (kind, name) == (GROUP, group.name))
+    if own := next(stated, ""):
+        return namespace in ("", own)
+    return "/" not in name or is_in_namespace(name, namespace)
 
 
 def unselected_workloads(state: ClusterState, graph: Graph) -> tuple[Vertex, ...]:

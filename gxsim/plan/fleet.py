@@ -23,7 +23,7 @@ CLUSTERS = TableSchema(
     "One row for each of several clusters, worst first; the figures are those of survive, headroom and drain for it",
     (
         Column("cluster", str, "Its file, as it was named", "Cluster"),
-        Column("safe", bool, "Whether no Service fails before a loss, and the loss of no single node stops anything"),
+        Column("safe", bool, "Whether nothing fails before a loss, and the loss of no single node stops anything"),
         Column("nodes", int, "Nodes that it has"),
         Column("unsafe_nodes", tuple, "Nodes whose loss stops a Service, a workload, a quorum or the control plane"),
         Column("unsafe_zones", tuple, "The same of zones; both have the worst first"),
@@ -31,6 +31,7 @@ CLUSTERS = TableSchema(
         Column("failing_services", tuple, "Services that the loss of the first of these nodes stops"),
         Column("failing_workloads", tuple, "The same of workloads that no Service selects"),
         Column("failing_before", tuple, "Services that fail before any loss"),
+        Column("down_before", tuple, "Consensus groups without a majority before any loss; the control plane if down"),
         Column("owners", tuple, "Values of --owner-label of what fails before or by the loss of one node", "Owners"),
         Column("room", int, "Pods of the median size that fit by requests after the worst loss of one node"),
         Column("room_limited", bool, "Whether more may fit, as the search ended there"),
@@ -49,7 +50,7 @@ CLUSTERS = TableSchema(
     given_by=("gxsim survive",),
 )
 
-OF_ONE_CLUSTER = ("label", "owner_label")  # arguments that may be right for the other clusters
+OF_ONE_CLUSTER = ("label", "owner_label", "namespace")  # arguments that may be right for the other clusters
 ROOM = {  # the column of headroom's table behind each, and the value for a cluster of one node
     "room": ("fits", 0),
     "room_limited": ("limited", False),
@@ -115,6 +116,7 @@ def _severity(member: Member) -> tuple[Any, ...]:
     row, unsafe = member.row, member.survival.unsafe(ONE_NODE)
     return (
         not row["safe"],
+        len(row["down_before"]),
         len(row["failing_before"]),
         row["nodes"] == 1,
         unsafe[0].severity[:5] if unsafe else (),
@@ -140,6 +142,7 @@ def _member(name: str, case: Case, survive: Callable[[Case], Survival], *, now_u
             "failing_services": tuple(outage.name for damage in unsafe[:1] for outage in damage.services),
             "failing_workloads": tuple(outage.name for damage in unsafe[:1] for outage in damage.workloads),
             "failing_before": tuple(survival.failing_before.columns["service"]),
+            "down_before": tuple(survival.down_before),
             "owners": tuple(sorted({*owners, *survival.failing_before.columns["owner"]} - {""})),
             **_room(case),
             **_drains(case, most),

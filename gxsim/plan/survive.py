@@ -5,7 +5,7 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cache, partial
+from functools import cache
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -13,7 +13,8 @@ from numpy.typing import NDArray
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.endpoints import since
-from gxsim.dependencies.graph import SERVICE, Graph, Vertex
+from gxsim.dependencies.graph import GROUP, SERVICE, Graph, Vertex
+from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.dependencies.stores import store_names
 from gxsim.errors import Argument, ScenarioError
@@ -36,7 +37,10 @@ from gxsim.plan.damage import (
     ZONES,
     Damage,
     Outage,
+    concerns,
+    down_before,
     failing_before,
+    majorities_lost_s,
     outages_of,
     unselected_workloads,
     with_callers,
@@ -48,8 +52,9 @@ from gxsim.plan.owner_labels import owners_by_label
 from gxsim.plan.quality import quorum_tolerance
 from gxsim.plan.roles import back_earlier
 from gxsim.state import ClusterState
+from gxsim.state.names import is_in_namespace
 from gxsim.state.usage import UsageCoverage, usage_coverage
-from gxsim.study.arguments import no_label, seconds
+from gxsim.study.arguments import check_namespace, no_label, seconds
 from gxsim.study.beginning import Beginning, OneRun, beginning
 from gxsim.study.case import Input, case_of
 from gxsim.study.missing_kinds import has_preempted, with_missing_kinds
@@ -113,7 +118,7 @@ Areas = dict[str, tuple[str, ...]]  # the nodes of each zone or region
 class Outcome(NamedTuple):
     """The *row* of one loss, the rows of what is *failing* after it, and whether any pod was preempted.
 
-    *down* are the Services without an endpoint before it, each with whether that lasts.
+    *down* are the Services without an endpoint before it, each with whether that lasts; *down_before* is as in Survival.
     """
 
     row: dict[str, Any]
@@ -121,6 +126,7 @@ class Outcome(NamedTuple):
     preempts: bool
     outages: tuple[Outage, ...]
     down: Mapping[str, bool]
+    down_before: Mapping[str, str]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,7 +135,9 @@ class Survival(Answer):
 
     ``groups`` are the consensus groups whose majority was looked at: those of the model, and stores known by image.
     ``usage`` says of how many pods the usage is known. ``damages`` has what each row of ``matrix`` stops, and
-    ``failing_before`` the Services that fail without any loss. ``owners`` are by kind and name of an object.
+    ``failing_before`` the Services that fail before any loss, ``down_before`` the same of consensus groups
+    and the control plane, with why. ``anyway`` names what fails at times without a loss, too, and counts only for a
+    loss that stops it at once. ``owners`` are by kind and name of an object. All is about ``namespace``, if any.
     """
 
     matrix: Table
@@ -141,6 +149,9 @@ class Survival(Answer):
     beginning: Beginning | None = None
     usage: UsageCoverage = UsageCoverage()
     failing_before: Table = field(default_factory=lambda: FAILING_BEFORE.table(()))
+    down_before: Mapping[str, str] = field(default_factory=dict)
+    anyway: tuple[str, ...] = ()
+    namespace: str = ""
     damages: tuple[Damage, ...] = field(default=(), repr=False)
     nodes: tuple[str, ...] = field(default=(), repr=False)
     has_services: bool = True
@@ -159,8 +170,9 @@ class Survival(Answer):
 
     @property
     def is_safe(self) -> bool:
-        """Whether pods run, no Service fails before a loss, and any one node can be lost without an outage."""
-        return not (self.runs_nothing or len(self.failing_before) or len(self.nodes) == 1 or self.unsafe())
+        """Whether pods run, nothing fails before a loss, and any one node can be lost without an outage."""
+        fails_before = len(self.failing_before) or self.down_before
+        return not (self.runs_nothing or fails_before or len(self.nodes) == 1 or self.unsafe())
 
     @property
     def runs_nothing(self) -> bool:
@@ -185,6 +197,7 @@ def survive(
     most: int = 0,
     jobs: int = 0,
     owner_label: str = "",
+    namespace: str = "",
     progress: Callable[[int, int], None] | None = None,
     after_singles: Callable[[Survival], None] | None = None,
 ) -> Survival:
@@ -195,7 +208,8 @@ def survive(
     there are several; None: unless *sizes* is 1. Of more than *most* losses of a size those that cost most are run;
     0: all but in very large clusters. *jobs* workers, 0: as many as pay. *progress* gets how many of how many are done.
     Single nodes are lost first; *after_singles* gets the answer so far, if more follows. *owner_label* names who owns
-    what fails. Raises ScenarioError where there is no node, or nothing has a label.
+    what fails. With *namespace* only its objects count, and those of none, such as the control plane. Raises
+    ScenarioError where there is no node or no such namespace, or nothing has a label.
     """
     until_s = seconds("horizon_s", horizon_s)
     lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
@@ -204,6 +218,7 @@ def survive(
     state = start.state
     if not state.nodes:
         raise ScenarioError("survive", "the input has no node; add some, for example ", EXAMPLE)
+    check_namespace(case, namespace)
     most = most or most_losses(state)
     sets: dict[str, list[tuple[str, tuple[str, ...]]]] = {}
     for size in sizes:
@@ -216,24 +231,28 @@ def survive(
         warnings = (*warnings, "there is one node only: its loss is the loss of everything")
     runs = [(kind, name, nodes) for kind, named in sets.items() for name, nodes in named]
     graph = graph_of(state, case.model)
-    workloads = unselected_workloads(state, graph)
+    workloads = tuple(one for one in unselected_workloads(state, graph) if is_in_namespace(one.key, namespace))
+    unsteady = _unsteady(start, workloads, until_s, namespace)
+    groups = (*quorum_tolerance(state, case.model), *store_names(state, case.model))
     possible = {f"{size} node{'s' if size > 1 else ''}": math.comb(len(state.nodes), size) for size in sizes}
     asked = Survival(
         matrix=SURVIVAL.table(()),
         asked={kind: len(named) for kind, named in sets.items()},
         possible=possible | {kind: len(named) for kind, named in sets.items() if kind in areas},
         warnings=warnings,
-        groups=(*quorum_tolerance(state, case.model), *store_names(state, case.model)),
+        groups=tuple(name for name in groups if concerns(namespace, GROUP, name, case.model)),
+        anyway=tuple(dict.fromkeys(name for _, name, state in unsteady if state == STATES[FAILS])),
+        namespace=namespace,
         usage=usage_coverage(state, case.model.usage, case.model.host_usage),
         nodes=tuple(node.name for node in state.nodes),
-        has_services=bool(state.cluster.services),
+        has_services=any(namespace in ("", service.namespace) for service in state.cluster.services),
         has_unselected=bool(workloads),
         region_label=label,
         owner_label=owner_label,
         owners=owners_by_label(case, state, graph, owner_label),
     )
     started, played = beginning(case, state), list[Played]()
-    question = Question(until_s, lasting_s, started.unready_services, workloads, _unsteady(start, workloads, until_s))
+    question = Question(until_s, lasting_s, started.unready_services, workloads, frozenset(unsteady), namespace)
     outcomes = _play_losses(start, [nodes for *_, nodes in runs], question, jobs)
     for run, outcome in zip(runs, outcomes, strict=True):
         played.append(Played(*run, outcome))
@@ -252,23 +271,31 @@ def most_losses(state: ClusterState) -> int:
 class Question(NamedTuple):
     """What is the same for all losses; *unready* are the Services without an endpoint when the clock starts.
 
-    No Service selects the *workloads*; the *unsteady* of them, by kind and name, stop at times without a loss, too.
+    No Service selects the *workloads*; *unsteady* is what fails at times without a loss, too: kind, name and state.
     """
 
     horizon_s: float
     duration_s: float | None
     unready: tuple[str, ...]
     workloads: tuple[Vertex, ...]
-    unsteady: frozenset[tuple[str, str]]
+    unsteady: frozenset[tuple[str, str, str]]
+    namespace: str
 
 
-def _unsteady(start: Start, workloads: Sequence[Vertex], horizon_s: float) -> frozenset[tuple[str, str]]:
-    """Kind and name of those *workloads* that begin to fail without any loss, as their pods crash again."""
-    if not workloads:
-        return frozenset()
+def _unsteady(
+    start: Start, workloads: Sequence[Vertex], horizon_s: float, namespace: str
+) -> list[tuple[str, str, str]]:
+    """Kind, name and state of what begins to fail, or may, without any loss, as pods crash again."""
     health = RunTables(start.case, next(play(start, (), [Loss(faults=(), horizon_s=horizon_s)])).timeline).health
-    failing = (one for one in workloads if any(time.state == FAILS for time in health.intervals(one, AT_S)))
-    return frozenset((workload.kind, workload.key) for workload in failing)
+    groups = (name for name in majorities_lost_s(health, AT_S) if concerns(namespace, GROUP, name, health.model))
+    failing = ((row["kind"], row["object"], row["state"]) for row in _failing(health, workloads, namespace))
+    return [*failing, *((GROUP, name, STATES[FAILS]) for name in groups)]
+
+
+def _failing(health: Health, workloads: Sequence[Vertex], namespace: str) -> Iterator[dict[str, Any]]:
+    """The rows of what begins to fail when nodes are lost or later, and concerns *namespace*."""
+    rows = failing_table(health, AT_S, workloads).rows()
+    return (row for row in rows if concerns(namespace, row["kind"], row["object"], health.model))
 
 
 class Played(NamedTuple):
@@ -287,7 +314,11 @@ def _answered(asked: Survival, played: Sequence[Played], *, start: Start, graph:
     for damage in worst_first(damages):
         places[damage.kind] += 1
         ranks[damage.kind, damage.lost] = places[damage.kind]
-    with_their_callers = cache(partial(with_callers, graph))
+
+    @cache
+    def with_their_callers(services: tuple[str, ...]) -> list[str]:
+        return [name for name in with_callers(graph, services) if is_in_namespace(name, asked.namespace)]
+
     rows = [
         {
             "loss": damage.kind,
@@ -311,6 +342,7 @@ def _answered(asked: Survival, played: Sequence[Played], *, start: Start, graph:
     before = [
         {"service": name, "why": why, "owner": owners.get((SERVICE, name), "")}
         for name, why in failing_before(graph, started, down)
+        if is_in_namespace(name, asked.namespace)
     ]
     one_run = OneRun(start.seed, "lose NODE") if failing else None
     return replace(
@@ -318,6 +350,7 @@ def _answered(asked: Survival, played: Sequence[Played], *, start: Start, graph:
         matrix=SURVIVAL.table(rows),
         failing=FAILING_BY_LOSS.table(failing),
         failing_before=FAILING_BEFORE.table(before),
+        down_before=played[0].outcome.down_before if played else {},
         damages=damages,
         beginning=with_missing_kinds(
             replace(started.with_needs(graph, has_outage=bool(failing)), one_run=one_run),
@@ -410,7 +443,7 @@ def _nodes_by_label(nodes: Sequence[Node], key: str, noun: str) -> tuple[Areas, 
 
 def _outcome(start: Start, question: Question, nodes: tuple[str, ...]) -> Outcome:
     """What comes of the loss of *nodes*; of all tables of its run only what the columns need is worked out."""
-    horizon_s, duration_s = question.horizon_s, question.duration_s
+    horizon_s, duration_s, namespace = question.horizon_s, question.duration_s, question.namespace
     gc.collect(1)  # the future before this one, whose parts refer to one another
     loss = Loss(faults=(node_stop(nodes, AT_S, duration_s),), horizon_s=horizon_s)
     timeline, state = next(play(start, (), [loss])).timeline, start.state
@@ -418,28 +451,44 @@ def _outcome(start: Start, question: Question, nodes: tuple[str, ...]) -> Outcom
     # A Service that only gets ready in the first seconds counts as well.
     touched = [since(series, AT_S) for series in run.services if len(series.times_s) > 1 or series.undetected[0]]
     services = list(service_table(touched, horizon_s).rows())
-    failing = [
-        row
-        for row in failing_table(run.health, AT_S, question.workloads).rows()
-        if row["from_s"] == AT_S or (row["kind"], row["object"]) not in question.unsteady
-    ]
+    failing, anyway = list[dict[str, Any]](), set[tuple[str, str]]()
+    for one in _failing(run.health, question.workloads, namespace):
+        if one["from_s"] > AT_S and (one["kind"], one["object"], one["state"]) in question.unsteady:
+            anyway.add((one["kind"], one["object"]))
+        else:
+            failing.append(one)
+    later = (name for name, lost_s in majorities_lost_s(run.health, AT_S).items() if lost_s > AT_S)
+    anyway |= {(GROUP, name) for name in later if (GROUP, name, STATES[FAILS]) in question.unsteady}
+
+    def counts(kind: str, name: str) -> bool:
+        return (kind, name) not in anyway and concerns(namespace, kind, name, start.case.model)
+
     out = [row["service"] for row in services if row["none_s"] > 0]
+    services = [row for row in services if is_in_namespace(row["service"], namespace)]
+    own_out = [name for name in out if counts(SERVICE, name)]
     lost = [state.node_index[node] for node in nodes]
-    without_majority = without_majority_at_end(run.health, AT_S)
+    without_majority = [name for name in without_majority_at_end(run.health, AT_S) if counts(GROUP, name)]
     row = {
         "quorum_lost": ", ".join(without_majority),
         **_service_figures(failing),
         "back_earlier": tuple(
-            back_earlier(state, out, state.pod_active & state.pod_ready & ~np.isin(state.pod_node, lost))
+            back_earlier(state, own_out, state.pod_active & state.pod_ready & ~np.isin(state.pod_node, lost))
         ),
         "lost_webhooks": tuple(dict.fromkeys(webhook.name for webhook in state.cluster.webhooks_of(out))),
         "undetected_s": max((row["undetected_s"] for row in services), default=0.0),
-        **_pod_figures(run),
+        **_pod_figures(run, namespace),
         **_node_figures(run, np.delete(np.arange(len(state.nodes)), lost)),
     }
     gone_s = (AT_S, horizon_s if duration_s is None else min(horizon_s, AT_S + duration_s))
     outages = outages_of(run.health, failing, without_majority=without_majority, gone_s=gone_s)
-    return Outcome(row, failing, has_preempted(timeline), outages, without_endpoint(run.health, question.unready, AT_S))
+    return Outcome(
+        row,
+        failing,
+        has_preempted(timeline),
+        tuple(outage for outage in outages if counts(outage.kind, outage.name)),
+        without_endpoint(run.health, question.unready, AT_S),
+        down_before(run.health, AT_S, namespace),
+    )
 
 
 def _service_figures(failing: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
@@ -454,15 +503,15 @@ def _service_figures(failing: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     }
 
 
-def _pod_figures(run: RunTables) -> dict[str, Any]:
+def _pod_figures(run: RunTables, namespace: str) -> dict[str, Any]:
     """The columns that count the pods that the loss took for good."""
-    lasting = _by_cause(run["unrecovered"])
+    lasting = _by_cause(run["unrecovered"].where(lambda row: is_in_namespace(row["workload"], namespace)))
     workloads = zip(run.state.owners, *answering_by_owner(run.timeline), strict=True)
     return {
         "pods_short": sum(
             at_start - at_end
             for owner, at_start, at_end in workloads
-            if at_start > at_end and owner.kind in KEPT_UP and not owner.deleted
+            if at_start > at_end and owner.kind in KEPT_UP and not owner.deleted and namespace in ("", owner.namespace)
         ),
         "pods_pending": lasting["nothing fits"],
         "pods_waiting": lasting["volume"] + lasting["volume zone"],

@@ -19,7 +19,8 @@ class Answer:
     ``beginning`` gives the lines on the input, ``about`` says which assumed values the answer rests on
     (``ABOUT_OUTAGES``, …), ``closing`` are lines below the grids. ``is_of_namespace`` says that the command has
     followed ``-n`` itself; else the rows of other namespaces are left out; ``new_namespaces`` are those that
-    ``beginning`` does not know. Where sentences and exit code follow ``-n``, ``of_all_namespaces`` names what does not.
+    ``beginning`` does not know. Where sentences and exit code follow it, ``of_all_namespaces`` names what does not,
+    and the grids and tables named in ``whole_tables`` keep all their rows.
     """
 
     sentences: Sequence[str] = ()
@@ -33,4 +34,5 @@ class Answer:
     about: Collection[str] = ()
     is_of_namespace: bool = False
     of_all_namespaces: str = ""
+    whole_tables: Collection[str] = ()
     new_namespaces: Collection[str] = ()

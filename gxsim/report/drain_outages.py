@@ -13,6 +13,7 @@ from gxsim.plan.upgrade_outages import API_SERVER, is_ever_away
 from gxsim.report.grid import Grid
 from gxsim.report.ranges import grid_of_ranges, only_in_other_runs
 from gxsim.report.words import counted, duration, listed
+from gxsim.state.names import is_in_namespace
 
 Row = Mapping[str, Any]
 MOST_NAMED = 3  # Services, groups or Jobs in one sentence
@@ -60,18 +61,26 @@ def is_certain(outages: Row) -> bool:
     return bool(outages["fastest_away_s"] != 0)
 
 
-def services_sentence(services: Table, runs: int, lasting: Callable[[str], str] = lambda service: FOR_GOOD) -> str:
+def services_sentence(
+    services: Table, runs: int, lasting: Callable[[str], str] = lambda service: FOR_GOOD, *, namespace: str = ""
+) -> str:
     """Which Services are away for how long; *lasting* words an outage of one that has no end."""
+    services, where = of_namespace(services, "service", namespace), f" in {namespace}" * bool(namespace)
     failing = [one for one in services.rows() if one["state"] == STATES[FAILS]]
     may = len(services) - len(failing)
     if not failing:
-        return f"No Service is away{f'; {may} may fail' if may else ''}."
+        return f"No Service{where} is away{f'; {may} may fail' if may else ''}."
     shown, others = _named(failing)
     named = [_away(one, runs, lasting(one["service"])) for one in shown]
     certain = sum(map(is_certain, failing))
     verb = "can be" if not certain else "is" if len(failing) == 1 else "are"
     count = f"{f'{certain} to ' if 0 < certain < len(failing) else ''}{counted(len(failing), 'Service')}"
-    return f"{count} {verb} away: {'; '.join(named)}{others}{f'; {may} more may fail' if may else ''}."
+    return f"{count}{where} {verb} away: {'; '.join(named)}{others}{f'; {may} more may fail' if may else ''}."
+
+
+def of_namespace(table: Table, column: str, namespace: str) -> Table:
+    """The rows of *table* whose *column* names an object of *namespace*, or of none."""
+    return table.where(lambda one: "/" not in one[column] or is_in_namespace(one[column], namespace))
 
 
 def _named(rows: Sequence[Row]) -> tuple[Sequence[Row], str]:
@@ -93,21 +102,20 @@ def may_fail_beside(service: Row, lasting: str = FOR_GOOD) -> str:
     return f", may fail for up to {duration(may_s)} more" if away_s is not None and may_s >= LEAST_BESIDE_S else ""
 
 
-def lost_quorum_sentence(quorums: Table, when: Callable[[Row], str]) -> str:
-    """Which groups have no majority, and *when*; empty where all keep it."""
+def lost_quorum_sentences(quorums: Table, when: Callable[[Row], str]) -> list[str]:
+    """Which groups have no majority, and *when*; none where all keep it."""
     away = [one for one in quorums.rows() if one["group"] != API_SERVER and is_ever_away(one)]
     lost = [one for one in away if not one["never_had_majority"]]
     before = [one["group"] for one in away if one["never_had_majority"]]
     shown, others = _named(lost)
     named = "; ".join(f"{one['group']} {when(one)}" for one in shown)
     sentences = [f"Quorum {'is' if any(map(is_certain, lost)) else 'can be'} lost: {named}{others}."] if lost else []
-    return " ".join(
-        sentences + ([f"Without a majority from the start: {listed(before, MOST_NAMED)}."] if before else [])
-    )
+    return sentences + ([f"Without a majority from the start: {listed(before, MOST_NAMED)}."] if before else [])
 
 
-def jobs_sentence(jobs: Table, runs: int) -> str:
+def jobs_sentence(jobs: Table, runs: int, namespace: str = "") -> str:
     """Which Jobs fail for good; empty where none does."""
+    jobs = of_namespace(jobs, "object", namespace)
     rows = sorted(jobs.rows(), key=lambda one: (not one["fewest_failed"], one["kind"] != "Job", one["object"]))
     shown, others = _named(rows)
     named = [_jobs(one, runs) for one in shown]
@@ -137,6 +145,7 @@ def runs_grids(plan: DrainPlan | UpgradePlan) -> list[Grid]:
     return [replace(grid, note=note)] if grid.rows else []
 
 
-def other_runs_sentence(plan: DrainPlan | UpgradePlan) -> str:
+def other_runs_sentence(plan: DrainPlan | UpgradePlan, namespace: str = "") -> str:
     """The harm that only other runs have; outages with an end are left out, as the grid of the runs has their seeds."""
-    return only_in_other_runs(plan.ranges, said=(UNAVAILABLE,))
+    ranges = None if plan.ranges is None else of_namespace(plan.ranges, "object", namespace)
+    return only_in_other_runs(ranges, said=(UNAVAILABLE,))

@@ -12,7 +12,11 @@ from gxsim.report.survive import area_noun, outage_names, single_node_sentences
 from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL
 from gxsim.report.words import DAY_S, counted, duration, listed
 
-LEGEND = "Room: further pods of the median size with one node less. Drain: of each node alone. Age: of the snapshot."
+MEANINGS = {
+    "Room": "further pods of the median size with one node less",
+    "Drain blocked by": "with each node drained alone",
+    "Age": "of the snapshot",
+}
 
 
 def fleet_sentences(fleet: Fleet) -> list[str]:
@@ -22,13 +26,15 @@ def fleet_sentences(fleet: Fleet) -> list[str]:
     unsafe = [member.row["cluster"] for member in fleet.members if not member.row["safe"]]
     if not fleet.members:
         return missing
+    namespace = fleet.members[0].survival.namespace
+    where = f" in {namespace}" if namespace else ""
     if not unsafe:
         subject = f"Each of the {'other ' * bool(missing)}{clusters}"
         subject = subject if len(fleet.members) > 1 else names[fleet.members[0].row["cluster"]]
-        return [*missing, f"{subject} can lose any one node: no Service, workload or known quorum stops."]
+        return [*missing, f"{subject} can lose any one node: no Service, workload or known quorum{where} stops."]
     count = f"{len(unsafe)} of {clusters}{' with an answer' * bool(missing)} {'does' if len(unsafe) == 1 else 'do'}"
     return [
-        f"Look at {names[unsafe[0]]} first: {count} not survive every loss of one node.",
+        f"Look at {names[unsafe[0]]} first: {count} not survive every loss of one node{where and f' for {namespace}'}.",
         *single_node_sentences(fleet.members[0].survival)[: 2 - len(missing)],
         *missing,
     ]
@@ -64,7 +70,8 @@ def fleet_grids(fleet: Fleet) -> list[Grid]:
         row(names[name], Cell(f"no answer: {error}", "bad"), *["–"] * (len(titles) - 2))
         for name, error in fleet.errors.items()
     )
-    return [Grid(name="clusters", title="Clusters", legend=LEGEND, columns=tuple(map(Heading, titles)), rows=rows)]
+    columns = tuple(Heading(title, meaning=MEANINGS.get(title, "")) for title in titles)
+    return [Grid(name="clusters", title="Clusters", columns=columns, rows=rows)]
 
 
 def _short_names(fleet: Fleet) -> dict[str, str]:
@@ -76,7 +83,8 @@ def _short_names(fleet: Fleet) -> dict[str, str]:
 def _stops(member: Member) -> Cell:
     survival, before = member.survival, member.row["failing_before"]
     played = survival.asked.get(ONE_NODE, 0)
-    parts = [f"{counted(len(before), 'Service')} failing before"] if before else []
+    failing = [*survival.down_before, *[counted(len(before), "Service")] * bool(before)]
+    parts = [f"{listed(failing, 3)} failing before"] if failing else []
     if survival.runs_nothing:
         parts.append("no pod runs")
     elif len(survival.nodes) == 1:

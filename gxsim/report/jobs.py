@@ -148,10 +148,14 @@ def cron_jobs_grid(tables: Tables) -> Grid:
         )
         for cron in crons
     )
-    names = ("cron_job", "due", "late", "skipped", "failed", "succeeded", "without_success_s")
-    columns = (*headings(CRON_JOBS, *names), Heading("Why skipped or late", least_width=110))
+    columns = (
+        *headings(CRON_JOBS, "cron_job", "due"),
+        heading(CRON_JOBS["late"], meaning="made up for after more than a minute"),
+        *headings(CRON_JOBS, "skipped", "failed", "succeeded", "without_success_s"),
+        Heading("Why skipped or late", least_width=110),
+    )
     ran = [cron for cron in crons if cron["cron_job"] in with_jobs]
-    note = f"Late: made up for after more than a minute.{_assumption(ran, 'cron_job')}"
+    note = _assumption(ran, "cron_job").strip()
     return Grid(name="cron_jobs", title="CronJobs", note=note, columns=columns, rows=rows)
 
 

@@ -138,8 +138,10 @@ def peers(result: Result) -> Grid:
         )
         for peer in (table.rows() if table else ())
     )
-    columns = tuple(heading(column) for column in LEDGER_PEERS.columns if column.name != "organisation")
-    note = "Behind: blocks that the orderers have and the peer lacks. Events from a peer are as old as its height."
+    meanings = {"behind": "blocks that the orderers have and the peer lacks"}
+    shown = (column for column in LEDGER_PEERS.columns if column.name != "organisation")
+    columns = tuple(heading(column, meaning=meanings.get(column.name, "")) for column in shown)
+    note = "Events from a peer are as old as its height."
     return Grid(name="ledger_peers", title="Peers", note=note, columns=columns, rows=rows)
 
 

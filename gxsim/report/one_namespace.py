@@ -16,13 +16,17 @@ class NamespaceFilter:
     """Leaves out the rows about objects of *others*, unless they name one of the *namespace*, too.
 
     A row is about an object if one of its first two texts is nothing but that; rows about nodes or the cluster stay.
+    So do all rows of the grids and tables that are named in *whole*.
     """
 
     namespace: str
     others: Collection[str]
+    whole: Collection[str] = ()
 
     def grid(self, grid: Grid) -> Grid:
         """*grid* with the rows that stay."""
+        if grid.name in self.whole:
+            return grid
         return replace(grid, rows=tuple(cells for cells in grid.rows if self._stays(cell.text for cell in cells)))
 
     def table(self, table: Mapping[str, Any]) -> dict[str, Any]:

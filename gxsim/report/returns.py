@@ -17,10 +17,6 @@ Rows = list[dict[str, Any]]
 NOUNS = {NODE: "node", GROUP: "consensus group", PATH: "path", CHANNEL: "channel"}
 NAMES = {CONTROL_PLANE.kind: "the control plane", DNS.kind: "DNS"}  # of kinds that have one object
 CLOSE_S = 10.0  # within which objects of one kind that waited for the same share a row
-LEGEND = (
-    "After: from the return of the last node. A node is back once it has booted, so the duration of a fault "
-    "includes the boot. A Service is back with its first ready endpoint and what it needs."
-)
 
 
 def returns_grid(returns: Table, start_s: float) -> Grid:
@@ -35,12 +31,16 @@ def returns_grid(returns: Table, start_s: float) -> Grid:
         )
         for rows in alike
     )
-    columns = (heading(RETURNS["after_s"]), heading(RETURNS["back_s"], 100), Heading("What"), heading(RETURNS["why"]))
+    columns = (
+        heading(RETURNS["after_s"], meaning="from the end of the last node's boot, which a fault includes"),
+        heading(RETURNS["back_s"], 100),
+        Heading("What", meaning="a Service is back with its first ready endpoint and what it needs"),
+        heading(RETURNS["why"]),
+    )
     return Grid(
         name="returns",
         title="Order of return",
         note=_summary(returns, start_s),
-        legend=LEGEND,
         columns=columns,
         rows=rows,
     )

@@ -36,18 +36,14 @@ def disks(result: Result) -> Grid:
     columns = (
         heading(DISKS["node"]),
         heading(DISKS["size_bytes"]),
-        Heading("Used", True),
+        Heading("Used", True, meaning="at the start, at most, at the end"),
         heading(DISKS["alert_s"]),
         heading(DISKS["pressure_from_s"], 84),
-        heading(DISKS["pressure_s"]),
+        heading(DISKS["pressure_s"], meaning="as the control plane knew it"),
         heading(DISKS["images_removed"], 100),
-        heading(DISKS["evicted"]),
+        heading(DISKS["evicted"], meaning="frees what pods wrote outside volumes"),
     )
-    note = (
-        "Used: at the start, at most, at the end. DiskPressure as the control plane knew it. Evicting frees what a pod "
-        "wrote outside volumes: the data of local volumes stays."
-    )
-    note = f"{note} {empty_disks(result.timeline, result.case.model)}".strip()
+    note = empty_disks(result.timeline, result.case.model).strip()
     return Grid(name="disks", title="Disks", note=note, columns=columns, rows=tuple(rows))
 
 
@@ -92,10 +88,10 @@ def full_disks(result: Result) -> Grid:
         heading(FULL_DISKS["software"]),
         Heading("Pods", False, 100),
         Heading("What it did"),
-        heading(FULL_DISKS["back_s"]),
+        heading(FULL_DISKS["back_s"], meaning="when all of the pods work again"),
         heading(FULL_DISKS["what"], 170),
     )
-    note = "Nothing can be written on a full disk, local volumes included. Working at: when all of the pods work again."
+    note = "Nothing can be written on a full disk, local volumes included."
     return Grid(name="full_disks", title="Full disks", note=note, columns=columns, rows=tuple(rows))
 
 
@@ -120,16 +116,13 @@ def data_at_risk(result: Result) -> Grid:
         Heading("Volumes of"),
         Heading("Count", True),
         Heading("Lost with drain", True, 120),
-        Heading("Lost with crash", True),
-        Heading("Lost with node", True),
+        Heading("Lost with crash", True, meaning="of the process"),
+        Heading("Lost with node", True, meaning="it stops and keeps its disk"),
         Heading("Lost with disk", True),
-        Heading("Outage then", True, 92),
+        Heading("Outage then", True, 92, "after the loss of the disk"),
         Heading("Data also in", False, 110),
     )
-    note = (
-        "What a failure can cost, in this scenario or not: how far back acknowledged writes are lost at worst if the "
-        "process crashes, if the node stops and keeps its disk, and if the disk is lost; and the outage after that."
-    )
+    note = "What a failure can cost, in this scenario or not: how far back acknowledged writes are lost at worst."
     if any(volumes[0]["stop_loss_s"] == 0 and volumes[0]["crash_loss_s"] for volumes in groups.values()):
         note += " A drain, an eviction or a rollout loses nothing if the process ends within its grace period."
     if any(volumes[0]["disk_loss_s"] is None for volumes in groups.values()):

@@ -89,13 +89,13 @@ def scalings_grid(table: Table | None, start_s: float) -> Grid:
         )
         for scaling in scalings[:MOST_ROWS]
     )
-    note = "Asked: the replicas that the metric asks for."
-    note += f" {len(scalings) - MOST_ROWS} more are in the table scalings." if len(scalings) > MOST_ROWS else ""
+    note = f"{len(scalings) - MOST_ROWS} more are in the table scalings." if len(scalings) > MOST_ROWS else ""
     columns = (
         *(heading(SCALINGS[name]) for name in ("time_s", "autoscaler", "replicas")),
         heading(SCALINGS["visits_per_s"], 100),
         Heading("Why"),
-        *(heading(SCALINGS[name]) for name in ("recommended", "limited_by")),
+        heading(SCALINGS["recommended"], meaning="the replicas that the metric asks for"),
+        heading(SCALINGS["limited_by"]),
     )
     return Grid(name=SCALINGS.name, title="Autoscalers", note=note, columns=columns, rows=rows)
 

@@ -109,11 +109,10 @@ def _quorum(result: Result) -> Grid:
         heading(QUORUM["up"]),
         heading(QUORUM["needed"]),
         heading(QUORUM["quorum"]),
-        heading(QUORUM["tolerates_members"]),
-        heading(QUORUM["tolerates_nodes"]),
+        heading(QUORUM["tolerates_members"], meaning="how many more can fail with quorum kept"),
+        heading(QUORUM["tolerates_nodes"], meaning="how many more whole nodes can"),
     )
-    note = "Tolerates: how many more members, or whole nodes, can fail with quorum kept."
-    note = f"{groups_note(result.tables['quorum'].columns['group'])} {note}"
+    note = groups_note(result.tables["quorum"].columns["group"])
     return Grid(name="quorum", title="Quorum", note=note, columns=columns, rows=tuple(rows))
 
 
@@ -146,17 +145,14 @@ def _services(result: Result) -> Grid:
     columns = (
         heading(SERVICES["service"]),
         Heading("At worst", True),
-        Heading("Down undetected", True),
-        Heading("Down detected", True),
-        Heading("Reduced undetected", True),
-        Heading("Reduced detected", True),
-        heading(SERVICES["misdirected_percent"], 92),
+        Heading("Down undetected", True, meaning="no ready endpoint, and dead ones still get traffic"),
+        Heading("Down detected", True, meaning="no endpoint"),
+        Heading("Reduced undetected", True, meaning="fewer than at the start, and dead ones get traffic"),
+        Heading("Reduced detected", True, meaning="fewer endpoints than at the start"),
+        heading(SERVICES["misdirected_percent"], 92, meaning="the largest share of traffic to dead endpoints"),
     )
     whole = len(services) - len(touched)
-    note = (
-        f"{whole} of {counted(len(services), 'Service')} kept every endpoint. Down: no ready endpoint. Reduced: fewer "
-        "than at the start. Undetected: dead endpoints still get traffic, at most the misdirected share of it."
-    )
+    note = f"{whole} of {counted(len(services), 'Service')} kept every endpoint."
     return Grid(name="services", title="Services", note=note, columns=columns, rows=tuple(rows))
 
 
@@ -237,14 +233,11 @@ def _volumes(result: Result) -> Grid:
         heading(VOLUMES["node"], 92),
         heading(VOLUMES["size_bytes"]),
         heading(VOLUMES["unreachable_s"]),
-        heading(VOLUMES["node_loss_s"]),
-        heading(VOLUMES["disk_loss_s"]),
+        heading(VOLUMES["node_loss_s"], meaning="acknowledged writes, at worst, if the node keeps its disk"),
+        heading(VOLUMES["disk_loss_s"], meaning="acknowledged writes, at worst, if the disk is lost"),
         Heading("Data also in", False, 110),
     )
-    note = (
-        f"{len(hit)} of {counted(len(volumes), 'volume')} that one node has went out of reach. Lost: how far back "
-        "acknowledged writes are lost at worst, if the node stops and keeps its disk, and if the disk is lost too."
-    )
+    note = f"{len(hit)} of {counted(len(volumes), 'volume')} that one node has went out of reach."
     return Grid(name="volumes", title="Volumes at risk", note=note, columns=columns, rows=tuple(rows))
 
 
@@ -323,17 +316,14 @@ def _headroom(result: Result) -> Grid:
     columns = (
         heading(HEADROOM["node_lost"]),
         heading(HEADROOM["pods"]),
-        heading(HEADROOM["stay_with_node"]),
+        heading(HEADROOM["stay_with_node"], meaning="DaemonSet pods, bare pods and pods with a volume on that node"),
         heading(HEADROOM["placed"]),
         heading(HEADROOM["pending"]),
-        heading(HEADROOM["largest_cpu_percent"]),
+        heading(HEADROOM["largest_cpu_percent"], meaning="the largest share of requests on a remaining node"),
         heading(HEADROOM["largest_memory_percent"]),
         heading(HEADROOM["first_refusal"], 110),
     )
-    note = (
-        "Where the scheduler places the pods of a node that fails alone. Stay: DaemonSet pods, bare pods and pods with "
-        "a volume on that node. Fullest: the largest share of requests on a remaining node."
-    )
+    note = "Where the scheduler places the pods of a node that fails alone."
     return Grid(name="headroom", title="Headroom without one node", note=note, columns=columns, rows=tuple(rows))
 
 
@@ -354,11 +344,9 @@ def _workloads(result: Result) -> Grid:
         for workload in short
     ]
     names = ("workload", "kind", "desired", "answering_start", "answering_end", "pending", "missing", "cause")
-    columns = tuple(heading(WORKLOADS[name], 70 if name == "kind" else 0) for name in names)
-    note = "Missing: pods that the workload should have and that do not exist."
-    return Grid(
-        name="workloads", title="Workloads short of pods at the end", note=note, columns=columns, rows=tuple(rows)
-    )
+    meanings = {"missing": "pods that the workload should have and that do not exist"}
+    columns = tuple(heading(WORKLOADS[name], 70 * (name == "kind"), meaning=meanings.get(name, "")) for name in names)
+    return Grid(name="workloads", title="Workloads short of pods at the end", columns=columns, rows=tuple(rows))
 
 
 def _expectations(result: Result) -> Grid:

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from gxsim.dependencies.states import FAILS, STATES
 from gxsim.observe.causes import text_of_cause
 from gxsim.observe.table import Table
 from gxsim.plan.drain import DRAINS, INTERRUPTED, DrainPlan
@@ -18,7 +19,8 @@ from gxsim.report.drain_outages import (
     how_long,
     how_often,
     jobs_sentence,
-    lost_quorum_sentence,
+    lost_quorum_sentences,
+    of_namespace,
     other_runs_sentence,
     runs_grids,
     services_sentence,
@@ -77,19 +79,19 @@ def _basis(plan: DrainPlan) -> str:
     return played + (f": the {plan.assumed} times of pods are assumed." if plan.assumed else ".")
 
 
-def _course(plan: DrainPlan) -> str:
-    """How long the drains take and in which order, or what blocks them."""
+def _course(plan: DrainPlan) -> tuple[str, str]:
+    """How long the drains take and in which order, or what blocks them; and what other cases add to that."""
     took = duration_range(plan.fastest_duration_s, plan.slowest_duration_s)
     if not plan.done:
-        ends = f" It ends {how_often(plan.done_runs, plan.runs)}, after {took}{_basis(plan)}"
-        return _blocked(plan) + (ends if plan.fastest_duration_s is not None else "")
+        ends = f"It ends {how_often(plan.done_runs, plan.runs)}, after {took}{_basis(plan)}"
+        return _blocked(plan), ends if plan.fastest_duration_s is not None else ""
     names = list(plan.nodes.columns["node"])
     nodes = ", then ".join(names) if len(names) <= MOST_NAMED else counted(len(names), "node")
     done = f"The drain of {nodes}{',' * (1 < len(names) <= MOST_NAMED)} takes {took}{_basis(plan)}"
     if plan.slowest_duration_s is not None:
-        return done
+        return done, ""
     often = how_often(plan.runs - plan.done_runs, plan.runs)
-    return f"{done} {often.capitalize()} a drain does not end within the time-out."
+    return done, f"{often.capitalize()} a drain does not end within the time-out."
 
 
 def _blocked(plan: DrainPlan) -> str:
@@ -110,23 +112,39 @@ def _blocked(plan: DrainPlan) -> str:
     return f"The drain of {nodes} does not end: {listed(pods, MOST_NAMED)} block{'s' * (len(pods) == 1)} it ({causes})."
 
 
-def drain_sentences(plan: DrainPlan) -> list[str]:
-    """The duration or what blocks it, the Services that are away, and the quorums and Jobs that are lost."""
-    course = if_placed(_course(plan), plan.beginning)
-    if plan.helped_s is not None:
-        took = duration_range(plan.fastest_helped_s, plan.slowest_helped_s)
-        course += f" After the steps under What to do it takes {took}{_basis(plan)}"
-    if len(remedies := {one["remedy"] for one in plan.obstacles.rows() if one["cause"] == NODE_DOWN}) == 1:
-        course += f" To end it, {remedies.pop()}"
+def drain_sentences(plan: DrainPlan, namespace: str = "") -> list[str]:
+    """Sentence by sentence: the duration or what blocks it, the harm, what helps, and what holds.
+
+    Services and Jobs are those of *namespace*.
+    """
+    course, further = _course(plan)
+    away = of_namespace(plan.away, "service", namespace)
+    is_away = STATES[FAILS] in away.columns["state"]
+    services = services_sentence(away, plan.runs, partial(_lasting, plan), namespace=namespace)
     voters = plan.obstacles.columns["cause"].count(LOST_VOTER)
-    losses = [
+    harm = [
+        services * is_away,
         f"{counted(voters, 'member')} of a consensus group cannot vote afterwards." if voters else "",
-        lost_quorum_sentence(plan.quorums, lambda group: how_long(group, plan.runs, "for ", _lasting(plan))),
-        jobs_sentence(plan.jobs, plan.runs),
-        other_runs_sentence(plan),
+        *lost_quorum_sentences(plan.quorums, lambda group: how_long(group, plan.runs, "for ", _lasting(plan))),
+        jobs_sentence(plan.jobs, plan.runs, namespace),
+        other_runs_sentence(plan, namespace),
     ]
-    services = services_sentence(plan.away, plan.runs, partial(_lasting, plan)) if plan.done or len(plan.away) else ""
-    return list(filter(None, [course, services, " ".join(filter(None, losses))]))
+    holds = services if not is_away and (plan.done or len(away)) else ""
+    return list(filter(None, [if_placed(course, plan.beginning), further, _remedy(plan), *harm, _helped(plan), holds]))
+
+
+def _remedy(plan: DrainPlan) -> str:
+    """How to end the drain of a node that does not answer; empty unless there is one such remedy."""
+    remedies = {one["remedy"] for one in plan.obstacles.rows() if one["cause"] == NODE_DOWN}
+    return f"To end it, {remedies.pop()}" if len(remedies) == 1 else ""
+
+
+def _helped(plan: DrainPlan) -> str:
+    """How long a blocked drain takes after its remedies; empty where that was not played."""
+    if plan.helped_s is None:
+        return ""
+    took = duration_range(plan.fastest_helped_s, plan.slowest_helped_s)
+    return f"After the steps under What to do the drain takes {took}{_basis(plan)}"
 
 
 def _takes(node: dict[str, Any]) -> Cell:

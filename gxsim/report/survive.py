@@ -42,12 +42,13 @@ def single_node_sentences(answer: Survival) -> list[str]:
     if unsafe := answer.unsafe():
         named = listed([_with_outages(damage.lost, damage.outages) for damage in unsafe], 4 if len(unsafe) > 4 else 5)
         verdict = f"Unsafe to lose: {named}; {len(unsafe)} of {nodes}"
-        return [_if_placed(verdict, answer), *before]
-    stops = (
-        "no further Service" if before else "no Service" if answer.has_services else "no Service (the input has none)"
-    )
+        return [*before, _if_placed(verdict, answer)] if answer.down_before else [_if_placed(verdict, answer), *before]
+    where = f" in {answer.namespace}" if answer.namespace else ""
+    stops = f"no {'further ' * bool(before)}Service{where}"
+    stops += "" if answer.has_services else f" ({'it' if where else 'the input'} has none)"
+    quorum = "further" if answer.down_before else "known"
     verdict = (
-        f"The loss of any one of {nodes} stops {stops}{', no workload' * answer.has_unselected} and no known quorum"
+        f"The loss of any one of {nodes} stops {stops}{', no workload' * answer.has_unselected} and no {quorum} quorum"
     )
     singles = worst_first(damage for damage in answer.damages if damage.kind == ONE_NODE)
     if doubtful := [damage for damage in singles if damage.may_fail]:
@@ -74,7 +75,8 @@ def _with_outages(lost: str, outages: Sequence[Outage]) -> str:
 
 
 def _failing_before(answer: Survival) -> list[str]:
-    names = [f"{service['service']} ({service['why']})" for service in answer.failing_before.rows()]
+    names = [f"{name} ({why})" for name, why in answer.down_before.items()]
+    names += [f"{service['service']} ({service['why']})" for service in answer.failing_before.rows()]
     return [f"Failing before any loss: {listed(names, MOST_BEFORE)}."] if names else []
 
 
@@ -121,10 +123,11 @@ def _beyond_singles(answer: Survival) -> list[Damage]:
 
 
 def survival_lines(answer: Survival) -> list[str]:
-    """The owners of what fails, webhooks that refuse pods, and Services that can be back earlier."""
+    """The owners of what fails, what fails anyway, webhooks that refuse pods, and what can be back earlier."""
     roles = sorted({name for loss in answer.matrix.rows() for name in loss["back_earlier"]})
     earlier = f"{listed(roles, 3)}: back earlier if the label is given to another pod." if roles else ""
-    return [line for line in (_owners(answer), _lost_webhooks(answer), earlier) if line]
+    anyway = f"Failing at times also without a loss: {listed(answer.anyway, MOST_OUTAGES)}." if answer.anyway else ""
+    return [line for line in (_owners(answer), anyway, _lost_webhooks(answer), earlier) if line]
 
 
 def _owners(answer: Survival) -> str:
@@ -170,7 +173,8 @@ def damage_grids(answer: Survival) -> Iterator[Grid]:
 def _before_grid(answer: Survival) -> Grid:
     """The Services that fail before any loss, by cause and owner; no rows where the sentence has named them all."""
     services: dict[tuple[str, str], list[str]] = {}
-    for service in answer.failing_before.rows() if len(answer.failing_before) > MOST_BEFORE else ():
+    count = len(answer.failing_before) + len(answer.down_before)
+    for service in answer.failing_before.rows() if count > MOST_BEFORE else ():
         services.setdefault((service["why"], service["owner"]), []).append(service["service"])
     owned = bool(answer.owner_label)
     rows = tuple(
@@ -217,23 +221,21 @@ def survival_grids(answer: Survival) -> list[Grid]:
     damages = {(damage.kind, damage.lost): damage for damage in answer.damages}
     rows = tuple(_loss(loss, damages[loss["loss"], loss["lost"]], answer) for loss in losses)
     columns = (
-        *headings(SURVIVAL, "lost", "quorum_lost", "services_lost", "longest_outage_s"),
+        *headings(SURVIVAL, "lost", "quorum_lost"),
+        heading(SURVIVAL["services_lost"], meaning="those that fail at the end, of those that fail at any time"),
+        heading(SURVIVAL["longest_outage_s"], meaning="the longest of a Service"),
         heading(SURVIVAL["undetected_s"], 110),
         *headings(SURVIVAL, "pods_short", "pods_pending"),
-        heading(SURVIVAL["causes"], 96),
+        heading(SURVIVAL["causes"], 96, meaning="how many missing pods wait, and for what"),
         *(heading(SURVIVAL[f"{load}_percent"], 140) for load in LOADS),
-        heading(SURVIVAL["over"]),
+        heading(SURVIVAL["over"], meaning="more than the fullest remaining node offers"),
     )
     note = (
         f"The cluster recovers from {answer.survived} of {len(rows)} failures: at the end every Service has a ready "
         "endpoint, every known consensus group a majority, and no pod is missing."
     )
     note = NOTHING_RUNS if answer.runs_nothing else note
-    legend = (
-        "Services lost: those that fail at the end, without a ready endpoint or without what they need, of those that "
-        "fail at any time. Outage: the longest of them. Blocked by: how many missing pods wait, and for what. Over the "
-        f"limit: more than the fullest remaining node offers. {usage_note(answer.usage, 'add nothing')}"
-    ).strip()
+    legend = usage_note(answer.usage, "add nothing")
     every_loss = Grid(name="survival", title="Node failures", note=note, legend=legend, columns=columns, rows=rows)
     return [every_loss, _causes(answer, [loss["lost"] for loss in losses])]
 

@@ -15,8 +15,9 @@ from gxsim.report.drain_outages import (
     how_long,
     how_often,
     jobs_sentence,
-    lost_quorum_sentence,
+    lost_quorum_sentences,
     may_fail_beside,
+    of_namespace,
     other_runs_sentence,
     runs_grids,
     services_sentence,
@@ -37,24 +38,29 @@ GUARDS = {  # by what the pods of the members lack
 STOPS = {NOT_BACK: "it is not Ready again after its reboot", NO_API: "no API server answers"}
 
 
-def upgrade_lines(plan: UpgradePlan) -> list[str]:
+def upgrade_lines(plan: UpgradePlan, namespace: str = "") -> list[str]:
     """Three lines to forward: order and duration or where it stops, what suffers, and whether quorum holds."""
     parts = (
         [*_course(plan), *_deleted(plan), _left_out(plan)],
-        [services_sentence(plan.services, plan.runs), jobs_sentence(plan.jobs, plan.runs), other_runs_sentence(plan)],
+        [
+            services_sentence(plan.services, plan.runs, namespace=namespace),
+            jobs_sentence(plan.jobs, plan.runs, namespace),
+            other_runs_sentence(plan, namespace),
+        ],
         [*_quorum_sentences(plan), _api_server(plan)],
     )
     return [" ".join(filter(None, sentences)) for sentences in parts]
 
 
-def upgrade_sentences(plan: UpgradePlan) -> list[str]:
+def upgrade_sentences(plan: UpgradePlan, namespace: str = "") -> list[str]:
     """The same sentence by sentence: how long it takes or where it stops, then the harm, then what holds."""
     course, further = _course(plan)
-    services, (lost, kept) = services_sentence(plan.services, plan.runs), _quorum_sentences(plan)
-    is_away = STATES[FAILS] in plan.services.columns["state"]
+    services, (lost, kept) = services_sentence(plan.services, plan.runs, namespace=namespace), _quorum_sentences(plan)
+    is_away = STATES[FAILS] in of_namespace(plan.services, "service", namespace).columns["state"]
     volumes, bare_pods = _deleted(plan)
-    harm = [volumes, services * is_away, lost, jobs_sentence(plan.jobs, plan.runs), bare_pods, _api_server(plan)]
-    rest = [_left_out(plan), other_runs_sentence(plan), services * (not is_away), kept, further]
+    jobs = jobs_sentence(plan.jobs, plan.runs, namespace)
+    harm = [volumes, services * is_away, lost, jobs, bare_pods, _api_server(plan)]
+    rest = [_left_out(plan), other_runs_sentence(plan, namespace), services * (not is_away), kept, further]
     return list(filter(None, [course, *harm, *rest]))
 
 
@@ -144,7 +150,7 @@ def _stop(plan: UpgradePlan, nodes: Sequence[Row]) -> tuple[str, str]:
 def _quorum_sentences(plan: UpgradePlan) -> tuple[str, str]:
     """Which groups lose their majority, and which keep it or that none is known; each may be empty."""
     kept = [one for one in plan.quorums.rows() if one["group"] != API_SERVER and not is_ever_away(one)]
-    if lost := lost_quorum_sentence(plan.quorums, lambda group: _when(plan, group)):
+    if lost := " ".join(lost_quorum_sentences(plan.quorums, lambda group: _when(plan, group))):
         return lost, f"Quorum holds for {listed([one['group'] for one in kept], 3)}." if kept else ""
     if not kept:
         return "", "Quorum is unknown: the input shows no consensus group; consensusGroups in a Model state them."
@@ -225,12 +231,12 @@ def _services(plan: UpgradePlan) -> Grid:
         for one in plan.services.rows()
     )
     columns = (
-        *headings(SERVICES_AWAY, "service", "away_s"),
+        heading(SERVICES_AWAY["service"]),
+        heading(SERVICES_AWAY["away_s"], meaning="all outages together"),
         heading(SERVICES_AWAY["nodes"]),
         Heading("Lacks", least_width=110),
     )
-    legend = "For: all outages together."
-    return Grid(name=SERVICES_AWAY.name, title="Services that are away", legend=legend, columns=columns, rows=rows)
+    return Grid(name=SERVICES_AWAY.name, title="Services that are away", columns=columns, rows=rows)
 
 
 def _quorums(plan: UpgradePlan) -> Grid:

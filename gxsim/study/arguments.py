@@ -9,6 +9,7 @@ from typing import ParamSpec, TypeVar
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.bounds import check_horizon
+from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
 from gxsim.model.node import Node
 from gxsim.units import TwoMeanings, duration_s
@@ -67,6 +68,13 @@ def days(argument: str, value: float | str) -> int:
     if not 1 <= float(count) <= MOST_DAYS:
         raise ScenarioError(Argument(argument), f"expected a day to a hundred years, got {value!r}")
     return round(float(count))
+
+
+def check_namespace(case: Case, namespace: str) -> None:
+    """Raise ScenarioError if a *namespace* is asked for that *case* does not have."""
+    if namespace and namespace not in case.cluster.namespaces:
+        hint = unknown_name(namespace, sorted(case.cluster.namespaces))
+        raise ScenarioError(Argument("namespace"), f"there is no {namespace!r} in the input; {hint}")
 
 
 def no_label(argument: Argument, label: str, nodes: Sequence[Node]) -> ScenarioError:
