@@ -118,7 +118,7 @@ Areas = dict[str, tuple[str, ...]]  # the nodes of each zone or region
 class Outcome(NamedTuple):
     """The *row* of one loss, the rows of what is *failing* after it, and whether any pod was preempted.
 
-    *down* are the Services without an endpoint before it, each with whether that lasts; *down_before* is as in Survival.
+    *down* are the Services without an endpoint before it, each with whether that lasts; *down_before*: see Survival.
     """
 
     row: dict[str, Any]
