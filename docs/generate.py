@@ -76,7 +76,15 @@ Paths are in the repository `kubernetes/kubernetes` unless another one is named.
 |---|---|---|---|---|---|---|
 """
 RUN = "gxsim run"
-PLAIN = {str: "text", int: "number", float: "number", bool: "true or false", tuple: "list", Any: "anything"}
+PLAIN = {
+    str: "text",
+    int: "number",
+    float: "number",
+    bool: "true or false",
+    tuple: "list",
+    dict: "mapping",
+    Any: "anything",
+}
 UNITS = {
     "duration": "duration",
     "bytes": "quantity",

@@ -4,9 +4,8 @@ Every command of ``gxsim --help`` is a function of the same name: ``gxsim.lose("
 argument is files of any kind, the name of a bundled scenario, or the Case that ``load`` makes of them. Its answer has
 ``tables``, ``table(name)`` is one of them as a DataFrame, and ``notes`` say what of the input was assumed or left out.
 
-``simulate``, which ``run`` is another name of, returns a ``Result``: ``figure`` draws it, ``write`` makes a page and
-files of it. ``allocation`` says which namespace takes what of each node. ``ScenarioError`` says what is wrong with the
-input.
+``run``, and ``simulate`` without its advice, return a ``Result``: ``figure`` draws it, ``write`` makes a page and files
+of it. ``allocation`` says which namespace takes what of each node. ``ScenarioError`` says what is wrong with the input.
 """
 
 from __future__ import annotations
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
     from gxsim.plan.headroom import headroom
     from gxsim.plan.lose import lose
     from gxsim.plan.place import place
+    from gxsim.plan.run import run
     from gxsim.plan.survive import survive
     from gxsim.plan.upgrade import upgrade
     from gxsim.plan.whatif import whatif
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from gxsim.study.paths import paths
     from gxsim.study.quorum import quorum
     from gxsim.study.result import Result
-    from gxsim.study.simulate import run, simulate
+    from gxsim.study.simulate import simulate
 
 __version__ = VERSION
 
@@ -99,7 +99,7 @@ _MODULES = {
     "paths": "study.paths",
     "place": "plan.place",
     "quorum": "study.quorum",
-    "run": "study.simulate",
+    "run": "plan.run",
     "scenarios": "study.bundled",
     "simulate": "study.simulate",
     "survive": "plan.survive",

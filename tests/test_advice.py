@@ -1,15 +1,17 @@
-"""The advice of ``gxsim lose``: each gain is simulated, and its command shows it."""
+"""The advice of ``gxsim lose`` and ``gxsim run``: each gain is simulated, and its command shows it."""
 
 import json
+import re
 import shlex
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
+import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.plan import advice
+from gxsim.plan import advice_tables
 from tests.test_lose import NODES, deployment, node
 
 CART = NODES + deployment("cart", [1, 1])
@@ -114,17 +116,18 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
     """The second replica of cart would stand where web has to go."""
     cluster = node(0, "a", cpu="100m") + node(1, "a", cpu="200m") + deployment("web", [1])
     cluster += deployment("cart", [1], spec=", tolerations: [{operator: Exists}]")
-    cart = next(row for row in rows(lose(cluster, "node-1", "-o", "rows")) if row["service"] == "shop/cart")
+    cart = next(row for row in rows(lose(cluster, "node-1", "-o", "rows")) if row["object"] == "shop/cart")
     assert "a second replica (worse for shop/web)" in cart["tried"]
     assert "replica" not in cart["change"]
 
 
 def test_large_clusters_and_quiet_try_nothing(lose, monkeypatch):
-    monkeypatch.setattr(advice, "MOST_PODS", 1)
+    monkeypatch.setattr(advice_tables, "MOST_PODS", 1)
     assert "→ 0" in lose(CART, "node-1", "--advise")
-    monkeypatch.setattr(advice, "advice", None)
-    assert "Large cluster: --advise tries" in lose(CART, "node-1")
-    assert len(lose(CART, "node-1", "-q", "--advise").splitlines()) <= 2
+    monkeypatch.setattr("gxsim.plan.outages.play", None)
+    assert "--advise tries changes that would avoid 1 outage." in lose(CART, "node-1")
+    assert "advise" not in lose(CART, "node-1", "--no-advise")
+    assert len(lose(CART, "node-1", "-q", "--advise").splitlines()) == 2
 
 
 @pytest.mark.parametrize(("change", "said"), [("pin=cart", "expected CHANGE=WORKLOAD"), ("spread=kart", "cart")])
@@ -142,3 +145,221 @@ def test_with_manifests_alone_the_other_pods_stay_where_they_are(lose):
     )
     found = rows(lose(NODES + manifests, "node-0", "-o", "rows"))
     assert [(row["change"], row["none_with_change_s"]) for row in found] == [("a second replica", 0)] * 2
+
+
+def store(places, *, volumes="", image="a:1"):
+    """A StatefulSet with a pod on each of the nodes *places*; its *volumes* are local, or network disks."""
+    text = f"""\
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{name: db, namespace: shop, uid: s-db}}
+spec:
+  replicas: {len(places)}
+  serviceName: db
+  podManagementPolicy: Parallel
+  selector: {{matchLabels: {{app: db}}}}
+  template: {{metadata: {{labels: {{app: db}}}}, spec: {{containers: [{{name: main, image: "{image}"}}]}}}}
+  volumeClaimTemplates:
+  - metadata: {{name: data}}
+    spec: {{storageClassName: disk, accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Gi}}}}}}
+---
+apiVersion: v1
+kind: Service
+metadata: {{name: db, namespace: shop}}
+spec: {{selector: {{app: db}}, ports: [{{port: 80}}]}}
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {{name: disk}}
+provisioner: {"rancher.io/local-path" if volumes == "local" else "disk.example.com"}
+volumeBindingMode: WaitForFirstConsumer
+"""
+    for number, place in enumerate(places):
+        host = f"{{matchExpressions: [{{key: kubernetes.io/hostname, operator: In, values: [node-{place}]}}]}}"
+        local = f"local: {{path: /data}}\n  nodeAffinity: {{required: {{nodeSelectorTerms: [{host}]}}}}"
+        text += f"""\
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: db-{number}
+  namespace: shop
+  uid: p-db-{number}
+  labels: {{app: db}}
+  ownerReferences: [{{apiVersion: apps/v1, kind: StatefulSet, name: db, uid: s-db, controller: true}}]
+spec:
+  nodeName: node-{place}
+  containers: [{{name: main, image: "{image}"}}]
+  volumes: [{{name: data, persistentVolumeClaim: {{claimName: data-db-{number}}}}}]
+status: {{phase: Running, conditions: [{{type: Ready, status: "True"}}]}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {{name: data-db-{number}, namespace: shop}}
+spec: {{storageClassName: disk, volumeName: pv-{number}, accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Gi}}}}}}
+status: {{phase: Bound}}
+---
+apiVersion: v1
+kind: PersistentVolume
+metadata: {{name: pv-{number}}}
+spec:
+  storageClassName: disk
+  persistentVolumeReclaimPolicy: Delete
+  capacity: {{storage: 1Gi}}
+  accessModes: [ReadWriteOnce]
+  claimRef: {{namespace: shop, name: data-db-{number}}}
+  {local if volumes == "local" else f"csi: {{driver: disk.example.com, volumeHandle: h-{number}}}"}
+status: {{phase: Bound}}
+"""  # noqa: E501
+    return text
+
+
+def scenario(action, *, kind="NodeChaos", selector="nodes: [node-1]"):
+    return f"""\
+---
+apiVersion: gxsim/v1alpha1
+kind: Scenario
+metadata: {{name: s}}
+spec:
+  horizon: 30m
+  faults: [{{kind: {kind}, action: {action}, at: 1m, selector: {{{selector}}}}}]
+"""
+
+
+@pytest.fixture
+def run(lose):
+    def ask(cluster, faults, *words):
+        Path("c.yaml").write_text(cluster)
+        Path("s.yaml").write_text(faults.replace("spec:\n", "spec:\n  manifests: [c.yaml]\n"))
+        return CliRunner().invoke(app, ["run", "s.yaml", *words], catch_exceptions=False).stdout
+
+    return ask
+
+
+def shown_by_command(text):
+    """What the first command of gxsim in *text* prints."""
+    command = next(line for line in text.replace("\\\n", "").splitlines() if line.startswith("    gxsim "))
+    return CliRunner().invoke(app, [*shlex.split(command)[1:], "-o", "rows"], catch_exceptions=False).stdout
+
+
+def test_a_workload_without_a_service_gets_advice(lose):
+    cluster = NODES + deployment("mailer", [1], service=False)
+    (row,) = rows(lose(cluster, "node-1", "-o", "rows"))
+    assert (row["object"], row["kind"], row["change"]) == ("shop/mailer", "workload", "a second replica")
+
+
+def test_one_of_two_volumes_on_a_node_moves_to_another(lose):
+    text = lose(NODES + store([1, 1], volumes="local"), "node-1")
+    assert "shop/db: the volume of db-1 on node-" in text
+    assert rows(shown_by_command(text), "services")[0]["fewest_answering"] == 1
+
+
+def test_a_majority_on_one_node_is_taken_apart(lose):
+    cluster = NODES + store([0, 1, 1], volumes="local", image="quay.io/coreos/etcd:v3.5.9")
+    (row,) = rows(lose(cluster, "node-1", "-o", "rows"))
+    assert (row["kind"], row["options"], row["none_with_change_s"]) == ("majority", "--with volume=shop/db-2:node-2", 0)
+
+
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [("volume=db-1", "expected volume=POD:NODE"), ("volume=db-1:nod-2", "node-2"), ("volume=cart:node-2", "ties")],
+)
+def test_a_volume_that_cannot_move_is_named(lose, change, said):
+    with pytest.raises(ScenarioError, match=said):
+        lose(CART + store([1, 1], volumes="local"), "node-1", "--with", change)
+
+
+def test_a_run_advises_a_budget_for_a_drain(run):
+    slow = deployment("cart", [1, 1]).replace(
+        "image: a:1", "image: a:1, readinessProbe: {initialDelaySeconds: 40, tcpSocket: {port: 80}}"
+    )
+    text = run(NODES + slow, scenario("node-drain"), "--no-report")
+    assert "shop/cart: a PodDisruptionBudget: " in text
+    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+
+
+def test_a_budget_that_blocks_the_drain_is_no_advice(run):
+    (row,) = rows(run(NODES + deployment("cart", [1, 1], spec=PINNED), scenario("node-drain"), "-o", "rows"))
+    assert (row["change"], "a PodDisruptionBudget (the drain does not end)" in row["tried"]) == ("", True)
+
+
+def test_page_document_and_function_have_the_advice_of_a_run(run):
+    run(CART, scenario("node-stop"))
+    assert "gxsim run s.yaml --with spread=shop/cart" in re.sub("<[^>]*>", "", Path("out/s/report.html").read_text())
+    stored = json.loads(Path("out/s/result.json").read_text())["tables"]["advice"]["columns"]
+    assert stored["change"] == list(gxsim.run("s.yaml").table("advice")["change"]) == ["spread over nodes"]
+    assert gxsim.run("s.yaml", changes="spread=cart").tables["services"].columns["none_s"] == [0]
+
+
+def test_a_stored_page_has_no_value_of_a_variable(run):
+    run(CART, scenario("node-stop"), "--set-var", "TOKEN=hunter2")
+    assert "hunter2" not in Path("out/s/report.html").read_text()
+
+
+def best_action(text):
+    (row,) = (row for row in rows(text, "recovery_actions") if row["is_best"])
+    return row
+
+
+def test_the_taint_frees_a_network_disk_sooner_than_a_forced_deletion(lose):
+    text = lose(NODES + store([1]), "node-1", "-o", "rows")
+    taint, force = rows(text, "recovery_actions")
+    assert (best_action(text), taint["left_s"]) == (taint, None)
+    assert taint["commands"] == "kubectl taint node node-1 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+    assert force["commands"] == "kubectl -n shop delete pod db-0 --force --grace-period=0"
+    assert taint["left_with_action_s"] < 60 < 360 < force["left_with_action_s"]  # the forced detach waits 6 minutes
+
+
+def test_only_a_restore_ends_the_outage_of_a_local_volume(lose):
+    row = best_action(lose(NODES + store([1], volumes="local"), "node-1", "-o", "rows"))
+    assert (row["action"], row["restore_s"]) == ("restore", None)
+    assert [command.split()[1] for command in row["commands"].splitlines()] == ["patch", "-n", "-n"]
+    assert "whether there is a backup is unknown" in row["risk"]
+
+
+@pytest.mark.parametrize(
+    ("backup", "lasts", "is_advised"),
+    [(None, "1h", False), (True, "6h", True), (True, "10m", False), (False, "6h", False)],
+)
+def test_a_volume_is_given_up_only_for_a_backup_that_is_back_sooner_than_the_node(lose, backup, lasts, is_advised):
+    model = f"""\
+---
+apiVersion: gxsim/v1alpha1
+kind: Model
+metadata: {{name: m}}
+spec:
+  backups:
+  - {{name: b, namespace: shop, workload: db, every: 1d, keep: 2, restore: [10m, 20m], offNode: {backup}, source: x}}
+"""
+    Path("m.yaml").write_text(model)
+    words = ["node-1", "--for", lasts, *(["-f", "m.yaml"] if backup is not None else [])]
+    found = rows(lose(NODES + store([1], volumes="local"), *words, "-o", "rows"), "recovery_actions")
+    assert [(row["action"], row["restore_s"]) for row in found if row["is_best"]] == [("restore", 1200)] * is_advised
+
+
+def test_an_outage_under_way_has_its_commands_without_being_asked(lose):
+    down = node(1, "b", ready="Unknown")
+    pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
+    pod = pod.replace("  uid: p-db-0\n", '  uid: p-db-0\n  deletionTimestamp: "2026-01-01T00:00:00Z"\n')
+    text = lose(node(0, "a") + down + pod, "node-1")
+    assert "Down now, as node-1 is not Ready." in text
+    assert "Out-of-service taint: shop/db: until repaired → " in text
+    assert "kubectl taint node node-1" in text
+
+
+def test_the_short_answer_names_what_is_down(lose):
+    assert lose(CART, "node-1", "-q").splitlines()[1].startswith("Down: shop/cart (5m")
+
+
+def test_a_service_of_one_pod_among_several_needs_a_failover(lose):
+    cluster = store([1, 0]).replace(
+        "spec: {selector: {app: db}, ports", "spec: {selector: {app: db, role: main}, ports"
+    )
+    cluster = cluster.replace("p-db-0\n  labels: {app: db}", "p-db-0\n  labels: {app: db, role: main}")
+    assert "shop/db: it selects one of 2 pods, and needs a failover" in lose(NODES + cluster, "node-1")
+
+
+def test_the_taint_is_removed_when_the_node_is_back(lose):
+    text = lose(CART + store([1], volumes="local"), "node-1", "--for", "1h", "-o", "rows")
+    assert "worse" not in best_action(text)["risk"]

@@ -52,8 +52,6 @@ def test_a_command_prints_the_tables_that_its_function_returns(name: str, folder
     assert printed.exit_code in (0, 1), printed.output
     document = json.loads(printed.stdout)
     columns = {table: printed["columns"] for table, printed in document["tables"].items()}
-    if name == "lose":
-        del columns["advice"]  # which only the command works out, as it plays the loss again for each change
     assert columns == {table: plain(dict(returned.columns)) for table, returned in answer.tables.items()}
     for table, printed in columns.items():
         assert list(answer.table(table).columns) == list(printed)

@@ -1026,3 +1026,11 @@ def test_images_are_taken_to_run_on_other_processors_and_that_is_said(shop: Path
     assert assumed("amd64", "arm64", pods=[0]) == [reason]
     assert assumed("amd64", "arm64", pods=[0, 1]) == []
     assert assumed("amd64", "amd64", pods=[0]) == []
+
+
+def test_a_pod_with_a_local_volume_has_a_known_node_in_a_snapshot_without_pods(tmp_path: Path) -> None:
+    from tests.test_advice import store
+
+    documents = store([1], volumes="local").split("---\n")
+    (tmp_path / "c.yaml").write_text(NODES + "---\n".join(text for text in documents if "\nkind: Pod\n" not in text))
+    assert [row["service"] for row in gxsim.lose(tmp_path / "c.yaml", "node-1").lost] == ["shop/db"]

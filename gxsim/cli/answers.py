@@ -1,6 +1,7 @@
 """An Answer, printed as the user asked for it."""
 
 from collections.abc import Iterable
+from shutil import get_terminal_size
 from typing import Any
 
 import msgspec
@@ -10,6 +11,7 @@ from gxsim.cli.view import Format, View
 from gxsim.errors import ScenarioError
 from gxsim.loader.fields import nearest_name
 from gxsim.report import document
+from gxsim.report.advice_text import AdviceList, advice_lines, advice_markdown
 from gxsim.report.answer import Answer
 from gxsim.report.footer import footer, footer_document, input_lines, with_missing
 from gxsim.report.grid import Grid
@@ -125,16 +127,21 @@ def _show_text(answer: Answer, view: View, only: NamespaceFilter | None) -> None
     if view.output == Format.markdown:
         from gxsim.report.markdown import summary
 
-        echo(*summary(grids, opening=opening, closing=closing).split("\n"))
+        advice = "\n".join(advice_markdown(answer.advice))
+        echo(*summary(grids, opening=opening, closing=closing, marked=advice).split("\n"))
     else:
-        _show_in_terminal(opening, grids, closing, view)
+        _show_in_terminal(opening, answer.advice, grids, closing, view)
 
 
-def _show_in_terminal(opening: list[str], grids: list[Grid], closing: Iterable[str], view: View) -> None:
+def _show_in_terminal(
+    opening: list[str], advice: Iterable[AdviceList], grids: list[Grid], closing: Iterable[str], view: View
+) -> None:
     from gxsim.report.fitted import FittedGrid, text_line  # start-up time
 
-    for line in (*opening, *[""] * bool(opening and grids)):
+    for line in opening:
         show(text_line(line))
+    if lines := [*advice_lines(advice, get_terminal_size().columns), *[""] * bool(opening and grids)]:
+        echo(*lines)
     for grid in grids:
         show(FittedGrid(grid, most_rows=len(grid.rows), wide=view.output == Format.wide, brief=not view.verbose))
     for line in closing:

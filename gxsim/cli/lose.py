@@ -3,22 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.cli.advice import Advise, Changes, command_words
 from gxsim.cli.output import Files, Runs, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
-    from gxsim.loader.case import Case
-    from gxsim.plan.advice import Play
-    from gxsim.plan.advice_changes import Change
     from gxsim.plan.lose import LossAnswer
-    from gxsim.report.advice import Advice
 
 
 @with_view()
@@ -43,18 +39,8 @@ def lose(
     ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed of everything that depends on chance.")] = None,
     runs: Runs = 1,
-    changes: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--with",
-            metavar="CHANGE=WORKLOAD",
-            help="Make a change before the loss, such as spread=shop/cart: replica, spread, zone-spread or "
-            "toleration. Repeatable.",
-        ),
-    ] = None,
-    advise: Annotated[
-        bool, typer.Option("--advise", help="Try changes that avoid the worst outages also with more than 300 pods.")
-    ] = False,
+    changes: Changes = None,
+    advise: Advise = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -68,88 +54,73 @@ def lose(
     control plane is down, in any run.
     """
     from gxsim.cli.output import variables_of
-    from gxsim.plan.advice_changes import change_of, with_changes
     from gxsim.plan.lose import lose as play_loss
     from gxsim.study.case import case_of
 
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
-    case = case.with_seed(seed)  # also of the changes
-    made = [change_of(text, case.cluster, view.namespace) for text in changes or ()]
-    play = partial(play_loss, targets=targets, duration_s=duration or None, at=at, namespace=view.namespace, seed=seed)
     with step(SIMULATE, "runs" if runs > 1 else "the loss") as all_runs:
-        answer = play(with_changes(case, made), runs=runs, progress=lambda done: all_runs.advance(done, runs))
-    options: dict[str, Sequence[object]] = {
+        answer = play_loss(
+            case,
+            targets,
+            duration_s=duration or None,
+            at=at,
+            namespace=view.namespace,
+            seed=seed,
+            runs=runs,
+            progress=lambda done: all_runs.advance(done, runs),
+            changes=changes or (),
+            advise=advise,
+        )
+    options: dict[str, Sequence[object] | None] = {
         "-f": filename,
         "--at": [at],
         "--for": [duration],
         "-n": [view.namespace],
         "--seed": [seed],
-        "--node-shape": node_shape or (),
+        "--node-shape": node_shape,
         "--scheduler-config": [scheduler_config],
-        "--set-var": set_var or (),
-        "--with": changes or (),
+        "--set-var": set_var,
+        "--with": changes,
     }
-    given = [(name, str(value)) for name, values in options.items() for value in values if value not in ("", None)]
-    command = ["gxsim", "lose", *targets, *(word for pair in given for word in pair)]
-    is_shown = not view.quiet and (view.output != Format.csv or view.table == "advice")
-    advice = _advice(answer, case, play, made, command, is_asked=advise) if is_shown else None
-    _print_answer(answer, view, advice)
+    command = command_words(["lose", *targets], options)
+    _print_answer(answer, view, command)
     if out is not None or (view.verbose and view.is_terminal):
-        _print_run(answer, out, seed, verbose=view.verbose and view.is_terminal)
+        _print_run(answer, out, command, verbose=view.verbose and view.is_terminal)
     raise typer.Exit(1 if answer.is_outage else 0)
 
 
-def _advice(
-    answer: LossAnswer, case: Case, play: Play, made: Sequence[Change], command: Sequence[str], *, is_asked: bool
-) -> Advice | None:
-    """What would have avoided the worst outages; None where there is none that a change may avoid."""
-    from gxsim.plan.advice import MOST_PODS, advice, can_advise
-    from gxsim.report.advice import Advice
-
-    if not can_advise(answer):
-        return None
-    if answer.state.pod_active.sum() > MOST_PODS and not is_asked:
-        return Advice(None, len(answer.lost), command)
-    with step(SIMULATE, "changes that may help"):
-        return Advice(advice(answer, case, play, made), len(answer.lost), command)
-
-
-def _print_answer(answer: LossAnswer, view: View, advice: Advice | None) -> None:
+def _print_answer(answer: LossAnswer, view: View, command: Sequence[str]) -> None:
     from shutil import get_terminal_size
 
-    from gxsim.report.lose import ABOUT_LOSSES, headline, markdown, paragraphs
+    from gxsim.report.lose import ABOUT_LOSSES, headline, markdown, paragraphs, short_answer
 
     if view.is_data or view.quiet:
         from gxsim.cli.answers import show_answer
-        from gxsim.plan.advice import ADVICE
-        from gxsim.report.advice import advice_title
         from gxsim.report.answer import Answer
         from gxsim.report.document import tables_document
 
-        tables = [*answer.tables.values(), advice.table if advice and advice.table else ADVICE.table(())]
         shown = Answer(
-            sentences=[headline(answer)],
-            document=lambda: tables_document("LoseResult", tables, headline=headline(answer)),
+            sentences=short_answer(answer),
+            document=lambda: tables_document("LoseResult", answer.tables.values(), headline=headline(answer)),
             main_table="services",
             beginning=answer.beginning,
             about=ABOUT_LOSSES,
             is_of_namespace=True,
         )
         show_answer(shown, view)
-        if advice and advice.table is None:
-            echo(advice_title(advice), err=True)
     elif view.output == Format.markdown:
-        echo(*markdown(answer, full=view.verbose, advice=advice).split("\n"))
+        echo(*markdown(answer, full=view.verbose, command=command).split("\n"))
     else:
-        echo(*paragraphs(answer, full=view.verbose, width=get_terminal_size().columns, advice=advice))
+        echo(*paragraphs(answer, full=view.verbose, width=get_terminal_size().columns, command=command))
 
 
-def _print_run(answer: LossAnswer, out: Path | None, seed: int | None, *, verbose: bool) -> None:
+def _print_run(answer: LossAnswer, out: Path | None, command: tuple[str, ...], *, verbose: bool) -> None:
     """The same loss as ``gxsim run`` shows it: in the terminal, and as page and tables in *out*."""
-    from gxsim.plan.lose import loss_case
-    from gxsim.study.simulate import simulate
+    from dataclasses import replace
 
-    result = simulate(loss_case(answer), seed=seed, runs=answer.runs)
+    from gxsim.plan.lose import loss_run
+
+    result = replace(loss_run(answer), command=command)
     if verbose:
         from gxsim.cli.output import show
         from gxsim.report.terminal import story

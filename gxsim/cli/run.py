@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.cli.advice import Advise, Changes, command_words
 from gxsim.cli.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables, echo
 from gxsim.cli.view import Format, View, with_view
 from gxsim.errors import ScenarioError
@@ -32,6 +34,8 @@ def run(
     report: Annotated[bool, typer.Option("--report/--no-report", help="Whether to draw the page report.html.")] = True,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
     runs: Runs = 1,
+    changes: Changes = None,
+    advise: Advise = None,
     *,
     view: View,
 ) -> None:
@@ -40,8 +44,8 @@ def run(
     Exits with 1 if an expectation of the scenario fails, in any run.
     """
     from gxsim.cli.output import case_from
+    from gxsim.plan.run import run as play_scenario
     from gxsim.report import files
-    from gxsim.study.simulate import simulate
     from gxsim.whole_files import check_folder
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
@@ -53,7 +57,17 @@ def run(
         files.check_input_is_kept(case, folder)
     with step(SIMULATE, "runs" if runs > 1 else "") as all_runs:
         progress = partial(all_runs.advance, total=runs * case.scenario.horizon_s) if runs > 1 else None
-        result = simulate(case, seed=seed, runs=runs, progress=progress)
+        result = play_scenario(
+            case,
+            seed=seed,
+            runs=runs,
+            progress=progress,
+            changes=changes or (),
+            advise=advise,
+            namespace=view.namespace,
+        )
+    options = {"-f": filename, "--seed": [seed], "--node-shape": node_shape, "--set-var": set_var, "--with": changes}
+    result = replace(result, command=command_words(["run", scenario], options))
     written = files.write(result, folder, page=report) if folder is not None else []
     _print_result(result, view)
     if folder is not None and view.is_terminal and not view.quiet:
@@ -86,7 +100,10 @@ def _print_result(result: Result, view: View) -> None:
         for line in (*outside(result.case), *(input_lines(result.beginning) if result.beginning else ())):
             echo(line, err=True)
     else:
+        from gxsim.report.advice import advice_lists, in_documents
         from gxsim.report.terminal import run_answer
 
         is_cut = view.output == Format.table and not view.namespace
-        show_answer(run_answer(result, full=view.verbose, is_cut=is_cut), view)
+        command = in_documents(result.command, result.case) if view.output == Format.markdown else result.command
+        advice = advice_lists(result.tables, command, full=view.verbose)
+        show_answer(replace(run_answer(result, full=view.verbose, is_cut=is_cut), advice=advice), view)

@@ -10,6 +10,7 @@ from gxsim.api.context import AdmissionContext
 from gxsim.api.default_values import DEFAULT_NAMESPACE
 from gxsim.controllers.admission import Refused
 from gxsim.controllers.bad_revisions import CRASH, NEVER_READY, WORK, BadRevisions, present_revision
+from gxsim.controllers.deletion import delete_pod
 from gxsim.controllers.deployment import last_revision
 from gxsim.controllers.horizontal_autoscaler import out_of_bounds, rescale_event
 from gxsim.controllers.names import HASH_LABEL, template_hash
@@ -22,7 +23,7 @@ from gxsim.model.cluster import Cluster, PodDisruptionBudget, Workload
 from gxsim.model.fault import Effect, Fault
 from gxsim.model.fields import spec
 from gxsim.model.pod import PodTemplate
-from gxsim.state import NO_OWNER, ClusterState, Event, Owner
+from gxsim.state import NO_OWNER, READY, ClusterState, Event, Owner, roots
 from gxsim.state.applied_objects import store_objects
 from gxsim.state.workloads import EarlierTemplates, Resize, Resized
 
@@ -115,6 +116,24 @@ def _earlier_template(state: ClusterState, owner: int) -> PodTemplate | None:
 def _roll(state: ClusterState, owner: int, template: PodTemplate) -> None:
     state.records.take(EarlierTemplates).templates[owner] = state.owners[owner].template
     state.roll(owner, template)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ForceDelete:
+    claims: bool = spec(False, doc="Whether their claims are deleted and made anew, too: the new pods start empty")
+
+
+def force_delete(context: FaultContext, owner: int) -> None:
+    """kubectl delete pod --force of the pods of *owner* on nodes that are not Ready, also of those that terminate."""
+    state = context.state
+    is_stranded = state.pod_exists & np.isin(state.pod_node, np.flatnonzero(state.node_ready != READY))
+    for pod in np.flatnonzero(is_stranded & (roots(state) == owner)).tolist():
+        template = state.templates[state.pod_template[pod]]
+        delete_pod(state, pod, context.now, 0.0)
+        keys = [f"{template.namespace}/{name}" for name in template.lasting_claims if context.parameters.claims]
+        for claim in (state.storage.claims[key] for key in keys if key in state.storage.claims):
+            state.storage.release_claim(claim.key)
+            state.storage.put_claim(replace(claim, volume="", bound=False, selected_node="", lost=False, uid=""))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -283,6 +302,16 @@ KINDS = (
         by_operator=True,
         begins="{t}: kubectl rollout undo",
         begin=undo_rollout,
+    ),
+    FaultKind(
+        kind="Operation",
+        action="force-delete",
+        targets="workloads",
+        effect=Effect.CHANGES_OBJECTS,
+        by_operator=True,
+        begins="{t}: pods on nodes that are not Ready are deleted by force",
+        parameters=ForceDelete,
+        begin=force_delete,
     ),
     FaultKind(
         kind="Operation",

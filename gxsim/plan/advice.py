@@ -1,8 +1,12 @@
-"""The smallest change that would have avoided an outage, found by playing the same loss on the changed cluster."""
+"""The smallest change that would have avoided an outage, found by playing the same faults on the changed cluster."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import cached_property
 from math import inf
 from typing import Any
+
+import numpy as np
 
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.states import FAILS, STATES
@@ -10,172 +14,225 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.targets import Target
 from gxsim.model.cluster import Workload
+from gxsim.model.fault import Effect
+from gxsim.observe.health import failing_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.advice_changes import (
+    BUDGET,
     REPLICA,
     SPREAD,
     TOLERATED_S,
     TOLERATION,
     TOPOLOGY_KEYS,
+    VOLUME,
     ZONE_SPREAD,
     Change,
     changeable,
     with_changes,
     written,
 )
-from gxsim.plan.loss_answer import LossAnswer
-from gxsim.state import NO_OWNER, PENDING, root_of
-from gxsim.state.selection import ever, lasting_services
+from gxsim.plan.outages import CHANCE_S, MAJORITY, Outages, Subject
+from gxsim.plan.volume_moves import nodes_for
+from gxsim.state import NO_OWNER, root_of
+from gxsim.state.volume_nodes import pinning_volumes
+from gxsim.study.play import Loss, Start
 from gxsim.units import listed
 
-MOST_OUTAGES = 3  # each takes up to three more simulations
-MOST_PODS = 300  # of a cluster that gets advice without being asked
-CHANCE_S = 30.0  # by so much an outage differs between two runs in which nothing else does; chosen
 WORDS = {
     REPLICA: "a second replica",
     SPREAD: "spread over nodes",
     ZONE_SPREAD: "spread over zones",
+    BUDGET: "a PodDisruptionBudget",
     TOLERATION: f"a toleration of {TOLERATED_S}s",
 }
+SILENCING = (Effect.STOPS_NODES, Effect.CUTS_OFF, Effect.STOPS_COMPONENTS)  # after which a node is marked NotReady
+SUBJECT = (
+    Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
+    Column("kind", str, "What is down: a Service, a workload without one, or the majority of a group"),
+)
 ADVICE = TableSchema(
     "advice",
-    "For the worst outages of Services, the smallest change that avoids or shortens each when the loss is played again",
+    "For each outage, the smallest change that avoids or shortens it when the same faults are played again",
     (
-        Column("service", str, "Namespace and name of the Service"),
+        *SUBJECT,
+        Column("is_tried", bool, "Whether changes were tried; --advise tries them for all outages"),
         Column("workload", str, "The workload that is changed; empty: there is none to change"),
         Column("change", str, "The change; empty: none that was tried helps"),
-        Column("none_s", float, "How long the Service has no ready endpoint; empty: it lasts"),
+        Column("none_s", float, "How long it is down; empty: it lasts"),
         Column("none_with_change_s", float, "The same with the change; empty: there is no change"),
-        Column("options", str, "What to add to the command to see the loss with the change"),
+        Column("options", str, "What to add to the command to see the faults with the change"),
         Column("caveat", str, "What the gain depends on, or what it leaves"),
         Column("tried", str, "Other changes that were played, each with what speaks against it"),
     ),
-    given_by=("gxsim lose",),
+    given_by=("gxsim lose", "gxsim run"),
 )
-Play = Callable[[Case], LossAnswer]
+Changes = tuple[Change, ...]
 
 
-def can_advise(answer: LossAnswer) -> bool:
-    """Whether Services lose their endpoints with nodes; no replica helps a workload whose pods all fail."""
-    return bool(answer.lost) and any(target.nodes for target in answer.targets)
+def advice(before: Outages, subjects: Sequence[Subject], trials: "Trials", *, most_trials: float) -> Table:
+    """One row for each of *subjects*; changes are tried for their workloads until *most_trials* are made."""
+    rows, tried = list[dict[str, Any]](), set[Target]()
+    for subject in subjects:
+        target, before_s = trials.workload_of(subject), before.lasting_s[subject]
+        if target is not None and len(trials.played) < most_trials:
+            tried.add(target)
+        row = dict.fromkeys(("change", "options", "caveat", "tried"), "") | {
+            "object": subject.name,
+            "kind": subject.kind,
+            "is_tried": target in tried,
+            "workload": f"{target.namespace}/{target.name}" if target else "",
+            "none_s": None if before_s == inf else before_s,
+            "none_with_change_s": None,
+        }
+        rows.append(row | trials.best(subject, target) if target is not None and target in tried else row)
+    return ADVICE.table(rows)
 
 
-def advice(answer: LossAnswer, case: Case, play: Play, made: Sequence[Change] = ()) -> Table:
-    """One row for each of the worst outages of *answer*, which *play* gave for *case* with the changes *made*."""
-    return ADVICE.table(_advice(answer, row, case, play, made) for row in answer.lost[:MOST_OUTAGES])
+class Trials:
+    """The *loss* that gave *before* on *case* with the changes *made*, played again with further ones.
+
+    *is_of_zones* says that the loss was asked for as that of a zone or region.
+    """
+
+    def __init__(self, before: Outages, case: Case, loss: Loss, made: Sequence[Change], *, is_of_zones: bool):
+        self.before, self.case, self.loss, self.made, self.is_of_zones = before, case, loss, made, is_of_zones
+        self.workloads = changeable(before.state.cluster)
+        self.silenced, self.drained = before.hit_nodes(*SILENCING), before.hit_nodes(Effect.DRAINS_NODES)
+        self.played: dict[Changes, Outages] = {}
+
+    def workload_of(self, subject: Subject) -> Target | None:
+        """The first of the workloads behind *subject* that can be changed."""
+        state = self.before.state
+        rows = (root_of(state, pod) for pod in self.before.nodes_before(subject))
+        owners = (state.owners[row] for row in rows if row != NO_OWNER)
+        targets = (Target(kind=owner.kind, name=owner.name, namespace=owner.namespace) for owner in owners)
+        return next((target for target in targets if target in self.workloads), None)
+
+    def best(self, subject: Subject, target: Target) -> dict[str, Any]:
+        """What the table says of the first change that avoids the outage of *subject*, else of the best one."""
+        before_s, row, tried = self.before.lasting_s[subject], {"change": ""}, dict[str, str]()
+        best_s, gain = max(before_s - CHANCE_S, before_s / 2), dict[str, float]()
+        for changes in self._candidates(subject, target):
+            words = self._words(changes)
+            try:
+                after = self._play(changes)
+            except ScenarioError as error:  # a fault, a Model or a Placement may name the pods as they were
+                tried[words] = f"cannot be played: {error}"
+                continue
+            after_s = after.lasting_s.get(subject, 0.0)
+            tried[words] = self._objection(after, subject) or ("" if after_s < best_s else "no gain")
+            if not tried[words]:
+                best_s, gain = after_s, {"none_with_change_s": after_s}
+                row = {
+                    "change": words,
+                    "options": " ".join(f"--with {written(change, self.case.cluster)}" for change in changes),
+                    "caveat": "; ".join(_caveats(after, subject, self.workloads[target], changes)),
+                }
+            if best_s == 0:
+                break
+        others = "; ".join(f"{words} ({why or 'less gain'})" for words, why in tried.items() if words != row["change"])
+        if not row["change"] and (count := self._unselected(subject, target)):
+            row["caveat"] = f"it selects one of {count + 1} pods, and needs a failover that selects another"
+        return {**row, **gain, "tried": others}
+
+    def _unselected(self, subject: Subject, target: Target) -> int:
+        """How many pods of its workload a Service does not select that selects one of them, such as the primary."""
+        is_one = subject.kind == SERVICE and len(self.before.nodes_before(subject)) == 1
+        workload = self.workloads[target]
+        return workload.replicas - 1 if is_one and workload.kind == "StatefulSet" else 0
+
+    def _play(self, changes: Changes) -> Outages:
+        if changes not in self.played:
+            start = Start(with_changes(self.case, [*self.made, *changes]))
+            self.played[changes] = Outages.played(start, self.loss, self.before.from_s)
+        return self.played[changes]
+
+    @cached_property
+    def _spread(self) -> str:
+        """Over zones where the faults take all nodes of one, of several that there are; else over nodes."""
+        zones = [node.labels.get(TOPOLOGY_KEYS[ZONE_SPREAD]) for node in self.before.state.nodes]
+        hit = Counter(zones[node] for node in self.silenced)
+        is_whole = any(zone and 1 < count == zones.count(zone) < len(zones) for zone, count in hit.items())
+        return ZONE_SPREAD if is_whole or self.is_of_zones else SPREAD
+
+    def _candidates(self, subject: Subject, target: Target) -> Iterator[Changes]:
+        """What to try: the smallest first of what may avoid the outage, then what can only shorten it."""
+        own_nodes = set(self.before.nodes_before(subject).values())
+        is_drained, is_silenced = bool(own_nodes & self.drained), bool(own_nodes & self.silenced)
+        helps = {BUDGET: is_drained, self._spread: is_drained or is_silenced}
+        more: list[tuple[str, ...]] = [(name,) for name, may_help in helps.items() if may_help]
+        if moves := self._volume_moves(subject):
+            yield from (moves[:count] for count in range(1, len(moves) + 1))
+        if self.workloads[target].replicas < 2 and subject.kind != MAJORITY:
+            more = [(REPLICA, *names) for names in ((), *more)]
+        elif moves or self._unselected(subject, target):
+            more = [names for names in more if names != (self._spread,)]
+        if is_silenced and self.workloads[target].kind != "StatefulSet":  # which waits until its old pod is gone
+            more.append((TOLERATION,))
+        for names in more:
+            yield tuple(Change(name, target) for name in names)
+
+    def _volume_moves(self, subject: Subject) -> Changes:
+        """Moves that leave one of the pods of *subject* whose volumes pin them to the nodes of the faults."""
+        nodes, state = self.before.nodes_before(subject), self.before.state
+        hit = self.silenced | self.drained
+        pinned = [state.pod_key(pod) for pod, node in nodes.items() if node in hit and pinning_volumes(state, pod)]
+        if len(pinned) < 2:
+            return ()
+        case = with_changes(self.case, self.made)
+        start, moves, taken = Start(case).state, list[Change](), {*hit, *nodes.values()}
+        rows = {start.pod_key(pod): pod for pod in np.flatnonzero(start.pod_active).tolist()}
+        for key in sorted(rows.keys() & pinned, reverse=True)[: len(pinned) // 2]:
+            if fitting := nodes_for(case, start, rows[key], but=taken) or nodes_for(case, start, rows[key], but=hit):
+                namespace, name = key.split("/")
+                moves.append(Change(VOLUME, Target(kind="Pod", name=name, namespace=namespace), fitting[0]))
+                taken.add(start.node_index[fitting[0]])
+        return tuple(moves)
+
+    def _words(self, changes: Changes) -> str:
+        def words(change: Change) -> str:
+            if change.name == VOLUME:
+                return f"the volume of {change.target.name} on {change.node}"
+            is_standby = change.name == REPLICA and self.workloads[change.target].claim_templates
+            return "a standby" if is_standby else WORDS[change.name]
+
+        return " and ".join(map(words, changes))
+
+    def _objection(self, after: Outages, subject: Subject) -> str:
+        """Why the change that gave *after* is no advice even if it shortens the outage of *subject*; empty: it is."""
+        if worse := after.worse_than(self.before) + after.fewer_than(self.before):
+            return f"worse for {listed(list(dict.fromkeys(worse)), 2)}"
+        if _not_evicted(after, self.drained) > _not_evicted(self.before, self.drained):
+            return "the drain does not end"
+        if subject in after.lasting_s or self.silenced.isdisjoint(self.before.nodes_before(subject).values()):
+            return ""
+        nodes = [after.state.nodes[node] for node in after.nodes_before(subject).values()]
+        is_by_node = self._spread == SPREAD
+        places = Counter(node.name if is_by_node else node.labels.get(TOPOLOGY_KEYS[ZONE_SPREAD]) for node in nodes)
+        fatal = (len(nodes) + 1) // 2 if subject.kind == MAJORITY else len(nodes)
+        is_at_risk = max(places.values(), default=0) >= fatal
+        return f"it only moves the risk to another {'node' if is_by_node else 'zone'}" if is_at_risk else ""
 
 
-def _advice(
-    answer: LossAnswer, outage: Mapping[str, Any], case: Case, play: Play, made: Sequence[Change]
-) -> dict[str, Any]:
-    service, before_s = outage["service"], _lasts_s(outage)
-    row = dict.fromkeys(("workload", "change", "options", "caveat", "tried"), "") | {
-        "service": service,
-        "none_s": None if before_s == inf else before_s,
-        "none_with_change_s": None,
-    }
-    target = _workload(answer, service)
-    if target is None:
-        return row
-    workload, best_s = changeable(answer.case.cluster)[target], max(before_s - CHANCE_S, before_s / 2)
-    tried: dict[str, str] = {}
-    for names in _candidates(answer, workload):
-        changes = [Change(name, target) for name in names]
-        words = _words(workload, names)
-        try:
-            after = play(with_changes(case, [*made, *changes]))
-        except ScenarioError as error:  # a Model or a Placement may name the pods as they were
-            tried[words] = f"cannot be played: {error}"
-            continue
-        after_s = _outages(after).get(service, 0.0)
-        tried[words] = _objection(answer, after, service) or ("" if after_s < best_s else "no gain")
-        if not tried[words]:
-            best_s = after_s
-            row |= {
-                "change": words,
-                "none_with_change_s": after_s,
-                "options": " ".join(f"--with {written(change, case.cluster)}" for change in changes),
-                "caveat": "; ".join(_caveats(after, service, workload, names)),
-            }
-        if best_s == 0:
-            break
-    others = "; ".join(f"{words} ({why or 'less gain'})" for words, why in tried.items() if words != row["change"])
-    return row | {"workload": f"{target.namespace}/{target.name}", "tried": others}
+def _not_evicted(outages: Outages, drained: set[int]) -> int:
+    """How many pods of the start are still on the *drained* nodes at the end."""
+    timeline = outages.timeline
+    stays = (timeline.at("pod_exists", 0.0) > 0) & outages.state.pod_active
+    return int((stays & np.isin(outages.state.pod_node, list(drained))).sum())
 
 
-def _pods(answer: LossAnswer, service: str) -> list[int]:
-    """The pods of *service* that have a node when the clock starts."""
-    state, periods = answer.state, lasting_services(answer.state).get(service)
-    return [
-        pod for pod in (ever(periods) if periods else ()) if state.pod_active[pod] and state.pod_node[pod] != PENDING
-    ]
-
-
-def _workload(answer: LossAnswer, service: str) -> Target | None:
-    """The first of the workloads behind *service* that can be changed."""
-    rows = (root_of(answer.state, pod) for pod in _pods(answer, service))
-    owners = (answer.state.owners[row] for row in rows if row != NO_OWNER)
-    known = changeable(answer.case.cluster)
-    targets = (Target(kind=owner.kind, name=owner.name, namespace=owner.namespace) for owner in owners)
-    return next((target for target in targets if target in known), None)
-
-
-def _spread_for(answer: LossAnswer) -> str:
-    return ZONE_SPREAD if any(target.kind in ("Zone", "Region") for target in answer.targets) else SPREAD
-
-
-def _candidates(answer: LossAnswer, workload: Workload) -> list[tuple[str, ...]]:
-    """What to try: the smallest first of what may avoid the outage, then what can only shorten it."""
-    spread = _spread_for(answer)
-    avoiding: list[tuple[str, ...]] = [(spread,)] if workload.replicas > 1 else [(REPLICA,), (REPLICA, spread)]
-    return [*avoiding, (TOLERATION,)]
-
-
-def _words(workload: Workload, names: Sequence[str]) -> str:
-    words = WORDS | ({REPLICA: "a standby"} if workload.claim_templates else {})
-    return " and ".join(words[name] for name in names)
-
-
-def _lasts_s(row: Mapping[str, Any]) -> float:
-    return inf if row["none_to_s"] is None else float(row["none_s"])
-
-
-def _outages(answer: LossAnswer) -> dict[str, float]:
-    return {row["service"]: _lasts_s(row) for row in answer.lost}
-
-
-def _harms(answer: LossAnswer) -> dict[str, float]:
-    """How long each Service, workload and store is down."""
-    harms = {row["workload"]: _lasts_s(row) for row in answer.lost_workloads}
-    harms |= {f"the majority of {row['workload']}": inf for row in answer.without_majority}
-    return harms | _outages(answer) | dict.fromkeys((*answer.unready_before, *answer.taken_down, *answer.anyway), inf)
-
-
-def _objection(before: LossAnswer, after: LossAnswer, service: str) -> str:
-    """Why the change that gave *after* is no advice even if it shortens the outage of *service*; empty: it is."""
-    old = _harms(before)
-    worse = [name for name, lasts_s in _harms(after).items() if lasts_s > (old[name] + CHANCE_S if name in old else 0)]
-    fewest = {row["service"]: row["fewest_answering"] for row in before.services.rows()}
-    worse += [
-        row["service"] for row in after.services.rows() if row["fewest_answering"] < fewest.get(row["service"], 0)
-    ]
-    if worse:
-        return f"worse for {listed(list(dict.fromkeys(worse)), 2)}"
-    if service in _outages(after):
-        return ""
-    state, spread = after.state, _spread_for(after)
-    nodes = [state.nodes[state.pod_node[pod]] for pod in _pods(after, service)]
-    places = {node.name if spread == SPREAD else node.labels.get(TOPOLOGY_KEYS[spread]) for node in nodes}
-    return "" if len(places) > 1 else f"it only moves the risk to another {'node' if spread == SPREAD else 'zone'}"
-
-
-def _caveats(after: LossAnswer, service: str, workload: Workload, names: Sequence[str]) -> Iterator[str]:
+def _caveats(after: Outages, subject: Subject, workload: Workload, changes: Changes) -> Iterator[str]:
+    names = {change.name for change in changes}
     if REPLICA in names and workload.kind == "StatefulSet":
         yield "only if the application replicates its data and fails over"
     elif REPLICA in names and workload.template.lasting_claims:
         yield "only if two pods may share its volume"
+    if VOLUME in names:
+        yield "its data has to be copied there, or replicated anew"
     if TOLERATION in names:
         yield "its pods then also leave a node that is away only briefly"
-    for row in after.failing_objects.rows():
-        if (row["kind"], row["object"], row["state"]) == (SERVICE, service, STATES[FAILS]) and not row["by_itself"]:
+    for row in failing_table(after.health, max(after.from_s, float(np.nextafter(0.0, 1.0)))).rows():
+        if (row["kind"], row["object"], row["state"]) == (SERVICE, subject.name, STATES[FAILS]) and not row[
+            "by_itself"
+        ]:
             yield f"it still fails: {row['why']}"

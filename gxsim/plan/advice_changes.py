@@ -1,6 +1,6 @@
 """The small changes of a workload that advice is made of, and a cluster with them: ``lose --with spread=shop/cart``."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
@@ -11,17 +11,22 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.applied import workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
-from gxsim.loader.targets import Target, choose
-from gxsim.model.cluster import Cluster, Workload
+from gxsim.loader.inputs import items_of
+from gxsim.loader.targets import Target, choose, find_node, find_pods
+from gxsim.model.cluster import Cluster, PodDisruptionBudget, Workload
 from gxsim.model.node import HOSTNAME
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.placement import PlacedPods, Placement
 from gxsim.model.pod import Pod, PodTemplate, Toleration, TopologySpreadConstraint
+from gxsim.plan.volume_moves import nodes_for, with_moved_volumes
 from gxsim.state import PENDING, kind_of, workload_of
+from gxsim.state.volume_nodes import pinning_volumes
 from gxsim.study.play import Start
 from gxsim.study.rollout import rolled_out
+from gxsim.units import listed
 
 REPLICA, SPREAD, ZONE_SPREAD, TOLERATION = "replica", "spread", "zone-spread", "toleration"
+BUDGET, VOLUME = "budget", "volume"
 TOPOLOGY_KEYS = {SPREAD: HOSTNAME, ZONE_SPREAD: "topology.kubernetes.io/zone"}
 TOLERATED_S = 30  # chosen: a node that is silent for a few seconds keeps its pods
 _RULE = "a topologySpreadConstraint on {} with maxSkew 1, DoNotSchedule and nodeTaintsPolicy Honor"
@@ -29,15 +34,18 @@ MEANINGS = {
     REPLICA: "at least 2 replicas, also as the minimum of an autoscaler",
     **{name: _RULE.format(key) for name, key in TOPOLOGY_KEYS.items()},
     TOLERATION: f"tolerationSeconds {TOLERATED_S} for not-ready and unreachable nodes, with its pods where they are",
+    BUDGET: "a PodDisruptionBudget with maxUnavailable 1, in place of those with its selector",
+    VOLUME: "volumes on another node, with their data",
 }
 KINDS = ("Deployment", "StatefulSet")  # whose replicas and templates a user sets
 
 
 class Change(NamedTuple):
-    """One of ``MEANINGS`` by its *name*, made to a *workload*."""
+    """One of ``MEANINGS`` by its *name*, made to *target*: a workload, or a pod whose volumes move to *node*."""
 
     name: str
-    workload: Target
+    target: Target
+    node: str = ""
 
 
 def changeable(cluster: Cluster) -> dict[Target, Workload]:
@@ -51,19 +59,31 @@ def changeable(cluster: Cluster) -> dict[Target, Workload]:
 
 def written(change: Change, cluster: Cluster) -> str:
     """*change* as ``--with`` takes it; with the kind only where two workloads have the name."""
-    target = change.workload
+    target = change.target
+    if change.name == VOLUME:
+        return f"{VOLUME}={target.namespace}/{target.name}:{change.node}"
     namesakes = sum((one.namespace, one.name) == (target.namespace, target.name) for one in changeable(cluster))
     return f"{change.name}={target.namespace}/{f'{target.kind.lower()}/' if namesakes > 1 else ''}{target.name}"
 
 
-def change_of(text: str, cluster: Cluster, namespace: str = "") -> Change:
-    """The change that *text* names, such as ``spread=shop/cart``. Raises ScenarioError."""
+def changes_of(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Change]:
+    """The changes that *texts* name, such as ``spread=shop/cart``. Raises ScenarioError."""
+    return [_change_of(text, cluster, namespace) for text in items_of(texts)]
+
+
+def _change_of(text: str, cluster: Cluster, namespace: str) -> Change:
     where = Argument("changes", text)
     name, _, workload = text.partition("=")
     if name not in MEANINGS or not workload:
         raise ScenarioError(
             where, f"expected CHANGE=WORKLOAD, such as spread=shop/cart; changes: {', '.join(MEANINGS)}"
         )
+    if name == VOLUME:
+        pod, _, node = workload.partition(":")
+        if not node:
+            raise ScenarioError(where, "expected volume=POD:NODE, such as volume=shop/db-1:worker-3")
+        space, _, pod = pod.rpartition("/")
+        return Change(name, Target(kind="Pod", name=pod, namespace=space or namespace), node)
     known = list(changeable(cluster))
     target = choose(workload, [one for one in known if one.namespace == namespace], where)
     target = target or choose(workload, known, where)
@@ -79,14 +99,19 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
     """*case* once *changes* are made and rolled out; those of one workload are made together."""
     by_workload: dict[Target, list[str]] = {}
     for change in dict.fromkeys(changes):
-        by_workload.setdefault(change.workload, []).append(change.name)
+        if change.name == VOLUME:
+            case = _with_moved_volume(case, change)
+        else:
+            by_workload.setdefault(change.target, []).append(change.name)
     for target, names in by_workload.items():
         cluster = case.cluster
-        if names != [TOLERATION] and not _is_running(cluster, changeable(cluster)[target]):
+        if not {TOLERATION, BUDGET}.issuperset(names) and not _is_running(cluster, changeable(cluster)[target]):
             is_spread = not TOPOLOGY_KEYS.keys().isdisjoint(names)
             case = replace(case, placement=_as_placed(case, but=target if is_spread else None))
         if TOLERATION in names:
             cluster = _with_short_toleration(cluster, changeable(cluster)[target])
+        if BUDGET in names:
+            cluster = _with_budget(cluster, changeable(cluster)[target])
         reason = f"--with gives it {'; '.join(MEANINGS[name] for name in names)}"
         note = Note(category=ASSUMED, subject=f"{target.kind} {target.namespace}/{target.name}", reason=reason)
         changed = replace(
@@ -102,18 +127,51 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
     return case
 
 
+def _with_moved_volume(case: Case, change: Change) -> Case:
+    """*case* with a pod and its volumes on another node; raises ScenarioError where they cannot be there."""
+    state, where = Start(case).state, Argument("changes", written(change, case.cluster))
+    pod = find_pods(state, f"{change.target.namespace}/{change.target.name}".removeprefix("/"))[0]
+    node, key = state.nodes[find_node(state, change.node)], state.pod_key(pod)
+    if not pinning_volumes(state, pod):
+        raise ScenarioError(where, f"no PersistentVolume of the input ties {key} to a node or zone")
+    if node.name not in (fitting := nodes_for(case, state, pod)):
+        raise ScenarioError(where, f"{key} does not fit on {node.name}; it fits on {listed(fitting, 4) or 'no node'}")
+    if not any(one.key == key for one in case.cluster.pods):
+        case = replace(case, placement=_as_placed(case, but_pod=pod))
+    note = Note(category=ASSUMED, subject=f"Pod {key}", reason=f"--with puts it on {node.name}, with its volumes")
+    return replace(case, cluster=with_moved_volumes(case.cluster, state, pod, node), notes=(*case.notes, note))
+
+
+def _with_budget(cluster: Cluster, workload: Workload) -> Cluster:
+    """*cluster* where evictions take one pod of *workload* at a time; a pod with two budgets cannot be evicted."""
+    budget = PodDisruptionBudget(
+        namespace=workload.namespace,
+        name=workload.name,
+        selector=workload.selector,
+        max_unavailable=1,
+        disruptions_allowed=1,
+    )
+    others = (
+        other
+        for other in cluster.disruption_budgets
+        if other.namespace != budget.namespace or (other.selector != budget.selector and other.name != budget.name)
+    )
+    return replace(cluster, disruption_budgets=(*others, budget))
+
+
 def _is_running(cluster: Cluster, workload: Workload) -> bool:
     """Whether a snapshot has the pods of *workload*, so that a change of it is rolled out."""
     return bool(workload.uid) or any(pod.uid for pod in cluster.pods)
 
 
-def _as_placed(case: Case, *, but: Target | None) -> Placement:
+def _as_placed(case: Case, *, but: Target | None = None, but_pod: int | None = None) -> Placement:
     """Where the pods of the manifests are at the start, so that one more of them does not move all others."""
     state, pods = Start(case).state, list[PlacedPods]()
     nodes: dict[tuple[str, str], list[str]] = {}
     for pod, node in enumerate(state.pod_node.tolist()):
         kind, (namespace, name) = kind_of(state, pod), workload_of(state, pod).split("/", 1)
-        if node == PENDING or not state.pod_active[pod] or Target(kind=kind, name=name, namespace=namespace) == but:
+        is_moved = pod == but_pod or Target(kind=kind, name=name, namespace=namespace) == but
+        if node == PENDING or not state.pod_active[pod] or is_moved:
             continue
         if kind == "Deployment":
             nodes.setdefault((namespace, name), []).append(state.nodes[node].name)

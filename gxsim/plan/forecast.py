@@ -68,6 +68,16 @@ DISKS = TableSchema(
     ),
     GIVEN_BY,
 )
+ROWS = TableSchema(
+    "rows",
+    "Older name and form of `disks`: the list `rows` of the document, with all quantiles of a figure in one value",
+    (
+        *DISK,
+        Column("alert_days", dict, "Days until 85 % are used, by p10, p50 and p90"),
+        Column("full_days", dict, "Days until it is full, by p10, p50 and p90"),
+    ),
+    GIVEN_BY,
+)
 LEVELS = TableSchema(
     "levels",
     "What each disk and volume holds on some days of the forecast",
@@ -228,6 +238,7 @@ class StorageForecast(Answer):
             _growth(self.growth),
             _failing_services(self.outages, self.levels),
             _lost_standbys(self.lost_standbys),
+            _rows(self.levels),
         )
 
 
@@ -307,6 +318,14 @@ def _disks(levels: Forecast, assumes: Mapping[int, Sequence[str]]) -> Table:
         for i, row in enumerate(levels.rows)
     ]
     return _table(DISKS, rows)
+
+
+def _rows(levels: Forecast) -> Table:
+    def days(threshold: int, i: int) -> dict[str, float]:
+        return dict(zip(QUANTILE_NAMES, levels.dates[threshold, i].tolist(), strict=True))
+
+    rows = ({**_disk(row), "alert_days": days(0, i), "full_days": days(1, i)} for i, row in enumerate(levels.rows))
+    return _table(ROWS, rows)
 
 
 def _levels(levels: Forecast) -> Table:

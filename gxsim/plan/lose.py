@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
@@ -41,6 +42,8 @@ from gxsim.observe.returns import RETURNS, returns_table
 from gxsim.observe.scalings import SCALINGS, scaling_table
 from gxsim.observe.services import SERVICES, service_table
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.advice_changes import Change, changes_of, with_changes
+from gxsim.plan.advice_tables import AdviceTables
 from gxsim.plan.failures import failed_jobs, failed_pods, hurt_jobs, jobs_after
 from gxsim.plan.loss import BEGIN_S, LOOK_S, PlayedLoss, faults_of, horizon_s
 from gxsim.plan.loss_answer import LossAnswer
@@ -59,7 +62,7 @@ from gxsim.plan.out_of_memory import out_of_memory
 from gxsim.plan.roles import back_earlier
 from gxsim.plan.starting import expected
 from gxsim.plan.webhook_refusals import refused_by_webhooks
-from gxsim.state import NO_OWNER, ClusterState, kind_of, roots
+from gxsim.state import NO_OWNER, ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import (
     ONLY_WITH_SERVICE,
@@ -74,6 +77,7 @@ from gxsim.study.beginning import Beginning, OneRun, beginning
 from gxsim.study.case import case_of
 from gxsim.study.missing_kinds import has_preempted, with_missing_kinds
 from gxsim.study.play import Start
+from gxsim.study.result import Result
 from gxsim.study.seeds import check_runs, further_runs
 from gxsim.units import clock_s, listed
 
@@ -109,22 +113,29 @@ def lose(
     seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
+    changes: str | Sequence[str] = (),
+    advise: bool | None = None,
 ) -> LossAnswer:
     """What happens if *targets* fail at once, for *duration_s* (seconds, or ``6h``) or until they are repaired.
 
     *case* may be files of any kind. *targets* are named as in ``worker-2``, ``zone/a``, ``deploy/cart`` or
     ``shop/svc/cart``; with *namespace* the answer is about its objects only. The loss begins at once, or the next
     time the clock shows *at* (``22:10``, UTC). Further *runs* have the following seeds and give the table ``ranges``;
-    *progress* is called with the number of those that are done. Raises ScenarioError for what cannot be found.
+    *progress* is called with the number of those that are done. *changes* and *advise* are those of ``run``.
+    Raises ScenarioError for what cannot be found.
     """
     check_runs(runs)
     lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
     if lasting_s is not None and lasting_s <= 0:
         raise ScenarioError(Argument("duration_s"), "expected a duration above 0, such as 1h")
     case = (case if isinstance(case, Case) else case_of(case)).with_seed(seed)
-    once = partial(_lose_once, targets=targets, lasting_s=lasting_s, at=at, namespace=namespace)
-    with further_runs(partial(_measured, once, case), case.scenario.seed, runs) as others:
-        answer = once(case)
+    made = changes_of(changes, case.cluster, namespace)
+    changed = with_changes(case, made)
+    once = partial(_played, targets=targets, lasting_s=lasting_s, at=at, namespace=namespace)
+    with further_runs(partial(_measured, once, changed), case.scenario.seed, runs) as others:
+        loss = once(changed)
+        answer = _Answer(loss).answer()
+        answer = replace(answer, at=at, advice=_advice(answer, loss, case, made, advise))
         by_seed = {case.scenario.seed: (loss_figures(answer), answer.is_outage)} if runs > 1 else {}
         for own_seed, measured in others:
             by_seed[own_seed] = measured
@@ -138,14 +149,31 @@ def lose(
     return replace(answer, beginning=replace(answer.beginning, one_run=one_run))
 
 
-def _measured(once: Callable[[Case], LossAnswer], case: Case, seed: int) -> tuple[Figures, bool]:
-    answer = once(case.with_seed(seed))
+def _advice(answer: LossAnswer, loss: PlayedLoss, case: Case, made: list[Change], advise: bool | None) -> AdviceTables:
+    """The advice for what *answer* calls an outage; no change helps where all pods of a workload are to fail."""
+    hidden = np.flatnonzero(loss.hidden).tolist()
+    unknown = {*services_of_pods(loss.state, loss.hidden), *(workload_of(loss.state, pod) for pod in hidden)}
+    return AdviceTables(
+        case=case,
+        made=made,
+        loss=loss.future.loss,
+        health=loss.health,
+        from_s=loss.lost_s,
+        advise=False if loss.failed else advise,
+        namespace=loss.namespace,
+        left_out={*answer.anyway, *unknown},
+        is_of_zones=any(target.kind in ("Zone", "Region") for target in loss.targets),
+    )
+
+
+def _measured(once: Callable[[Case], PlayedLoss], case: Case, seed: int) -> tuple[Figures, bool]:
+    answer = _Answer(once(case.with_seed(seed))).answer()
     return loss_figures(answer), answer.is_outage
 
 
-def _lose_once(
+def _played(
     case: Case, *, targets: str | Sequence[str], lasting_s: float | None, at: str, namespace: str
-) -> LossAnswer:
+) -> PlayedLoss:
     start = Start(case)
     if not start.state.nodes:
         raise ScenarioError("lose", f"the input has no node; save the cluster with {SNAPSHOT}")
@@ -161,7 +189,7 @@ def _lose_once(
         objects = tuple(find_target(start.state, name, namespace, domains=domains) for name in names)
     if not objects:
         raise ScenarioError("lose", "name a node, a zone, a workload or a Service")
-    return replace(_Answer(PlayedLoss(start, objects, begin_s(case, at), lasting_s, namespace)).answer(), at=at)
+    return PlayedLoss(start, objects, begin_s(case, at), lasting_s, namespace)
 
 
 def begin_s(case: Case, at: str) -> float:
@@ -174,6 +202,14 @@ def begin_s(case: Case, at: str) -> float:
         raise ScenarioError(Argument("at"), f"expected a time of day (UTC) such as 22:10, got {at!r}") from None
     wait_s = (time_s - case.began_unix_s) % DAY_S
     return max(BEGIN_S, wait_s)
+
+
+def loss_run(answer: LossAnswer) -> Result:
+    """The same loss as a run, which has the page and all tables, with the advice of *answer*."""
+    from gxsim.study.simulate import simulate  # start-up time: most losses need none of its tables
+
+    result = simulate(loss_case(answer), runs=answer.runs)
+    return replace(result, tables=ChainMap(answer.advice, result.tables))  # type: ignore[arg-type]  # only read
 
 
 def loss_case(answer: LossAnswer) -> Case:

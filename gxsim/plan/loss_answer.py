@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.loader.case import Case
@@ -81,6 +82,12 @@ class LossAnswer(Answer):
     runs: int = 1
     ranges: Table | None = None
     outage_runs: int = 0
+    advice: Mapping[str, Table] = field(default_factory=dict)
+
+    @property
+    def tables(self) -> Mapping[str, Table]:
+        """Every table by its name; ``advice`` and ``recovery_actions`` are worked out when they are read."""
+        return ChainMap(self.advice, super(LossAnswer, self).tables)  # type: ignore[arg-type]  # only read
 
     @property
     def unready_before(self) -> tuple[str, ...]:

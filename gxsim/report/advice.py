@@ -1,63 +1,121 @@
-"""The advice of ``lose`` as text: the change, what it gains, and the command that shows it."""
+"""Advice as text: a change with its gain and the command that shows it, an action with its effect and risk."""
 
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
+from pathlib import PurePath
+from typing import Any
 
+from gxsim.loader.case import Case
 from gxsim.observe.table import Table
-from gxsim.units import counted, human_duration
+from gxsim.plan.advice import ADVICE
+from gxsim.plan.outages import MAJORITY
+from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, RESTORE
+from gxsim.report.advice_text import AdviceList
+from gxsim.units import counted, human_duration, listed
 
-INDENT = "    "
+MOST_NAMES = 4
+Row = Mapping[str, Any]
 
 
-class Advice(NamedTuple):
-    """The *table* ``advice`` for some of so many *outages*, None where nothing was tried as the cluster is large.
+def advice_lists(
+    tables: Mapping[str, Table], command: Sequence[str], *, endless: str = "to the end of the run", full: bool = True
+) -> list[AdviceList]:
+    """What the *tables* advise; *command* has the words of the one that gave them, *endless* words a lasting outage.
 
-    *command* has the words of the command that plays the same loss.
+    Actions stand first where the outage is under way. Without *full* the others are only named.
     """
-
-    table: Table | None
-    outages: int
-    command: Sequence[str]
-
-
-def advice_title(advice: Advice) -> str:
-    """What the list is, or why there is none."""
-    if advice.table is None:
-        return "Large cluster: --advise tries changes that would avoid these outages."
-    some = f", for the worst {len(advice.table)} of {counted(advice.outages, 'outage')}"
-    return f"What would help, tried on the same loss{some if len(advice.table) < advice.outages else ''}:"
+    if ADVICE.name not in tables:
+        return []
+    actions = list(tables[RECOVERY_ACTIONS.name].rows())
+    under_way = _actions([row for row in actions if row["is_under_way"]], endless)
+    later = [row for row in actions if not row["is_under_way"]]
+    changes = _changes(list(tables[ADVICE.name].rows()), command, endless)
+    return [*under_way, *changes, *(_actions(later, endless) if full else _named_actions(later))]
 
 
-def advice_sentences(advice: Advice, *, endless: str) -> Iterator[tuple[str, str]]:
-    """For each outage a sentence, and the options that show the change; *endless* words an outage that lasts."""
-    for row in advice.table.rows() if advice.table else ():
-        yield f"{row['service']}: {_sentence(row, endless)}.", row["options"]
-
-
-def _sentence(row: Mapping[str, Any], endless: str) -> str:
-    if not row["workload"]:
-        return "nothing tried, as the input has no Deployment or StatefulSet of its pods"
-    if not row["change"]:
-        return f"no change that was tried helps: {row['tried']}"
-    before = endless if row["none_s"] is None else human_duration(row["none_s"])
-    after = human_duration(row["none_with_change_s"]) if row["none_with_change_s"] else "0"
-    of = "" if row["workload"] == row["service"] else f" ({row['workload']})"
-    return "; ".join(filter(None, [f"{row['change']}{of}: {before} → {after}", row["caveat"]]))
-
-
-def command_lines(advice: Advice, options: str, width: int) -> list[str]:
-    """The command with *options*, folded as a shell reads it; an option stays beside its value."""
-    parts: list[str] = []
-    for word in map(shlex.quote, [*advice.command, *options.split()]):
-        if parts and parts[-1].startswith("-") and " " not in parts[-1]:
-            parts[-1] += f" {word}"
+def in_documents(command: Sequence[str], case: Case) -> list[str]:
+    """*command* as a stored page or comment has it: without folders of its machine and values of variables."""
+    words = []
+    for option, word in pairwise(("", *command)):
+        if option == "--set-var":
+            words.append(f"{word.partition('=')[0]}=...")
         else:
-            parts.append(word)
-    lines = [INDENT + parts[0]]
-    for part in parts[1:]:
-        if len(f"{lines[-1]} {part} \\") <= width:
-            lines[-1] += f" {part}"
-        else:
-            lines[-1:] = [f"{lines[-1]} \\", f"{INDENT}  {part}"]
-    return lines
+            words.append(case.file_names.get(word, PurePath(word).name) if PurePath(word).is_absolute() else word)
+    return words
+
+
+def _name(row: Row) -> str:
+    return f"the majority of {row['object']}" if row["kind"] == MAJORITY else str(row["object"])
+
+
+def _grouped(rows: Iterable[Row], *columns: str) -> list[list[Row]]:
+    groups: dict[tuple[Any, ...], list[Row]] = {}
+    for row in rows:
+        groups.setdefault(tuple(row[name] for name in columns), []).append(row)
+    return list(groups.values())
+
+
+def _lasts(seconds: float | None, endless: str) -> str:
+    return endless if seconds is None else human_duration(seconds) if seconds else "0"
+
+
+def _changes(rows: Sequence[Row], command: Sequence[str], endless: str) -> Iterator[AdviceList]:
+    untried = [_name(row) for row in rows if row["workload"] and not row["is_tried"]]
+    if untried and not any(row["is_tried"] for row in rows):
+        yield AdviceList(f"--advise tries changes that would avoid {counted(len(rows), 'outage')}.", [])
+        return
+    items = []
+    for group in _grouped((row for row in rows if row["is_tried"]), "workload", "change", "none_s", "caveat"):
+        row, names = group[0], listed([_name(row) for row in group], MOST_NAMES)
+        if not row["change"]:
+            tried = f"no change that was tried helps: {row['tried']}" if row["tried"] else ""
+            why = "; ".join(filter(None, [row["caveat"], tried])) or "none of the changes that gxsim tries applies"
+            items.append((f"{names}: {why}.", list[str]()))
+            continue
+        of = "" if any(one["workload"] == one["object"] for one in group) else f" ({row['workload']})"
+        gain = f"{row['change']}{of}: {_lasts(row['none_s'], endless)} → {_lasts(row['none_with_change_s'], endless)}"
+        shown = " ".join(filter(None, [shlex.join(command), row["options"]]))
+        items.append((f"{names}: {'; '.join(filter(None, [gain, row['caveat']]))}.", [shown]))
+    if others := [_name(row) for row in rows if not row["workload"]]:
+        items.append(
+            (f"{listed(others, MOST_NAMES)}: nothing tried, as no Deployment or StatefulSet has the pods.", [])
+        )
+    if untried:
+        items.append((f"{listed(untried, MOST_NAMES)}: --advise tries changes for these, too.", []))
+    if items:
+        yield AdviceList("What would help, each tried on the simulation:", items)
+
+
+def _actions(rows: Sequence[Row], endless: str) -> Iterator[AdviceList]:
+    if not rows:
+        return
+    items, ended = [], {_name(row) for row in rows if row["is_best"]}
+    for group in _grouped((row for row in rows if row["is_best"]), "action", "risk"):
+        effects = "; ".join(_effect(row, endless) for row in group[:MOST_NAMES])
+        more = f"; {len(group) - MOST_NAMES} more" if len(group) > MOST_NAMES else ""
+        commands = dict.fromkeys(command for row in group for command in row["commands"].split("\n"))
+        items.append((f"{group[0]['action'].capitalize()}: {effects}{more}. Risk: {group[0]['risk']}.", [*commands]))
+    unhelped: dict[str, list[str]] = {}
+    for group in _grouped((row for row in rows if _name(row) not in ended), "object", "kind"):
+        unhelped.setdefault(listed([row["action"] for row in group]), []).append(_name(group[0]))
+    items += [(f"{listed(names, MOST_NAMES)}: {tried} do not help.", []) for tried, names in unhelped.items()]
+    nodes = list(dict.fromkeys(name for row in rows for name in row["nodes"].split(", ")))
+    are = f"{listed(nodes, MOST_NAMES)} {'is' if len(nodes) == 1 else 'are'}"
+    when = f"Down now, as {are} not Ready. What" if rows[0]["is_under_way"] else f"Once {are} marked NotReady, what"
+    yield AdviceList(f"{when} ends the outage soonest:", items)
+
+
+def _named_actions(rows: Sequence[Row]) -> Iterator[AdviceList]:
+    if best := dict.fromkeys(row["action"] for row in rows if row["is_best"]):
+        yield AdviceList(f"If it happens, -v has the commands that end it sooner: {listed([*best])}.", [])
+
+
+def _effect(row: Row, endless: str) -> str:
+    after = _lasts(row["left_with_action_s"] + (row["restore_s"] or 0.0), endless)
+    unknown = (
+        " with an empty volume, plus the time to copy a backup into it"
+        if row["action"] == RESTORE and row["restore_s"] is None
+        else ""
+    )
+    return f"{_name(row)}: {_lasts(row['left_s'], endless)} → {after}{unknown}"

@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from gxsim.report.advice_text import AdviceList
 from gxsim.report.grid import Grid
 from gxsim.study.beginning import Beginning
 
@@ -13,7 +14,7 @@ class Answer:
     """What a command prints, in any format.
 
     ``sentences`` answer the question that was asked: one to three, all that ``-q`` prints. ``lines`` follow them, the
-    most important first, then the ``grids``; ``details`` stand behind ``-v``. ``document`` is for programs, and
+    most important first, then ``advice`` and ``grids``; ``details`` stand behind ``-v``. ``document`` is for programs,
     ``main_table`` the table of it that ``-o csv`` prints. Grids and document are made only if they are printed.
 
     ``beginning`` gives the lines on the input, ``about`` says which assumed values the answer rests on
@@ -25,6 +26,7 @@ class Answer:
 
     sentences: Sequence[str] = ()
     lines: Sequence[str] = ()
+    advice: Sequence[AdviceList] = ()
     grids: Callable[[], Iterable[Grid]] = tuple
     details: Callable[[], Iterable[Grid]] = tuple
     closing: Sequence[str] = ()

@@ -13,7 +13,6 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.report import document
 from gxsim.study.result import Result
-from gxsim.study.simulate import simulate
 from gxsim.whole_files import check_not_input, write_files
 
 if TYPE_CHECKING:
@@ -31,9 +30,9 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
     would be lost.
     """
     if not isinstance(result, Result):
-        from gxsim.plan.lose import loss_case  # start-up time: a run needs nothing of lose
+        from gxsim.plan.lose import loss_run  # start-up time: a run needs nothing of lose
 
-        result = simulate(loss_case(result))
+        result = loss_run(result)
     folder = Path(folder)
     texts = {DOCUMENT: document.text(result)}
     texts |= {f"{TABLES}/{name}.csv": document.csv_text(table.columns) for name, table in result.tables.items()}

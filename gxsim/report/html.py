@@ -10,6 +10,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup, escape
 
 from gxsim.model.notes import NOT_MODELLED
+from gxsim.report.advice import advice_lists, in_documents
 from gxsim.report.details import details
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.grid import Grid, telling
@@ -85,7 +86,7 @@ def _context(result: Result) -> dict[str, Any]:
         "headline": headline(result),
         "verdict": verdict(result) if result.verdicts else "",
         "tiles": tiles(result),
-        "advice": [],
+        "advice": advice_lists(result.tables, in_documents(result.command, result.case)),
         "runs": result.runs,
         "passed": result.passed,
         "missing": input_lines(result.beginning.in_documents(), full=True) if result.beginning is not None else [],

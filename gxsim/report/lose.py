@@ -1,6 +1,5 @@
 """The answer of ``lose`` as text: who has no ready endpoint, for how long and why, and what else the loss does."""
 
-import textwrap
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from functools import partial
@@ -26,7 +25,8 @@ from gxsim.observe.ranges import (
 )
 from gxsim.observe.table import Table
 from gxsim.plan.lose import LossAnswer
-from gxsim.report.advice import Advice, advice_sentences, advice_title, command_lines
+from gxsim.report.advice import advice_lists, in_documents
+from gxsim.report.advice_text import AdviceList, advice_lines, advice_markdown
 from gxsim.report.failing import dependents, first_sentences, is_service_or_workload, more_services
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.jobs import job_sentences
@@ -35,6 +35,7 @@ from gxsim.report.ranges import in_brackets, job_ranges, only_in_other_runs, spa
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.words import time_of_day
+from gxsim.report.wrapping import wrapped
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import pods_on_unknown_nodes, services_of_pods, with_unknown_pods
 from gxsim.units import counted, human_duration, listed
@@ -119,6 +120,13 @@ def headline(answer: LossAnswer) -> str:
     return f"{subject(answer)} down {f'from {answer.at} ' if answer.at else ''}{lasting}: {meant}."
 
 
+def short_answer(answer: LossAnswer) -> list[str]:
+    """The headline, and the names that the rows below it have: for an answer without these rows."""
+    down = [f"{name} ({span})" for name, span, _ in (*_lost_rows(answer), *_dependent_rows(answer))]
+    down += [f"{row['workload']} ({_span(answer, row)})" for row in answer.lost_workloads]
+    return [headline(answer), *[f"Down: {listed(down, MOST_NAMES)}."] * bool(down)]
+
+
 def _majorities_of_other_runs(answer: LossAnswer) -> list[str]:
     figures = by_figure(answer.ranges).values()
     return [one["object"] for one in figures if one["measure"] == NO_MAJORITY and not one["first"]]
@@ -174,38 +182,30 @@ def subject(answer: LossAnswer) -> str:
     return listed(names)
 
 
-def paragraphs(
-    answer: LossAnswer, *, full: bool = False, width: int = WIDTH, advice: Advice | None = None
-) -> list[str]:
-    """The whole answer as lines of at most *width* characters; *full* cuts no list."""
-    lines = _wrapped(headline(answer), width)
-    lines += [line for sentence in _users(answer) for line in _wrapped(sentence, width)]
+def paragraphs(answer: LossAnswer, *, full: bool = False, width: int = WIDTH, command: Sequence[str] = ()) -> list[str]:
+    """The whole answer as lines of at most *width* characters; *full* cuts no list.
+
+    With the words of the *command* that asked, it has advice.
+    """
+    lines, advice = wrapped(headline(answer), width), _advice(answer, command, full=full)
+    lines += [line for sentence in _users(answer) for line in wrapped(sentence, width)]
     lines += _rows(_lost_rows(answer), full=full, width=width) + _rows(_dependent_rows(answer), full=full, width=width)
     missing = input_lines(answer.beginning, about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning, about=ABOUT_LOSSES, full=full, most_characters=MOST_LINES * width, missing=False)
     sentences, alone = _sentences(answer, full=full), _without_service(answer, full=full)
     first = [alone] if advice and alone else []  # all outages stand before the advice
-    lines += [line for text in (*missing, *first) for line in _wrapped(text, width)]
-    lines += _advice_lines(answer, advice, width) if advice else []
-    return lines + [line for text in (*sentences, *closing) if text not in first for line in _wrapped(text, width)]
+    lines += [line for text in (*missing, *first) for line in wrapped(text, width)]
+    lines += advice_lines(advice, width)
+    return lines + [line for text in (*sentences, *closing) if text not in first for line in wrapped(text, width)]
 
 
-def _advised(answer: LossAnswer, advice: Advice) -> list[tuple[str, str]]:
-    return list(
-        advice_sentences(advice, endless="until repaired" if answer.duration_s is None else "longer than the loss")
-    )
+def _advice(answer: LossAnswer, command: Sequence[str], *, full: bool) -> list[AdviceList]:
+    """The advice for the answer of *command*; none without one."""
+    endless = "until repaired" if answer.duration_s is None else "longer than the loss"
+    return advice_lists(answer.advice, command, endless=endless, full=full) if command else []
 
 
-def _advice_lines(answer: LossAnswer, advice: Advice, width: int) -> list[str]:
-    lines = _wrapped(advice_title(advice), width)
-    for sentence, options in _advised(answer, advice):
-        first, *others = _wrapped(sentence, width - 4)
-        lines += [f"  {first}", *(f"    {line}" for line in others)]
-        lines += command_lines(advice, options, width) if options else []
-    return lines
-
-
-def markdown(answer: LossAnswer, *, full: bool = False, advice: Advice | None = None) -> str:
+def markdown(answer: LossAnswer, *, full: bool = False, command: Sequence[str] = ()) -> str:
     """The same for a comment on a change: the sentence, a table of the Services, and the rest as a list."""
     rows = _lost_rows(answer) + _dependent_rows(answer)
     lines = [" ".join([f"**{escaped(headline(answer))}**", *map(escaped, _users(answer))]), ""]
@@ -215,10 +215,7 @@ def markdown(answer: LossAnswer, *, full: bool = False, advice: Advice | None = 
         lines += [f"| {' | '.join(map(escaped, row))} |" for row in shown]
         lines += [f"| … and {len(rows) - len(shown)} more | | |"] if len(shown) < len(rows) else []
         lines.append("")
-    if advice:
-        lines.append(f"- {escaped(advice_title(advice))}")
-        for sentence, options in _advised(answer, advice):
-            lines.append(f"  - {escaped(sentence)}{f' To see it, add `{options}`.' if options else ''}")
+    lines += advice_markdown(_advice(answer, in_documents(command, answer.case), full=full))
     missing = input_lines(answer.beginning.in_documents(), about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning.in_documents(), about=ABOUT_LOSSES, full=full, missing=False)
     return "\n".join([*lines, *(f"- {escaped(text)}" for text in (*missing, *_sentences(answer, full=full), *closing))])
@@ -400,9 +397,9 @@ def _rows(rows: Sequence[tuple[str, str, str]], *, full: bool, width: int) -> li
     for name, lasts, why in shown:
         head = f"  {name:<{first}}   {lasts:<{second}}   "
         if room < 24:  # a long name has its reason below it
-            lines += [f"  {name}   {lasts}", *(f"      {part}" for part in _wrapped(why, width - 6))]
+            lines += [f"  {name}   {lasts}", *(f"      {part}" for part in wrapped(why, width - 6))]
         else:
-            folded = _wrapped(why, room) or [""]
+            folded = wrapped(why, room) or [""]
             lines += [(head + folded[0]).rstrip(), *(" " * len(head) + part for part in folded[1:])]
     return lines + ([f"  … and {len(rows) - len(shown)} more (-v shows all)"] if len(shown) < len(rows) else [])
 
@@ -679,7 +676,3 @@ def _before(answer: LossAnswer) -> str:
     if answer.anyway:
         sentences.append(f"Without a ready pod at times also without the loss: {listed(answer.anyway, MOST_NAMES)}.")
     return " ".join(sentences)
-
-
-def _wrapped(text: str, width: int) -> list[str]:
-    return textwrap.wrap(text, width, break_long_words=False, break_on_hyphens=False)

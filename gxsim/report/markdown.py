@@ -27,10 +27,15 @@ def markdown(grid: Grid) -> str:
     return "\n".join(lines)
 
 
-def summary(grids: Sequence[Grid], *, opening: Iterable[str] = (), closing: Iterable[str] = ()) -> str:
-    """*grids* between the lines *opening* and *closing*; the longest lose rows until all is less than MOST_BYTES."""
+def summary(
+    grids: Sequence[Grid], *, opening: Iterable[str] = (), closing: Iterable[str] = (), marked: str = ""
+) -> str:
+    """*grids* between the lines *opening* and *closing*; the longest lose rows until all is less than MOST_BYTES.
+
+    *marked* is Markdown that follows the opening.
+    """
     most_rows = max((len(grid.rows) for grid in grids), default=0)
-    above, below = [*map(escaped, opening)], [*map(escaped, closing)]
+    above, below = [*map(escaped, opening), *filter(None, [marked])], [*map(escaped, closing)]
     while True:
         text = "\n\n".join([*above, *(_cut(grid, most_rows) for grid in grids), *below])
         size_bytes = len(text.encode())

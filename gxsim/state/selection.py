@@ -13,6 +13,7 @@ from gxsim.state.cluster_state import ClusterState
 from gxsim.state.columns import NO_OWNER, ORIGIN_SCHEDULER
 from gxsim.state.label_index import LabelIndex, headings_of_pod, index_of_selectors
 from gxsim.state.names import pods_by_root, roots
+from gxsim.state.volume_nodes import disk_nodes, pinning_volumes
 
 NO_ENDPOINTS = "it has no selector, so that its pods are unknown"  # a Service whose endpoints nothing gives
 ONLY_WITH_SERVICE = ("Job", "CronJob", "DaemonSet")  # kinds that need a ready pod only behind a Service
@@ -145,7 +146,8 @@ def shown_namespaces(cluster: Cluster) -> frozenset[str]:
 def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
     """(pods,) True for those of running workloads whose pods the snapshot lacks.
 
-    They take room, but on nodes that gxsim chose. A DaemonSet has its pods on all nodes that it fits.
+    They take room, but on nodes that gxsim chose. A DaemonSet has its pods on all nodes that it fits, and a pod with
+    a volume on the disk of a node runs there.
     """
     shown = shown_namespaces(state.cluster)
     is_partial = shown or state.cluster.lacks("Pod")
@@ -158,7 +160,13 @@ def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
         and state.owners[owner].kind != "DaemonSet"
         and state.owners[owner].namespace not in shown
     ]
-    return np.isin(roots(state), unknown)
+    is_unknown = np.isin(roots(state), unknown)
+    free = [pod for pod in np.flatnonzero(is_unknown).tolist() if not _has_local_volume(state, pod)]
+    return np.isin(roots(state), roots(state)[free]) if unknown else is_unknown
+
+
+def _has_local_volume(state: ClusterState, pod: int) -> bool:
+    return any(len(disk_nodes(state, volume)) == 1 for volume in pinning_volumes(state, pod))
 
 
 def lasting_services(state: ClusterState) -> dict[str, Periods]:

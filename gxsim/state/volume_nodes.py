@@ -31,6 +31,14 @@ def disk_nodes(state: ClusterState, volume: Volume) -> list[int]:
     return list(state.node_lookup.selected(volume.node_affinity, _names_host))
 
 
+def pinning_volumes(state: ClusterState, pod: int) -> list[Volume]:
+    """The volumes of the input that *pod* has and that not every node reaches."""
+    template = state.templates[state.pod_template[pod]]
+    claims = (state.storage.claims.get(f"{template.namespace}/{name}") for name in template.lasting_claims)
+    volumes = (state.storage.volumes.get(claim.volume) for claim in claims if claim)
+    return [volume for volume in volumes if volume and volume.node_affinity and not volume.is_new]
+
+
 def area_of(volume: Volume) -> str:
     """Where a network disk is, such as ``zone eu-west-1b``; empty where its node affinity does not say."""
     terms = volume.node_affinity.terms if volume.node_affinity else ()

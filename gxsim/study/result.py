@@ -28,6 +28,7 @@ class Result(Answer):
 
     ``beginning`` says where the pods came from and what is known about the input. Of several ``runs`` this is the
     first, with the table ``ranges`` of all; ``failed_seeds`` are those in which an expectation fails, by its text.
+    ``command`` has the words of the command that gave it, where one did.
     """
 
     case: Case
@@ -44,6 +45,7 @@ class Result(Answer):
     beginning: Beginning | None = None
     runs: int = 1
     failed_seeds: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+    command: tuple[str, ...] = ()
 
     @property
     def passed(self) -> bool:

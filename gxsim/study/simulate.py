@@ -157,6 +157,3 @@ def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None) 
         ),
         provenance={"gxsim": VERSION, "seed": seed, "digests": case.digests},
     )
-
-
-run = simulate  # the name of the command

@@ -1,0 +1,122 @@
+"""What is down in one future, and for how long: what advice compares between two of them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from math import inf
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.dependencies.endpoints import ServiceSeries, ready_series, since
+from gxsim.dependencies.graph import SERVICE, group_vertex
+from gxsim.dependencies.health import Health
+from gxsim.model.fault import Effect, Fault
+from gxsim.observe.services import spent
+from gxsim.plan.majorities import judged_groups
+from gxsim.state import NO_OWNER, PENDING, root_of
+from gxsim.state.selection import ever, lasting_services, workloads_without_service
+from gxsim.study.play import Loss, Start, play
+
+WORKLOAD, MAJORITY = "workload", "majority"
+CHANCE_S = 30.0  # by so much an outage differs between two runs in which nothing else does; chosen
+
+
+class Subject(NamedTuple):
+    """What can have an outage: a Service, a workload without one, or the majority of a consensus group."""
+
+    kind: str
+    name: str
+
+
+class Outages:
+    """The outages of the future that *health* is about, from *from_s* on."""
+
+    def __init__(self, health: Health, from_s: float):
+        self.health, self.timeline, self.state, self.from_s = health, health.timeline, health.timeline.state, from_s
+        services = {name: ever(periods) for name, periods in lasting_services(self.state).items()}
+        alone = workloads_without_service(self.state, services.values())
+        self.pods = {Subject(SERVICE, name): pods for name, pods in services.items()}
+        self.pods |= {Subject(WORKLOAD, name): pods for name, pods in alone.items()}
+        self.series = {Subject(SERVICE, one.name): one for one in health.services if one.name in services}
+        self.series |= {Subject(WORKLOAD, one.name): one for one in ready_series(self.timeline, alone)}
+        for name, votes in judged_groups(health):
+            works = (votes.up >= votes.needed).astype(np.int64)
+            subject = Subject(MAJORITY, name)
+            self.pods[subject] = list(health.own.pods(group_vertex(name)))
+            self.series[subject] = ServiceSeries(
+                name=name, answering_at_start=int(works[0]), times_s=votes.times_s, believed=works, answering=works
+            )
+
+    @classmethod
+    def played(cls, start: Start, loss: Loss, from_s: float, actions: Sequence[Fault] = ()) -> Outages:
+        """Those of *loss*, with *actions* of an operator. Raises ScenarioError for targets that do not exist."""
+        return cls(Health(next(play(start, actions, [loss])).timeline, start.case.model), from_s)
+
+    @cached_property
+    def lasting_s(self) -> dict[Subject, float]:
+        """How long each is down that is at all, the longest first; inf where that does not end."""
+        down = (subject for subject, series in self.series.items() if not series.answering.all())
+        found = {subject: down_s for subject in down if (down_s := self.down_s(subject, self.from_s))}
+        return dict(sorted(found.items(), key=lambda item: (-np.round(item[1] / 60), item[0])))
+
+    def down_s(self, subject: Subject, from_s: float) -> float:
+        """How long *subject* is down from *from_s* on; inf where that does not end."""
+        if subject not in self.series:
+            return 0.0
+        series = since(self.series[subject], from_s)
+        down_s, _, to_s = spent(series, series.answering == 0, self.timeline.horizon_s)
+        return inf if down_s and to_s is None else down_s
+
+    def worked_before(self, subject: Subject) -> bool:
+        """Whether *subject* was up just before ``from_s``."""
+        return subject in self.series and since(self.series[subject], self.from_s).answering_at_start > 0
+
+    def is_desired(self, subject: Subject) -> bool:
+        """Whether *subject* has pods that should run at the end: its workloads are not all deleted or scaled to 0."""
+        rows = {root_of(self.state, pod) for pod in self.pods[subject]}
+        owners = [self.state.owners[row] for row in rows - {NO_OWNER}]
+        return NO_OWNER in rows or any(not one.deleted and (one.replicas or one.kind == "DaemonSet") for one in owners)
+
+    def is_implied(self, subject: Subject) -> bool:
+        """Whether another subject says more: a Service with all members of a majority, or the group of one member."""
+        own = set(self.pods[subject])
+        if subject.kind == MAJORITY:
+            return any(own <= set(self.pods[other]) for other in self.lasting_s if other.kind != MAJORITY)
+        workloads = {root_of(self.state, pod) for pod in own}
+        groups = (pods for other, pods in self.pods.items() if other.kind == MAJORITY)
+        return any(own < set(pods) and workloads < {root_of(self.state, pod) for pod in pods} for pods in groups)
+
+    def nodes_before(self, subject: Subject) -> dict[int, int]:
+        """The node of each pod of *subject* that has one just before ``from_s``, by rows."""
+        return {pod: node for pod in self.pods.get(subject, ()) if (node := self._nodes_before[pod]) != PENDING}
+
+    @cached_property
+    def _nodes_before(self) -> list[int]:
+        before_s = float(np.nextafter(self.from_s, 0.0))
+        exists, ends, nodes = (
+            self.timeline.at(name, before_s) for name in ("pod_exists", "pod_terminating", "pod_node")
+        )
+        return list(np.where((exists > 0) & (ends == 0), nodes, PENDING).tolist())
+
+    def hit_nodes(self, *effects: Effect) -> set[int]:
+        """Rows of the nodes at which a fault with one of *effects* begins."""
+        names = (name for event in self.timeline.fault_events if event.effect in effects for name in event.targets)
+        return {self.state.node_index[name] for name in names if name in self.state.node_index}
+
+    def worse_than(self, other: Outages) -> list[str]:
+        """Names of what is down here and not in *other*, or for longer than chance explains."""
+        old = other.lasting_s
+        longer = (one for one, down_s in self.lasting_s.items() if down_s > (old[one] + CHANCE_S if one in old else 0))
+        return [subject.name for subject in longer]
+
+    def fewer_than(self, other: Outages) -> list[str]:
+        """Names of the Services that have fewer endpoints at their worst moment than in *other*."""
+        return [
+            subject.name
+            for subject, series in self.series.items()
+            if subject.kind == SERVICE
+            and subject in other.series
+            and since(series, self.from_s).answering.min() < since(other.series[subject], self.from_s).answering.min()
+        ]
