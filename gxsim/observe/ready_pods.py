@@ -9,12 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series
-from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.kernels.intervals import at
 from gxsim.observe.services import spent
-from gxsim.state import NO_OWNER, ClusterState
-from gxsim.state.names import pods_by_root
-from gxsim.state.selection import ever, member_rows, one_off_pods
 from gxsim.state.workloads import Resize, Resized
 from gxsim.timeline import Timeline
 
@@ -32,26 +28,6 @@ class ReadyPods(NamedTuple):
     first_s: float | None  # None: no pod ever answered
     none_s: float
     lasts: bool
-
-
-def lasting_workloads(state: ClusterState, *, but: tuple[str, ...] = ()) -> dict[str, list[int]]:
-    """Rows of the pods of each workload and bare Pod that does not run to an end, *but* those of these kinds."""
-    of_root, one_off, members = pods_by_root(state), one_off_pods(state), dict[str, list[int]]()
-    for index, owner in enumerate(state.owners):
-        if owner.parent == NO_OWNER and owner.kind not in (*TO_AN_END, *but):
-            members.setdefault(f"{owner.namespace}/{owner.name}", []).extend(of_root[index])
-    for pod in of_root[NO_OWNER]:
-        if not (state.pod_static[pod] or one_off[pod]):
-            members.setdefault(state.pod_key(pod), []).append(pod)
-    return members
-
-
-def without_service(state: ClusterState) -> dict[str, list[int]]:
-    """Those of them that no Service selects; a DaemonSet has no need of a ready pod then."""
-    served = set[int]().union(*map(ever, member_rows(state, state.cluster.services).values()))
-    return {
-        name: pods for name, pods in lasting_workloads(state, but=("DaemonSet",)).items() if served.isdisjoint(pods)
-    }
 
 
 def ready_pods(timeline: Timeline, members: Mapping[str, list[int]]) -> list[ReadyPods]:

@@ -17,7 +17,7 @@ from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.majorities import judged_groups
 from gxsim.state import ClusterState
 from gxsim.state.names import is_in_namespace
-from gxsim.state.selection import ever, lasting_services, workloads_without_service
+from gxsim.state.selection import workloads_without_service
 from gxsim.study.beginning import Beginning
 
 ONE_NODE, TWO_NODES, ZONES, REGIONS = "1 node", "2 nodes", "zone", "region"  # kinds of losses
@@ -161,7 +161,7 @@ def concerns(namespace: str, kind: str, name: str, model: Model) -> bool:
 
 def unselected_workloads(state: ClusterState, graph: Graph) -> tuple[Vertex, ...]:
     """The workloads and bare pods that no Service selects and that need a ready pod, as ``lose`` counts them."""
-    alone = workloads_without_service(state, map(ever, lasting_services(state).values()))
+    alone = workloads_without_service(state)
     of_pods = workloads_of_pods(state, graph) if alone else []
     return tuple(dict.fromkeys(of_pods[pods[0]] for pods in alone.values() if pods))
 

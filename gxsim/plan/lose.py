@@ -431,7 +431,7 @@ class _Answer:
         What a loss of nodes does to pods is not known where their nodes are not.
         """
         services = {name: ever(periods) for name, periods in lasting_services(state).items()}
-        alone = workloads_without_service(state, services.values())
+        alone = workloads_without_service(state)
         if self.loss.nodes and (unknown := pods_on_unknown_nodes(state)).any():
             services, alone = (
                 {name: pods for name, pods in members.items() if not unknown[pods].any()}

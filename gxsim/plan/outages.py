@@ -36,7 +36,7 @@ class Outages:
     def __init__(self, health: Health, from_s: float):
         self.health, self.timeline, self.state, self.from_s = health, health.timeline, health.timeline.state, from_s
         services = {name: ever(periods) for name, periods in lasting_services(self.state).items()}
-        alone = workloads_without_service(self.state, services.values())
+        alone = workloads_without_service(self.state)
         self.pods = {Subject(SERVICE, name): pods for name, pods in services.items()}
         self.pods |= {Subject(WORKLOAD, name): pods for name, pods in alone.items()}
         self.series = {Subject(SERVICE, one.name): one for one in health.services if one.name in services}

@@ -4,13 +4,14 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 
-from rich.cells import cell_len, chop_cells
+from rich.cells import chop_cells
+
+from gxsim.report.wrapping import name_parts, width_of
 
 GAPS = (3, 2)  # between columns, the one that is preferred first
 COMFORTABLE = 24  # characters, at which a sentence can still be read down a column
 SHORT_NAME = 14  # characters of a name that never breaks
 _WORD = re.compile(r"\S+(?:(?<=\d) [a-zA-Z%]{1,3}\b\S*)? *")  # a number keeps its unit
-_PART = re.compile(r".+?(?:[/-]+(?=\S)|$)")  # of a long name
 
 
 class MeasuredColumn:
@@ -18,16 +19,16 @@ class MeasuredColumn:
 
     def __init__(self, title: str, texts: Iterable[str], *, numeric: bool):
         self.title, self.numeric, self._texts = title, numeric, set(texts)
-        self._longest = max(map(_width, self._texts), default=0)
+        self._longest = max(map(width_of, self._texts), default=0)
         head = title.split(" ", 1) if numeric else [title]
-        self.natural = max(self._longest, *map(cell_len, head))
+        self.natural = max(self._longest, *map(width_of, head))
 
     @cached_property
     def least(self) -> int:
         """The width below which a word would be cut."""
         texts = [self.title] if self.numeric else [self.title, *self._texts]
         pieces = {piece.rstrip() for text in texts for piece in _pieces(text, SHORT_NAME)}
-        return min(self.natural, max(1, self._longest * self.numeric, *map(_width, pieces)))
+        return min(self.natural, max(1, self._longest * self.numeric, *map(width_of, pieces)))
 
     @property
     def comfortable(self) -> int:
@@ -60,11 +61,11 @@ def shared_width(columns: Sequence[MeasuredColumn], width: int) -> tuple[list[in
 
 def folded(text: str, width: int) -> list[str]:
     """The lines of *text* within *width*; only a word that is longer than that is cut."""
-    if _width(text) <= width:
+    if width_of(text) <= width:
         return [text]
     lines = [""]
     for piece in _pieces(text, width):
-        if _width((lines[-1] + piece).rstrip()) <= width:
+        if width_of((lines[-1] + piece).rstrip()) <= width:
             lines[-1] += piece
         else:
             lines += chop_cells(piece.rstrip(), width)
@@ -75,19 +76,10 @@ def folded(text: str, width: int) -> list[str]:
 def _pieces(text: str, width: int) -> Iterator[str]:
     """The words of *text* with the spaces after them; those beyond *width* in parts that end in a slash or hyphen."""
     for word in _WORD.findall(text):
-        yield from [word] if _width(word.rstrip()) <= width else name_parts(word)
-
-
-def name_parts(name: str) -> list[str]:
-    """*name* in parts of which all but the last end in a slash or hyphen."""
-    return _PART.findall(name)
+        yield from [word] if width_of(word.rstrip()) <= width else name_parts(word)
 
 
 def padded(text: str, width: int, *, numeric: bool) -> str:
     """*text* filled up to *width*, a number from the left."""
-    space = " " * (width - _width(text))
+    space = " " * (width - width_of(text))
     return space + text if numeric else text + space
-
-
-def _width(text: str) -> int:
-    return len(text) if text.isascii() else cell_len(text)

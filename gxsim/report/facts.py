@@ -5,11 +5,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from gxsim.model.fault import Effect
-from gxsim.observe.ready_pods import ReadyPods, lasting_workloads, ready_pods
+from gxsim.observe.ready_pods import ReadyPods, ready_pods
 from gxsim.observe.table import Table
 from gxsim.report.question import MOST_NAMED, Named
 from gxsim.report.words import counted, duration, listed, percent, time_of_day
 from gxsim.state import PENDING
+from gxsim.state.selection import lasting_workloads
 from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]

@@ -107,7 +107,7 @@ def _lacking(rows: Sequence[Row]) -> str:
             names.append(f"{_plain(failing['needs'])} behind {_plain(chain[-1])}")
             continue
         if chain[-1].startswith(f"{LINK}/") and f"/{SERVICE}/" not in chain[-2] and len(chain) > 2:
-            names.append(f"{_plain(chain[-2])}, which {_plain(chain[-1])} cuts off")
+            names.append(f"{_plain(chain[-2])} (cut off by the fault {_plain(chain[-1])})")
             continue
         named = [name for name in chain[1:] if f"/{SERVICE}/" in name or f"{GROUP}/" in name] or chain[1:] or chain
         names.append(_plain(named[-1]))

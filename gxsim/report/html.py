@@ -22,7 +22,7 @@ from gxsim.report.plots import Chart, page_charts
 from gxsim.report.printable import printable
 from gxsim.report.ranges import first_run_title, of_first_run
 from gxsim.report.sections import sections
-from gxsim.report.story import headline, verdict, what_goes_wrong
+from gxsim.report.story import ranked_sentences, verdict, what_goes_wrong
 from gxsim.report.tiles import tiles
 from gxsim.report.time_axis import STEPS_S, all_marks, spans
 from gxsim.report.words import counted, duration
@@ -83,7 +83,7 @@ def _context(result: Result) -> dict[str, Any]:
     return {
         "name": scenario.name,
         "question": scenario.question or scenario.name,
-        "headline": headline(result),
+        "headline": " ".join(ranked_sentences(result)),
         "verdict": verdict(result) if result.verdicts else "",
         "tiles": tiles(result),
         "advice": advice_lists(result.tables, in_documents(result.command, result.case)),

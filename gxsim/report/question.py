@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from gxsim.observe.ready_pods import lasting_workloads
+from gxsim.state.selection import lasting_workloads
 from gxsim.study.result import Result
 
 MOST_NAMED = 3  # objects with a sentence each

@@ -4,7 +4,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from gxsim.consensus.leaderless import LEADERLESS
 from gxsim.controllers.horizontal_autoscaler import RESCALED
@@ -19,7 +19,7 @@ from gxsim.observe.expectations import Verdict
 from gxsim.observe.jobs import run_time_assumption
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_figure
-from gxsim.observe.ready_pods import ready_pods, without_service
+from gxsim.observe.ready_pods import ready_pods
 from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
 from gxsim.observe.table import Table
 from gxsim.report.connections import refused_connections
@@ -46,6 +46,7 @@ from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.words import counted, duration, listed, time_of_day
 from gxsim.state import READY, workload_of
+from gxsim.state.selection import workloads_without_service
 from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
@@ -80,6 +81,12 @@ def headline(result: Result) -> str:
     else:
         meant = [_services(result) if _tells_of_services(result) else "", _dependents(tables), *_short(tables)]
     return " ".join([*outside(result.case), *of_users, *_first_run(result), *of_causes, lost, *_sentence(meant), *last])
+
+
+def is_away(result: Result, loss: Mapping[str, Any]) -> bool:
+    """Whether a row of ``node_losses`` is of a node that was not Ready when the clock started."""
+    node = result.state.node_index[loss["node"]]
+    return bool(loss["lost_s"] <= 0 and result.timeline.at("node_ready", 0.0)[node] != READY)
 
 
 def answer_sentences(result: Result) -> list[str]:
@@ -278,9 +285,9 @@ def _removed(removed: Counter[str]) -> list[str]:
 
 def _without_absent_nodes(result: Result, tables: Tables) -> tuple[list[str], Tables]:
     """Which nodes are down and not Ready when the clock starts, and the tables without that among the losses."""
-    was_ready, lost, away = result.timeline.at("node_ready", 0.0) == READY, [], dict[str, list[str]]()
+    lost, away = [], dict[str, list[str]]()
     for loss in tables["node_losses"].rows():
-        if loss["lost_s"] > 0 or was_ready[result.state.node_index[loss["node"]]]:
+        if not is_away(result, loss):
             lost.append(loss)
         else:
             back = "" if loss["back_s"] is None else f", and back after {duration(loss['back_s'])}"
@@ -573,7 +580,11 @@ def _all_kept(tables: Tables) -> str:
 def _without_service(result: Result, *, beside: Collection[str] = ()) -> str:
     """Which workloads that no Service selects miss all their pods for a time, *beside* these; the longest first."""
     missing = {fate["workload"] for fate in result.tables["pods"].rows() if fate["without_s"]}.difference(beside)
-    alone = {name: pods for name, pods in without_service(result.state).items() if name in missing} if missing else {}
+    alone = (
+        {name: pods for name, pods in workloads_without_service(result.state).items() if name in missing}
+        if missing
+        else {}
+    )
     down = sorted((pods for pods in ready_pods(result.timeline, alone) if pods.none_s), key=lambda pods: -pods.none_s)
     if not down:
         return ""

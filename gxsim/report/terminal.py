@@ -12,12 +12,11 @@ from gxsim.report.grid import Grid
 from gxsim.report.incident import incident
 from gxsim.report.ranges import of_first_run
 from gxsim.report.sections import sections
-from gxsim.report.story import ranked_sentences, verdict, what_goes_wrong
+from gxsim.report.story import answer_sentences, ranked_sentences, what_goes_wrong
 from gxsim.report.words import counted, duration, listed
 from gxsim.study.result import Result
 
 SHORT, LONGEST = 12, 1000  # rows of a table
-MOST_SENTENCES = 3  # of the answer
 FIRST = ("expectations", "ranges", "unrecovered", "services", "incident")  # the other sections follow in their order
 # Sections that the sentences sum up, or that would be the same without the faults.
 LESSER = (
@@ -29,8 +28,7 @@ LESSER = (
 def run_answer(result: Result, *, full: bool = False, is_cut: bool = True) -> Answer:
     """What a reader is shown of a run; with *full* all of it. Long tables end early if it *is_cut*."""
     scenario, ranked = result.case.scenario, ranked_sentences(result)
-    judged = [verdict(result)] if result.verdicts else []
-    first = MOST_SENTENCES - len(judged)
+    sentences = answer_sentences(result)
     grids = [of_first_run(incident(result, most=LONGEST if full else SHORT), result.runs), *sections(result)]
     grids.sort(key=lambda grid: FIRST.index(grid.name) if grid.name in FIRST else len(FIRST))
     main = [grid for grid in grids if grid.rows and not _is_lesser(grid, result)]
@@ -40,8 +38,8 @@ def run_answer(result: Result, *, full: bool = False, is_cut: bool = True) -> An
     if assumed and not full:
         assumed = [f"The run rests on {counted(len(assumed), 'assumption')}; -v has them."]
     return Answer(
-        sentences=[*filter(None, [scenario.question]), *ranked[:first], *judged],
-        lines=ranked[first:],
+        sentences=[*filter(None, [scenario.question]), *sentences],
+        lines=[sentence for sentence in ranked if sentence not in sentences],
         grids=lambda: main,
         details=lambda: [grid for grid in grids if grid.rows and _is_lesser(grid, result)],
         closing=[_scenario_line(result), *assumed],

@@ -6,6 +6,7 @@ from gxsim.dependencies.graph import CONTROL_PLANE, SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.model.notes import UNKNOWN
 from gxsim.report.grid import Tone
+from gxsim.report.story import is_away
 from gxsim.report.words import counted, duration, listed
 from gxsim.study.result import Result
 from gxsim.timeline import SOONEST_S
@@ -60,7 +61,7 @@ def _longest_outage(result: Result) -> Tile:
 
 
 def _detected(result: Result) -> Tile:
-    title, losses = "Detected after", list(result.tables["node_losses"].rows())
+    title, losses = "Detected after", [row for row in result.tables["node_losses"].rows() if not is_away(result, row)]
     noticed = [(row["noticed_s"] - row["lost_s"], row["node"]) for row in losses if row["noticed_s"] is not None]
     if noticed:
         after_s, node = max(noticed)

@@ -2,10 +2,7 @@
 
 import re
 from collections.abc import Iterator
-
-from rich.cells import cell_len
-
-from gxsim.report.column_widths import name_parts
+from unicodedata import combining, east_asian_width
 
 _VERBS = (
     "bench|diff|drain|explain|forecast|graph|headroom|ledger|lose|paths|place|quorum|run|scenarios|snapshot|survive|"
@@ -16,16 +13,17 @@ _ARGUMENT = r"""(?:'[^']*'|"[^"]*"|\S)++"""
 # A command ends with the punctuation of the sentence around it, or before a word of that sentence.
 _COMMAND = rf"\(?(?:gxsim (?:{_VERBS})\b|kubectl [a-z-]+)\S*(?:(?<![,;:.)]) (?!(?:{_PROSE})\b(?![/=-])){_ARGUMENT})*"
 _PIECE = re.compile(rf"(?:(?P<command>{_COMMAND})|\S+) *| +")
+_PART = re.compile(r".+?(?:[/-]+(?=\S)|$)")  # of a long name
 _CONTINUED = re.compile(r" +--?[a-z].*|.* \\")  # one of several lines of a command
 
 
 def wrapped(text: str, width: int) -> list[str]:
     """The lines of *text*; only a command, or a part of a name, that is longer than *width* goes beyond it."""
-    if cell_len(text) <= width or _CONTINUED.fullmatch(text):
+    if width_of(text) <= width or _CONTINUED.fullmatch(text):
         return [text]
     lines = [""]
     for piece in _pieces(text, width):
-        if lines[-1].strip() and cell_len((lines[-1] + piece).rstrip()) > width:
+        if lines[-1].strip() and width_of((lines[-1] + piece).rstrip()) > width:
             lines.append("")
         lines[-1] += piece
     return [line.rstrip() for line in lines]
@@ -36,9 +34,21 @@ def is_command(text: str) -> bool:
     return re.fullmatch(_COMMAND, text) is not None
 
 
+def name_parts(name: str) -> list[str]:
+    """*name* in parts of which all but the last end in a slash or hyphen."""
+    return _PART.findall(name)
+
+
+def width_of(text: str) -> int:
+    """The columns that *text* takes in a terminal."""
+    if text.isascii():
+        return len(text)
+    return sum(0 if combining(char) else 2 if east_asian_width(char) in "WF" else 1 for char in text)
+
+
 def _pieces(text: str, width: int) -> Iterator[str]:
     """What stays in one line, with the spaces after it."""
     indent = len(text) - len(text.lstrip())
     for piece in _PIECE.finditer(text):
         room = width - indent * (piece.start() == indent)
-        yield from [piece[0]] if piece["command"] or cell_len(piece[0].rstrip()) <= room else name_parts(piece[0])
+        yield from [piece[0]] if piece["command"] or width_of(piece[0].rstrip()) <= room else name_parts(piece[0])

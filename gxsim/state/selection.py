@@ -178,20 +178,23 @@ def lasting_services(state: ClusterState) -> dict[str, Periods]:
     return {name: periods for name, periods in members.items() if name not in passing}
 
 
-def workloads_without_service(state: ClusterState, services: Iterable[Iterable[int]]) -> dict[str, list[int]]:
-    """Rows of the pods of each workload and bare pod that none of *services* (rows of pods) has, by name.
-
-    What runs to an end, and DaemonSets, have no need of a ready pod there.
-    """
-    served, of_root, alone = set[int]().union(*services), pods_by_root(state), {}
+def lasting_workloads(state: ClusterState, *, but: Collection[str] = ("Job", "CronJob")) -> dict[str, list[int]]:
+    """Rows of the pods of each workload *but* those of these kinds, and of each lasting bare pod, by name."""
+    of_root, one_off, members = pods_by_root(state), one_off_pods(state), dict[str, list[int]]()
     for index, owner in enumerate(state.owners):
-        if owner.parent == NO_OWNER and owner.kind not in ONLY_WITH_SERVICE and served.isdisjoint(of_root[index]):
-            alone[f"{owner.namespace}/{owner.name}"] = of_root[index]
-    one_off = one_off_pods(state)
+        if owner.parent == NO_OWNER and owner.kind not in but:
+            members.setdefault(f"{owner.namespace}/{owner.name}", []).extend(of_root[index])
     for pod in of_root[NO_OWNER]:
-        if not (pod in served or state.pod_static[pod] or one_off[pod]):
-            alone[state.pod_key(pod)] = [pod]
-    return alone
+        if not (state.pod_static[pod] or one_off[pod]):
+            members.setdefault(state.pod_key(pod), []).append(pod)
+    return members
+
+
+def workloads_without_service(state: ClusterState) -> dict[str, list[int]]:
+    """Those of them that no Service selects; a DaemonSet has no need of a ready pod then."""
+    served = set[int]().union(*map(ever, lasting_services(state).values()))
+    workloads = lasting_workloads(state, but=ONLY_WITH_SERVICE)
+    return {name: pods for name, pods in workloads.items() if served.isdisjoint(pods)}
 
 
 def services_of_pods(state: ClusterState, pods: NDArray[np.bool_]) -> set[str]:
