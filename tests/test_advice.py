@@ -363,3 +363,25 @@ def test_a_service_of_one_pod_among_several_needs_a_failover(lose):
 def test_the_taint_is_removed_when_the_node_is_back(lose):
     text = lose(CART + store([1], volumes="local"), "node-1", "--for", "1h", "-o", "rows")
     assert "worse" not in best_action(text)["risk"]
+
+
+def test_spread_whose_rollout_gets_stuck_is_no_advice(lose):
+    """node-1 has room for all four pods, and node-2 for none."""
+    cluster = node(0, "a", cpu="400m") + node(1, "a", cpu="400m") + node(2, "a", cpu="50m") + deployment("api", [0] * 4)
+    (row,) = rows(lose(cluster, "node-0", "--for", "6h", "-o", "rows"))
+    assert "spread over nodes (not all its pods get ready)" in row["tried"]
+
+
+def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_says_so(lose):
+    cluster = (
+        "".join(node(number, "a", cpu="150m") for number in range(3)) + deployment("a", [0]) + deployment("b", [1])
+    )
+    (row,) = rows(lose(cluster, "node-0", "-o", "rows"))
+    assert row["caveat"] == "it takes the room that shop/b would need if node-1 were lost"
+
+
+@pytest.mark.parametrize("target", ["node-0", "node-1", "node-2"])
+def test_what_ends_an_outage_under_way_does_not_depend_on_the_loss_that_is_asked_for(lose, target):
+    pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
+    row = best_action(lose(node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod, target, "-o", "rows"))
+    assert (row["action"], row["is_under_way"], row["left_with_action_s"] < 60) == ("out-of-service taint", True, True)

@@ -33,8 +33,9 @@ from gxsim.plan.advice_changes import (
 )
 from gxsim.plan.outages import CHANCE_S, MAJORITY, Outages, Subject
 from gxsim.plan.volume_moves import nodes_for
-from gxsim.state import NO_OWNER, root_of
+from gxsim.state import NO_OWNER, root_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
+from gxsim.study.node_loss_headroom import lose, losses
 from gxsim.study.play import Loss, Start
 from gxsim.units import listed
 
@@ -45,6 +46,7 @@ WORDS = {
     BUDGET: "a PodDisruptionBudget",
     TOLERATION: f"a toleration of {TOLERATED_S}s",
 }
+MOST_NODES = 16  # the largest and fullest, whose loss a change may leave no room for
 SILENCING = (Effect.STOPS_NODES, Effect.CUTS_OFF, Effect.STOPS_COMPONENTS)  # after which a node is marked NotReady
 SUBJECT = (
     Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
@@ -99,6 +101,8 @@ class Trials:
         self.workloads = changeable(before.state.cluster)
         self.silenced, self.drained = before.hit_nodes(*SILENCING), before.hit_nodes(Effect.DRAINS_NODES)
         self.played: dict[Changes, Outages] = {}
+        self._starts: dict[Changes, Start] = {}
+        self._pending: dict[Changes, dict[str, set[str]]] = {}
 
     def workload_of(self, subject: Subject) -> Target | None:
         """The first of the workloads behind *subject* that can be changed."""
@@ -120,13 +124,15 @@ class Trials:
                 tried[words] = f"cannot be played: {error}"
                 continue
             after_s = after.lasting_s.get(subject, 0.0)
-            tried[words] = self._objection(after, subject) or ("" if after_s < best_s else "no gain")
+            tried[words] = self._objection(after, subject, target) or ("" if after_s < best_s else "no gain")
             if not tried[words]:
                 best_s, gain = after_s, {"none_with_change_s": after_s}
                 row = {
                     "change": words,
                     "options": " ".join(f"--with {written(change, self.case.cluster)}" for change in changes),
-                    "caveat": "; ".join(_caveats(after, subject, self.workloads[target], changes)),
+                    "caveat": "; ".join(
+                        [*_caveats(after, subject, self.workloads[target], changes), *self._room_taken(changes, target)]
+                    ),
                 }
             if best_s == 0:
                 break
@@ -141,10 +147,34 @@ class Trials:
         workload = self.workloads[target]
         return workload.replicas - 1 if is_one and workload.kind == "StatefulSet" else 0
 
+    def _room_taken(self, changes: Changes, target: Target) -> Iterator[str]:
+        """Whose pods find no node after the loss of another node, and did without *changes*."""
+        if any(change.name not in (BUDGET, TOLERATION) for change in changes):
+            own, before = f"{target.namespace}/{target.name}", self._without_room(())
+            for node, workloads in self._without_room(changes).items():
+                if node in before and (names := sorted(workloads - before[node] - {own})):
+                    yield f"it takes the room that {listed(names, 2)} would need if {node} were lost"
+                    return
+
+    def _without_room(self, changes: Changes) -> dict[str, set[str]]:
+        """The workloads with pods that stay Pending after the loss of a node, by its name."""
+        if changes not in self._pending:
+            start = self._start(changes)
+            after = (lose(start.state, nodes, start.case.profile) for nodes in losses(start.state, 1, MOST_NODES))
+            self._pending[changes] = {
+                start.state.nodes[loss.nodes[0]].name: {workload_of(loss.state, one.pod) for one in loss.pending}
+                for loss in after
+            }
+        return self._pending[changes]
+
+    def _start(self, changes: Changes) -> Start:
+        if changes not in self._starts:
+            self._starts[changes] = Start(with_changes(self.case, [*self.made, *changes]))
+        return self._starts[changes]
+
     def _play(self, changes: Changes) -> Outages:
         if changes not in self.played:
-            start = Start(with_changes(self.case, [*self.made, *changes]))
-            self.played[changes] = Outages.played(start, self.loss, self.before.from_s)
+            self.played[changes] = Outages.played(self._start(changes), self.loss, self.before.from_s)
         return self.played[changes]
 
     @cached_property
@@ -179,8 +209,8 @@ class Trials:
         pinned = [state.pod_key(pod) for pod, node in nodes.items() if node in hit and pinning_volumes(state, pod)]
         if len(pinned) < 2:
             return ()
-        case = with_changes(self.case, self.made)
-        start, moves, taken = Start(case).state, list[Change](), {*hit, *nodes.values()}
+        case, start = self._start(()).case, self._start(()).state
+        moves, taken = list[Change](), {*hit, *nodes.values()}
         rows = {start.pod_key(pod): pod for pod in np.flatnonzero(start.pod_active).tolist()}
         for key in sorted(rows.keys() & pinned, reverse=True)[: len(pinned) // 2]:
             if fitting := nodes_for(case, start, rows[key], but=taken) or nodes_for(case, start, rows[key], but=hit):
@@ -198,9 +228,13 @@ class Trials:
 
         return " and ".join(map(words, changes))
 
-    def _objection(self, after: Outages, subject: Subject) -> str:
+    def _objection(self, after: Outages, subject: Subject, target: Target) -> str:
         """Why the change that gave *after* is no advice even if it shortens the outage of *subject*; empty: it is."""
+        if after.unready(target) > self.before.unready(target):
+            return "not all its pods get ready"
         if worse := after.worse_than(self.before) + after.fewer_than(self.before):
+            if set(worse) == {subject.name}:
+                return "fewer of its pods come back"
             return f"worse for {listed(list(dict.fromkeys(worse)), 2)}"
         if _not_evicted(after, self.drained) > _not_evicted(self.before, self.drained):
             return "the drain does not end"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cache, cached_property
 from math import inf
 
 from gxsim.dependencies.health import Health
@@ -12,8 +12,9 @@ from gxsim.loader.case import Case
 from gxsim.observe.table import Table
 from gxsim.plan.advice import ADVICE, Trials, advice
 from gxsim.plan.advice_changes import Change, with_changes
+from gxsim.plan.loss import LOOK_S
 from gxsim.plan.outages import MAJORITY, Outages, Subject
-from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, recovery_actions
+from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, is_stranded, recovery_actions
 from gxsim.progress import SIMULATE, step
 from gxsim.state.names import is_in_namespace
 from gxsim.study.play import Loss, Start
@@ -97,6 +98,12 @@ class AdviceTables(Mapping[str, Table]):
         return advice(self._outages, subjects, trials, most_trials=self._most_trials)
 
     def _recovery_actions(self) -> Table:
-        """Outages that are under way get their three trials in a cluster of any size."""
-        subjects = [one for one in self._subjects if self._most_trials or not self._outages.worked_before(one)]
-        return recovery_actions(self._outages, subjects, lambda: Start(with_changes(self.case, self.made)), self.loss)
+        """Outages that are under way get their trials in a cluster of any size, and without the faults."""
+        outages, start = self._outages, cache(lambda: Start(with_changes(self.case, self.made)))
+        under_way = [one for one in self._subjects if not outages.worked_before(one) and is_stranded(outages, one)]
+        later = [one for one in self._subjects if self._most_trials and one not in under_way]
+        tables = [recovery_actions(outages, later, start, self.loss)]
+        if under_way:
+            quiet = Loss(faults=(), horizon_s=LOOK_S)
+            tables.insert(0, recovery_actions(Outages.played(start(), quiet, 0.0), under_way, start, quiet))
+        return Table.stacked(tables)

@@ -12,15 +12,18 @@ import numpy as np
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series, since
 from gxsim.dependencies.graph import SERVICE, group_vertex
 from gxsim.dependencies.health import Health
+from gxsim.kernels.intervals import at, durations
+from gxsim.loader.targets import Target
 from gxsim.model.fault import Effect, Fault
 from gxsim.observe.services import spent
 from gxsim.plan.majorities import judged_groups
-from gxsim.state import NO_OWNER, PENDING, root_of
+from gxsim.state import NO_OWNER, PENDING, root_of, roots
 from gxsim.state.selection import ever, lasting_services, workloads_without_service
 from gxsim.study.play import Loss, Start, play
 
 WORKLOAD, MAJORITY = "workload", "majority"
 CHANCE_S = 30.0  # by so much an outage differs between two runs in which nothing else does; chosen
+FEWER_S = 120.0  # for so long a workload may have fewer pods than in another run by the order of events; chosen
 
 
 class Subject(NamedTuple):
@@ -112,11 +115,24 @@ class Outages:
         return [subject.name for subject in longer]
 
     def fewer_than(self, other: Outages) -> list[str]:
-        """Names of the Services that have fewer endpoints at their worst moment than in *other*."""
-        return [
-            subject.name
-            for subject, series in self.series.items()
-            if subject.kind == SERVICE
-            and subject in other.series
-            and since(series, self.from_s).answering.min() < since(other.series[subject], self.from_s).answering.min()
-        ]
+        """Names of what has fewer ready pods than in *other*: at its worst, or for longer than chance explains."""
+        names = []
+        for subject in (subject for subject in self.series if subject in other.series):
+            own, old = (since(one.series[subject], self.from_s) for one in (self, other))
+            times_s = np.union1d(own.times_s, old.times_s)
+            is_less = at(own.times_s, own.answering, times_s) < at(old.times_s, old.answering, times_s)
+            less_s = durations(times_s, self.timeline.horizon_s)[is_less].sum()
+            if own.answering.min() < old.answering.min() or less_s > FEWER_S:
+                names.append(subject.name)
+        return names
+
+    def unready(self, workload: Target) -> int:
+        """How many pods of *workload* do not answer just before ``from_s``."""
+        before_s, state = float(np.nextafter(self.from_s, 0.0)), self.state
+        exists, ends, answers = (
+            self.timeline.at(name, before_s) > 0 for name in ("pod_exists", "pod_terminating", "pod_serving")
+        )
+        key = workload.kind, workload.namespace, workload.name
+        rows = [row for row, owner in enumerate(state.owners) if owner.workload.full_key == key]
+        is_own = np.isin(roots(state), rows)
+        return int((is_own & exists & ~ends & ~answers).sum())

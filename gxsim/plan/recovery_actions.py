@@ -30,7 +30,7 @@ RISKS = {
     "is back",
     # https://kubernetes.io/docs/tasks/run-application/force-delete-stateful-set-pod/
     FORCE: "if the node still runs, so do the old pods, with the identity of the new ones",
-    RESTORE: "what was written since the last backup stays on the old volume",
+    RESTORE: "only if the node does not come back sooner, as what was written since the last backup stays on it",
 }
 TAINT_VALUE = "nodeshutdown"  # as in the first of these pages
 ONE_INCIDENT_S = 60.0  # nodes that are marked NotReady within this time are dealt with together; chosen
@@ -92,7 +92,7 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
                     "kind": subject.kind,
                     "action": action,
                     "nodes": ", ".join(_node_names(before.state, one.pods)),
-                    "is_under_way": one.marked_s <= before.from_s and not before.worked_before(subject),
+                    "is_under_way": not loss.faults and not before.worked_before(subject),
                     "at_s": at_s,
                     "left_s": _finite(before.down_s(subject, at_s)),
                     "left_with_action_s": _finite(after.down_s(subject, at_s)),
@@ -104,8 +104,17 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
     return RECOVERY_ACTIONS.table(row | {"is_best": row is _best(own)} for own in rows.values() for row in own)
 
 
+def is_stranded(outages: Outages, subject: Subject) -> bool:
+    """Whether a pod of *subject* is on a node that is not Ready when the clock starts."""
+    timeline, pods = outages.timeline, outages.pods[subject]
+    exists, nodes = (timeline.at(name, 0.0)[pods] for name in ("pod_exists", "pod_node"))
+    return bool((timeline.at("node_ready", 0.0)[nodes[(exists > 0) & (nodes != PENDING)]] != READY).any())
+
+
 def _stranded(outages: Outages, subject: Subject) -> Stranded | None:
     """The pods of *subject* whose nodes are not Ready during its outage; None where there is none."""
+    if subject not in outages.series:
+        return None
     timeline, series = outages.timeline, since(outages.series[subject], outages.from_s)
     _, begin_s, end_s = spent(series, series.answering == 0, timeline.horizon_s)
     if begin_s is None:

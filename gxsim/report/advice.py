@@ -10,7 +10,7 @@ from gxsim.loader.case import Case
 from gxsim.observe.table import Table
 from gxsim.plan.advice import ADVICE
 from gxsim.plan.outages import MAJORITY
-from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, RESTORE
+from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, RESTORE, RISKS
 from gxsim.report.advice_text import AdviceList
 from gxsim.units import counted, human_duration, listed
 
@@ -28,7 +28,7 @@ def advice_lists(
     if ADVICE.name not in tables:
         return []
     actions = list(tables[RECOVERY_ACTIONS.name].rows())
-    under_way = _actions([row for row in actions if row["is_under_way"]], endless)
+    under_way = _actions([row for row in actions if row["is_under_way"]], "until repaired")
     later = [row for row in actions if not row["is_under_way"]]
     changes = _changes(list(tables[ADVICE.name].rows()), command, endless)
     return [*under_way, *changes, *(_actions(later, endless) if full else _named_actions(later))]
@@ -91,7 +91,8 @@ def _actions(rows: Sequence[Row], endless: str) -> Iterator[AdviceList]:
     if not rows:
         return
     items, ended = [], {_name(row) for row in rows if row["is_best"]}
-    for group in _grouped((row for row in rows if row["is_best"]), "action", "risk"):
+    best = sorted((row for row in rows if row["is_best"]), key=lambda row: list(RISKS).index(row["action"]))
+    for group in _grouped(best, "action", "risk"):
         effects = "; ".join(_effect(row, endless) for row in group[:MOST_NAMES])
         more = f"; {len(group) - MOST_NAMES} more" if len(group) > MOST_NAMES else ""
         commands = dict.fromkeys(command for row in group for command in row["commands"].split("\n"))

@@ -397,7 +397,8 @@ def _rows(rows: Sequence[tuple[str, str, str]], *, full: bool, width: int) -> li
     for name, lasts, why in shown:
         head = f"  {name:<{first}}   {lasts:<{second}}   "
         if room < 24:  # a long name has its reason below it
-            lines += [f"  {name}   {lasts}", *(f"      {part}" for part in wrapped(why, width - 6))]
+            lines += [f"  {part}" for part in wrapped(f"{name}   {lasts}", width - 2)]
+            lines += [*(f"      {part}" for part in wrapped(why, width - 6))]
         else:
             folded = wrapped(why, room) or [""]
             lines += [(head + folded[0]).rstrip(), *(" " * len(head) + part for part in folded[1:])]

@@ -1,13 +1,16 @@
 """The five figures with which the report page begins."""
 
+from itertools import accumulate
 from typing import NamedTuple
 
 from gxsim.dependencies.graph import CONTROL_PLANE, SERVICE
 from gxsim.dependencies.states import FAILS, STATES
+from gxsim.kernels.intervals import combine
 from gxsim.model.notes import UNKNOWN
 from gxsim.report.grid import Tone
 from gxsim.report.story import is_away
 from gxsim.report.words import counted, duration, listed
+from gxsim.state import PENDING
 from gxsim.study.result import Result
 from gxsim.timeline import SOONEST_S
 
@@ -80,7 +83,24 @@ def _detected(result: Result) -> Tile:
 def _pending(result: Result) -> Tile:
     waiting = {row["workload"]: row["pending"] for row in result.tables["workloads"].rows() if row["pending"]}
     note = f"at the end: {listed(list(waiting), MOST_NAMED)}" if waiting else "at the end of the run"
+    if not waiting and (most := _most_pending(result)):
+        return Tile("Pods Pending", "0", f"{note}; up to {most} at once for over a minute", "warn")
     return Tile("Pods Pending", str(sum(waiting.values())), note, "bad" if waiting else "good")
+
+
+def _most_pending(result: Result) -> int:
+    """The most pods at once that are without a node for over a minute, and get one or are deleted."""
+    timeline = result.timeline
+    changes = [timeline.changes(name) for name in ("pod_exists", "pod_node")]
+    times_s, rows, values = combine([(one.times_s, one.rows, one.values) for one in changes], [0, PENDING])
+    waits = (values[:, 0] > 0) & (values[:, 1] == PENDING)
+    since_s, periods = dict[int, float](), list[tuple[float, int]]()
+    for time_s, pod, is_waiting in zip(times_s.tolist(), rows.tolist(), waits.tolist(), strict=True):
+        if is_waiting:
+            since_s.setdefault(pod, time_s)
+        elif time_s - (from_s := since_s.pop(pod, time_s)) > 60:
+            periods += [(from_s, 1), (time_s, -1)]
+    return max(accumulate(step for _, step in sorted(periods)), default=0)
 
 
 def _data_lost(result: Result) -> Tile:
