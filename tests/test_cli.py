@@ -470,8 +470,7 @@ def test_an_interrupt_ends_with_a_word(run: Run, monkeypatch: pytest.MonkeyPatch
     def interrupted(*_: object, **__: object) -> None:
         raise KeyboardInterrupt
 
-    importlib.import_module("gxsim.report.files")  # or it would keep the interrupted function for later tests
-    monkeypatch.setattr("gxsim.study.simulate.simulate", interrupted)
+    monkeypatch.setattr("gxsim.plan.run.simulate", interrupted)
     assert run("run", "quiet.yaml") == (130, "", "Stopped.\n")
 
 

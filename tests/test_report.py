@@ -667,7 +667,7 @@ try:
     cli.main()
 except SystemExit:
     pass
-heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", "gxsim.traffic.routes", "gxsim.fabric", "gxsim.plan")
+heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", "gxsim.traffic.routes", "gxsim.fabric")
 print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
 """
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)

@@ -18,7 +18,6 @@ from gxsim.dependencies.states import DEGRADED, is_selector
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kernels.intervals import at
 from gxsim.loader.case import Case
-from gxsim.loader.fields import unknown_name
 from gxsim.loader.inputs import items_of
 from gxsim.loader.targets import find_target
 from gxsim.model.export_command import SNAPSHOT
@@ -72,7 +71,7 @@ from gxsim.state.selection import (
     services_of_pods,
     workloads_without_service,
 )
-from gxsim.study.arguments import seconds
+from gxsim.study.arguments import check_namespace, seconds
 from gxsim.study.beginning import Beginning, OneRun, beginning
 from gxsim.study.case import case_of
 from gxsim.study.missing_kinds import has_preempted, with_missing_kinds
@@ -180,10 +179,7 @@ def _played(
     has_others = any(note.category in (LEFT_OUT, NOT_MODELLED) for note in case.notes)
     if not (case.cluster.pods or case.cluster.workloads or has_others):
         raise ScenarioError("lose", f"the input has no pods; save the cluster with {SNAPSHOT}")
-    if namespace and namespace not in case.cluster.namespaces:
-        known = sorted(case.cluster.namespaces)
-        problem = f"there is no {namespace!r} in the input; {unknown_name(namespace, known)}"
-        raise ScenarioError(Argument("namespace"), problem)
+    check_namespace(case, namespace)
     with case.located():
         names, domains = dict.fromkeys(items_of(targets)), case.model.failure_domains
         objects = tuple(find_target(start.state, name, namespace, domains=domains) for name in names)
