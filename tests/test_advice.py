@@ -385,3 +385,23 @@ def test_what_ends_an_outage_under_way_does_not_depend_on_the_loss_that_is_asked
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     row = best_action(lose(node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod, target, "-o", "rows"))
     assert (row["action"], row["is_under_way"], row["left_with_action_s"] < 60) == ("out-of-service taint", True, True)
+
+
+def test_a_second_replica_with_data_on_its_node_needs_replication(lose):
+    cluster = NODES + deployment("db", [1], spec=", volumes: [{name: data, hostPath: {path: /var/lib/mysql}}]")
+    cluster = cluster.replace("image: a:1", "image: a:1, volumeMounts: [{name: data, mountPath: /data}]")
+    assert "replicates its data" in rows(lose(cluster, "node-1", "-o", "rows"))[0]["caveat"]
+
+
+def test_a_run_with_a_change_has_a_folder_of_its_own_and_says_so_first(run):
+    text = run(CART, scenario("node-stop"), "--with", "spread=cart")
+    assert (Path("out/s").exists(), Path("out/s-changed/report.html").exists()) == (False, True)
+    assert text.index("--with gives it") < text.index("Scenario s:")
+
+
+def test_tiles_and_first_sentence_have_an_outage_that_is_under_way(lose):
+    pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
+    lose(node(0, "a") + node(1, "a", ready="Unknown") + pod, "node-1", "--out", "out")
+    page = " ".join(re.sub("<[^>]*>", " ", Path("out/report.html").read_text()).split())
+    assert "Services without endpoints 1 of 1 shop/db Longest outage the whole run shop/db" in page
+    assert "shop/db has no ready endpoint from the start to the end." in page

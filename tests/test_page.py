@@ -152,7 +152,7 @@ def test_the_tiles_have_the_figures_of_the_tables(result: Result) -> None:
 def test_a_service_that_never_works_is_not_the_longest_outage(result: Result) -> None:
     longest = next(tile for tile in tiles(result) if tile.title == "Longest outage")
     assert longest.value.startswith("6h")
-    assert longest.note.endswith("never working")
+    assert longest.note.endswith("down for the whole run")
 
 
 def test_the_page_is_smaller_than_a_megabyte(result: Result) -> None:

@@ -29,7 +29,10 @@ def run(
     strict: Strict = False,
     out: Annotated[
         Path | None,
-        typer.Option("--out", help="Folder for report.html, result.json and tables/; out/NAME if not given."),
+        typer.Option(
+            "--out",
+            help="Folder for report.html, result.json and tables/; else out/NAME, after --with out/NAME-changed.",
+        ),
     ] = None,
     report: Annotated[bool, typer.Option("--report/--no-report", help="Whether to draw the page report.html.")] = True,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
@@ -51,7 +54,8 @@ def run(
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     if case.document is None:
         raise ScenarioError(*_no_scenario(case, scenario, filename))
-    folder = out if out is not None or view.is_data else files.folder_of(case.scenario.name)
+    name = f"{case.scenario.name}-changed" if changes else case.scenario.name
+    folder = out if out is not None or view.is_data else files.folder_of(name)
     if folder is not None:
         check_folder(folder, folder)
         files.check_input_is_kept(case, folder)

@@ -18,6 +18,7 @@ TURNS: dict[tuple[int, int], tuple[str, str]] = {
     (NONE, WHOLE): ("whole", "{who} {have} all endpoints ready again, after {spent} with none"),
     (DEGRADED, WHOLE): ("whole", "{who} {have} all endpoints ready again, after {spent} with fewer"),
 }
+BLIP_S = 1.0  # endpoints that come back within this time of each other do so together
 Turn = tuple[float, int, float]  # when, which Service, since when it was as before
 
 
@@ -26,6 +27,8 @@ def services(scene: Scene, series: Sequence[ServiceSeries]) -> Iterator[Entry]:
     turns: dict[tuple[int, int], list[Turn]] = {}
     for number, one in enumerate(series):
         level = levels(one, one.answering)
+        is_passing = (level[1:] == DEGRADED) & (level[:-1] == NONE) & (np.diff(one.times_s, append=np.inf)[1:] < BLIP_S)
+        level[1:][is_passing] = NONE
         changed = np.flatnonzero(np.diff(level)) + 1
         since = [0, *changed.tolist()]
         for i, before in zip(changed.tolist(), since, strict=False):

@@ -15,6 +15,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.targets import Target
 from gxsim.model.cluster import Workload
 from gxsim.model.fault import Effect
+from gxsim.nodes.host_paths import host_paths
 from gxsim.observe.health import failing_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.advice_changes import (
@@ -257,10 +258,13 @@ def _not_evicted(outages: Outages, drained: set[int]) -> int:
 
 def _caveats(after: Outages, subject: Subject, workload: Workload, changes: Changes) -> Iterator[str]:
     names = {change.name for change in changes}
-    if REPLICA in names and workload.kind == "StatefulSet":
+    has_data = any(host_paths(after.state, pod) for pod in after.nodes_before(subject))
+    if REPLICA in names and (workload.kind == "StatefulSet" or has_data):
         yield "only if the application replicates its data and fails over"
     elif REPLICA in names and workload.template.lasting_claims:
         yield "only if two pods may share its volume"
+    elif REPLICA in names and workload.update_strategy == "Recreate":
+        yield "only if two pods may run at once, which its strategy Recreate avoids"
     if VOLUME in names:
         yield "its data has to be copied there, or replicated anew"
     if TOLERATION in names:

@@ -113,7 +113,9 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
         if BUDGET in names:
             cluster = _with_budget(cluster, changeable(cluster)[target])
         reason = f"--with gives it {'; '.join(MEANINGS[name] for name in names)}"
-        note = Note(category=ASSUMED, subject=f"{target.kind} {target.namespace}/{target.name}", reason=reason)
+        note = Note(
+            category=ASSUMED, subject=f"{target.kind} {target.namespace}/{target.name}", reason=reason, first=True
+        )
         changed = replace(
             case, cluster=_applied(cluster, changeable(cluster)[target], names), notes=(*case.notes, note)
         )
@@ -138,7 +140,9 @@ def _with_moved_volume(case: Case, change: Change) -> Case:
         raise ScenarioError(where, f"{key} does not fit on {node.name}; it fits on {listed(fitting, 4) or 'no node'}")
     if not any(one.key == key for one in case.cluster.pods):
         case = replace(case, placement=_as_placed(case, but_pod=pod))
-    note = Note(category=ASSUMED, subject=f"Pod {key}", reason=f"--with puts it on {node.name}, with its volumes")
+    note = Note(
+        category=ASSUMED, subject=f"Pod {key}", reason=f"--with puts it on {node.name}, with its volumes", first=True
+    )
     return replace(case, cluster=with_moved_volumes(case.cluster, state, pod, node), notes=(*case.notes, note))
 
 

@@ -210,7 +210,8 @@ def loss_run(answer: LossAnswer) -> Result:
 
 def loss_case(answer: LossAnswer) -> Case:
     """The same loss as a scenario, for ``simulate``: its run has the page and all tables."""
-    names = listed([target.name for target in answer.targets])
+    areas = ("Zone", "Region")
+    names = listed([f"{one.kind.lower()} {one.name}" if one.kind in areas else one.name for one in answer.targets])
     scenario = replace(
         answer.case.scenario,
         name=f"lose-{answer.targets[0].name}",

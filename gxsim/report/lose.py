@@ -86,6 +86,9 @@ def headline(answer: LossAnswer) -> str:
         none_before = f"; {listed(unready, 2)} had none before" if unready else ""
         meant = f"{every} Service{where}{known} keeps a ready endpoint{none_before}"
     elif had == 1:
+        known = known or " with a ready endpoint" * any(
+            is_in_namespace(name, answer.namespace) for name in answer.unready_before
+        )
         meant = f"the only Service{where}{known} loses its last ready endpoint"
     else:
         verb = "loses its" if lost == 1 else "lose their"

@@ -89,6 +89,17 @@ def is_away(result: Result, loss: Mapping[str, Any]) -> bool:
     return bool(loss["lost_s"] <= 0 and result.timeline.at("node_ready", 0.0)[node] != READY)
 
 
+def never_serving(result: Result) -> list[str]:
+    """The Services with pods that have no ready endpoint from the start to the end."""
+    return [series.name for series in result.services if not (series.added or series.answering.any())]
+
+
+def _down_throughout(result: Result) -> list[str]:
+    names = never_serving(result)
+    have = "have" if names[1:] else "has"
+    return [f"{listed(names, MOST_NAMED)} {have} no ready endpoint from the start to the end."] if names else []
+
+
 def answer_sentences(result: Result) -> list[str]:
     """The answer in at most three sentences, of which the last is the verdict if the scenario expects something."""
     judged = [verdict(result)] if result.verdicts else []
@@ -106,7 +117,7 @@ def ranked_sentences(result: Result) -> list[str]:
     unserved = _sentence([_without_service(result, beside=named.workloads)])
     dead = _dead_endpoints(result) if has_news else ""
     requests, ledger = played_requests(tables), channel_facts(result)
-    outages = [*(services if outage else ()), *unserved]
+    outages = [*(services if outage else ()), *_down_throughout(result), *unserved]
     kept = [] if _silent(tables) else _sentence([_reduced(tables) or _all_kept(tables), _dependents(tables), dead])
     of_paths = of_users[:1] if PATH in tables["failing"].columns["kind"] else []
     asked_for, groups = (
@@ -134,7 +145,7 @@ def ranked_sentences(result: Result) -> list[str]:
     if "quorum" in asked_for and set(tables["quorum"].columns["group"]) == set(groups) and not groups[MOST_NAMED:]:
         quorum = []
     has_quorum = all(tables["quorum"].columns["quorum"])
-    harm = [*(() if has_quorum else quorum), *(services if outage else unserved)]
+    harm = [*(() if has_quorum else quorum), *(services if outage else unserved), *_down_throughout(result)]
     played = [*requests, *(() if CHANNEL in tables["failing"].columns["kind"] else ledger)]
     rest = [*unserved, *of_causes, *played, *services, *_sentence(_short(tables)), lost, *returns, *quorum]
     rest += [*_sentence([_pods(tables), dead]), *last]

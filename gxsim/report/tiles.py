@@ -8,7 +8,7 @@ from gxsim.dependencies.states import FAILS, STATES
 from gxsim.kernels.intervals import combine
 from gxsim.model.notes import UNKNOWN
 from gxsim.report.grid import Tone
-from gxsim.report.story import is_away
+from gxsim.report.story import is_away, never_serving
 from gxsim.report.words import counted, duration, listed
 from gxsim.state import PENDING
 from gxsim.study.result import Result
@@ -36,8 +36,9 @@ def _without_endpoints(result: Result) -> Tile:
     if not services:
         return Tile(title, "–", "no Service has pods in the input")
     hit = sorted((row for row in services if row["none_s"]), key=lambda row: -row["none_s"])
-    note = listed([row["service"] for row in hit], MOST_NAMED) if hit else "none loses its last one"
-    return Tile(title, f"{len(hit)} of {len(services)}", note, "bad" if hit else "good")
+    names = list(dict.fromkeys([*never_serving(result), *(row["service"] for row in hit)]))
+    note = listed(names, MOST_NAMED) if names else "none loses its last one"
+    return Tile(title, f"{len(names)} of {len(services)}", note, "bad" if names else "good")
 
 
 def _longest_outage(result: Result) -> Tile:
@@ -48,10 +49,10 @@ def _longest_outage(result: Result) -> Tile:
         uptime = [row for row in uptime if row["failing_s"] < result.timeline.horizon_s]
     worst = max(uptime, key=lambda row: (row["longest_s"], row["kind"] == SERVICE), default=None)
     if worst is None or not worst["longest_s"]:
+        if never:
+            return Tile(title, "the whole run", listed(never, MOST_NAMED), "bad")
         if doubtful := [row["object"] for row in uptime if row["may_fail_s"]]:
             return Tile(title, UNKNOWN, f"{listed(doubtful, MOST_NAMED)} may fail", "warn")
-        if never:
-            return Tile(title, "none", f"never working: {listed(never, MOST_NAMED)}", "warn")
         return Tile(title, "none", "no Service fails as a whole", "good")
     name = "the control plane" if worst["kind"] == CONTROL_PLANE.kind else worst["object"]
     lasts = any(
@@ -59,7 +60,11 @@ def _longest_outage(result: Result) -> Tile:
         and row["to_s"] >= result.timeline.horizon_s
         for row in result.tables["health"].rows()
     )
-    note = name + (", still failing at the end" if lasts else "") + (f"; {len(never)} never working" if never else "")
+    note = (
+        name
+        + (", still failing at the end" if lasts else "")
+        + (f"; {len(never)} down for the whole run" if never else "")
+    )
     return Tile(title, duration(worst["longest_s"]), note, "bad")
 
 
