@@ -12,6 +12,8 @@ import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.plan import advice_tables
+from gxsim.plan.advice import ADVICE
+from gxsim.report.advice import _changes
 from tests.test_lose import NODES, deployment, node
 
 CART = NODES + deployment("cart", [1, 1])
@@ -405,3 +407,10 @@ def test_tiles_and_first_sentence_have_an_outage_that_is_under_way(lose):
     page = " ".join(re.sub("<[^>]*>", " ", Path("out/report.html").read_text()).split())
     assert "Services without endpoints 1 of 1 shop/db Longest outage the whole run shop/db" in page
     assert "shop/db has no ready endpoint from the start to the end." in page
+
+
+def test_services_that_nothing_helps_are_named_together():
+    empty = {column.name: column.type() for column in ADVICE.columns}
+    rows = [empty | {"object": name, "workload": name, "is_tried": True, "tried": "spread"} for name in ("a", "b")]
+    (advice,) = _changes(rows, [], "")
+    assert advice.items == [("a and b: no change that was tried helps: spread.", [])]

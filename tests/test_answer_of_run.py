@@ -11,8 +11,10 @@ from gxsim.model.expectation import Expectation
 from gxsim.observe.expectations import MEASURERS, judge
 from gxsim.observe.placement import _rule
 from gxsim.report.document import document
+from gxsim.report.placement_map import placement
 from gxsim.report.story import headline
 from gxsim.report.terminal import run_answer
+from gxsim.report.words import duration
 from gxsim.study.result import Result
 from gxsim.study.simulate import simulate
 from tests.test_controller_rules import operation
@@ -175,3 +177,59 @@ def test_a_node_that_is_away_from_the_start_is_not_lost(tmp_path: Path) -> None:
     status = {"allocatable": {"cpu": "4", "pods": "110"}, "conditions": [{"type": "Ready", "status": "Unknown"}]}
     said = headline(asked(tmp_path, "", obj("Node", "d", status=status), SAFE, faults=()))
     assert said.startswith("d is away from the start. No other node is lost")
+
+
+def scaled(replicas: int, at: str) -> Object:
+    return operation("scale", "default/web", at, replicas=replicas)
+
+
+RESTART = operation("rollout-restart", "default/web", "10m")
+WEB = (workload("Deployment", "web", replicas=3), served("web", "")[1])
+
+
+@pytest.mark.parametrize(("most", "left"), [(10, 3), (130, 2)])
+def test_what_is_scaled_away_is_neither_replaced_nor_missed(tmp_path: Path, most: int, left: int) -> None:
+    text = headline(asked(tmp_path, "", *WEB, faults=(scaled(most, "1m"), scaled(left, "5m"), RESTART)))
+    assert f"A rollout replaces {left} pods of default/web. {most - left} pods of default/web are deleted" in text
+    assert "drops to" not in text
+
+
+def test_time_at_zero_replicas_is_told_apart(tmp_path: Path) -> None:
+    result = asked(tmp_path, "", *served("web", "b"), faults=(STOP, scaled(0, "5m")))
+    assert "default/web for 3m20s (and 15m while scaled to 0)" in run_answer(result).sentences[0]
+
+
+def test_a_lost_bare_pod_does_not_recover(tmp_path: Path) -> None:
+    result = asked(tmp_path, "", obj("Pod", "solo", spec=pod_spec("b", restartPolicy="Never")))
+    assert (measured(result, "stuck"), "1 pod does not recover" in headline(result)) == (1, True)
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
+def test_a_rollout_takes_until_its_last_pod_is_ready(tmp_path: Path, kind: str) -> None:
+    web = workload(kind, "web", **({} if kind == "DaemonSet" else {"replicas": 3}))
+    result = asked(tmp_path, "How long does the rollout of web take?", web, faults=(RESTART,))
+    ready = result.timeline.changes("pod_ready")
+    took = duration(ready.times_s[ready.values > 0].max() - 600)
+    assert run_answer(result).sentences[1] == f"The rollout of default/web takes {took} from 00:10:00."
+
+
+@pytest.mark.parametrize(
+    ("question", "faults", "first"),
+    [
+        ("Does the rollout end?", (RESTART | {"parameters": {"newPods": "crash"}},), "The rollout of Deployment"),
+        ("Does the rollout end?", (STOP,), "No rollout replaces a pod."),
+        ("When is the loss noticed?", (STOP,), "b is lost at 00:01:40, noticed after"),
+        ("When is b back?", (STOP,), "b is lost at 00:01:40, noticed after"),
+        ("How long until all pods are ready again?", (STOP,), "The lost pod of default/web is back after"),
+        ("How many pods move?", (STOP,), "The 1 lost pod moved."),
+        ("How far is web scaled?", (scaled(5, "1m"),), "default/web is scaled from 3 to 5 at 00:01:00."),
+        ("Does the Job finish?", (STOP,), "The run has no Job."),
+        ("What does it cost?", (STOP,), "gxsim reads nothing in this question that the run answers."),
+    ],
+)
+def test_questions_of_operators(tmp_path: Path, question: str, faults: tuple[Object, ...], first: str) -> None:
+    assert run_answer(asked(tmp_path, question, *WEB, faults=faults)).sentences[1].startswith(first)
+
+
+def test_the_map_has_lost_nodes_first(tmp_path: Path) -> None:
+    assert placement(asked(tmp_path, "", *WEB))["data"]["nodes"] == ["b", "a", "c", "Pending"]

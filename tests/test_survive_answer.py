@@ -301,3 +301,15 @@ def test_no_node_is_blamed_for_a_service_that_fails_without_a_loss_too(tmp_path:
 
 def test_a_cluster_has_to_be_named() -> None:
     assert survive().exit_code == 2
+
+
+def test_clusters_rank_by_all_that_fails_after_the_worst_loss(tmp_path: Path) -> None:
+    leftover = written(tmp_path, [*served("web", replicas=3), *served("old", cpu="99")], "leftover")
+    three = [one for name in "xyz" for one in served(name, on="a")]
+    tiny, bad = written(tmp_path, three[:4], "tiny", nodes="a"), written(tmp_path, three, "bad")
+    columns = json.loads(survive(leftover, tiny, bad, "-o", "json").stdout)["tables"]["clusters"]["columns"]
+    assert columns["cluster"] == [bad, tiny, leftover]
+
+
+def test_no_column_counts_missing_pods_where_none_is_missing(tmp_path: Path) -> None:
+    assert "short" not in survive(written(tmp_path, served("mailer"))).stdout

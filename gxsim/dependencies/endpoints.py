@@ -6,12 +6,13 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kernels.intervals import at, combine, count, steps
+from gxsim.kernels.intervals import at, combine, count, durations, steps
 from gxsim.model.cluster import Service
 from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, roots
 from gxsim.state.applied_objects import AppliedObjects, versions_of
-from gxsim.state.autoscaling import Autoscaled, Scaling
+from gxsim.state.autoscaling import Scaling, replica_changes
 from gxsim.state.selection import Periods, ever, lasting_services, member_rows
+from gxsim.state.workloads import Resize
 from gxsim.timeline import Changes, Timeline
 
 STATES = ("whole", "degraded", "none")
@@ -26,7 +27,8 @@ class ServiceSeries:
     ``believed`` endpoints are ready in the EndpointSlice; of them ``answering`` truly serve, and the rest are dead
     without the control plane knowing. ``answering_at_start`` is the number that answered when the clock started.
     ``added`` says that the Service was applied in the run: it is without endpoints only once it has had one.
-    ``autoscaled`` is how many replicas autoscalers have added to its workloads by then, None where they changed none.
+    ``autoscaled`` is how many replicas autoscalers and operators have added by then, None where they changed none.
+    ``scaled_to_zero_s`` is the time without an endpoint in which all its workloads are scaled to 0.
     """
 
     name: str
@@ -36,12 +38,13 @@ class ServiceSeries:
     answering: NDArray
     added: bool = False
     autoscaled: NDArray | None = None
+    scaled_to_zero_s: float = 0.0
 
     @property
     def expected(self) -> NDArray:
-        """The endpoints with which it is whole: those of the start, less what autoscalers took away.
+        """The endpoints with which it is whole: those of the start, less what was scaled away.
 
-        What they add again counts once it has answered.
+        What is added again counts once it has answered.
         """
         expected = np.full(len(self.times_s), self.answering_at_start)
         if self.autoscaled is not None:
@@ -153,16 +156,18 @@ def _series(
     pods = len(timeline.state.pod_names)
     counted = [Counted(steps(times, rows, holds), pods) for holds in (ready, ready & (values[:, 1] > 0))]
     series = [_counted(name, periods, *counted) for name, periods in members.items() if ever(periods)]
-    if not (scalings := timeline.state.records.take(Autoscaled).scalings):
+    if not (scalings := replica_changes(timeline.state)):
         return series
     root = roots(timeline.state)
     owners = {one.name: set(root[ever(members[one.name])].tolist()) for one in series}
-    return [_with_scalings(one, [each for each in scalings if each.owner in owners[one.name]]) for one in series]
+    return [_with_scalings(one, owners[one.name], scalings, timeline.horizon_s) for one in series]
 
 
-def _with_scalings(service: ServiceSeries, scalings: Sequence[Scaling]) -> ServiceSeries:
-    """The series with ``autoscaled`` by the *scalings* of its workloads."""
-    if not scalings:
+def _with_scalings(
+    service: ServiceSeries, owners: set[int], changes: Sequence[Scaling | Resize], horizon_s: float
+) -> ServiceSeries:
+    """The series with ``autoscaled`` by those *changes* that are of its workloads, the *owners*."""
+    if not (scalings := [change for change in changes if change.owner in owners]):
         return service
     scaled_s = np.array([scaling.time_s for scaling in scalings])
     times_s, added = np.union1d(service.times_s, scaled_s), np.cumsum([one.after - one.before for one in scalings])
@@ -170,7 +175,14 @@ def _with_scalings(service: ServiceSeries, scalings: Sequence[Scaling]) -> Servi
         at(service.times_s, levels, times_s).astype(np.int64) for levels in (service.believed, service.answering)
     )
     autoscaled = at(scaled_s, added, times_s, blank=0).astype(np.int64)
-    return replace(service, times_s=times_s, believed=believed, answering=answering, autoscaled=autoscaled)
+    at_first = {one.owner: one.before for one in reversed(scalings)}
+    replicas = sum(at_first.values())
+    is_off = (replicas + autoscaled == 0) & (answering == 0) & (len(at_first) == len(owners))
+    if any(isinstance(one, Resize) for one in scalings):  # replicas that did not answer at the start go first
+        autoscaled += max(0, replicas - service.answering_at_start)
+    service = replace(service, times_s=times_s, believed=believed, answering=answering, autoscaled=autoscaled)
+    is_off &= levels(service, answering) == NONE
+    return replace(service, scaled_to_zero_s=float(durations(times_s, horizon_s)[is_off].sum()))
 
 
 class Counted:

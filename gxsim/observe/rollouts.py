@@ -17,8 +17,12 @@ from gxsim.controllers.bad_revisions import (
     revision_of,
 )
 from gxsim.controllers.names import template_hash
+from gxsim.kernels.intervals import at
 from gxsim.observe.causes import OLD_REVISION, Causes
+from gxsim.observe.scalings import resized_pods, scaled_pods
 from gxsim.state import NO_OWNER, ClusterState, Owner, roots
+from gxsim.state.autoscaling import replica_changes
+from gxsim.state.names import pods_by_root
 from gxsim.state.workloads import Rollouts
 from gxsim.timeline import Timeline
 
@@ -45,13 +49,68 @@ class Stall(NamedTuple):
     deadline_s: float | None = None
 
 
+class Course(NamedTuple):
+    """The last rollout of *workload*; without *from_s* no operation began it, without *to_s* it is not done."""
+
+    workload: Owner
+    from_s: float | None
+    to_s: float | None
+
+
+def last_rollouts(timeline: Timeline) -> list[Course]:
+    """The last rollout of each workload that has pods of two revisions in the run."""
+    state, courses = timeline.state, []
+    for row, pods in pods_by_root(state).items():
+        if row == NO_OWNER or state.owners[row].deleted or state.owners[row].kind not in ("Deployment", *LABELLED):
+            continue
+        owner, present = state.owners[row], present_revision(state, row)
+        if not _is_rolled(owner) and len({revision_of(state, pod) for pod in pods}) < 2:
+            continue
+        new = [pod for pod in pods if revision_of(state, pod) == present]
+        old = sorted(set(pods) - set(new))
+        first_s = min(state.pod_created_s[new].tolist(), default=timeline.horizon_s)
+        begins_s = [
+            event.time_s
+            for event in timeline.fault_events
+            if event.begins
+            if (event.action.startswith("rollout-") and f"{owner.namespace}/{owner.name}" in event.targets)
+            or (event.action == "apply" and event.time_s <= first_s)
+        ]
+        from_s = max(begins_s, default=None)
+        gone_s = max([from_s or 0.0, *np.nan_to_num(state.pod_deleted_s[old]).tolist()])
+        if state.pod_active[old].any():
+            courses.append(Course(owner, from_s, None))
+        elif gone_s > 0:
+            courses.append(Course(owner, from_s, _all_ready_s(timeline, row, new, gone_s)))
+    return courses
+
+
+def _all_ready_s(timeline: Timeline, row: int, pods: list[int], from_s: float) -> float | None:
+    """The first time from *from_s* on at which as many of *pods* are Ready as the workload *row* wants then."""
+    state = timeline.state
+    series = [timeline.changes("pod_ready").of(pod) for pod in pods]
+    changes = [change for change in replica_changes(state) if change.owner == row]
+    changed_s = np.array([change.time_s for change in changes])
+    times_s = np.unique(np.concatenate([[from_s], changed_s, *(times for times, _ in series)]))
+    times_s = times_s[times_s >= from_s]
+    ready = sum((at(times, values, times_s, 0) > 0 for times, values in series), np.zeros(len(times_s), np.int64))
+    last = int(state.pod_active[pods].sum()) if state.owners[row].kind == "DaemonSet" else state.owners[row].replicas
+    wanted = np.array([*(change.before for change in changes), last])[changed_s.searchsorted(times_s, "right")]
+    done_s = times_s[ready >= wanted]
+    return float(done_s[0]) if len(done_s) else None
+
+
 def replaced_pods(state: ClusterState) -> list[int]:
-    """Pods that a rollout deleted during the run: a pod of another revision was there by then, or was the next one."""
+    """Pods that a rollout deleted during the run: a pod of another revision was there by then, or was the next one.
+
+    What was scaled away is not among them.
+    """
+    scaled_away = resized_pods(state)[1] | scaled_pods(state)[1]
     root, replaced = roots(state), []
     is_deleted = (state.pod_deleted_s >= 0) & (state.pod_grace_s > 0) & ~state.details.pod_disrupted[: len(root)]
     revision = cache(partial(revision_of, state))
     for pod in np.flatnonzero(is_deleted & (root != NO_OWNER)).tolist():
-        if state.owners[root[pod]].kind not in ("Deployment", *LABELLED):
+        if pod in scaled_away or state.owners[root[pod]].kind not in ("Deployment", *LABELLED):
             continue
         later = pod + 1 + np.flatnonzero(root[pod + 1 :] == root[pod])
         by_then = np.count_nonzero(state.pod_created_s[later] < state.pod_deleted_s[pod])

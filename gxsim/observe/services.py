@@ -34,6 +34,7 @@ SERVICES = TableSchema(
         Column("misdirected_percent", float, "Largest share of connections to dead endpoints then", "Misdirected"),
         Column("failing_s", float, "How long it failed: without an endpoint that answered, or without what it needs"),
         Column("availability_percent", float, "Share of the run in which it did not fail"),
+        Column("scaled_to_zero_s", float, "The part of `none_s` in which all its workloads were scaled to 0"),
     ),
 )
 SERVICE_INTERVALS = TableSchema(
@@ -85,6 +86,7 @@ def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None
         "availability_percent": float(100 * (1 - (hold[none].sum() + by_needs_s) / horizon_s))
         if service.answering_at_start or (service.added and service.answering.any())
         else float("nan"),
+        "scaled_to_zero_s": service.scaled_to_zero_s,
     }
 
 

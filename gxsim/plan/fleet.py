@@ -16,6 +16,8 @@ from gxsim.plan.headroom import headroom
 from gxsim.plan.snapshot_pair import taken_unix_s
 from gxsim.plan.survive import Survival, most_losses
 from gxsim.progress import SIMULATE, step
+from gxsim.state.names import is_in_namespace
+from gxsim.state.selection import workloads_without_service
 from gxsim.study.play import Start
 
 CLUSTERS = TableSchema(
@@ -62,10 +64,14 @@ ROOM = {  # the column of headroom's table behind each, and the value for a clus
 
 
 class Member(NamedTuple):
-    """One of the clusters: its *row* of the table, and its *survival* of single nodes, zones and regions."""
+    """One of the clusters: its *row* of the table, and its *survival* of single nodes, zones and regions.
+
+    *failing* counts all that fails after the worst loss of one node, with what fails before it.
+    """
 
     row: dict[str, Any]
     survival: Survival
+    failing: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -112,11 +118,15 @@ def fleet(
 
 
 def _severity(member: Member) -> tuple[Any, ...]:
-    """What fails now weighs most, then the worst loss of a node, the share of unsafe nodes, and room and drains."""
+    """A majority that is lost now weighs most; then all that fails after the worst loss of a node, or before it.
+
+    Among equals count what fails now, the kind of that loss, the share of unsafe nodes, and room and drains.
+    """
     row, unsafe = member.row, member.survival.unsafe(ONE_NODE)
     return (
         not row["safe"],
         len(row["down_before"]),
+        member.failing,
         len(row["failing_before"]),
         row["nodes"] == 1,
         unsafe[0].severity[:5] if unsafe else (),
@@ -149,7 +159,16 @@ def _member(name: str, case: Case, survive: Callable[[Case], Survival], *, now_u
             **_age(case, now_unix_s),
             "error": "",
         }
-    return Member(row, survival)
+    return Member(row, survival, len({*survival.failing_before.columns["service"], *_stopped(case, survival)}))
+
+
+def _stopped(case: Case, survival: Survival) -> list[str]:
+    """What the worst loss of one node stops; that of the only node is not played, and stops all."""
+    if len(survival.nodes) != 1:
+        return [outage.name for damage in survival.unsafe(ONE_NODE)[:1] for outage in damage.outages]
+    services = (service.key for service in case.cluster.services if service.selector)
+    names = (*services, *workloads_without_service(Start(case).state))
+    return [name for name in names if is_in_namespace(name, survival.namespace)]
 
 
 def _room(case: Case) -> Mapping[str, Any]:

@@ -66,7 +66,11 @@ def _changes(rows: Sequence[Row], command: Sequence[str], endless: str) -> Itera
         yield AdviceList(f"--advise tries changes that would avoid {counted(len(rows), 'outage')}.", [])
         return
     items = []
-    for group in _grouped((row for row in rows if row["is_tried"]), "workload", "change", "none_s", "caveat"):
+    helped = _grouped(
+        (row for row in rows if row["is_tried"] and row["change"]), "workload", "change", "none_s", "caveat"
+    )
+    unhelped = _grouped((row for row in rows if row["is_tried"] and not row["change"]), "tried", "caveat")
+    for group in sorted([*helped, *unhelped], key=lambda group: rows.index(group[0])):
         row, names = group[0], listed([_name(row) for row in group], MOST_NAMES)
         if not row["change"]:
             tried = f"no change that was tried helps: {row['tried']}" if row["tried"] else ""

@@ -1,16 +1,19 @@
 """The plain fact about one object or subject of a run, also where it is good news: for a question that asks for it."""
 
+import math
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from gxsim.model.fault import Effect
 from gxsim.observe.ready_pods import ReadyPods, ready_pods
+from gxsim.observe.rollouts import Course, last_rollouts
 from gxsim.observe.table import Table
 from gxsim.report.question import MOST_NAMED, Named
 from gxsim.report.words import counted, duration, listed, percent, time_of_day
 from gxsim.state import PENDING
 from gxsim.state.selection import lasting_workloads
+from gxsim.state.workloads import Resized
 from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
@@ -136,6 +139,49 @@ def drain_facts(result: Result) -> list[str]:
         parts.append((end is not None and end.reason == "NodeDrained", f"of {node} {fate}"))
     shown = [text for _, text in sorted(parts, key=lambda part: part[0])]
     return [f"The drain {listed(shown, MOST_NAMED)}."] if shown else []
+
+
+def rollout_facts(result: Result, stuck: Collection[str], named: Collection[str]) -> list[str]:
+    """How long the last rollout of each workload takes, but for the *stuck*; the *named* first, then the slowest."""
+    courses = {f"{one.workload.namespace}/{one.workload.name}": one for one in last_rollouts(result.timeline)}
+    if not courses and not stuck:
+        return ["No rollout replaces a pod."]
+
+    def rank(name: str) -> tuple[bool, float]:
+        _, from_s, to_s = courses[name]
+        return name not in named, -math.inf if to_s is None else (from_s or 0.0) - to_s
+
+    names = sorted((name for name in courses if name not in stuck), key=rank)
+    parts = [f"of {name} {_of_rollout(courses[name], result.case.scenario.clock_s)}" for name in names]
+    return [f"The rollout {listed(parts, MOST_NAMED)}."] if parts else []
+
+
+def _of_rollout(course: Course, start_s: float) -> str:
+    if course.to_s is None:
+        return "is not done by the end"
+    if course.from_s is None:
+        return f"is done at {time_of_day(course.to_s, start_s)}"
+    return f"takes {duration(course.to_s - course.from_s)} from {time_of_day(course.from_s, start_s)}"
+
+
+def resize_facts(result: Result) -> list[str]:
+    """To how many replicas operators scale which workloads, and when."""
+    state, steps = result.state, dict[str, list[str]]()
+    for resize in state.records.take(Resized).resizes:
+        owner, when = state.owners[resize.owner], time_of_day(resize.time_s, result.case.scenario.clock_s)
+        own = steps.setdefault(f"{owner.namespace}/{owner.name}", [])
+        own.append(f"{'' if own else f'from {resize.before} '}to {resize.after} at {when}")
+    parts = [f"{name} is scaled {listed(own, MOST_NAMED)}" for name, own in steps.items()]
+    return [f"{listed(parts, MOST_NAMED)}."] if parts else []
+
+
+def job_facts(tables: Tables) -> list[str]:
+    """What became of the CronJobs, and of the Jobs without one."""
+    alone = (job["job"] for job in tables["jobs"].rows() if not job["cron_job"])
+    names = [*tables["cron_jobs"].columns["cron_job"], *alone]
+    more = [f"{len(names) - MOST_NAMED} more in the tables"] if names[MOST_NAMED:] else []
+    parts = [*(_of_job(tables, name) for name in names[:MOST_NAMED]), *more]
+    return [f"{'; '.join(parts) or 'The run has no Job'}."]
 
 
 def recovery_facts(tables: Tables) -> list[str]:

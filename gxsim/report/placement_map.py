@@ -25,7 +25,10 @@ def placement(result: Result, share: float = 1.0) -> dict[str, Any]:
     most_points = max(1, int(MOST_POINTS * share))
     ranked = busiest(node, times, len(state.nodes))[: max(1, int(MOST_NODES * share))]
     at_start = np.cumsum(np.bincount(node[(node >= 0) & (times == 0)], minlength=len(state.nodes))[ranked])
-    chosen = sorted(ranked[: max(1, int((at_start <= most_points // 2).sum()))])
+    down = timeline.changes("node_down")
+    lost = set(down.rows[down.values > 0].tolist())
+    fitting = ranked[: max(1, int((at_start <= most_points // 2).sum()))]
+    chosen = sorted(fitting, key=lambda index: (index not in lost, index))
     place = {index: i for i, index in enumerate([*chosen, PENDING])}
     names = [*(timeline.state.nodes[index].name for index in chosen), "Pending"]
     condition = np.where(np.isin(node, list(place)), condition, -1)
@@ -54,7 +57,6 @@ def placement(result: Result, share: float = 1.0) -> dict[str, Any]:
         changes = [change for change in changes if change[0] <= until_s]
         notes.append(f"The slider ends at {time_of_day(until_s, result.case.scenario.clock_s)}.")
     numbers = {pod: i for i, pod in enumerate(dict.fromkeys(change[1] for change in changes))}
-    down = timeline.changes("node_down")
     data = {
         "nodes": names,
         "pods": [state.pod_key(pod) for pod in numbers],

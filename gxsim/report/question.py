@@ -17,11 +17,17 @@ SUBJECTS = {
     "pending": r"pending|unschedulable|fits?",
     "placement": r"what runs|where (?:do|does) \S+ run",
     "drain": r"drain\w*",
-    "recovery": r"recover\w*|restarted|comes? back|(?:is|are) \S+ back",
+    "recovery": r"recover\w*|restarted|comes? back|(?:is|are) (?:the |all )?\S+ back|(?:ready|up) again",
+    "rollout": r"rollouts?|rolls? out|rolled out|rolling (?:update|restart)|rollbacks?",
+    "noticed": r"noticed|detect\w*|notready|(?:plane|kubernetes|cluster) notices?",
+    "moves": r"moves?|moved|reschedul\w*",
+    "scaling": r"scal(?:e[sd]?|ing)|autoscal\w*|hpa",
+    "jobs": r"(?:cron)?jobs?",
     "ledger": r"ledger|channels?|piles? up|writes",
     "users": r"users?|clients?|customers?|requests (?:fail|are answered)|latency|who notices",
-    "outage": r"outages?|downtime|what (?:stops|fails|breaks)",
+    "outage": r"outages?|downtime|unavailable|(?:what|who) (?:stops|fails|breaks)",
 }
+OPEN = r"\b(?:what happens|mean|(?:is|are) left|what does .* do)\b"  # all that happens answers these
 
 
 class Named(NamedTuple):
@@ -43,6 +49,17 @@ def subjects(question: str) -> list[str]:
         (re.search(rf"(?<![\w/-])(?:{words})(?![\w/-])", question.lower()), key) for key, words in SUBJECTS.items()
     )
     return [key for _, key in sorted((match.start(), key) for match, key in found if match)]
+
+
+def is_open(question: str) -> bool:
+    """Whether *question* asks for no more than what happens, or there is none."""
+    return not question or bool(re.search(OPEN, question.lower()))
+
+
+def asks_for_node(question: str, nodes: Iterable[str]) -> bool:
+    """Whether *question* begins by asking when a node, or one of *nodes*, is back."""
+    match = re.match(r"(?:when (?:is|does)|how long until) (?:the )?(\S+) (?:is |comes? )?back", question.lower())
+    return match is not None and match[1] in ("node", "server", *nodes)
 
 
 def named_objects(result: Result) -> Named:

@@ -18,15 +18,17 @@ from gxsim.observe.event_harms import memory_events
 from gxsim.observe.expectations import Verdict
 from gxsim.observe.jobs import run_time_assumption
 from gxsim.observe.pods import key_of_pod
-from gxsim.observe.ranges import NO_ENDPOINT, SKEW, UNAVAILABLE, WORKLOAD, by_figure
+from gxsim.observe.ranges import NO_ENDPOINT, NOT_RECOVERED, SKEW, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.ready_pods import ready_pods
 from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
+from gxsim.observe.scalings import resized_pods
 from gxsim.observe.table import Table
 from gxsim.report.connections import refused_connections
 from gxsim.report.facts import (
     channel_facts,
     data_facts,
     drain_facts,
+    job_facts,
     named_facts,
     no_pod_for,
     pending_facts,
@@ -34,12 +36,14 @@ from gxsim.report.facts import (
     played_requests,
     quorum_facts,
     recovery_facts,
+    resize_facts,
+    rollout_facts,
 )
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
-from gxsim.report.question import MOST_NAMED, named_objects, subjects
+from gxsim.report.question import MOST_NAMED, asks_for_node, is_open, named_objects, subjects
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.returns import returns_sentence
@@ -51,6 +55,7 @@ from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
 MOST_SENTENCES = 3  # of the answer
+UNANSWERED = "gxsim reads nothing in this question that the run answers. What happens:"
 PAST = {
     "moved": "moved",
     "back in place": "came back in place",
@@ -120,10 +125,8 @@ def ranked_sentences(result: Result) -> list[str]:
     outages = [*(services if outage else ()), *_down_throughout(result), *unserved]
     kept = [] if _silent(tables) else _sentence([_reduced(tables) or _all_kept(tables), _dependents(tables), dead])
     of_paths = of_users[:1] if PATH in tables["failing"].columns["kind"] else []
-    asked_for, groups = (
-        subjects(result.case.scenario.question),
-        named.groups or [series.name for series in result.quorum],
-    )
+    question, names = result.case.scenario.question, [*named.workloads, *(row["service"] for row in named.services)]
+    asked_for, groups = subjects(question), named.groups or [series.name for series in result.quorum]
     facts: dict[str, Callable[[], list[str]]] = {
         "memory": lambda: list(_out_of_memory(result)) or ["No pod is killed or evicted for want of memory."],
         "quorum": lambda: [] if named.groups else quorum_facts(result, groups),
@@ -132,14 +135,21 @@ def ranked_sentences(result: Result) -> list[str]:
         "pending": lambda: pending_facts(tables),
         "placement": lambda: placement_facts(result),
         "drain": lambda: drain_facts(result),
-        "recovery": lambda: recovery_facts(tables),
+        "recovery": lambda: [lost] * asks_for_node(question, result.state.node_index) + recovery_facts(tables),
+        "rollout": lambda: _rollout_answer(result, names),
+        "noticed": lambda: [lost] if len(tables["node_losses"]) else _sentence([dead]),
+        "moves": lambda: _sentence([_moves(tables)]),
+        "scaling": lambda: [*_autoscaled(result), *resize_facts(result)] or ["No workload is scaled."],
+        "jobs": lambda: [] if named.jobs else job_sentences(tables, result.case.scenario.clock_s) or job_facts(tables),
         "ledger": lambda: ledger,
         "users": lambda: of_paths or requests or ([] if named.services else outages[:1] or kept),
         "outage": lambda: [] if named.services or named.workloads else [*of_paths, *outages][:1] or kept,
     }
     asked = _sentence([_fate_of_service(tables, service) for service in named.services], capital=False)
     asked += named_facts(result, named)
-    asked += [sentence for subject in asked_for for sentence in facts[subject]()]
+    of_doing = [subject for subject in asked_for if subject in ("rollout", "scaling")]  # a name says only whose it is
+    asked[:0] = [sentence for subject in of_doing for sentence in facts[subject]()]
+    asked += [sentence for subject in asked_for if subject not in of_doing for sentence in facts[subject]()]
     if kept and kept[0] in asked:
         services, dead = [], ""
     if "quorum" in asked_for and set(tables["quorum"].columns["group"]) == set(groups) and not groups[MOST_NAMED:]:
@@ -151,14 +161,33 @@ def ranked_sentences(result: Result) -> list[str]:
     rest += [*_sentence([_pods(tables), dead]), *last]
     if result.runs > 1:
         first, *others = dict.fromkeys(sentence for sentence in (*asked, *harm, *rest) if sentence not in of_users)
-        return [*outside(result.case), *of_users, " ".join([*_first_run(result), first]), *others]
-    return list(dict.fromkeys((*outside(result.case), *asked, *of_users[:1], *harm, *of_users[1:], *rest)))
+        ranked = [*outside(result.case), *of_users, " ".join([*_first_run(result), first]), *others]
+    else:
+        ranked = list(dict.fromkeys((*outside(result.case), *asked, *of_users[:1], *harm, *of_users[1:], *rest)))
+    return ranked if asked or is_open(question) else [f"{UNANSWERED} {ranked[0]}", *ranked[1:]]
+
+
+def _rollout_answer(result: Result, named: Collection[str]) -> list[str]:
+    """Which rollouts are stuck, and how long the others take."""
+    lasting = (stall.workload for stall in stalled_rollouts(result.timeline) if stall.why and not stall.span_s)
+    stuck = {f"{workload.namespace}/{workload.name}" for workload in lasting}
+    stalls, others = list(_stalled_rollouts(result)), rollout_facts(result, stuck, named)
+    return [*others, *stalls] if named and stuck.isdisjoint(named) else [*stalls, *others]
+
+
+def _autoscaled(result: Result) -> Iterator[str]:
+    start_s = result.case.scenario.clock_s
+    return scaling_sentences(result.tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}")
+
+
+def _moves(tables: Tables) -> str:
+    return _pods(tables) or "no pod is lost, so none has to move"
 
 
 def _findings(result: Result) -> Findings:
     start_s = result.case.scenario.clock_s
     replaced, tables = _without_rollouts(result)
-    removed, tables = _without_surplus(tables)
+    removed, tables = _without_surplus(result, tables)
     away, tables = _without_absent_nodes(result, tables)
     if len(tables["node_losses"]) or len(tables["pods"]):
         lost = _lost(tables, start_s)
@@ -189,7 +218,7 @@ def _findings(result: Result) -> Findings:
         *of_load,
         *_stalled_rollouts(result),
         *_bounded_scales(result),
-        *scaling_sentences(tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, start_s)}"),
+        *_autoscaled(result),
         *_skewed(tables),
         *job_sentences(tables, start_s),
         *_rollouts(replaced),
@@ -276,9 +305,11 @@ def _without_rollouts(result: Result) -> tuple[Counter[str], Tables]:
     return Counter(replaced.values()), {**result.tables, "pods": fates.schema.table(lost)}
 
 
-def _without_surplus(tables: Tables) -> tuple[Counter[str], Tables]:
+def _without_surplus(result: Result, tables: Tables) -> tuple[Counter[str], Tables]:
     """How many pods were deleted as they were no longer wanted, by workload, and the tables without those."""
-    lost, removed = [], Counter[str]()
+    state, answered = result.state, set(map(key_of_pod, result.tables["pods"].rows()))
+    never_up = (pod for pod in sorted(resized_pods(state)[1]) if state.pod_key(pod) not in answered)
+    lost, removed = [], Counter(workload_of(state, pod) for pod in never_up)
     for fate in tables["pods"].rows():
         if fate["outcome"] == "no longer wanted" and fate["evicted_s"] == fate["lost_s"] and not fate["without_s"]:
             removed[fate["workload"]] += 1
@@ -545,10 +576,14 @@ def _services(result: Result) -> str:
 
 def _silent(tables: Tables) -> list[Mapping]:
     """The Services that are without a ready endpoint at some time, the longest first."""
-    return sorted((row for row in tables["services"].rows() if row["none_s"] > 0), key=lambda row: -row["none_s"])
+    silent = (row for row in tables["services"].rows() if row["none_s"] > 0)
+    return sorted(silent, key=lambda row: row["scaled_to_zero_s"] - row["none_s"])
 
 
 def _silent_for(tables: Tables, service: Mapping) -> str:
+    if off_s := service["scaled_to_zero_s"]:
+        off, wanted_s = f"{duration(off_s)} while scaled to 0", round(service["none_s"] - off_s, 3)
+        return f"{duration(wanted_s)} (and {off})" if wanted_s else off
     return duration(service["none_s"]) + _range(tables, SERVICE, service["service"], NO_ENDPOINT)
 
 
@@ -585,6 +620,8 @@ def _all_kept(tables: Tables) -> str:
     if never:
         verb = "have" if never[1:] else "has"
         return f"no Service loses an endpoint, but {listed(never, MOST_NAMED)} {verb} none at the start"
+    if any(row["fewest_answering"] < row["answering_at_start"] for row in tables["services"].rows()):
+        return "no Service loses an endpoint but those that are scaled away"
     return "no Service loses an endpoint" if len(tables["services"]) else ""
 
 
@@ -651,6 +688,10 @@ def _short(tables: Tables) -> list[str]:
         lost[row["cause"]] += row["pods"] - row["never_up"]
         never_up[row["cause"]] += row["never_up"]
     # Bare Pods that run to an end are not among them.
+    counted_already = set(tables["unrecovered"].columns["workload"])
+    for fate in tables["pods"].rows():
+        if fate["kind"] == "Pod" and fate["outcome"] in NOT_RECOVERED and fate["workload"] not in counted_already:
+            lost[fate["cause"]] += 1
     bare = [row["workload"] for row in tables["workloads"].rows() if row["kind"] == "Pod" and not row["cause"]]
     pending = f"{counted(len(bare), 'bare Pod')} {'stay' if bare[1:] else 'stays'} Pending ({listed(bare, MOST_NAMED)})"
     return [_lacking(+lost, "recover"), _lacking(+never_up, "come up"), pending if bare else ""]

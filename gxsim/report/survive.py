@@ -186,17 +186,21 @@ def _before_grid(answer: Survival) -> Grid:
 
 def _damage_grid(title: str, damages: Sequence[Damage], answer: Survival, note: str = "") -> Grid:
     note += f" The worst {MOST_ROWS} of {len(damages)}; -v shows all." if len(damages) > MOST_ROWS else ""
-    owned = bool(answer.owner_label)
+    owned, short = bool(answer.owner_label), any(damage.pods_short for damage in damages[:MOST_ROWS])
     rows = tuple(
         row(
             damage.lost,
             _what_fails(damage),
             *[", ".join(answer.owners_of(damage.outages)) or "–"] * owned,
-            Cell(str(damage.pods_short), "warn" if damage.pods_short else ""),
+            *[Cell(str(damage.pods_short), "warn" if damage.pods_short else "")] * short,
         )
         for damage in damages[:MOST_ROWS]
     )
-    columns = (heading(SURVIVAL["lost"]), Heading("What fails"), *headings(SURVIVAL, *["owners"] * owned, "pods_short"))
+    columns = (
+        heading(SURVIVAL["lost"]),
+        Heading("What fails"),
+        *headings(SURVIVAL, *["owners"] * owned, *["pods_short"] * short),
+    )
     return Grid(name="survival", title=title, note=note.strip(), columns=columns, rows=rows)
 
 

@@ -2,10 +2,14 @@
 
 import math
 from dataclasses import dataclass, field
-from typing import ClassVar, NamedTuple
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from gxsim.model.autoscaler import Metric
 from gxsim.state.records import CONTROLLERS
+from gxsim.state.workloads import Resize, Resized
+
+if TYPE_CHECKING:
+    from gxsim.state import ClusterState
 
 # Why an autoscaler does not set what its metrics recommend.
 MAX_REPLICAS, MIN_REPLICAS, WINDOW, POLICY = "maxReplicas", "minReplicas", "stabilization", "policy"
@@ -71,3 +75,9 @@ class SyncHistories:
 
     process: ClassVar[str] = CONTROLLERS
     by_key: dict[str, SyncHistory] = field(default_factory=dict)
+
+
+def replica_changes(state: "ClusterState") -> list[Scaling | Resize]:
+    """What autoscalers and operators did to the replicas of workloads, in the order of time."""
+    changes: list[Scaling | Resize] = [*state.records.take(Autoscaled).scalings, *state.records.take(Resized).resizes]
+    return sorted(changes, key=lambda change: change.time_s)
