@@ -27,7 +27,7 @@ SUBJECTS = {
     "users": r"users?|clients?|customers?|requests (?:fail|are answered)|latency|who notices",
     "outage": r"outages?|downtime|unavailable|(?:what|who) (?:stops|fails|breaks)",
 }
-OPEN = r"\b(?:what happens|mean|(?:is|are) left|what does .* do)\b"  # all that happens answers these
+OPEN = r"\b(?:what happens|what if|mean|(?:is|are) left|what does .* do)\b"  # all that happens answers these
 
 
 class Named(NamedTuple):
