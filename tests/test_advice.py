@@ -414,3 +414,23 @@ def test_services_that_nothing_helps_are_named_together():
     rows = [empty | {"object": name, "workload": name, "is_tried": True, "tried": "spread"} for name in ("a", "b")]
     (advice,) = _changes(rows, [], "")
     assert advice.items == [("a and b: no change that was tried helps: spread.", [])]
+
+
+def test_the_only_volume_moves_where_nothing_else_helps(lose):
+    (row,) = rows(
+        lose(
+            NODES + store([1], volumes="local") + ONE_POD.replace("requests.cpu: 100m", 'pods: "1"'),
+            "node-1",
+            "-o",
+            "rows",
+        )
+    )
+    assert (row["change"][:25], row["none_with_change_s"]) == ("the volume of db-0 on nod", 0)
+    assert "only moves the risk" in row["caveat"]
+
+
+def test_a_drain_has_advice_and_its_command_shows_the_gain(lose):
+    Path("c.yaml").write_text(CART)
+    text = CliRunner().invoke(app, ["drain", "node-1", "-f", "c.yaml"], catch_exceptions=False).stdout
+    assert "shop/cart: a PodDisruptionBudget: " in text
+    assert rows(shown_by_command(text), "services_away") == []

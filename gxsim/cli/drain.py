@@ -1,12 +1,14 @@
 """``gxsim drain``: an orderly drain, or an upgrade of all nodes, planned."""
 
+from collections.abc import Sequence
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.cli.advice import Advise, Changes, command_words
 from gxsim.cli.output import Files, Runs, Scheduler, Shapes, Strict, Variables
-from gxsim.cli.view import View, with_view
+from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
@@ -46,6 +48,8 @@ def drain(
         list[Failure] | None,
         typer.Option(help="What gives exit code 1: a blocked drain (the default), a lost quorum; may be repeated."),
     ] = None,
+    changes: Changes = None,
+    advise: Advise = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -64,8 +68,10 @@ def drain(
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
     from gxsim.model.notes import ABOUT_OUTAGES
+    from gxsim.plan.advice_changes import changes_of, with_changes
     from gxsim.plan.drain import drain as plan_drain
     from gxsim.plan.upgrade import upgrade
+    from gxsim.report.advice import advice_lists, in_documents
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.survival import drain_details, drain_grids, drain_sentences
@@ -73,10 +79,13 @@ def drain(
 
     if bool(nodes) == every_node:
         raise typer.BadParameter("name the nodes to drain, or give --all" + (", not both" if nodes else ""))
+    if every_node and advise:
+        raise typer.BadParameter("--advise needs the names of nodes in place of --all")
     if nodes and (surge or duration is not None):
         raise typer.BadParameter(f"{'--surge' if surge else '--for'} needs --all in place of the names of nodes")
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
     if not nodes:
+        case = with_changes(case.with_seed(seed), changes_of(changes or (), case.cluster, view.namespace))
         with step(SIMULATE, "drains") as drains:
             whole = upgrade(
                 case, surge=surge, duration_s=duration, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance
@@ -84,12 +93,35 @@ def drain(
         _print_upgrade(whole, view)
         raise typer.Exit(_exit_code(whole, fail_on))
     with step(SIMULATE, "drains") as drains:
-        plan = plan_drain(case, nodes, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance)
+        plan = plan_drain(
+            case,
+            nodes,
+            timeout_s=timeout,
+            seed=seed,
+            runs=runs,
+            progress=drains.advance,
+            changes=changes or (),
+            advise=advise,
+            namespace=view.namespace,
+        )
+    options: dict[str, Sequence[object] | None] = {
+        "-f": filename,
+        "--timeout": [timeout] * (timeout != "30m"),
+        "--seed": [seed],
+        "--node-shape": node_shape,
+        "--scheduler-config": [scheduler_config],
+        "--set-var": set_var,
+        "--with": changes,
+    }
+    command: Sequence[str] = command_words(["drain", *nodes], options)
+    command = in_documents(command, case) if view.output == Format.markdown else command
+    is_read = not (view.quiet or view.is_data)
     times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
     sentences = drain_sentences(plan, view.namespace)
     shown = Answer(
         sentences=sentences[:MOST_SENTENCES],
         lines=sentences[MOST_SENTENCES:],
+        advice=advice_lists(plan.advice, command, endless="until uncordon", full=view.verbose) if is_read else (),
         grids=lambda: drain_grids(plan),
         details=lambda: drain_details(plan),
         document=lambda: tables_document("DrainResult", plan.tables.values(), **times),

@@ -1,7 +1,7 @@
 """The smallest change that would have avoided an outage, found by playing the same faults on the changed cluster."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from math import inf
 from typing import Any
@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from gxsim.dependencies.graph import SERVICE
+from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
@@ -37,7 +38,7 @@ from gxsim.plan.volume_moves import nodes_for
 from gxsim.state import NO_OWNER, root_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
 from gxsim.study.node_loss_headroom import lose, losses
-from gxsim.study.play import Loss, Start
+from gxsim.study.play import Future, Start
 from gxsim.units import listed
 
 WORDS = {
@@ -67,9 +68,10 @@ ADVICE = TableSchema(
         Column("caveat", str, "What the gain depends on, or what it leaves"),
         Column("tried", str, "Other changes that were played, each with what speaks against it"),
     ),
-    given_by=("gxsim lose", "gxsim run"),
+    given_by=("gxsim lose", "gxsim run", "gxsim drain"),
 )
 Changes = tuple[Change, ...]
+Replay = Callable[[Start], Future]
 
 
 def advice(before: Outages, subjects: Sequence[Subject], trials: "Trials", *, most_trials: float) -> Table:
@@ -92,13 +94,14 @@ def advice(before: Outages, subjects: Sequence[Subject], trials: "Trials", *, mo
 
 
 class Trials:
-    """The *loss* that gave *before* on *case* with the changes *made*, played again with further ones.
+    """What gave *before* on *case* with the changes *made*, played again by *replay* with further ones.
 
     *is_of_zones* says that the loss was asked for as that of a zone or region.
     """
 
-    def __init__(self, before: Outages, case: Case, loss: Loss, made: Sequence[Change], *, is_of_zones: bool):
-        self.before, self.case, self.loss, self.made, self.is_of_zones = before, case, loss, made, is_of_zones
+    def __init__(self, before: Outages, case: Case, replay: Replay, made: Sequence[Change], *, is_of_zones: bool):
+        self.before, self.case, self.made, self.is_of_zones = before, case, made, is_of_zones
+        self.replay = replay
         self.workloads = changeable(before.state.cluster)
         self.silenced, self.drained = before.hit_nodes(*SILENCING), before.hit_nodes(Effect.DRAINS_NODES)
         self.played: dict[Changes, Outages] = {}
@@ -125,7 +128,7 @@ class Trials:
                 tried[words] = f"cannot be played: {error}"
                 continue
             after_s = after.lasting_s.get(subject, 0.0)
-            tried[words] = self._objection(after, subject, target) or ("" if after_s < best_s else "no gain")
+            tried[words] = self._objection(after, subject, target, changes) or ("" if after_s < best_s else "no gain")
             if not tried[words]:
                 best_s, gain = after_s, {"none_with_change_s": after_s}
                 row = {
@@ -175,7 +178,9 @@ class Trials:
 
     def _play(self, changes: Changes) -> Outages:
         if changes not in self.played:
-            self.played[changes] = Outages.played(self._start(changes), self.loss, self.before.from_s)
+            self.played[changes] = Outages(
+                Health(self.replay(self._start(changes)).timeline, self.case.model), self.before.from_s
+            )
         return self.played[changes]
 
     @cached_property
@@ -192,8 +197,9 @@ class Trials:
         is_drained, is_silenced = bool(own_nodes & self.drained), bool(own_nodes & self.silenced)
         helps = {BUDGET: is_drained, self._spread: is_drained or is_silenced}
         more: list[tuple[str, ...]] = [(name,) for name, may_help in helps.items() if may_help]
-        if moves := self._volume_moves(subject):
-            yield from (moves[:count] for count in range(1, len(moves) + 1))
+        moves = self._volume_moves(subject)
+        is_alone = len(self.before.nodes_before(subject)) == 1
+        yield from (moves[:count] for count in range(1, len(moves) + 1) if not is_alone)
         if self.workloads[target].replicas < 2 and subject.kind != MAJORITY:
             more = [(REPLICA, *names) for names in ((), *more)]
         elif moves or self._unselected(subject, target):
@@ -202,18 +208,20 @@ class Trials:
             more.append((TOLERATION,))
         for names in more:
             yield tuple(Change(name, target) for name in names)
+        if moves and is_alone:
+            yield moves
 
     def _volume_moves(self, subject: Subject) -> Changes:
-        """Moves that leave one of the pods of *subject* whose volumes pin them to the nodes of the faults."""
+        """Moves of half of the pods of *subject* that volumes pin to the nodes of the faults, or of its only one."""
         nodes, state = self.before.nodes_before(subject), self.before.state
         hit = self.silenced | self.drained
         pinned = [state.pod_key(pod) for pod, node in nodes.items() if node in hit and pinning_volumes(state, pod)]
-        if len(pinned) < 2:
+        if len(pinned) < min(2, len(nodes)) or not pinned:
             return ()
         case, start = self._start(()).case, self._start(()).state
         moves, taken = list[Change](), {*hit, *nodes.values()}
         rows = {start.pod_key(pod): pod for pod in np.flatnonzero(start.pod_active).tolist()}
-        for key in sorted(rows.keys() & pinned, reverse=True)[: len(pinned) // 2]:
+        for key in sorted(rows.keys() & pinned, reverse=True)[: max(1, len(pinned) // 2)]:
             if fitting := nodes_for(case, start, rows[key], but=taken) or nodes_for(case, start, rows[key], but=hit):
                 namespace, name = key.split("/")
                 moves.append(Change(VOLUME, Target(kind="Pod", name=name, namespace=namespace), fitting[0]))
@@ -229,8 +237,8 @@ class Trials:
 
         return " and ".join(map(words, changes))
 
-    def _objection(self, after: Outages, subject: Subject, target: Target) -> str:
-        """Why the change that gave *after* is no advice even if it shortens the outage of *subject*; empty: it is."""
+    def _objection(self, after: Outages, subject: Subject, target: Target, changes: Changes) -> str:
+        """Why *changes*, which gave *after*, are no advice even if they shorten the outage; empty: they are."""
         if after.unready(target) > self.before.unready(target):
             return "not all its pods get ready"
         if worse := after.worse_than(self.before) + after.fewer_than(self.before):
@@ -242,6 +250,8 @@ class Trials:
         if subject in after.lasting_s or self.silenced.isdisjoint(self.before.nodes_before(subject).values()):
             return ""
         nodes = [after.state.nodes[node] for node in after.nodes_before(subject).values()]
+        if len(nodes) == 1 and changes[0].name == VOLUME:  # the last resort, whose caveat says that
+            return ""
         is_by_node = self._spread == SPREAD
         places = Counter(node.name if is_by_node else node.labels.get(TOPOLOGY_KEYS[ZONE_SPREAD]) for node in nodes)
         fatal = (len(nodes) + 1) // 2 if subject.kind == MAJORITY else len(nodes)
@@ -266,7 +276,9 @@ def _caveats(after: Outages, subject: Subject, workload: Workload, changes: Chan
     elif REPLICA in names and workload.update_strategy == "Recreate":
         yield "only if two pods may run at once, which its strategy Recreate avoids"
     if VOLUME in names:
-        yield "its data has to be copied there, or replicated anew"
+        yield "its data has to be copied there"
+    if VOLUME in names and len(after.nodes_before(subject)) == 1:
+        yield f"that only moves the risk: it then goes down with {changes[0].node}"
     if TOLERATION in names:
         yield "its pods then also leave a node that is away only briefly"
     for row in failing_table(after.health, max(after.from_s, float(np.nextafter(0.0, 1.0)))).rows():

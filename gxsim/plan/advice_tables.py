@@ -10,14 +10,14 @@ from math import inf
 from gxsim.dependencies.health import Health
 from gxsim.loader.case import Case
 from gxsim.observe.table import Table
-from gxsim.plan.advice import ADVICE, Trials, advice
+from gxsim.plan.advice import ADVICE, Replay, Trials, advice
 from gxsim.plan.advice_changes import Change, with_changes
 from gxsim.plan.loss import LOOK_S
 from gxsim.plan.outages import MAJORITY, Outages, Subject
 from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, is_stranded, recovery_actions
 from gxsim.progress import SIMULATE, step
 from gxsim.state.names import is_in_namespace
-from gxsim.study.play import Loss, Start
+from gxsim.study.play import Future, Loss, Start, play
 
 # Each trial takes as long as the future itself. Chosen so that advice that is not asked for takes a few seconds:
 MOST_PODS = 300  # of the cluster, with those that the run makes
@@ -43,6 +43,7 @@ class AdviceTables(Mapping[str, Table]):
     namespace: str = ""
     left_out: Collection[str] = ()
     is_of_zones: bool = False
+    replay: Replay | None = None  # where the times of the faults depend on the cluster
     _made: dict[str, Table] = field(default_factory=dict, init=False)
 
     def __getitem__(self, name: str) -> Table:
@@ -90,18 +91,22 @@ class AdviceTables(Mapping[str, Table]):
             return 0
         return max(FEWEST_TRIALS, PODS_BY_TRIALS // pods)
 
+    def _play(self, start: Start) -> Future:
+        return next(play(start, (), [self.loss]))
+
     def _advice(self) -> Table:
-        subjects = [subject for subject in self._subjects if self.loss.faults and self._outages.worked_before(subject)]
+        has_faults = bool(self.health.timeline.fault_events)
+        subjects = [subject for subject in self._subjects if has_faults and self._outages.worked_before(subject)]
         if not subjects:
             return ADVICE.table(())
-        trials = Trials(self._outages, self.case, self.loss, self.made, is_of_zones=self.is_of_zones)
+        trials = Trials(self._outages, self.case, self.replay or self._play, self.made, is_of_zones=self.is_of_zones)
         return advice(self._outages, subjects, trials, most_trials=self._most_trials)
 
     def _recovery_actions(self) -> Table:
         """Outages that are under way get their trials in a cluster of any size, and without the faults."""
         outages, start = self._outages, cache(lambda: Start(with_changes(self.case, self.made)))
         under_way = [one for one in self._subjects if not outages.worked_before(one) and is_stranded(outages, one)]
-        later = [one for one in self._subjects if self._most_trials and one not in under_way]
+        later = [one for one in self._subjects if self._most_trials and self.loss.faults and one not in under_way]
         tables = [recovery_actions(outages, later, start, self.loss)]
         if under_way:
             quiet = Loss(faults=(), horizon_s=LOOK_S)

@@ -1,6 +1,7 @@
 """An orderly drain of nodes: in which order, what blocks it, and how long it takes."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections import ChainMap
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
@@ -20,6 +21,8 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.health import FAILING, failing_table
 from gxsim.observe.ranges import Figure
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.advice_changes import changes_of, with_changes
+from gxsim.plan.advice_tables import AdviceTables
 from gxsim.plan.budgets import Remedy, switched
 from gxsim.plan.drain_jobs import DRAIN_JOBS, lost_jobs, with_longer_jobs
 from gxsim.plan.drain_obstacles import (
@@ -147,6 +150,12 @@ class DrainPlan(Answer):
     slowest_duration_s: float | None = None
     fastest_helped_s: float | None = None
     slowest_helped_s: float | None = None
+    advice: Mapping[str, Table] = field(default_factory=dict)
+
+    @property
+    def tables(self) -> Mapping[str, Table]:
+        """Every table by its name; ``advice`` and ``recovery_actions`` are worked out when they are read."""
+        return ChainMap(self.advice, super(DrainPlan, self).tables)  # type: ignore[arg-type]  # only read
 
     @property
     def done(self) -> bool:
@@ -169,23 +178,27 @@ def drain(
     seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
+    changes: str | Sequence[str] = (),
+    advise: bool | None = None,
+    namespace: str = "",
 ) -> DrainPlan:
     """Plan to drain *nodes* one after the other, each for at most *timeout_s*, by playing it through on the clock.
 
     All of them are cordoned first, as ``kubectl drain A B`` does. Nodes without obstacles come first, the emptiest of
     them first, and last those that a budget blocks, as the drain of others may free it. *with_range* it is played again
     with the ends of the times of pods that are not given, or stated as ranges. Further *runs* have the seeds after
-    *seed*, and widen the ranges; *progress* gets the share of them that is done. Raises ScenarioError for a name that
-    is no node.
+    *seed*, and widen the ranges; *progress* gets the share of them that is done. *changes*, *advise* and *namespace*
+    are those of ``run``. Raises ScenarioError for a name that is no node.
     """
     most_s = seconds("timeout_s", timeout_s)
     check_runs(runs)
     case = case_of(case).with_seed(seed)
     if not nodes:
         raise ScenarioError("drain", "name at least one node")
-    once = partial(_run, case, nodes=nodes, most_s=most_s, with_range=with_range)
+    made = changes_of(changes, case.cluster, namespace)
+    once = partial(_run, with_changes(case, made), nodes=nodes, most_s=most_s, with_range=with_range)
     with further_runs(once, case.scenario.seed, runs) as others:
-        plan = once(None)
+        plan = once(None, advice_of=partial(AdviceTables, case=case, made=made, advise=advise, namespace=namespace))
         by_seed = {plan.seed: _figures(plan)}
         for own_seed, other in others:
             by_seed[own_seed] = _figures(other)
@@ -217,8 +230,16 @@ def _figures(plan: DrainPlan) -> dict[Figure, float | None]:
     )
 
 
-def _run(case: Case, seed: int | None, *, nodes: str | Sequence[str], most_s: float, with_range: bool) -> DrainPlan:
-    """The plan with one *seed*; *with_range* also with the ends of the times of pods."""
+def _run(
+    case: Case,
+    seed: int | None,
+    *,
+    nodes: str | Sequence[str],
+    most_s: float,
+    with_range: bool,
+    advice_of: Callable[..., AdviceTables] | None = None,
+) -> DrainPlan:
+    """The plan with one *seed*; *with_range* also with the ends of the times of pods; *advice_of* makes its advice."""
     case = case.with_seed(seed)
     start = Start(case)
     state = start.state
@@ -261,6 +282,9 @@ def _run(case: Case, seed: int | None, *, nodes: str | Sequence[str], most_s: fl
     failing = FAILING.table(_failing(health))
     plan = _plan(state, order, drains, pods, obstacles, _helped_s(start, order, most_s, blocking))
     plan = replace(_with_outages(plan, start, drains.future, health), failing=failing)
+    if advice_of:
+        replay = partial(_replayed, order, most_s)
+        plan = replace(plan, advice=advice_of(loss=drains.future.loss, health=health, from_s=BEGIN_S, replay=replay))
     if with_range:
         ends = extremes(start, drains.future.state, evicted, in_turn=len(order) > 1)
         plan, started = replace(plan, assumed=ends.assumed, is_drawn=bool(ends.drawn)), started.with_notes(ends.notes())
@@ -270,6 +294,10 @@ def _run(case: Case, seed: int | None, *, nodes: str | Sequence[str], most_s: fl
             plan, jobs=with_longer_jobs(plan.jobs, start, lambda own: _play_drains(own, order, most_s).future)
         )
     return replace(plan, beginning=started.with_needs(health.graph, has_outage=len(failing) + len(plan.away) > 0))
+
+
+def _replayed(order: Sequence[int], timeout_s: float, start: Start) -> Future:
+    return _play_drains(start, order, timeout_s).future
 
 
 def _helped_s(start: Start, order: Sequence[int], timeout_s: float, remedies: Sequence[Remedy]) -> float | None:
