@@ -266,7 +266,7 @@ def test_the_headline_says_what_was_lost_and_what_that_meant(result: Result) -> 
 
 def test_the_verdict_names_what_failed(result: Result) -> None:
     assert verdict(result) == "1 of 4 expectations failed: moved == 0."
-    assert verdict(result_of("moved == 1", "stuck == 0")) == "All 2 expectations hold."
+    assert verdict(result_of("moved == 1", "stuck == 0")) == "Both expectations hold."
     assert verdict(result_of()) == "The scenario expects nothing."
 
 
@@ -298,8 +298,8 @@ def test_a_lost_node_says_when_it_was_noticed_and_back(result: Result) -> None:
 
 def test_services_are_split_by_what_was_known(result: Result) -> None:
     assert rows_of(result, "Services") == [
-        ["shop/db", "2 of 3", "–", "–", "50s", "38m10s", "33%"],
-        ["shop/web", "2 of 3", "–", "–", "50s", "5m05s", "33%"],
+        ["shop/db", "2 of 3", "–", "–", "–", "50s", "38m10s", "33%"],
+        ["shop/web", "2 of 3", "–", "–", "–", "50s", "5m05s", "33%"],
     ]
 
 

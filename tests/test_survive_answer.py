@@ -131,6 +131,15 @@ def test_the_owner_is_that_of_the_service_else_of_workload_pods_or_namespace(tmp
         gxsim.survive(path, owner_label="taem")
 
 
+def test_several_clusters_count_what_has_no_owner(tmp_path: Path) -> None:
+    some = written(tmp_path, [*served("one", on="a", service={"team": "red"}), *served("two", on="a")], "some")
+    none = written(tmp_path, served("one", on="a"), "none")
+    result = CliRunner().invoke(app, ["survive", str(some), str(none), "--owner-label", "team"], env={"COLUMNS": "200"})
+    assert (result.exit_code, result.stdout.count("1 without an owner")) == (1, 2)
+    assert "red; 1 without an owner" in result.stdout
+    assert "has the label 'team'" in result.stdout
+
+
 def test_each_row_of_several_clusters_is_the_answer_for_that_file_alone(tmp_path: Path) -> None:
     good = written(tmp_path, served("web", replicas=3), "good")
     tiny = written(tmp_path, served("web"), "tiny", nodes="a")

@@ -1,6 +1,7 @@
 """Snapshots that have the pods of some namespaces only: where the others run is unknown, not safe."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -10,8 +11,10 @@ import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.plan.lose import loss_run
 from gxsim.report.footer import missing_kinds
 from gxsim.report.lose import headline, paragraphs
+from gxsim.report.tiles import tiles
 from gxsim.study.case import case_of
 
 Object = dict
@@ -61,7 +64,10 @@ def test_the_loss_of_a_node_says_nothing_of_services_whose_pods_were_not_exporte
 ) -> None:
     answer = gxsim.lose(case, lost, duration_s=3600)
     assert answer.services.columns["service"] == ["shop/db"]
-    assert headline(answer) == f"{lost} down for 1h: the only Service with known endpoints {effect} ready endpoint."
+    assert headline(answer) == (
+        f"{lost} down for 1h: unknown for pay/db, as the snapshot has the pods of other namespaces only; "
+        f"the only Service with known endpoints {effect} ready endpoint."
+    )
     (note,) = (note for note in answer.beginning.notes if "pay/db" in note.subject)
     assert note.missing == ("Pod",)
 
@@ -96,7 +102,7 @@ def test_a_snapshot_without_pods_says_so_in_the_verdict_and_right_behind_it(
     """With the pods, the loss of either node may be the loss of the database."""
     path = snapshot(tmp_path, [node("a"), node("b"), *database("shop")], notListed=not_listed)
     verdicts = {
-        "a": "a down for 1h: no Service has known endpoints; the snapshot has no pods.",
+        "a": "a down for 1h: unknown for shop/db, as the snapshot has no pods.",
         "shop/sts/db": "shop/db down for 1h: the only Service loses its last ready endpoint.",
     }
     missing = "Not in the input: pods (where they run is unknown; placed by gxsim)."
@@ -107,12 +113,14 @@ def test_a_snapshot_without_pods_says_so_in_the_verdict_and_right_behind_it(
         assert headline(answer) == verdict
         assert missing_kinds(answer.beginning) == [missing]
     quiet = CliRunner().invoke(app, ["lose", "a", "--for", "1h", "-q", "-f", str(path)])
-    assert (quiet.stdout, quiet.stderr) == (f"{verdicts['a']}\n", f"{missing}\n")
+    assert (quiet.stdout.splitlines()[0], quiet.stderr, quiet.exit_code) == (verdicts["a"], f"{missing}\n", 1)
 
 
 @pytest.mark.parametrize(
     ("command", "verdict"),
     [
+        ("lose a", "\nIf the pods run where gxsim places them, shop/db goes down.\n"),
+        ("lose b", "\nIf the pods run where gxsim places them, it stays up.\n"),
         ("drain a", "If the pods run where gxsim places them: the drain of a takes "),
         ("survive", "Unsafe to lose: a (shop/db); 1 of 2 nodes, if the pods run where gxsim places"),
         ("explain shop/sts/db", "gxsim places shop/db-0 on a."),
@@ -131,6 +139,23 @@ def test_data_of_pods_on_unknown_nodes_is_not_said_to_be_lost(tmp_path: Path) ->
     answer = gxsim.lose(snapshot(tmp_path, objects), "a")
     assert len(answer.host_paths) == 0
     assert "No data on volumes is lost." in paragraphs(answer)
+
+
+@pytest.mark.parametrize(("has_claim", "tile"), [(True, "unknown"), (False, "none")])
+def test_the_answer_and_the_page_agree_on_lost_data(tmp_path: Path, has_claim: bool, tile: str) -> None:
+    objects = [node("a"), node("b"), *database("shop", pod_on="a")]
+    objects[-1]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}] * has_claim
+    answer = gxsim.lose(snapshot(tmp_path, objects), "b", duration_s=600)
+    assert tiles(loss_run(answer))[-1].value == tile
+    assert ("No data is lost." in paragraphs(answer)) != has_claim
+
+
+def test_the_table_of_services_begins_with_the_whole_outage(tmp_path: Path) -> None:
+    path = snapshot(tmp_path, [node("a"), *database("shop", pod_on="a")])
+    out = CliRunner().invoke(app, ["lose", "a", "--for", "1h", "-v", "-f", str(path)], env={"COLUMNS": "200"}).stdout
+    assert re.search(r"\nshop/db +0 of 1 +1h +", out)
+    assert "The only Service lost endpoints." in out
+    assert "1 pod, where it runs now." in out
 
 
 def test_pods_beside_manifests_for_the_nodes_of_a_cluster_are_missed(tmp_path: Path) -> None:

@@ -51,7 +51,7 @@ def lose(
     """What happens if this node, zone or workload fails?
 
     Exits with 1 if a Service, or a workload without one, loses its last ready endpoint, a store its majority, or the
-    control plane is down, in any run.
+    control plane is down, in any run. Pods that a snapshot lacks count where gxsim places them.
     """
     from gxsim.cli.output import variables_of
     from gxsim.plan.lose import lose as play_loss

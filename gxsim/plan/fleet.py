@@ -52,7 +52,7 @@ CLUSTERS = TableSchema(
     given_by=("gxsim survive",),
 )
 
-OF_ONE_CLUSTER = ("label", "owner_label", "namespace")  # arguments that may be right for the other clusters
+OF_ONE_CLUSTER = ("label", "namespace")  # arguments that may be right for the other clusters
 ROOM = {  # the column of headroom's table behind each, and the value for a cluster of one node
     "room": ("fits", 0),
     "room_limited": ("limited", False),
@@ -72,6 +72,7 @@ class Member(NamedTuple):
     row: dict[str, Any]
     survival: Survival
     failing: int
+    without_owners: str = ""  # why the owners that were asked for are not known
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,7 +87,7 @@ class Fleet(Answer):
 def fleet(
     names: Sequence[str],
     load: Callable[[str], Case],
-    survive: Callable[[Case], Survival],
+    survive: Callable[..., Survival],
     *,
     now_unix_s: float,
     most: int = 0,
@@ -137,9 +138,9 @@ def _severity(member: Member) -> tuple[Any, ...]:
     )
 
 
-def _member(name: str, case: Case, survive: Callable[[Case], Survival], *, now_unix_s: float, most: int) -> Member:
+def _member(name: str, case: Case, survive: Callable[..., Survival], *, now_unix_s: float, most: int) -> Member:
     with step(SIMULATE, name):
-        survival = survive(case)
+        survival, without_owners = _survival(case, survive)
         unsafe = survival.unsafe(ONE_NODE)
         owners = {owner for damage in unsafe for owner in survival.owners_of(damage.outages)}
         row = {
@@ -159,7 +160,18 @@ def _member(name: str, case: Case, survive: Callable[[Case], Survival], *, now_u
             **_age(case, now_unix_s),
             "error": "",
         }
-    return Member(row, survival, len({*survival.failing_before.columns["service"], *_stopped(case, survival)}))
+    failing = len({*survival.failing_before.columns["service"], *_stopped(case, survival)})
+    return Member(row, survival, failing, without_owners)
+
+
+def _survival(case: Case, survive: Callable[..., Survival]) -> tuple[Survival, str]:
+    """The answer of *survive*, and why it is without owners if nothing in this cluster has their label."""
+    try:
+        return survive(case), ""
+    except ScenarioError as error:
+        if error.path != "owner_label":
+            raise
+        return survive(case, owner_label=""), error.problem
 
 
 def _stopped(case: Case, survival: Survival) -> list[str]:

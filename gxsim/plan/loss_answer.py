@@ -78,6 +78,8 @@ class LossAnswer(Answer):
     beginning: Beginning
     stopped: tuple[str, ...]  # workloads without a Service that manifests beside the snapshot leave without a pod
     starting: frozenset[str]  # Services and workloads that would have been ready a moment later
+    on_unknown_nodes: tuple[str, ...]  # Services and workloads with pods whose nodes the snapshot does not tell
+    down_as_placed: tuple[str, ...]  # those of them that go down if their pods run where gxsim places them
     at: str = ""  # the time of day that was asked for; empty for a loss at once
     runs: int = 1
     ranges: Table | None = None
@@ -126,7 +128,7 @@ class LossAnswer(Answer):
         """Whether a Service, a workload, a store or the control plane is down, by the loss or the manifests."""
         lost = self.lost or self.lost_workloads or self.without_majority or self.hanging or self.control_plane_down
         fails = "fails" in self.failing_objects.columns["state"]
-        return bool(lost or fails or self.taken_down or self.runs_nothing or self.outage_runs)
+        return bool(lost or fails or self.down_as_placed or self.taken_down or self.runs_nothing or self.outage_runs)
 
     @property
     def runs_nothing(self) -> bool:

@@ -42,7 +42,8 @@ def fleet_sentences(fleet: Fleet) -> list[str]:
 
 def fleet_notes(fleet: Fleet, about: Collection[str], *, full: bool) -> list[str]:
     """What the input of each cluster lacks, behind its name."""
-    return [
+    owners = [f"{one.row['cluster']}: {one.without_owners}" for one in fleet.members if one.without_owners]
+    return owners + [
         f"{member.row['cluster']}: {line}"
         for member in fleet.members
         if member.survival.beginning is not None
@@ -52,14 +53,14 @@ def fleet_notes(fleet: Fleet, about: Collection[str], *, full: bool) -> list[str
 
 def fleet_grids(fleet: Fleet) -> list[Grid]:
     """One row for each cluster, worst first."""
-    has_owners = any(member.survival.owner_label for member in fleet.members)
+    has_owners = any(member.survival.owner_label or member.without_owners for member in fleet.members)
     names = _short_names(fleet)
     titles = ("Cluster", "One lost node stops", *["Owners"] * has_owners, "Room", "Drain blocked by", "Age")
     rows = tuple(
         row(
             names[member.row["cluster"]],
             _stops(member),
-            *[listed(member.row["owners"], 3) if member.row["owners"] else "–"] * has_owners,
+            *[_owners(member)] * has_owners,
             _room(member.row),
             _drain(member.row),
             _age(member.row["age_s"]),
@@ -78,6 +79,16 @@ def _short_names(fleet: Fleet) -> dict[str, str]:
     """The files of the clusters without their folders, unless that makes two of them equal."""
     names = {name: name if Path(name).is_dir() else Path(name).name for name in fleet.clusters.columns["cluster"]}
     return names if len(set(names.values())) == len(names) else {name: name for name in names}
+
+
+def _owners(member: Member) -> str:
+    """Who owns what fails before or by the loss of one node, and how many of these have no owner."""
+    survival = member.survival
+    outages = (outage for damage in survival.unsafe(ONE_NODE) for outage in damage.outages)
+    without = {outage.name for outage in outages if not any(survival.owners_of([outage]))}
+    without |= {one["service"] for one in survival.failing_before.rows() if not one["owner"]}
+    parts = [listed(member.row["owners"], 3)] if member.row["owners"] else []
+    return "; ".join([*parts, *[f"{len(without)} without an owner"] * bool(without)]) or "–"
 
 
 def _stops(member: Member) -> Cell:

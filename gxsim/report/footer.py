@@ -194,6 +194,8 @@ def _origins(beginning: Beginning) -> str:
         (beginning.placed, "placed by gxsim"),
         (pending, "Pending"),
     ]
+    if beginning.pods == beginning.running == 1:
+        return "1 pod, where it runs now."
     counts = ", ".join(f"{count} {words}" for count, words in parts if count)
     return f"{counted(beginning.pods, 'pod')}: {counts}."
 

@@ -26,6 +26,7 @@ class Heading(NamedTuple):
     numeric: bool = False
     least_width: int = 0
     meaning: str = ""
+    stays: bool = False  # a column even where all rows have the same figure
 
 
 def heading(column: Column, least_width: int = 0, *, meaning: str = "") -> Heading:
@@ -85,6 +86,7 @@ def telling(grid: Grid) -> Grid:
         if place and all(cell.text == cells[0].text for cell in cells)
         if cells[0].text in EMPTY or len(cells) > 1
     }
+    same = {place: text for place, text in same.items() if text in EMPTY or not grid.columns[place].stays}
     kept = [place for place in range(len(grid.columns)) if place not in same]
     if not same or len(kept) == 1:
         return grid

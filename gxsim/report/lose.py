@@ -34,6 +34,7 @@ from gxsim.report.markdown import escaped
 from gxsim.report.ranges import in_brackets, job_ranges, only_in_other_runs, span
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
+from gxsim.report.unknown import LACKS_VOLUMES, lacks_volumes
 from gxsim.report.words import time_of_day
 from gxsim.report.wrapping import wrapped
 from gxsim.state.names import is_in_namespace
@@ -103,7 +104,9 @@ def headline(answer: LossAnswer) -> str:
     if others and (lacking or not lost):
         without = f" without a {_known(answer)}Service" if answer.state.cluster.services else ""
         meant += f"; {counted(others, 'workload')}{without} {'has' if others == 1 else 'have'} no ready pod"
-    if any(target.nodes for target in answer.targets) and answer.state.cluster.lacks("Pod"):
+    if unknown := _unknown(answer):
+        meant = f"{unknown}; {meant}" if len(answer.services) or others or answer.without_majority else unknown
+    elif any(target.nodes for target in answer.targets) and answer.state.cluster.lacks("Pod"):
         meant += "; the snapshot has no pods"
     if answer.hanging:
         hang = "hangs with its" if len(answer.hanging) == 1 else "hang with their"
@@ -123,11 +126,32 @@ def headline(answer: LossAnswer) -> str:
     return f"{subject(answer)} down {f'from {answer.at} ' if answer.at else ''}{lasting}: {meant}."
 
 
+def _unknown(answer: LossAnswer) -> str:
+    """For what the answer is unknown, as the snapshot does not tell on which nodes its pods run."""
+    if not answer.on_unknown_nodes:
+        return ""
+    first, *others = answer.on_unknown_nodes
+    names = f"{first} and {len(others)} more" if len(others) > 1 else listed(answer.on_unknown_nodes)
+    lacking = "no pods" if answer.state.cluster.lacks("Pod") else "the pods of other namespaces only"
+    return f"unknown for {names}, as the snapshot has {lacking}"
+
+
+def _as_placed(answer: LossAnswer) -> list[str]:
+    """Which of those on unknown nodes go down by the placement of gxsim."""
+    if not answer.on_unknown_nodes:
+        return []
+    down = answer.down_as_placed
+    effect = f"{listed(down, MOST_NAMES)} {'goes' if len(down) == 1 else 'go'} down"
+    if not down:
+        effect = "none of them goes down" if len(answer.on_unknown_nodes) > 1 else "it stays up"
+    return [f"If the pods run where gxsim places them, {effect}."]
+
+
 def short_answer(answer: LossAnswer) -> list[str]:
     """The headline, and the names that the rows below it have: for an answer without these rows."""
     down = [f"{name} ({span})" for name, span, _ in (*_lost_rows(answer), *_dependent_rows(answer))]
     down += [f"{row['workload']} ({_span(answer, row)})" for row in answer.lost_workloads]
-    return [headline(answer), *[f"Down: {listed(down, MOST_NAMES)}."] * bool(down)]
+    return [headline(answer), *_as_placed(answer), *[f"Down: {listed(down, MOST_NAMES)}."] * bool(down)]
 
 
 def _majorities_of_other_runs(answer: LossAnswer) -> list[str]:
@@ -225,8 +249,9 @@ def markdown(answer: LossAnswer, *, full: bool = False, command: Sequence[str] =
 
 
 def _users(answer: LossAnswer) -> list[str]:
-    """What the loss means for requests, channels and name lookups."""
-    return list(first_sentences(answer.failing_objects, answer.case.model, partial(_during, answer), answer.ranges))
+    """What the loss means for requests, channels and name lookups, and for what runs on unknown nodes."""
+    users = first_sentences(answer.failing_objects, answer.case.model, partial(_during, answer), answer.ranges)
+    return [*_as_placed(answer), *users]
 
 
 def _beside_stores(answer: LossAnswer) -> Table:
@@ -604,6 +629,8 @@ def _data(answer: LossAnswer) -> str:
     logs = len(answer.lost_voters)
     if logs:
         emptied = "; ".join(filter(None, (emptied, f"the Raft log of {counted(logs, 'member')} is lost")))
+    if lacks_volumes(answer.state):
+        return f"Whether data on volumes is lost is unknown: {LACKS_VOLUMES}{f'; {emptied}' if emptied else ''}."
     is_known = not (emptied or len(answer.empty_dirs) or pods_on_unknown_nodes(answer.state).any())
     what = "No data is lost" if is_known else "No data on volumes is lost"
     return f"{what}{_condition(answer)}{f'; {emptied}' if emptied else ''}."

@@ -137,6 +137,7 @@ def _services(result: Result) -> Grid:
                     f"{service['fewest_answering']} of {service['answering_at_start']}",
                     "bad" if service["none_s"] else "warn",
                 ),
+                _spent(service["none_s"], "bad"),
                 *(_spent(spent["none", knowledge], "bad") for knowledge in KNOWLEDGE),
                 *(_spent(spent["degraded", knowledge], "warn") for knowledge in KNOWLEDGE),
                 percent(service["misdirected_percent"]),
@@ -145,6 +146,7 @@ def _services(result: Result) -> Grid:
     columns = (
         heading(SERVICES["service"]),
         Heading("At worst", True),
+        Heading("Down", True, stays=True),
         Heading("Down undetected", True, meaning="no ready endpoint, and dead ones still get traffic"),
         Heading("Down detected", True, meaning="no endpoint"),
         Heading("Reduced undetected", True, meaning="fewer than at the start, and dead ones get traffic"),
@@ -153,6 +155,8 @@ def _services(result: Result) -> Grid:
     )
     whole = len(services) - len(touched)
     note = f"{whole} of {counted(len(services), 'Service')} kept every endpoint."
+    if len(services) == 1:
+        note = f"The only Service {'kept every endpoint' if whole else 'lost endpoints'}."
     return Grid(name="services", title="Services", note=note, columns=columns, rows=tuple(rows))
 
 

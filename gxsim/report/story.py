@@ -453,6 +453,7 @@ def _held(result: Result) -> str:
     if failed:
         return f"{len(failed)} of {counted(len(result.verdicts), 'expectation')} failed: {listed(failed)}."
     held = f"All {len(result.verdicts)} expectations hold" if len(result.verdicts) > 1 else "The expectation holds"
+    held = "Both expectations hold" if len(result.verdicts) == 2 else held
     return f"{held} in all {result.runs} runs." if result.runs > 1 else f"{held}."
 
 

@@ -6,10 +6,12 @@ from gxsim.model.measured import TAKE_USAGE
 from gxsim.model.notes import UNKNOWN
 from gxsim.observe.nodes import GIVE_DISK_SIZE
 from gxsim.report.grid import Cell
+from gxsim.state import ClusterState
 from gxsim.state.usage import UsageCoverage
 from gxsim.units import counted, human_bytes, listed
 
 UNKNOWN_CELL = Cell(UNKNOWN, "quiet")
+LACKS_VOLUMES = "the input lacks claims or volumes"
 AT_LEAST = "≥ "
 MOST_GROUPS = 6  # named in one sentence
 
@@ -41,3 +43,9 @@ def groups_note(groups: Iterable[str]) -> str:
     if not names:
         return f"No consensus group is judged: they are {remedy}."
     return f"Quorum is judged of {listed(names, MOST_GROUPS)} only; other groups are {remedy}."
+
+
+def lacks_volumes(state: ClusterState) -> bool:
+    """Whether pods mount claims and the snapshot has no claims or no volumes, so that it cannot tell what is lost."""
+    lacking = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume")
+    return bool(lacking) and any(template.claims for template in state.templates)
