@@ -434,3 +434,15 @@ def test_a_drain_has_advice_and_its_command_shows_the_gain(lose):
     text = CliRunner().invoke(app, ["drain", "node-1", "-f", "c.yaml"], catch_exceptions=False).stdout
     assert "shop/cart: a PodDisruptionBudget: " in text
     assert rows(shown_by_command(text), "services_away") == []
+
+
+def test_a_snapshot_without_pods_gets_advice_with_the_others_in_place(lose):
+    parts = (f"---\n{text}" for name in "abcdef" for text in deployment(name, [0]).split("---\n"))
+    workloads = "".join(part for part in parts if "\nkind: Deployment" in part or "\nkind: Service" in part)
+    found = rows(lose(NODES + workloads, "node-0", "-o", "rows"))
+    assert [(row["change"], row["none_with_change_s"]) for row in found] == [("a second replica", 0)] * 2
+
+
+def test_the_short_answer_of_a_run_is_that_to_its_question(run):
+    faults = scenario("node-stop").replace("spec:\n", "spec:\n  question: Does shop/web stay up?\n")
+    assert run(CART + deployment("web", [0, 2]), faults, "-q", "--no-report").startswith("shop/web keeps all 2")

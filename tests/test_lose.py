@@ -1034,3 +1034,10 @@ def test_a_pod_with_a_local_volume_has_a_known_node_in_a_snapshot_without_pods(t
     documents = store([1], volumes="local").split("---\n")
     (tmp_path / "c.yaml").write_text(NODES + "---\n".join(text for text in documents if "\nkind: Pod\n" not in text))
     assert [row["service"] for row in gxsim.lose(tmp_path / "c.yaml", "node-1").lost] == ["shop/db"]
+
+
+def test_the_pods_of_a_node_that_is_not_ready_take_their_room_first(tmp_path: Path) -> None:
+    (tmp_path / "c.yaml").write_text(node(0, "a", cpu="1") + node(1, "a", ready="Unknown") + deployment("cart", [1, 1]))
+    answer = headroom(tmp_path / "c.yaml", workload="cart")
+    assert next(answer.fits.rows())["fits"] == 8
+    assert any(note.subject == "2 pods of node-1" for note in answer.notes)

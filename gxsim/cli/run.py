@@ -98,9 +98,10 @@ def _print_result(result: Result, view: View) -> None:
     elif view.quiet:
         from gxsim.report.footer import input_lines
         from gxsim.report.outside import outside
-        from gxsim.report.story import headline, verdict
+        from gxsim.report.story import answer_sentences, verdict
 
-        echo(verdict(result) if result.verdicts else headline(result))
+        first = (sentence for sentence in answer_sentences(result) if sentence not in outside(result.case))
+        echo(*[verdict(result)] if result.verdicts else first)
         for line in (*outside(result.case), *(input_lines(result.beginning) if result.beginning else ())):
             echo(line, err=True)
     else:

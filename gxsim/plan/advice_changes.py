@@ -165,7 +165,7 @@ def _with_budget(cluster: Cluster, workload: Workload) -> Cluster:
 
 def _is_running(cluster: Cluster, workload: Workload) -> bool:
     """Whether a snapshot has the pods of *workload*, so that a change of it is rolled out."""
-    return bool(workload.uid) or any(pod.uid for pod in cluster.pods)
+    return bool(workload.uid and cluster.pods) or any(pod.uid for pod in cluster.pods)
 
 
 def _as_placed(case: Case, *, but: Target | None = None, but_pod: int | None = None) -> Placement:

@@ -61,7 +61,7 @@ from gxsim.plan.out_of_memory import out_of_memory
 from gxsim.plan.roles import back_earlier
 from gxsim.plan.starting import expected
 from gxsim.plan.webhook_refusals import refused_by_webhooks
-from gxsim.state import NO_OWNER, ClusterState, kind_of, roots, workload_of
+from gxsim.state import NO_OWNER, ClusterState, kind_of, roots
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import (
     ONLY_WITH_SERVICE,
@@ -150,8 +150,6 @@ def lose(
 
 def _advice(answer: LossAnswer, loss: PlayedLoss, case: Case, made: list[Change], advise: bool | None) -> AdviceTables:
     """The advice for what *answer* calls an outage; no change helps where all pods of a workload are to fail."""
-    hidden = np.flatnonzero(loss.hidden).tolist()
-    unknown = {*services_of_pods(loss.state, loss.hidden), *(workload_of(loss.state, pod) for pod in hidden)}
     return AdviceTables(
         case=case,
         made=made,
@@ -160,7 +158,7 @@ def _advice(answer: LossAnswer, loss: PlayedLoss, case: Case, made: list[Change]
         from_s=loss.lost_s,
         advise=False if loss.failed else advise,
         namespace=loss.namespace,
-        left_out={*answer.anyway, *unknown},
+        left_out=answer.anyway,
         is_of_zones=any(target.kind in ("Zone", "Region") for target in loss.targets),
     )
 
