@@ -12,7 +12,7 @@ from gxsim.observe.expectations import MEASURERS, judge
 from gxsim.observe.placement import _rule
 from gxsim.report.document import document
 from gxsim.report.placement_map import placement
-from gxsim.report.story import headline
+from gxsim.report.story import _nodes_or_zone, headline
 from gxsim.report.terminal import run_answer
 from gxsim.report.words import duration
 from gxsim.study.result import Result
@@ -233,3 +233,19 @@ def test_questions_of_operators(tmp_path: Path, question: str, faults: tuple[Obj
 
 def test_the_map_has_lost_nodes_first(tmp_path: Path) -> None:
     assert placement(asked(tmp_path, "", *WEB))["data"]["nodes"] == ["b", "a", "c", "Pending"]
+
+
+def test_a_namespace_stands_for_its_services_in_a_question_and_as_an_option(tmp_path: Path) -> None:
+    result = asked(tmp_path, "Does pay keep working?", *served("cart", "b"), *served("web", "c", "pay"))
+    assert run_answer(result).sentences[1] == "pay/web keeps its endpoint throughout."
+    assert run_answer(result, namespace="default").sentences[1].startswith("default/cart has no ready endpoint for")
+
+
+def test_all_nodes_of_a_zone_are_called_by_it(tmp_path: Path) -> None:
+    result = asked(tmp_path, "", *served("web", "c"))
+    nodes = result.state.nodes
+    for row, node in enumerate(nodes):
+        nodes[row] = replace(node, labels={"topology.kubernetes.io/zone": "y" if node.name == "c" else "x"})
+    names = [node.name for node in nodes if node.name != "c"]
+    assert _nodes_or_zone(result, names) == f"Zone x ({len(names)} nodes) is"
+    assert _nodes_or_zone(result, ["b", "c"]) == "2 nodes (b and c) are"

@@ -21,6 +21,7 @@ from gxsim.model.scenario import Scenario
 from gxsim.plan.drain import drain
 from gxsim.plan.keep_placement import place_case, rolled_out_from
 from gxsim.plan.survive import survive
+from gxsim.report.survival import obstacle_grids
 from gxsim.state import NO_OWNER, ClusterState
 from gxsim.study.case import load
 from gxsim.study.node_loss_headroom import lose, losses, may_move
@@ -330,3 +331,8 @@ def test_a_worker_ends_with_its_parent() -> None:
         process.kill()
         assert process.stdout.read() == b""  # returns once the worker has ended, too
     assert time.monotonic() - began_s < 60
+
+
+def test_the_command_of_a_remedy_has_a_line_of_its_own() -> None:
+    _, commands = obstacle_grids(drain(case(held_by(min_available=2)), ["a"], timeout_s=120.0).obstacles)
+    assert commands.rows[0][0].text == "kubectl scale --namespace default deployment/web --replicas=3"

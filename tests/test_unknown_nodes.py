@@ -12,6 +12,7 @@ from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.plan.lose import loss_run
+from gxsim.report.facts import data_facts
 from gxsim.report.footer import missing_kinds
 from gxsim.report.lose import headline, paragraphs
 from gxsim.report.tiles import tiles
@@ -58,16 +59,20 @@ def case(tmp_path: Path) -> Case:
     return case_of(path)
 
 
-@pytest.mark.parametrize(("lost", "effect"), [("a", "loses its last"), ("b", "keeps a")])
+@pytest.mark.parametrize(
+    ("lost", "effect"),
+    [
+        ("a", "shop/db loses its last ready endpoint; {}"),
+        ("b", "{}; the only Service with known endpoints keeps a ready endpoint"),
+    ],
+)
 def test_the_loss_of_a_node_says_nothing_of_services_whose_pods_were_not_exported(
     case: Case, lost: str, effect: str
 ) -> None:
     answer = gxsim.lose(case, lost, duration_s=3600)
     assert answer.services.columns["service"] == ["shop/db"]
-    assert headline(answer) == (
-        f"{lost} down for 1h: unknown for pay/db, as the snapshot has the pods of other namespaces only; "
-        f"the only Service with known endpoints {effect} ready endpoint."
-    )
+    unknown = "unknown for pay/db, as the snapshot has the pods of other namespaces only"
+    assert headline(answer) == f"{lost} down for 1h: {effect.format(unknown)}."
     (note,) = (note for note in answer.beginning.notes if "pay/db" in note.subject)
     assert note.missing == ("Pod",)
 
@@ -119,8 +124,8 @@ def test_a_snapshot_without_pods_says_so_in_the_verdict_and_right_behind_it(
 @pytest.mark.parametrize(
     ("command", "verdict"),
     [
-        ("lose a", "\nIf the pods run where gxsim places them, shop/db goes down.\n"),
-        ("lose b", "\nIf the pods run where gxsim places them, it stays up.\n"),
+        ("lose a", "\nIf the pods run where gxsim places them, shop/db goes down until repaired.\n"),
+        ("lose b", "\nIf the pods run where gxsim places them, shop/db stays up.\n"),
         ("drain a", "If the pods run where gxsim places them: the drain of a takes "),
         ("survive", "Unsafe to lose: a (shop/db); 1 of 2 nodes, if the pods run where gxsim places"),
         ("explain shop/sts/db", "gxsim places shop/db-0 on a."),
@@ -147,6 +152,7 @@ def test_the_answer_and_the_page_agree_on_lost_data(tmp_path: Path, has_claim: b
     objects[-1]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}] * has_claim
     answer = gxsim.lose(snapshot(tmp_path, objects), "b", duration_s=600)
     assert tiles(loss_run(answer))[-1].value == tile
+    assert ("is unknown" in data_facts(loss_run(answer))[0]) == has_claim
     assert ("No data is lost." in paragraphs(answer)) != has_claim
 
 
@@ -203,3 +209,17 @@ def test_a_drain_says_that_pods_of_other_namespaces_may_block_it(tmp_path: Path,
     too = "; those on the node have to be evicted, too, and may block the drain)"
     assert f"{others}{too}" in missing_kinds(plan.beginning)[0]
     assert f"{others})" in missing_kinds(gxsim.lose(path, drained).beginning)[0]
+
+
+@pytest.mark.parametrize(("lost", "is_unknown"), [("a", True), ("b", False)])
+def test_one_claim_without_its_volume_is_unknown_in_every_answer(tmp_path: Path, lost: str, is_unknown: bool) -> None:
+    objects = [node("a"), node("b"), *database("shop", pod_on="a")]
+    objects[-1]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    claim = {"metadata": {"name": "data", "namespace": "shop", "uid": "c"}, "spec": {"volumeName": "gone"}}
+    volume = {"metadata": {"name": "other", "uid": "v"}, "spec": {"capacity": {"storage": "1Gi"}}}
+    objects.append({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "status": {"phase": "Bound"}, **claim})
+    objects.append({"apiVersion": "v1", "kind": "PersistentVolume", **volume})
+    answer = gxsim.lose(snapshot(tmp_path, objects), lost, duration_s=600)
+    result = loss_run(answer)
+    assert ("lost is unknown" in " ".join(paragraphs(answer))) == is_unknown
+    assert ("is unknown" in data_facts(result)[0]) == (tiles(result)[-1].value == "unknown") == is_unknown

@@ -111,4 +111,6 @@ def _print_result(result: Result, view: View) -> None:
         is_cut = view.output == Format.table and not view.namespace
         command = in_documents(result.command, result.case) if view.output == Format.markdown else result.command
         advice = advice_lists(result.tables, command, full=view.verbose)
-        show_answer(replace(run_answer(result, full=view.verbose, is_cut=is_cut), advice=advice), view)
+        show_answer(
+            replace(run_answer(result, full=view.verbose, is_cut=is_cut, namespace=view.namespace), advice=advice), view
+        )

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
@@ -271,10 +272,11 @@ class _Answer:
         workloads = self._workloads(of_workloads, alone)
         majorities = self._lost_majorities()
         jobs, cron_jobs = jobs_after(self.loss, self.loss.future)
-        unknown, down_as_placed = self._on_unknown_nodes({*members, *alone})
+        unknown, as_placed = self._on_unknown_nodes({*members, *alone})
         return LossAnswer(
             on_unknown_nodes=unknown,
-            down_as_placed=down_as_placed,
+            down_as_placed=tuple(row["service"] for row in as_placed),
+            outages_as_placed=as_placed,
             case=case,
             state=self.loss.start.state,
             targets=self.loss.targets,
@@ -437,16 +439,17 @@ class _Answer:
             )
         return self.loss.of_namespace(services), self.loss.of_namespace(alone)
 
-    def _on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-        """Services and workloads beside the *known* ones, and those of them that go down as gxsim places their pods."""
+    def _on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[dict[str, Any], ...]]:
+        """Services and workloads beside the *known* ones, and rows of those that go down as gxsim places their pods."""
         if not self.loss.hidden.any():
             return (), ()
         members = {name: ever(periods) for name, periods in lasting_services(self.state).items()}
         members = self.loss.of_namespace({**workloads_without_service(self.state), **members})
         members = {name: pods for name, pods in members.items() if name not in known}
         after_loss = (since(series, self.loss.lost_s) for series in ready_series(self.timeline, members))
-        down = sorted(one.name for one in after_loss if one.answering_at_start and one.answering.min() == 0)
-        return (*down, *sorted(members.keys() - down)), tuple(down)
+        down = {one.name: one for one in after_loss if one.answering_at_start and one.answering.min() == 0}
+        table = service_table([down[name] for name in sorted(down)], self.timeline.horizon_s, self.loss.health)
+        return (*sorted(down), *sorted(members.keys() - down)), tuple(table.rows())
 
     def _stopped(self) -> Iterator[str]:
         """Workloads that no Service selects, and that had a ready pod before manifests scaled them to 0."""

@@ -80,6 +80,7 @@ class LossAnswer(Answer):
     starting: frozenset[str]  # Services and workloads that would have been ready a moment later
     on_unknown_nodes: tuple[str, ...]  # Services and workloads with pods whose nodes the snapshot does not tell
     down_as_placed: tuple[str, ...]  # those of them that go down if their pods run where gxsim places them
+    outages_as_placed: tuple[Mapping[str, Any], ...] = ()  # for how long, as rows like those of ``services``
     at: str = ""  # the time of day that was asked for; empty for a loss at once
     runs: int = 1
     ranges: Table | None = None

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.model.cluster import Volume
+from gxsim.model.cluster import Cluster, Volume
 from gxsim.model.storage_systems import storage_system
 from gxsim.model.volume_drivers import is_taken_to_attach
 from gxsim.nodes.empty_dirs import data_directories, empty_dirs
@@ -154,17 +154,8 @@ class LostData:
     def unknown_claims(self) -> set[str]:
         """Claims of running pods on the lost nodes whose volume is not in the snapshot, but for those that had none."""
         state, cluster = self.loss.start.state, self.loss.start.case.cluster
-        volumes = {volume.name for volume in cluster.volumes}
-        known = {volume.claim for volume in cluster.volumes}
-        known |= {claim.key for claim in cluster.claims if claim.volume in volumes}
-        ran = state.pod_origin == ORIGIN_SNAPSHOT
-        ran[[row for row, pod in enumerate(cluster.pods) if pod.placed]] = True  # they replace such as ran
         there = np.flatnonzero(state.pod_active & np.isin(state.pod_node, self.loss.nodes)).tolist()
-        assumed = {claim.key for claim in cluster.claims if claim.assumed}
-        used = {claim for pod in there for claim in claims_of(state, pod) if ran[pod] or claim in assumed}
-        unbound = {claim.key for claim in cluster.claims if not (claim.bound or claim.volume)}
-        new = set() if cluster.lacks("PersistentVolumeClaim") else unbound  # as those of manifests beside a snapshot
-        return used - ((known | new) - assumed)
+        return claims_without_volume(state, cluster, there)
 
     def empty_dirs(self) -> Table:
         """Where pods like databases had data that is gone."""
@@ -192,3 +183,17 @@ def claims_of(state: ClusterState, pod: int) -> list[str]:
     """The claims that outlive *pod*, as ``namespace/name``."""
     template = state.templates[state.pod_template[pod]]
     return [f"{template.namespace}/{claim}" for claim in template.lasting_claims]
+
+
+def claims_without_volume(state: ClusterState, cluster: Cluster, there: Sequence[int]) -> set[str]:
+    """Claims of the pods *there* whose volume is not in the snapshot, but for those that had none."""
+    volumes = {volume.name for volume in cluster.volumes}
+    known = {volume.claim for volume in cluster.volumes}
+    known |= {claim.key for claim in cluster.claims if claim.volume in volumes}
+    ran = state.pod_origin == ORIGIN_SNAPSHOT
+    ran[[row for row, pod in enumerate(cluster.pods) if pod.placed]] = True  # they replace such as ran
+    assumed = {claim.key for claim in cluster.claims if claim.assumed}
+    used = {claim for pod in there for claim in claims_of(state, pod) if ran[pod] or claim in assumed}
+    unbound = {claim.key for claim in cluster.claims if not (claim.bound or claim.volume)}
+    new = set() if cluster.lacks("PersistentVolumeClaim") else unbound  # as those of manifests beside a snapshot
+    return used - ((known | new) - assumed)

@@ -10,6 +10,7 @@ from gxsim.observe.ready_pods import ReadyPods, ready_pods
 from gxsim.observe.rollouts import Course, last_rollouts
 from gxsim.observe.table import Table
 from gxsim.report.question import MOST_NAMED, Named
+from gxsim.report.unknown import why_data_is_unknown
 from gxsim.report.words import counted, duration, listed, percent, time_of_day
 from gxsim.state import PENDING
 from gxsim.state.selection import lasting_workloads
@@ -24,7 +25,7 @@ def named_facts(result: Result, named: Named) -> list[str]:
     """What became of the workloads, Jobs and consensus groups that are *named*, and which names are of nothing."""
     members = lasting_workloads(result.state) if named.workloads else {}
     ready = {pods.workload: pods for pods in ready_pods(result.timeline, {n: members[n] for n in named.workloads})}
-    parts = [f"{name} {_of_workload(ready.get(name))}" for name in named.workloads]
+    parts = [f"{name} {of_workload(ready.get(name))}" for name in named.workloads]
     parts += [_of_job(result.tables, name) for name in named.jobs]
     return [
         *([f"{'; '.join(parts)}."] if parts else []),
@@ -42,7 +43,8 @@ def no_pod_for(pods: ReadyPods) -> str:
     return f"for {duration(pods.none_s)}{' (still none at the end)' if pods.lasts else ''}"
 
 
-def _of_workload(pods: ReadyPods | None) -> str:
+def of_workload(pods: ReadyPods | None) -> str:
+    """What became of a workload, as the words after its name."""
     if pods is None or pods.first_s is None:
         return "has no ready pod at any time"
     if pods.none_s:
@@ -90,13 +92,24 @@ def quorum_facts(result: Result, groups: Iterable[str]) -> list[str]:
     return [f"{'; '.join([*shown[:MOST_NAMED], *more])}."]
 
 
+def unknown_data(result: Result) -> str:
+    """Why the run cannot tell whether data on volumes is lost; empty if it can."""
+    from gxsim.plan.lost_data import claims_without_volume  # start-up time: few runs are asked about data
+
+    state, timeline, there = result.state, result.timeline, set[int]()
+    for loss in result.tables["node_losses"].rows():
+        on_node = timeline.at("pod_node", loss["lost_s"]) == state.node_index[loss["node"]]
+        there.update((on_node & (timeline.at("pod_exists", loss["lost_s"]) > 0)).nonzero()[0].tolist())
+    return why_data_is_unknown(state, len(claims_without_volume(state, result.case.cluster, sorted(there))))
+
+
 def data_facts(result: Result) -> list[str]:
     """Which volumes are lost or out of reach, and what is not known of data."""
     volumes = list(result.tables["volumes"].rows())
     if lost := [row["claim"] for row in volumes if row["lost"]]:
         return [f"The data of {counted(len(lost), 'volume')} is lost: {listed(lost, MOST_NAMED)}."]
-    if result.case.cluster.lacking("PersistentVolumeClaim", "PersistentVolume"):
-        return ["Whether data on volumes is lost is unknown: the input lacks claims or volumes."]
+    if unknown := unknown_data(result):
+        return [f"Whether data on volumes is lost is unknown: {unknown}."]
     parts = ["No volume is lost"]
     if away := [row for row in volumes if row["unreachable_s"]]:
         longest = duration(max(row["unreachable_s"] for row in away))

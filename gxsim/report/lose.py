@@ -34,7 +34,7 @@ from gxsim.report.markdown import escaped
 from gxsim.report.ranges import in_brackets, job_ranges, only_in_other_runs, span
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
-from gxsim.report.unknown import LACKS_VOLUMES, lacks_volumes
+from gxsim.report.unknown import why_data_is_unknown
 from gxsim.report.words import time_of_day
 from gxsim.report.wrapping import wrapped
 from gxsim.state.names import is_in_namespace
@@ -86,6 +86,9 @@ def headline(answer: LossAnswer) -> str:
         unready = [name for name in unready if name not in answer.taken_down]
         none_before = f"; {listed(unready, 2)} had none before" if unready else ""
         meant = f"{every} Service{where}{known} keeps a ready endpoint{none_before}"
+    elif answer.on_unknown_nodes:
+        names = listed([row["service"] for row in answer.lost], 2)
+        meant = f"{names} {'loses its' if lost == 1 else 'lose their'} last ready endpoint"
     elif had == 1:
         known = known or " with a ready endpoint" * any(
             is_in_namespace(name, answer.namespace) for name in answer.unready_before
@@ -104,8 +107,10 @@ def headline(answer: LossAnswer) -> str:
     if others and (lacking or not lost):
         without = f" without a {_known(answer)}Service" if answer.state.cluster.services else ""
         meant += f"; {counted(others, 'workload')}{without} {'has' if others == 1 else 'have'} no ready pod"
-    if unknown := _unknown(answer):
-        meant = f"{unknown}; {meant}" if len(answer.services) or others or answer.without_majority else unknown
+    if (unknown := _unknown(answer)) and (lost or others or answer.without_majority):
+        meant += f"; {unknown}"
+    elif unknown:
+        meant = f"{unknown}; {meant}" if len(answer.services) else unknown
     elif any(target.nodes for target in answer.targets) and answer.state.cluster.lacks("Pod"):
         meant += "; the snapshot has no pods"
     if answer.hanging:
@@ -140,10 +145,12 @@ def _as_placed(answer: LossAnswer) -> list[str]:
     """Which of those on unknown nodes go down by the placement of gxsim."""
     if not answer.on_unknown_nodes:
         return []
-    down = answer.down_as_placed
-    effect = f"{listed(down, MOST_NAMES)} {'goes' if len(down) == 1 else 'go'} down"
-    if not down:
-        effect = "none of them goes down" if len(answer.on_unknown_nodes) > 1 else "it stays up"
+    down = [
+        f"{row['service']} {'' if place else 'goes down '}{_during(answer, row)}"
+        for place, row in enumerate(answer.outages_as_placed)
+    ]
+    names = answer.on_unknown_nodes
+    effect = listed(down, MOST_NAMES) if down else f"{listed(names, MOST_NAMES)} {'stay' if names[1:] else 'stays'} up"
     return [f"If the pods run where gxsim places them, {effect}."]
 
 
@@ -151,7 +158,7 @@ def short_answer(answer: LossAnswer) -> list[str]:
     """The headline, and the names that the rows below it have: for an answer without these rows."""
     down = [f"{name} ({span})" for name, span, _ in (*_lost_rows(answer), *_dependent_rows(answer))]
     down += [f"{row['workload']} ({_span(answer, row)})" for row in answer.lost_workloads]
-    return [headline(answer), *_as_placed(answer), *[f"Down: {listed(down, MOST_NAMES)}."] * bool(down)]
+    return [headline(answer), *[f"Down: {listed(down, MOST_NAMES)}."] * bool(down), *_as_placed(answer)]
 
 
 def _majorities_of_other_runs(answer: LossAnswer) -> list[str]:
@@ -217,6 +224,7 @@ def paragraphs(answer: LossAnswer, *, full: bool = False, width: int = WIDTH, co
     lines, advice = wrapped(headline(answer), width), _advice(answer, command, full=full)
     lines += [line for sentence in _users(answer) for line in wrapped(sentence, width)]
     lines += _rows(_lost_rows(answer), full=full, width=width) + _rows(_dependent_rows(answer), full=full, width=width)
+    lines += [line for sentence in _as_placed(answer) for line in wrapped(sentence, width)]
     missing = input_lines(answer.beginning, about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning, about=ABOUT_LOSSES, full=full, most_characters=MOST_LINES * width, missing=False)
     sentences, alone = _sentences(answer, full=full), _without_service(answer, full=full)
@@ -235,7 +243,7 @@ def _advice(answer: LossAnswer, command: Sequence[str], *, full: bool) -> list[A
 def markdown(answer: LossAnswer, *, full: bool = False, command: Sequence[str] = ()) -> str:
     """The same for a comment on a change: the sentence, a table of the Services, and the rest as a list."""
     rows = _lost_rows(answer) + _dependent_rows(answer)
-    lines = [" ".join([f"**{escaped(headline(answer))}**", *map(escaped, _users(answer))]), ""]
+    lines = [" ".join([f"**{escaped(headline(answer))}**", *map(escaped, (*_users(answer), *_as_placed(answer)))]), ""]
     if rows:
         shown = rows if full else rows[:MOST_ROWS]
         lines += ["| Service | Fails | Why |", "|---|---|---|"]
@@ -249,9 +257,8 @@ def markdown(answer: LossAnswer, *, full: bool = False, command: Sequence[str] =
 
 
 def _users(answer: LossAnswer) -> list[str]:
-    """What the loss means for requests, channels and name lookups, and for what runs on unknown nodes."""
-    users = first_sentences(answer.failing_objects, answer.case.model, partial(_during, answer), answer.ranges)
-    return [*_as_placed(answer), *users]
+    """What the loss means for requests, channels and name lookups."""
+    return list(first_sentences(answer.failing_objects, answer.case.model, partial(_during, answer), answer.ranges))
 
 
 def _beside_stores(answer: LossAnswer) -> Table:
@@ -621,16 +628,11 @@ def _data(answer: LossAnswer) -> str:
     if not any(target.nodes for target in answer.targets):
         return ""
     emptied = f"the emptyDir data of {counted(answer.emptied, 'pod')} is lost" if answer.emptied else ""
-    if answer.unknown_volumes:
-        claims = f"the volumes of {counted(answer.unknown_volumes, 'claim')}"
-        noted = answer.state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume")  # with what brings them
-        unknown = f"the input lacks {claims}{'' if noted else ' (kubectl get pvc,pv -A -o json brings them)'}"
-        return f"Whether data on volumes is lost is unknown: {unknown}{f'; {emptied}' if emptied else ''}."
     logs = len(answer.lost_voters)
     if logs:
         emptied = "; ".join(filter(None, (emptied, f"the Raft log of {counted(logs, 'member')} is lost")))
-    if lacks_volumes(answer.state):
-        return f"Whether data on volumes is lost is unknown: {LACKS_VOLUMES}{f'; {emptied}' if emptied else ''}."
+    if unknown := why_data_is_unknown(answer.state, answer.unknown_volumes):
+        return f"Whether data on volumes is lost is unknown: {unknown}{f'; {emptied}' if emptied else ''}."
     is_known = not (emptied or len(answer.empty_dirs) or pods_on_unknown_nodes(answer.state).any())
     what = "No data is lost" if is_known else "No data on volumes is lost"
     return f"{what}{_condition(answer)}{f'; {emptied}' if emptied else ''}."

@@ -68,7 +68,7 @@ def named_objects(result: Result) -> Named:
     A Service stands for the workload of its name.
     """
     tables = result.tables
-    words = [word.rstrip(".") for word in re.findall(r"[\w./-]+", result.case.scenario.question.lower())]
+    words = _words(result)
     if not words:
         return Named([], [], [], [], [])
     services = {row["service"]: row for row in tables["services"].rows()}
@@ -101,3 +101,16 @@ def named_objects(result: Result) -> Named:
         groups if is_of_quorum else [group for group in groups if group == ETCD],
         [word for word in qualified if word not in known],
     )
+
+
+def named_namespaces(result: Result, named: Named) -> list[str]:
+    """The namespaces in the question, but for words that are a subject, or the name or namespace of what is *named*."""
+    names = [*(row["service"] for row in named.services), *named.workloads, *named.jobs, *named.groups]
+    taken = {part for name in names for part in name.split("/")}
+    known = {name.partition("/")[0] for name in result.tables["workloads"].columns["workload"]}
+    words = dict.fromkeys(_words(result))
+    return [word for word in words if word in known and word not in taken and not subjects(word)]
+
+
+def _words(result: Result) -> list[str]:
+    return [word.rstrip(".") for word in re.findall(r"[\w./-]+", result.case.scenario.question.lower())]

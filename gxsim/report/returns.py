@@ -47,10 +47,14 @@ def returns_grid(returns: Table, start_s: float) -> Grid:
 
 
 def returns_sentence(returns: Table, ranges: Table | None = None) -> str:
-    """When the last object of each kind is back, with the *ranges* of that, and what is not; empty without rows."""
+    """When the last object of each kind is back, with the *ranges* of that, and what is not; empty without rows.
+
+    What was back before the last node is left out.
+    """
     kinds: dict[str, Rows] = {}
     for one in returns.rows():
-        if one["back_s"] is not None and one["kind"] in (*NOUNS, *NAMES, SERVICE) and one["kind"] != NODE:
+        is_after = one["back_s"] is not None and round(one["after_s"], 3) >= 0
+        if is_after and one["kind"] in (*NOUNS, *NAMES, SERVICE) and one["kind"] != NODE:
             kinds.setdefault(one["kind"], []).append(one)
     order = sorted(kinds.values(), key=lambda rows: rows[-1]["after_s"])
     back = [f"{_objects(rows, most=1)} {_after(rows)}{_last_back(rows, ranges)}" for rows in order]

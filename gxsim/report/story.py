@@ -13,6 +13,7 @@ from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE
 from gxsim.engine.fault_kinds import WORKFLOW, kind_of
 from gxsim.kernels.intervals import durations, runs
 from gxsim.model.fault import Fault, FaultSelector
+from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
 from gxsim.observe.event_harms import memory_events
 from gxsim.observe.expectations import Verdict
@@ -31,6 +32,7 @@ from gxsim.report.facts import (
     job_facts,
     named_facts,
     no_pod_for,
+    of_workload,
     pending_facts,
     placement_facts,
     played_requests,
@@ -43,7 +45,7 @@ from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
-from gxsim.report.question import MOST_NAMED, asks_for_node, is_open, named_objects, subjects
+from gxsim.report.question import MOST_NAMED, asks_for_node, is_open, named_namespaces, named_objects, subjects
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.returns import returns_sentence
@@ -105,14 +107,17 @@ def _down_throughout(result: Result) -> list[str]:
     return [f"{listed(names, MOST_NAMED)} {have} no ready endpoint from the start to the end."] if names else []
 
 
-def answer_sentences(result: Result) -> list[str]:
+def answer_sentences(result: Result, namespace: str | None = None) -> list[str]:
     """The answer in at most three sentences, of which the last is the verdict if the scenario expects something."""
     judged = [verdict(result)] if result.verdicts else []
-    return [*ranked_sentences(result)[: MOST_SENTENCES - len(judged)], *judged]
+    return [*ranked_sentences(result, namespace)[: MOST_SENTENCES - len(judged)], *judged]
 
 
-def ranked_sentences(result: Result) -> list[str]:
-    """What the headline says, in short sentences and the weightiest first; before all, what the question names."""
+def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
+    """What the headline says, in short sentences and the weightiest first; before all, what the question names.
+
+    The facts about a *namespace* stand even before that.
+    """
     tables, of_users, of_causes, lost, last = _findings(result)
     named, has_news = named_objects(result), _tells_of_services(result)
     quorum = _sentence([_quorum(tables)])
@@ -147,6 +152,7 @@ def ranked_sentences(result: Result) -> list[str]:
     }
     asked = _sentence([_fate_of_service(tables, service) for service in named.services], capital=False)
     asked += named_facts(result, named)
+    asked += [sentence for name in named_namespaces(result, named) for sentence in _of_namespace(result, tables, name)]
     of_doing = [subject for subject in asked_for if subject in ("rollout", "scaling")]  # a name says only whose it is
     asked[:0] = [sentence for subject in of_doing for sentence in facts[subject]()]
     asked += [sentence for subject in asked_for if subject not in of_doing for sentence in facts[subject]()]
@@ -164,7 +170,31 @@ def ranked_sentences(result: Result) -> list[str]:
         ranked = [*outside(result.case), *of_users, " ".join([*_first_run(result), first]), *others]
     else:
         ranked = list(dict.fromkeys((*outside(result.case), *asked, *of_users[:1], *harm, *of_users[1:], *rest)))
-    return ranked if asked or is_open(question) else [f"{UNANSWERED} {ranked[0]}", *ranked[1:]]
+    ranked = ranked if asked or is_open(question) else [f"{UNANSWERED} {ranked[0]}", *ranked[1:]]
+    own = _of_namespace(result, tables, namespace) if namespace else []
+    return list(dict.fromkeys([*(" ".join([*_first_run(result), sentence]) for sentence in own), *ranked]))
+
+
+def _of_namespace(result: Result, tables: Tables, namespace: str) -> list[str]:
+    """What became of the Services of *namespace* and of its workloads without one; the worst first."""
+    prefix = f"{namespace}/"
+    fates = [
+        ((max(row["none_s"], row["failing_s"] or 0.0), -row["fewest_answering"]), _fate_of_service(tables, row))
+        for row in tables["services"].rows()
+        if row["service"].startswith(prefix)
+    ]
+    members = {name: pods for name, pods in workloads_without_service(result.state).items() if name.startswith(prefix)}
+    ready = {pods.workload: pods for pods in ready_pods(result.timeline, members)}
+    for name in members:
+        pods = ready.get(name)
+        harm = (math.inf, 0) if pods is None or pods.first_s is None else (pods.none_s, -pods.fewest)
+        fates.append((harm, f"{name} {of_workload(pods)}"))
+    fates.sort(key=lambda fate: fate[0], reverse=True)
+    parts, others = [text for _, text in fates[:MOST_NAMED]], fates[MOST_NAMED:]
+    if others:
+        down = sum(harm[0] > 0 for harm, _ in others)
+        parts.append(f"{len(others)} more in {namespace}, {down or 'none'} with an outage")
+    return [f"{'; '.join(parts) or f'Namespace {namespace} has no Service with pods and no lasting workload'}."]
 
 
 def _rollout_answer(result: Result, named: Collection[str]) -> list[str]:
@@ -190,7 +220,7 @@ def _findings(result: Result) -> Findings:
     removed, tables = _without_surplus(result, tables)
     away, tables = _without_absent_nodes(result, tables)
     if len(tables["node_losses"]) or len(tables["pods"]):
-        lost = _lost(tables, start_s)
+        lost = _lost(result, tables, start_s)
     else:
         node = "No other node" if away else "No node"
         lost = f"{node} and no pod is lost." if replaced or removed else f"{node} is lost and no pod stops answering."
@@ -523,7 +553,16 @@ def _when(fault: Fault, start_s: float) -> str:
     return f"at {time_of_day(fault.at_s, start_s)}{lasting}{again}"
 
 
-def _lost(tables: Tables, start_s: float) -> str:
+def _nodes_or_zone(result: Result, names: list[str]) -> str:
+    """``Zone a (14 nodes) is`` where *names* are all nodes of a zone, else ``14 nodes (n1, …) are``."""
+    zones = {node.name: node.labels.get(ZONE) for node in result.state.nodes}
+    zone = zones[names[0]]
+    if zone and {name for name in zones if zones[name] == zone} == set(names):
+        return f"Zone {zone} ({len(names)} nodes) is"
+    return f"{len(names)} nodes ({listed(names, MOST_NAMED)}) are"
+
+
+def _lost(result: Result, tables: Tables, start_s: float) -> str:
     losses = list(tables["node_losses"].rows())
     if not losses:
         lost = list(tables["pods"].rows())
@@ -537,6 +576,10 @@ def _lost(tables: Tables, start_s: float) -> str:
         alike.setdefault((loss["lost_s"], _noticed_and_back(loss)), []).append(loss["node"])
     if len(alike) > 2:
         names = sorted({loss["node"] for loss in losses})
+        if len(names) == len(losses):
+            first_s, last_s = (pick(loss["lost_s"] for loss in losses) for pick in (min, max))
+            when = f"{'' if first_s == last_s else ', the first'} at {time_of_day(first_s, start_s)}"
+            return f"{_nodes_or_zone(result, names)} lost{when}."
         return f"Nodes are lost {len(losses)} times: {listed(names)}."
     return " ".join(
         f"{listed(nodes)} {'is' if len(nodes) == 1 else 'are'} lost at {time_of_day(lost_s, start_s)}, {rest}."

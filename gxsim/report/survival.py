@@ -29,6 +29,7 @@ from gxsim.report.failing import dependents_grid
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
 from gxsim.report.ranges import of_first_run
 from gxsim.report.words import counted, duration, listed
+from gxsim.report.wrapping import commands_in
 from gxsim.study.beginning import Beginning
 
 BLOCKED_BY = "Blocked by"
@@ -177,11 +178,27 @@ def _drains(plan: DrainPlan) -> Grid:
 
 def obstacle_grids(obstacles: Table) -> list[Grid]:
     """The obstacles that block a drain, and those that do not; none without rows."""
-    grids = (
-        _obstacle_grid(title, [obstacle for obstacle in obstacles.rows() if obstacle["blocks"] == blocks])
-        for title, blocks in ((BLOCKED_BY, True), ("Side effects", False))
-    )
+    grids = []
+    for title, blocks in ((BLOCKED_BY, True), ("Side effects", False)):
+        own = [obstacle for obstacle in obstacles.rows() if obstacle["blocks"] == blocks]
+        commands = dict.fromkeys(command for obstacle in own for command in _long_commands(obstacle["remedy"]))
+        rows, columns = tuple(map(row, commands)), (Heading("kubectl"),)
+        grids += [
+            _obstacle_grid(title, own),
+            Grid(name="remedies", title=f"{title}: what to type", columns=columns, rows=rows),
+        ]
     return [grid for grid in grids if grid.rows]
+
+
+def _long_commands(remedy: str) -> list[str]:
+    """The commands with more than a verb and a name: a cell would break them, so that they cannot be pasted."""
+    return [command for command in commands_in(remedy) if len(command.split()) > 3 and not command.startswith("(")]
+
+
+def _shortened(remedy: str) -> str:
+    for command in _long_commands(remedy):
+        remedy = remedy.replace(command, f"{' '.join(command.split()[:2])} (see below)")
+    return remedy
 
 
 def _obstacle_grid(title: str, obstacles: Sequence[Mapping[str, Any]]) -> Grid:
@@ -190,7 +207,13 @@ def _obstacle_grid(title: str, obstacles: Sequence[Mapping[str, Any]]) -> Grid:
     for obstacle in obstacles:
         groups[tuple(obstacle[name] for name in ("blocks", "node", "cause", "why", "remedy"))].append(obstacle["pod"])
     rows = tuple(
-        row(node, listed(pods, 3) or "–", Cell(text_of_cause(cause), "bad" if blocks else "warn"), why, remedy)
+        row(
+            node,
+            listed(pods, 3) or "–",
+            Cell(text_of_cause(cause), "bad" if blocks else "warn"),
+            why,
+            _shortened(remedy),
+        )
         for (blocks, node, cause, why, remedy), pods in groups.items()
     )
     columns = (

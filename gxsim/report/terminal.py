@@ -25,10 +25,10 @@ LESSER = (
 )
 
 
-def run_answer(result: Result, *, full: bool = False, is_cut: bool = True) -> Answer:
+def run_answer(result: Result, *, full: bool = False, is_cut: bool = True, namespace: str | None = None) -> Answer:
     """What a reader is shown of a run; with *full* all of it. Long tables end early if it *is_cut*."""
-    scenario, ranked = result.case.scenario, ranked_sentences(result)
-    sentences = answer_sentences(result)
+    scenario, ranked = result.case.scenario, ranked_sentences(result, namespace)
+    sentences = answer_sentences(result, namespace)
     grids = [of_first_run(incident(result, most=LONGEST if full else SHORT), result.runs), *sections(result)]
     grids.sort(key=lambda grid: FIRST.index(grid.name) if grid.name in FIRST else len(FIRST))
     main = [grid for grid in grids if grid.rows and not _is_lesser(grid, result)]

@@ -7,9 +7,9 @@ from gxsim.dependencies.graph import CONTROL_PLANE, SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.kernels.intervals import combine
 from gxsim.model.notes import UNKNOWN
+from gxsim.report.facts import unknown_data
 from gxsim.report.grid import Tone
 from gxsim.report.story import is_away, never_serving
-from gxsim.report.unknown import LACKS_VOLUMES, lacks_volumes
 from gxsim.report.words import counted, duration, listed
 from gxsim.state import PENDING
 from gxsim.study.result import Result
@@ -113,8 +113,8 @@ def _data_lost(result: Result) -> Tile:
     title, volumes = "Data lost", list(result.tables["volumes"].rows())
     if lost := [row["claim"] for row in volumes if row["lost"]]:
         return Tile(title, counted(len(lost), "volume"), listed(lost, MOST_NAMED), "bad")
-    if lacks_volumes(result.state):
-        return Tile(title, UNKNOWN, LACKS_VOLUMES, "warn")
+    if unknown := unknown_data(result):
+        return Tile(title, UNKNOWN, unknown, "warn")
     if away := sum(row["unreachable_s"] > 0 for row in volumes):
         return Tile(title, "none", f"on volumes, if disks survive; {away} out of reach", "warn")
     return Tile(title, "none", "on volumes; emptyDir and hostPath are not counted", "good")

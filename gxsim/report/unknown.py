@@ -49,3 +49,15 @@ def lacks_volumes(state: ClusterState) -> bool:
     """Whether pods mount claims and the snapshot has no claims or no volumes, so that it cannot tell what is lost."""
     lacking = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume")
     return bool(lacking) and any(template.claims for template in state.templates)
+
+
+def why_data_is_unknown(state: ClusterState, claims: int) -> str:
+    """Why the input cannot tell whether data on volumes is lost; empty if it can.
+
+    *claims* counts those on the lost nodes whose volume it does not have.
+    """
+    if not claims:
+        return LACKS_VOLUMES if lacks_volumes(state) else ""
+    noted = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume")  # with what brings them
+    remedy = "" if noted else " (kubectl get pvc,pv -A -o json brings them)"
+    return f"the input lacks the volumes of {counted(claims, 'claim')}{remedy}"

@@ -172,10 +172,10 @@ def upgrade_grids(plan: UpgradePlan) -> list[Grid]:
     """What blocks the upgrade, the Services that are away, the consensus groups if one is lost, and side effects."""
     obstacles = obstacle_grids(plan.obstacles)
     grids = [
-        *(of_first_run(grid, plan.runs) for grid in obstacles if grid.title == BLOCKED_BY),
+        *(of_first_run(grid, plan.runs) for grid in obstacles if grid.title.startswith(BLOCKED_BY)),
         _services(plan),
         *([_quorums(plan)] if plan.keeps_quorum is False else []),
-        *(of_first_run(grid, plan.runs) for grid in obstacles if grid.title != BLOCKED_BY),
+        *(of_first_run(grid, plan.runs) for grid in obstacles if not grid.title.startswith(BLOCKED_BY)),
         *runs_grids(plan),
     ]
     return [grid for grid in grids if grid.rows]

@@ -34,6 +34,11 @@ def is_command(text: str) -> bool:
     return re.fullmatch(_COMMAND, text) is not None
 
 
+def commands_in(text: str) -> list[str]:
+    """The commands that *text* has, without the punctuation after them."""
+    return [piece["command"].rstrip(",;.") for piece in _PIECE.finditer(text) if piece["command"]]
+
+
 def name_parts(name: str) -> list[str]:
     """*name* in parts of which all but the last end in a slash or hyphen."""
     return _PART.findall(name)
