@@ -445,4 +445,4 @@ def test_a_snapshot_without_pods_gets_advice_with_the_others_in_place(lose):
 
 def test_the_short_answer_of_a_run_is_that_to_its_question(run):
     faults = scenario("node-stop").replace("spec:\n", "spec:\n  question: Does shop/web stay up?\n")
-    assert run(CART + deployment("web", [0, 2]), faults, "-q", "--no-report").startswith("shop/web keeps all 2")
+    assert run(CART + deployment("web", [0, 2]), faults, "-q", "--no-report").startswith("Yes: shop/web keeps all 2")

@@ -1,5 +1,6 @@
 """The first lines of ``gxsim run``, and which pods they and the expectations count."""
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -47,7 +48,7 @@ def test_without_a_question_the_outage_comes_first(tmp_path: Path) -> None:
 
 def test_a_service_that_the_question_names_comes_before_worse_news(tmp_path: Path) -> None:
     answer = run_answer(asked(tmp_path, "Does web stay up?", *served("cart", "b"), *served("web", "c")))
-    assert answer.sentences[:2] == ["Does web stay up?", "default/web keeps its endpoint throughout."]
+    assert answer.sentences[:2] == ["Does web stay up?", "Yes: default/web keeps its endpoint throughout."]
     assert "default/cart" in answer.sentences[2]
 
 
@@ -62,7 +63,10 @@ def test_lesser_tables_and_assumptions_stand_behind_v_and_n_keeps_one_namespace(
     short, full, shop = (CliRunner().invoke(app, [*command, *more]).stdout for more in ([], ["-v"], ["-n", "shop"]))
     for words in ("Shares of what the node offers", "Assumed: The control plane"):
         assert (words in short, words in full) == (False, True)
-    rows = [sorted(line.split()[0] for line in text.splitlines() if " 0 of 1 " in line) for text in (short, shop)]
+    rows = [
+        sorted(re.findall(r"(?m)^(\w+/\w+)   ", text.partition("\nServices\n")[2].partition("\n\n")[0]))
+        for text in (short, shop)
+    ]
     assert rows == [["default/cart", "shop/web"], ["shop/web"]]
 
 
@@ -249,3 +253,21 @@ def test_all_nodes_of_a_zone_are_called_by_it(tmp_path: Path) -> None:
     names = [node.name for node in nodes if node.name != "c"]
     assert _nodes_or_zone(result, names) == f"Zone x ({len(names)} nodes) is"
     assert _nodes_or_zone(result, ["b", "c"]) == "2 nodes (b and c) are"
+
+
+@pytest.mark.parametrize(
+    ("question", "answer"),
+    [
+        ("Do we survive the loss of b?", "No: 1 of 2 Services has no ready endpoint: default/cart for 10m"),
+        ("Does the database stay up if b dies?", "Yes: default/postgres keeps its endpoint throughout."),
+        ("Does cart not stay up?", "default/cart has no ready endpoint for 10m"),
+        ("Is any Service other than cart affected?", "No other Service fails: default/postgres keeps an endpoint."),
+        ("Is cart back within 2 minutes?", ", longer than 2m."),
+        ("Is cart down for more than 1 hour?", ", not longer than 1h."),
+        ("Does cart stay up if c dies?", "c does not fail in this scenario; gxsim lose plays that. default/cart has"),
+    ],
+)
+def test_a_closed_question_gets_its_answer(tmp_path: Path, question: str, answer: str) -> None:
+    said = " ".join(run_answer(asked(tmp_path, question, *served("cart", "b"), *served("postgres", "c"))).sentences[1:])
+    assert answer in said
+    assert said.startswith(("Yes:", "No:")) == answer.startswith(("Yes:", "No:"))

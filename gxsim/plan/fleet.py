@@ -121,15 +121,16 @@ def fleet(
 def _severity(member: Member) -> tuple[Any, ...]:
     """A majority that is lost now weighs most; then all that fails after the worst loss of a node, or before it.
 
-    Among equals count what fails now, the kind of that loss, the share of unsafe nodes, and room and drains.
+    Among equals count whether a loss stops anything, what fails now, the kind of that loss, unsafe nodes and room.
     """
     row, unsafe = member.row, member.survival.unsafe(ONE_NODE)
     return (
         not row["safe"],
         len(row["down_before"]),
         member.failing,
-        len(row["failing_before"]),
         row["nodes"] == 1,
+        bool(unsafe),
+        len(row["failing_before"]),
         unsafe[0].severity[:5] if unsafe else (),
         len(unsafe) / row["nodes"],
         row["pending"] or 0,

@@ -15,7 +15,7 @@ from gxsim.report.words import DAY_S, counted, duration, listed
 MEANINGS = {
     "Room": "further pods of the median size with one node less",
     "Drain blocked by": "with each node drained alone",
-    "Age": "of the snapshot",
+    "Age": "of the snapshot; at most, where only its objects tell a time",
 }
 
 

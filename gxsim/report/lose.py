@@ -237,6 +237,8 @@ def paragraphs(answer: LossAnswer, *, full: bool = False, width: int = WIDTH, co
 def _advice(answer: LossAnswer, command: Sequence[str], *, full: bool) -> list[AdviceList]:
     """The advice for the answer of *command*; none without one."""
     endless = "until repaired" if answer.duration_s is None else "longer than the loss"
+    if command and answer.lost and any(target.pods for target in answer.targets):
+        return [AdviceList("No change is tried: no replica helps where all pods of a workload fail.", [])]
     return advice_lists(answer.advice, command, endless=endless, full=full) if command else []
 
 

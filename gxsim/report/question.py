@@ -1,7 +1,7 @@
-"""What the ``question:`` of a scenario names: objects of the run, and subjects by their words. Never its grammar."""
+"""What the ``question:`` of a scenario names: objects of the run, and subjects by their words."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple
 
 from gxsim.state.selection import lasting_workloads
@@ -25,8 +25,18 @@ SUBJECTS = {
     "jobs": r"(?:cron)?jobs?",
     "ledger": r"ledger|channels?|piles? up|writes",
     "users": r"users?|clients?|customers?|requests (?:fail|are answered)|latency|who notices",
-    "outage": r"outages?|downtime|unavailable|(?:what|who) (?:stops|fails|breaks)",
+    "outage": r"outages?|downtime|unavailable|(?:what|who) (?:stops|fails|breaks)|surviv\w+|affected|impact\w*|"
+    r"(?:stays?|still) (?:up|available|online)|(?:keeps?|still) work\w*|go(?:es)? down|(?:are|is) down",
 }
+KINDS_OF_WORKLOAD = {  # what a word stands for where nothing has it as its name: parts of names and of images; chosen
+    r"databases?|db": r"db|database|postgres\w*|mysql|mariadb|mongo\w*|couchdb|cassandra|cockroach\w*",
+    r"caches?": r"cache|redis|valkey|memcached",
+    r"queues?|brokers?": r"queue|broker|kafka|rabbitmq|nats",
+}
+EXCEPT = r"\b(?:other than|except(?: for)?|besides|apart from) (?:the )?[\w./-]+"
+SURVIVES = r"^(?:do|does|will|would|can) (?!.*(?:\bnot\b|n't|\band\b|\bor\b)).*\b(?:survive|stay up|keep working)\b"
+LIMIT = r"\b(?:within|than|under|over|in) (\d+(?:\.\d+)?) ?(s|sec|seconds?|m|min|minutes?|h|hours?)\b"
+UNITS_S = {"s": 1, "m": 60, "h": 3600}
 OPEN = r"\b(?:what happens|what if|mean|(?:is|are) left|what does .* do)\b"  # all that happens answers these
 
 
@@ -54,6 +64,33 @@ def subjects(question: str) -> list[str]:
 def is_open(question: str) -> bool:
     """Whether *question* asks for no more than what happens, or there is none."""
     return not question or bool(re.search(OPEN, question.lower()))
+
+
+def asks_if_it_survives(question: str) -> bool:
+    """Whether *question* is one to which an outage means no."""
+    return bool(re.search(SURVIVES, question.lower()))
+
+
+def is_about_all(question: str) -> bool:
+    """Whether *question* asks about the cluster as a whole."""
+    return bool(re.match(r"\w+ (?:we|the cluster) ", question.lower()))
+
+
+def limit_s(question: str) -> float | None:
+    """The duration that *question* compares an outage with."""
+    match = re.search(LIMIT, question.lower())
+    return float(match[1]) * UNITS_S[match[2][0]] if match else None
+
+
+def spared_nodes(result: Result) -> list[str]:
+    """The nodes that the question takes to fail, and that no fault of the run concerns."""
+    hit = {name for event in result.timeline.fault_events for name in event.targets}
+    hit.update(result.tables["node_losses"].columns["node"])
+    found = re.findall(
+        r"(?:loss of|lose|losing|without) ([\w.-]*\w)|([\w.-]+) (?:dies|fails|is lost|goes down)",
+        result.case.scenario.question.lower(),
+    )
+    return [name for name in map("".join, found) if name in result.state.node_index and name not in hit]
 
 
 def asks_for_node(question: str, nodes: Iterable[str]) -> bool:
@@ -87,6 +124,13 @@ def named_objects(result: Result) -> Named:
     def among(names: Iterable[str]) -> list[str]:
         return list(dict.fromkeys(name for word in words for name in names if is_meant(word, name)))[:MOST_NAMED]
 
+    def of_kind(names: Collection[str]) -> list[str]:
+        unnamed = [word for word in words if not any(is_meant(word, name) for name in known)]
+        kinds = [parts for word, parts in KINDS_OF_WORKLOAD.items() if any(re.fullmatch(word, one) for one in unnamed)]
+        return [
+            name for name in names if any(re.search(rf"\b(?:{kind})\b", _described(result, name)) for kind in kinds)
+        ]
+
     qualified = [
         word for word in words if word.count("/") == 1 and word.split("/")[0] in namespaces and word[-1] != "/"
     ]
@@ -95,11 +139,19 @@ def named_objects(result: Result) -> Named:
     if ETCD in words and not groups and is_of_quorum:
         groups = [ETCD]
     return Named(
-        [services[name] for name in among(services)],
-        among(workloads),
+        [services[name] for name in (among(services) or of_kind(services))[:MOST_NAMED]],
+        (among(workloads) or of_kind(workloads))[:MOST_NAMED],
         among(jobs),
         groups if is_of_quorum else [group for group in groups if group == ETCD],
         [word for word in qualified if word not in known],
+    )
+
+
+def _described(result: Result, name: str) -> str:
+    """The own name of a Service or workload, and the images of the workload of that name."""
+    owners = (owner for owner in result.state.owners if f"{owner.namespace}/{owner.name}" == name)
+    return " ".join(
+        [name.partition("/")[2], *(one.image_name for owner in owners for one in owner.template.containers)]
     )
 
 
@@ -113,4 +165,6 @@ def named_namespaces(result: Result, named: Named) -> list[str]:
 
 
 def _words(result: Result) -> list[str]:
-    return [word.rstrip(".") for word in re.findall(r"[\w./-]+", result.case.scenario.question.lower())]
+    """Those of the question, without what it makes an exception of."""
+    question = re.sub(EXCEPT, "", result.case.scenario.question.lower())
+    return [word.rstrip(".") for word in re.findall(r"[\w./-]+", question)]

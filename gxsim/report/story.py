@@ -10,6 +10,7 @@ from gxsim.consensus.leaderless import LEADERLESS
 from gxsim.controllers.horizontal_autoscaler import RESCALED
 from gxsim.dependencies.endpoints import ServiceSeries
 from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE
+from gxsim.dependencies.states import FAILS, STATES
 from gxsim.engine.fault_kinds import WORKFLOW, kind_of
 from gxsim.kernels.intervals import durations, runs
 from gxsim.model.fault import Fault, FaultSelector
@@ -45,7 +46,19 @@ from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.outside import outside
-from gxsim.report.question import MOST_NAMED, asks_for_node, is_open, named_namespaces, named_objects, subjects
+from gxsim.report.question import (
+    MOST_NAMED,
+    Named,
+    asks_for_node,
+    asks_if_it_survives,
+    is_about_all,
+    is_open,
+    limit_s,
+    named_namespaces,
+    named_objects,
+    spared_nodes,
+    subjects,
+)
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.returns import returns_sentence
@@ -148,14 +161,18 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
         "jobs": lambda: [] if named.jobs else job_sentences(tables, result.case.scenario.clock_s) or job_facts(tables),
         "ledger": lambda: ledger,
         "users": lambda: of_paths or requests or ([] if named.services else outages[:1] or kept),
-        "outage": lambda: [] if named.services or named.workloads else [*of_paths, *outages][:1] or kept,
+        "outage": lambda: (
+            [] if named.services or named.workloads else [*[*of_paths, *outages][:1], *_others_kept(tables)] or kept
+        ),
     }
-    asked = _sentence([_fate_of_service(tables, service) for service in named.services], capital=False)
+    fates = (_fate_of_service(tables, one) + _against_limit(one, question) for one in named.services)
+    asked = _sentence([*fates], capital=False)
     asked += named_facts(result, named)
     asked += [sentence for name in named_namespaces(result, named) for sentence in _of_namespace(result, tables, name)]
     of_doing = [subject for subject in asked_for if subject in ("rollout", "scaling")]  # a name says only whose it is
     asked[:0] = [sentence for subject in of_doing for sentence in facts[subject]()]
     asked += [sentence for subject in asked_for if subject not in of_doing for sentence in facts[subject]()]
+    asked = _with_yes_or_no(result, named, asked)
     if kept and kept[0] in asked:
         services, dead = [], ""
     if "quorum" in asked_for and set(tables["quorum"].columns["group"]) == set(groups) and not groups[MOST_NAMED:]:
@@ -173,6 +190,54 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     ranked = ranked if asked or is_open(question) else [f"{UNANSWERED} {ranked[0]}", *ranked[1:]]
     own = _of_namespace(result, tables, namespace) if namespace else []
     return list(dict.fromkeys([*(" ".join([*_first_run(result), sentence]) for sentence in own), *ranked]))
+
+
+def _others_kept(tables: Tables) -> list[str]:
+    """Beside an outage: the Services that do not fail."""
+    failing = {row["object"] for row in tables["failing"].rows() if row["kind"] == SERVICE}
+    rows = [row for row in tables["services"].rows() if not row["none_s"]]
+    names = [row["service"] for row in rows if row["answering_at_start"] and row["service"] not in failing]
+    if not (names and _silent(tables)):
+        return []
+    if len(names) < len(rows):
+        return [f"{listed(names, MOST_NAMED)} {'do' if names[1:] else 'does'} not fail."]
+    return [f"No other Service fails: {listed(names, MOST_NAMED)} {'keep' if names[1:] else 'keeps'} an endpoint."]
+
+
+def _against_limit(service: Mapping, question: str) -> str:
+    """How the outage of *service* compares with the duration in the *question*."""
+    limit, down_s = limit_s(question), max(service["none_s"], service["failing_s"] or 0.0)
+    if limit is None or not service["none_s"] or (service["none_to_s"] is None and down_s <= limit):
+        return ""
+    return f", {'longer' if down_s > limit else 'not longer'} than {duration(limit)}"
+
+
+def _with_yes_or_no(result: Result, named: Named, asked: list[str]) -> list[str]:
+    """The facts that were *asked* for; before them yes or no, or that the question is about another fault."""
+    if spared := spared_nodes(result):
+        return [
+            f"{listed(spared)} {'do' if spared[1:] else 'does'} not fail in this scenario; gxsim lose plays that.",
+            *asked,
+        ]
+    question, names = result.case.scenario.question, {row["service"] for row in named.services}
+    is_of_services = not (
+        named.workloads or named.jobs or named.groups or named.absent or named_namespaces(result, named)
+    )
+    is_plain = is_of_services and subjects(question) == ["outage"] and (names or is_about_all(question))
+    if not (asked and asks_if_it_survives(question) and is_plain) or result.runs > 1:
+        return asked
+    states = {row["state"] for row in result.tables["failing"].rows() if not names or row["object"] in names}
+    if STATES[FAILS] in states:
+        return [f"No: {asked[0]}", *asked[1:]]
+    is_sure = not (states or never_serving(result)) and (
+        names
+        or (
+            asked[0].startswith("No Service")
+            and not _without_service(result)
+            and all(result.tables["quorum"].columns["quorum"])
+        )
+    )
+    return [f"Yes: {asked[0].replace('No Service', 'no Service', 1)}", *asked[1:]] if is_sure else asked
 
 
 def _of_namespace(result: Result, tables: Tables, namespace: str) -> list[str]:

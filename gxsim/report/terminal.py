@@ -46,6 +46,7 @@ def run_answer(result: Result, *, full: bool = False, is_cut: bool = True, names
         document=dict,
         beginning=result.beginning,
         about=_about(result),
+        of_all_namespaces="expectations, counts and the timeline",
     )
 
 
