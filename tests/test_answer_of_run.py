@@ -264,7 +264,12 @@ def test_all_nodes_of_a_zone_are_called_by_it(tmp_path: Path) -> None:
         ("Is any Service other than cart affected?", "No other Service fails: default/postgres keeps an endpoint."),
         ("Is cart back within 2 minutes?", ", longer than 2m."),
         ("Is cart down for more than 1 hour?", ", not longer than 1h."),
-        ("Does cart stay up if c dies?", "c does not fail in this scenario; gxsim lose plays that. default/cart has"),
+        (
+            "Does cart stay up if c dies?",
+            "This scenario does not play the loss of c; gxsim lose does. default/cart has",
+        ),
+        ("Does postgres survive the loss of two nodes?", "default/postgres keeps its endpoint throughout."),
+        ("Does postgres survive a fire?", "default/postgres keeps its endpoint throughout."),
     ],
 )
 def test_a_closed_question_gets_its_answer(tmp_path: Path, question: str, answer: str) -> None:

@@ -420,12 +420,11 @@ def test_the_help_ends_with_how_to_begin(run: Run) -> None:
 
 @pytest.mark.parametrize("name", [command.name or command.callback.__name__ for command in cli.app.registered_commands])
 def test_the_help_prints_all_that_is_written(run: Run, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
-    """Rich takes text in brackets for its own markup unless a backslash stands before it."""
-    monkeypatch.setenv("COLUMNS", "400")
-    printed = run(name, "--help")[1]
+    monkeypatch.setenv("COLUMNS", "80")
+    printed = "".join(run(name, "--help")[1].split())
     command = typer.main.get_command(cli.app).commands[name]
     for parameter in command.params:
-        assert (parameter.help or "").replace("\\[", "[") in printed
+        assert "".join((parameter.help or "").split()) in printed
 
 
 def test_nodes_that_the_input_lacks_can_be_given_to_every_command_that_answers_from_a_cluster() -> None:

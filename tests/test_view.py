@@ -194,3 +194,9 @@ def test_a_quiet_run_without_expectations_gives_its_answer(run_quietly):
 
 def test_a_service_that_never_serves_does_not_pass_as_available(run_quietly):
     assert run_quietly("unavailable(shop/db) < 1s").exit_code == 1
+
+
+def test_the_help_cuts_no_name_at_80_columns(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    text = CliRunner().invoke(app, ["headroom", "--help"]).stdout
+    assert ("--scheduler-config" in text, "--no-ignore-quota" in text, "…" in text) == (True, True, False)

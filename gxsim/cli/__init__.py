@@ -105,8 +105,9 @@ class WithExamples(TyperCommand):
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Print the help."""
+        self.rich_markup_mode = None  # the panels of rich cut the names of options at 80 columns
         super().format_help(ctx, formatter)
-        echo(*example_lines(str(self.name)))
+        formatter.write("\n".join(["", *example_lines(str(self.name)), ""]))
 
 
 def _option(part: str | Argument, command: Any) -> str:

@@ -14,7 +14,7 @@ from gxsim.progress import SIMULATE, step
 def headroom(
     filename: Files,
     podspec: Annotated[Path | None, typer.Option(help="A Pod or workload whose pod is asked for.")] = None,
-    workload: Annotated[str, typer.Option(help=r"A workload of the input, as \[namespace/]\[kind/]name.")] = "",
+    workload: Annotated[str, typer.Option(help="A workload of the input, as [namespace/][kind/]name.")] = "",
     mix: Annotated[list[Path] | None, typer.Option(help="Manifests of a tenant, all of it a copy. Repeatable.")] = None,
     by: Annotated[str, typer.Option(help="Node label to tell domains apart by.")] = "",
     max_limit: Annotated[int, typer.Option(min=1, help="Most copies to try of what is not a plain pod.")] = 1000,

@@ -8,8 +8,6 @@ from typing import Annotated, Any, NamedTuple, get_type_hints
 
 import typer
 
-PANEL = "Output"
-
 
 class Format(StrEnum):
     """How an answer is printed."""
@@ -81,7 +79,7 @@ def with_view(
 
 
 def _option(name: str, kind: Any, default: Any, short: str, text: str) -> inspect.Parameter:
-    option = typer.Option(*filter(None, (f"--{name}", short)), help=text, rich_help_panel=PANEL, show_default=False)
+    option = typer.Option(*filter(None, (f"--{name}", short)), help=text, show_default=False)
     return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=Annotated[kind, option])
 
 

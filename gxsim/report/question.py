@@ -4,6 +4,7 @@ import re
 from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple
 
+from gxsim.loader.targets import LABELS
 from gxsim.state.selection import lasting_workloads
 from gxsim.study.result import Result
 
@@ -34,7 +35,10 @@ KINDS_OF_WORKLOAD = {  # what a word stands for where nothing has it as its name
     r"queues?|brokers?": r"queue|broker|kafka|rabbitmq|nats",
 }
 EXCEPT = r"\b(?:other than|except(?: for)?|besides|apart from) (?:the )?[\w./-]+"
-SURVIVES = r"^(?:do|does|will|would|can) (?!.*(?:\bnot\b|n't|\band\b|\bor\b)).*\b(?:survive|stay up|keep working)\b"
+SURVIVAL = r"\b(?:survive|stay up|keep working)\b"
+SURVIVES = rf"^(?:do|does|will|would|can) (?!.*(?:\bnot\b|n't|\band\b|\bor\b)).*{SURVIVAL}"
+_PLACE = r"((?:zone[ /])?[\w.-]*\w)"
+FAILING_PLACE = rf"(?:loss of|lose|losing|without) {_PLACE}|{_PLACE} (?:dies|fails|is lost|goes down|is down)"
 LIMIT = r"\b(?:within|than|under|over|in) (\d+(?:\.\d+)?) ?(s|sec|seconds?|m|min|minutes?|h|hours?)\b"
 UNITS_S = {"s": 1, "m": 60, "h": 3600}
 OPEN = r"\b(?:what happens|what if|mean|(?:is|are) left|what does .* do)\b"  # all that happens answers these
@@ -82,15 +86,31 @@ def limit_s(question: str) -> float | None:
     return float(match[1]) * UNITS_S[match[2][0]] if match else None
 
 
-def spared_nodes(result: Result) -> list[str]:
-    """The nodes that the question takes to fail, and that no fault of the run concerns."""
+def spared(result: Result) -> list[str]:
+    """The nodes and zones that the question takes to fail, and that the faults of the run do not concern as a whole."""
     hit = {name for event in result.timeline.fault_events for name in event.targets}
     hit.update(result.tables["node_losses"].columns["node"])
-    found = re.findall(
-        r"(?:loss of|lose|losing|without) ([\w.-]*\w)|([\w.-]+) (?:dies|fails|is lost|goes down)",
-        result.case.scenario.question.lower(),
-    )
-    return [name for name in map("".join, found) if name in result.state.node_index and name not in hit]
+    return [name for name, nodes in _failing_places(result).items() if not nodes <= hit]
+
+
+def _failing_places(result: Result) -> dict[str, set[str]]:
+    """The nodes of each node and zone that the question takes to fail, by the words for it."""
+    places = {node.name: {node.name} for node in result.state.nodes}
+    for node in result.state.nodes:
+        for zone in {node.labels[key] for key in LABELS["Zone"] if key in node.labels}:
+            places.setdefault(f"zone {zone}", set()).add(node.name)
+    found = map("".join, re.findall(FAILING_PLACE, result.case.scenario.question.lower()))
+    return {name: places[name] for name in (name.replace("zone/", "zone ") for name in found) if name in places}
+
+
+def is_about_the_faults(result: Result) -> bool:
+    """Whether what the question says after its verb is nothing, or just the nodes that the run loses."""
+    rest = re.split(SURVIVAL, result.case.scenario.question.lower())[-1]
+    lost = set(result.tables["node_losses"].columns["node"])
+    named = set[str]().union(*_failing_places(result).values())
+    words = set(re.findall(r"\w+", re.sub(FAILING_PLACE, "", rest)))
+    is_known = len(_failing_places(result)) == len(re.findall(FAILING_PLACE, rest))
+    return is_known and words <= {"if", "when", "the", "a", "this", "that", "it"} and named in (set(), lost)
 
 
 def asks_for_node(question: str, nodes: Iterable[str]) -> bool:

@@ -52,11 +52,12 @@ from gxsim.report.question import (
     asks_for_node,
     asks_if_it_survives,
     is_about_all,
+    is_about_the_faults,
     is_open,
     limit_s,
     named_namespaces,
     named_objects,
-    spared_nodes,
+    spared,
     subjects,
 )
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
@@ -214,9 +215,9 @@ def _against_limit(service: Mapping, question: str) -> str:
 
 def _with_yes_or_no(result: Result, named: Named, asked: list[str]) -> list[str]:
     """The facts that were *asked* for; before them yes or no, or that the question is about another fault."""
-    if spared := spared_nodes(result):
+    if names_spared := spared(result):
         return [
-            f"{listed(spared)} {'do' if spared[1:] else 'does'} not fail in this scenario; gxsim lose plays that.",
+            f"This scenario does not play the loss of {listed(names_spared)}; gxsim lose does.",
             *asked,
         ]
     question, names = result.case.scenario.question, {row["service"] for row in named.services}
@@ -224,7 +225,7 @@ def _with_yes_or_no(result: Result, named: Named, asked: list[str]) -> list[str]
         named.workloads or named.jobs or named.groups or named.absent or named_namespaces(result, named)
     )
     is_plain = is_of_services and subjects(question) == ["outage"] and (names or is_about_all(question))
-    if not (asked and asks_if_it_survives(question) and is_plain) or result.runs > 1:
+    if not (asked and asks_if_it_survives(question) and is_plain and is_about_the_faults(result)) or result.runs > 1:
         return asked
     states = {row["state"] for row in result.tables["failing"].rows() if not names or row["object"] in names}
     if STATES[FAILS] in states:

@@ -151,7 +151,8 @@ def survival_closing(answer: Survival) -> list[str]:
         if 0 < asked < answer.possible[kind]
     ]
     played = f"Only the largest and fullest nodes were lost: {listed(some)}; --max-losses plays more."
-    return [groups_note(answer.groups), *[played] * bool(some)]
+    advice = [f"gxsim lose {worst.lost} names the changes that would help there." for worst in answer.unsafe()[:1]]
+    return [*advice, groups_note(answer.groups), *[played] * bool(some)]
 
 
 def damage_grids(answer: Survival) -> Iterator[Grid]:
