@@ -429,9 +429,10 @@ def test_the_only_volume_moves_where_nothing_else_helps(lose):
     assert "only moves the risk" in row["caveat"]
 
 
-def test_a_drain_has_advice_and_its_command_shows_the_gain(lose):
+@pytest.mark.parametrize("nodes", ["node-1", "--all"])
+def test_a_drain_has_advice_and_its_command_shows_the_gain(lose, nodes):
     Path("c.yaml").write_text(CART)
-    text = CliRunner().invoke(app, ["drain", "node-1", "-f", "c.yaml"], catch_exceptions=False).stdout
+    text = CliRunner().invoke(app, ["drain", nodes, "-f", "c.yaml"], catch_exceptions=False).stdout
     assert "shop/cart: a PodDisruptionBudget: " in text
     assert rows(shown_by_command(text), "services_away") == []
 
@@ -446,3 +447,9 @@ def test_a_snapshot_without_pods_gets_advice_with_the_others_in_place(lose):
 def test_the_short_answer_of_a_run_is_that_to_its_question(run):
     faults = scenario("node-stop").replace("spec:\n", "spec:\n  question: Does shop/web stay up?\n")
     assert run(CART + deployment("web", [0, 2]), faults, "-q", "--no-report").startswith("Yes: shop/web keeps all 2")
+
+
+def test_a_service_that_is_down_before_a_later_loss_is_named_first(lose):
+    pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
+    cluster = node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod + deployment("web", [0, 2])
+    assert "shop/db had none before" in lose(cluster, "node-0", "--at", "22:10", "-q")

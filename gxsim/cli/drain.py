@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -14,6 +14,7 @@ from gxsim.progress import SIMULATE, step
 if TYPE_CHECKING:
     from gxsim.plan.drain import DrainPlan
     from gxsim.plan.upgrade import UpgradePlan
+    from gxsim.report.advice_text import AdviceList
 
 MOST_SENTENCES = 3  # of the answer; further ones follow it as lines
 OF_ALL_NAMESPACES = "what blocks a drain, side effects, times and quorums"
@@ -68,10 +69,9 @@ def drain(
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
     from gxsim.model.notes import ABOUT_OUTAGES
-    from gxsim.plan.advice_changes import changes_of, with_changes
     from gxsim.plan.drain import drain as plan_drain
     from gxsim.plan.upgrade import upgrade
-    from gxsim.report.advice import advice_lists, in_documents
+    from gxsim.report.advice import in_documents
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
     from gxsim.report.survival import drain_details, drain_grids, drain_sentences
@@ -79,33 +79,13 @@ def drain(
 
     if bool(nodes) == every_node:
         raise typer.BadParameter("name the nodes to drain, or give --all" + (", not both" if nodes else ""))
-    if every_node and advise:
-        raise typer.BadParameter("--advise needs the names of nodes in place of --all")
     if nodes and (surge or duration is not None):
         raise typer.BadParameter(f"{'--surge' if surge else '--for'} needs --all in place of the names of nodes")
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
-    if not nodes:
-        case = with_changes(case.with_seed(seed), changes_of(changes or (), case.cluster, view.namespace))
-        with step(SIMULATE, "drains") as drains:
-            whole = upgrade(
-                case, surge=surge, duration_s=duration, timeout_s=timeout, seed=seed, runs=runs, progress=drains.advance
-            )
-        _print_upgrade(whole, view)
-        raise typer.Exit(_exit_code(whole, fail_on))
-    with step(SIMULATE, "drains") as drains:
-        plan = plan_drain(
-            case,
-            nodes,
-            timeout_s=timeout,
-            seed=seed,
-            runs=runs,
-            progress=drains.advance,
-            changes=changes or (),
-            advise=advise,
-            namespace=view.namespace,
-        )
     options: dict[str, Sequence[object] | None] = {
         "-f": filename,
+        "--surge": [surge or None],
+        "--for": [duration],
         "--timeout": [timeout] * (timeout != "30m"),
         "--seed": [seed],
         "--node-shape": node_shape,
@@ -113,15 +93,29 @@ def drain(
         "--set-var": set_var,
         "--with": changes,
     }
-    command: Sequence[str] = command_words(["drain", *nodes], options)
+    command: Sequence[str] = command_words(["drain", *(nodes or ["--all"])], options)
     command = in_documents(command, case) if view.output == Format.markdown else command
-    is_read = not (view.quiet or view.is_data)
+    common: dict[str, Any] = {
+        "timeout_s": timeout,
+        "seed": seed,
+        "runs": runs,
+        "changes": changes or (),
+        "advise": advise,
+        "namespace": view.namespace,
+    }
+    if not nodes:
+        with step(SIMULATE, "drains") as drains:
+            whole = upgrade(case, surge=surge, duration_s=duration, progress=drains.advance, **common)
+        _print_upgrade(whole, view, command)
+        raise typer.Exit(_exit_code(whole, fail_on))
+    with step(SIMULATE, "drains") as drains:
+        plan = plan_drain(case, nodes, progress=drains.advance, **common)
     times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
     sentences = drain_sentences(plan, view.namespace)
     shown = Answer(
         sentences=sentences[:MOST_SENTENCES],
         lines=sentences[MOST_SENTENCES:],
-        advice=advice_lists(plan.advice, command, endless="until uncordon", full=view.verbose) if is_read else (),
+        advice=_advice(plan, command, view),
         grids=lambda: drain_grids(plan),
         details=lambda: drain_details(plan),
         document=lambda: tables_document("DrainResult", plan.tables.values(), **times),
@@ -134,6 +128,13 @@ def drain(
     raise typer.Exit(_exit_code(plan, fail_on))
 
 
+def _advice(plan: "DrainPlan | UpgradePlan", command: Sequence[str], view: View) -> "list[AdviceList]":
+    from gxsim.report.advice import advice_lists
+
+    is_read = not (view.quiet or view.is_data)
+    return advice_lists(plan.advice, command, endless="to the end", full=view.verbose) if is_read else []
+
+
 def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -> int:
     from gxsim.plan.upgrade_outages import API_SERVER, is_ever_away
 
@@ -142,7 +143,7 @@ def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -
     return int(any(found[failure] for failure in fail_on or [Failure.blocked]))
 
 
-def _print_upgrade(plan: "UpgradePlan", view: View) -> None:
+def _print_upgrade(plan: "UpgradePlan", view: View, command: Sequence[str]) -> None:
     from gxsim.cli.answers import show_answer
     from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
     from gxsim.report.answer import Answer
@@ -155,6 +156,7 @@ def _print_upgrade(plan: "UpgradePlan", view: View) -> None:
     shown = Answer(
         sentences=sentences[:MOST_SENTENCES],
         lines=sentences[MOST_SENTENCES:],
+        advice=_advice(plan, command, view),
         grids=lambda: upgrade_grids(plan),
         details=lambda: upgrade_details(plan),
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), **fields),

@@ -49,6 +49,7 @@ WORDS = {
     TOLERATION: f"a toleration of {TOLERATED_S}s",
 }
 MOST_NODES = 16  # the largest and fullest, whose loss a change may leave no room for
+STALLED_S = 900.0  # drains that take so much longer have waited for a time-out; chosen
 SILENCING = (Effect.STOPS_NODES, Effect.CUTS_OFF, Effect.STOPS_COMPONENTS)  # after which a node is marked NotReady
 SUBJECT = (
     Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
@@ -96,14 +97,25 @@ def advice(before: Outages, subjects: Sequence[Subject], trials: "Trials", *, mo
 class Trials:
     """What gave *before* on *case* with the changes *made*, played again by *replay* with further ones.
 
-    *is_of_zones* says that the loss was asked for as that of a zone or region.
+    *is_of_zones* says that the loss was asked for as a zone's, *is_upgrade* that all nodes are drained in turn.
     """
 
-    def __init__(self, before: Outages, case: Case, replay: Replay, made: Sequence[Change], *, is_of_zones: bool):
+    def __init__(
+        self,
+        before: Outages,
+        case: Case,
+        replay: Replay,
+        made: Sequence[Change],
+        *,
+        is_of_zones: bool,
+        is_upgrade: bool = False,
+    ):
         self.before, self.case, self.made, self.is_of_zones = before, case, made, is_of_zones
         self.replay = replay
         self.workloads = changeable(before.state.cluster)
         self.silenced, self.drained = before.hit_nodes(*SILENCING), before.hit_nodes(Effect.DRAINS_NODES)
+        if is_upgrade:  # a node is empty when it stops
+            self.silenced, self.drained = set(), set(range(len(before.state.nodes)))
         self.played: dict[Changes, Outages] = {}
         self._starts: dict[Changes, Start] = {}
         self._pending: dict[Changes, dict[str, set[str]]] = {}
@@ -245,7 +257,8 @@ class Trials:
             if set(worse) == {subject.name}:
                 return "fewer of its pods come back"
             return f"worse for {listed(list(dict.fromkeys(worse)), 2)}"
-        if _not_evicted(after, self.drained) > _not_evicted(self.before, self.drained):
+        is_stalled = bool(self.drained) and after.timeline.horizon_s > self.before.timeline.horizon_s + STALLED_S
+        if is_stalled or _not_evicted(after, self.drained) > _not_evicted(self.before, self.drained):
             return "the drain does not end"
         if subject in after.lasting_s or self.silenced.isdisjoint(self.before.nodes_before(subject).values()):
             return ""

@@ -43,6 +43,7 @@ class AdviceTables(Mapping[str, Table]):
     namespace: str = ""
     left_out: Collection[str] = ()
     is_of_zones: bool = False
+    is_upgrade: bool = False
     replay: Replay | None = None  # where the times of the faults depend on the cluster
     _made: dict[str, Table] = field(default_factory=dict, init=False)
 
@@ -95,11 +96,18 @@ class AdviceTables(Mapping[str, Table]):
         return next(play(start, (), [self.loss]))
 
     def _advice(self) -> Table:
-        has_faults = bool(self.health.timeline.fault_events)
+        has_faults = self.is_upgrade or bool(self.health.timeline.fault_events)
         subjects = [subject for subject in self._subjects if has_faults and self._outages.worked_before(subject)]
         if not subjects:
             return ADVICE.table(())
-        trials = Trials(self._outages, self.case, self.replay or self._play, self.made, is_of_zones=self.is_of_zones)
+        trials = Trials(
+            self._outages,
+            self.case,
+            self.replay or self._play,
+            self.made,
+            is_of_zones=self.is_of_zones,
+            is_upgrade=self.is_upgrade,
+        )
         return advice(self._outages, subjects, trials, most_trials=self._most_trials)
 
     def _recovery_actions(self) -> Table:

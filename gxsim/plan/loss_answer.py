@@ -99,6 +99,13 @@ class LossAnswer(Answer):
         return tuple(name for name in unready if name not in self.starting)
 
     @property
+    def down_before(self) -> tuple[str, ...]:
+        """Services without a ready endpoint just before the loss, whenever it begins."""
+        known = {row["service"]: row["answering_at_start"] for row in self.services.rows()}
+        later = (name for name in (*self.beginning.unready_services, *known) if not known.get(name))
+        return self.unready_before if self.lost_s == BEGIN_S else tuple(dict.fromkeys(later))
+
+    @property
     def taken_down(self) -> tuple[str, ...]:
         """What the manifests beside the snapshot leave without a ready endpoint, or pod, before anything is lost."""
         named = [name for name in (*self.beginning.taken_down, *self.stopped) if self._is_asked_for(name)]

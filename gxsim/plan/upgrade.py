@@ -1,7 +1,7 @@
 """An upgrade or reboot of every node in turn, on one clock: how long it takes, what blocks it, what is away."""
 
 import math
-from collections import Counter, defaultdict
+from collections import ChainMap, Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -19,6 +19,8 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import Figure
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.advice_changes import changes_of, with_changes
+from gxsim.plan.advice_tables import AdviceTables
 from gxsim.plan.budgets import budget_remedy
 from gxsim.plan.drain import TIMEOUT_S
 from gxsim.plan.drain_jobs import lost_jobs, with_longer_jobs
@@ -120,6 +122,12 @@ class UpgradePlan(Answer):
     fastest_duration_s: float | None = None
     slowest_duration_s: float | None = None
     unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # what the pods of each group lack
+    advice: Mapping[str, Table] = field(default_factory=dict)
+
+    @property
+    def tables(self) -> Mapping[str, Table]:
+        """Every table by its name; ``advice`` and ``recovery_actions`` are worked out when they are read."""
+        return ChainMap(self.advice, super(UpgradePlan, self).tables)  # type: ignore[arg-type]  # only read
 
     @property
     def done(self) -> bool:
@@ -161,6 +169,9 @@ def upgrade(
     seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
+    changes: str | Sequence[str] = (),
+    advise: bool | None = None,
+    namespace: str = "",
 ) -> UpgradePlan:
     """Drain, reboot and uncordon every node in turn, servers first; this is ``gxsim drain --all``.
 
@@ -168,7 +179,8 @@ def upgrade(
     new ones like them take *duration_s* to join, then the old ones are drained and deleted with their disks.
     A drain is given up after *timeout_s*; the pods that block it are deleted then, so that all obstacles show in one
     run. Nodes that are not Ready are left out. Further *runs* have the seeds after *seed*, and widen the ranges.
-    *progress* gets the share that is done. Raises ScenarioError for wrong arguments, and where there is no node.
+    *progress* gets the share that is done. *changes*, *advise* and *namespace* are those of ``run``.
+    Raises ScenarioError for wrong arguments, and where there is no node.
     """
     most_s = _finite_s("timeout_s", timeout_s)
     away_s = AWAY_S if duration_s is None else _finite_s("duration_s", duration_s)
@@ -176,9 +188,13 @@ def upgrade(
         raise ScenarioError(Argument("surge"), f"expected a number of nodes, 0 or more, got {surge!r}")
     check_runs(runs)
     case, advance = case_of(case).with_seed(seed), progress or (lambda share: None)
-    once = partial(_run, case, surge=surge, away_s=away_s, is_away_assumed=duration_s is None, timeout_s=most_s)
+    made = changes_of(changes, case.cluster, namespace)
+    advice_of = partial(AdviceTables, case=case, made=made, advise=advise, namespace=namespace, is_upgrade=True)
+    once = partial(
+        _run, with_changes(case, made), surge=surge, away_s=away_s, is_away_assumed=duration_s is None, timeout_s=most_s
+    )
     with further_runs(once, case.scenario.seed, runs) as others:
-        plan = once(None, progress=lambda share: advance(share / runs))
+        plan = once(None, progress=lambda share: advance(share / runs), advice_of=advice_of)
         by_seed = {plan.seed: _figures(plan)}
         for own_seed, other in others:
             by_seed[own_seed] = _figures(other)
@@ -205,6 +221,7 @@ def _run(
     is_away_assumed: bool,
     timeout_s: float,
     progress: Callable[[float], None] = lambda share: None,
+    advice_of: Callable[..., AdviceTables] | None = None,
 ) -> UpgradePlan:
     """The upgrade with one *seed*, and with the ranges that the ends of the times of pods give."""
     start = Start(case.with_seed(seed))
@@ -248,7 +265,15 @@ def _run(
     )
     notes = [*_notes(order, away_s if is_away_assumed else None), *ends.notes()]
     jobs = with_longer_jobs(plan.jobs, order.start, lambda own: play(own, progress=lambda share: None).future)
+    if advice_of:
+        replay = partial(_replayed, surge=surge, away_s=away_s, timeout_s=timeout_s)
+        plan = replace(plan, advice=advice_of(loss=played.future.loss, health=played.health, from_s=0.0, replay=replay))
     return replace(plan, jobs=jobs, unguarded=unguarded(played.health), beginning=started.with_notes(notes))
+
+
+def _replayed(start: Start, *, surge: int, away_s: float, timeout_s: float) -> Future:
+    order = order_of(start, surge)
+    return _play(order.start, order=order, away_s=away_s, timeout_s=timeout_s, progress=lambda share: None).future
 
 
 def _share_of_ends(progress: Callable[[float], None], number: int, count: int, share: float) -> None:

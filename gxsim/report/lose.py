@@ -81,7 +81,7 @@ def headline(answer: LossAnswer) -> str:
     elif not lost and answer.without_majority:
         meant = f"{_minority(answer)}; every other Service{where}{known} keeps a ready endpoint"
     elif not lost:
-        unready = [name for name in answer.unready_before if is_in_namespace(name, answer.namespace)]
+        unready = [name for name in answer.down_before if is_in_namespace(name, answer.namespace)]
         every = "every other" if unready else "the only" if had == 1 else "every"
         unready = [name for name in unready if name not in answer.taken_down]
         none_before = f"; {listed(unready, 2)} had none before" if unready else ""
@@ -91,7 +91,7 @@ def headline(answer: LossAnswer) -> str:
         meant = f"{names} {'loses its' if lost == 1 else 'lose their'} last ready endpoint"
     elif had == 1:
         known = known or " with a ready endpoint" * any(
-            is_in_namespace(name, answer.namespace) for name in answer.unready_before
+            is_in_namespace(name, answer.namespace) for name in answer.down_before
         )
         meant = f"the only Service{where}{known} loses its last ready endpoint"
     else:

@@ -230,7 +230,8 @@ def _with_yes_or_no(result: Result, named: Named, asked: list[str]) -> list[str]
     states = {row["state"] for row in result.tables["failing"].rows() if not names or row["object"] in names}
     if STATES[FAILS] in states:
         return [f"No: {asked[0]}", *asked[1:]]
-    is_sure = not (states or never_serving(result)) and (
+    unready = result.beginning.unready_services if result.beginning and not names else ()
+    is_sure = not (states or unready or never_serving(result)) and (
         names
         or (
             asked[0].startswith("No Service")
@@ -238,7 +239,8 @@ def _with_yes_or_no(result: Result, named: Named, asked: list[str]) -> list[str]
             and all(result.tables["quorum"].columns["quorum"])
         )
     )
-    return [f"Yes: {asked[0].replace('No Service', 'no Service', 1)}", *asked[1:]] if is_sure else asked
+    yes = "Yes, if the pods run where gxsim places them" if result.beginning and result.beginning.lacks_pods else "Yes"
+    return [f"{yes}: {asked[0].replace('No Service', 'no Service', 1)}", *asked[1:]] if is_sure else asked
 
 
 def _of_namespace(result: Result, tables: Tables, namespace: str) -> list[str]:
