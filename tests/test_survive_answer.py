@@ -322,3 +322,11 @@ def test_clusters_rank_by_all_that_fails_after_the_worst_loss(tmp_path: Path) ->
 
 def test_no_column_counts_missing_pods_where_none_is_missing(tmp_path: Path) -> None:
     assert "short" not in survive(written(tmp_path, served("mailer"))).stdout
+
+
+def test_a_cluster_whose_outage_lasts_ranks_above_one_with_more_that_end(tmp_path: Path) -> None:
+    healing = written(tmp_path, [*served("x"), *served("y"), *served("z"), *served("w")], "healing")
+    lasting = written(tmp_path, served("db", on="a"), "lasting")
+    text = survive(healing, lasting).stdout
+    assert text.startswith("Look at lasting.json first")
+    assert "(a), down at the end" in text

@@ -21,6 +21,7 @@ from gxsim.state.selection import workloads_without_service
 from gxsim.study.beginning import Beginning
 
 ONE_NODE, TWO_NODES, ZONES, REGIONS = "1 node", "2 nodes", "zone", "region"  # kinds of losses
+SELECTS_NO_POD = "it selects no pod"
 OWNER = Column("owner", str, "Its value of the label that --owner-label names; empty: none, or not asked", "Owner")
 FAILING_BEFORE = TableSchema(
     "failing_before",
@@ -201,4 +202,4 @@ def failing_before(graph: Graph, started: Beginning, down: Collection[str]) -> I
         elif workloads & refused:
             yield name, "its pods are refused"
         else:
-            yield name, "no ready endpoint" if workloads else "it selects no pod"
+            yield name, "no ready endpoint" if workloads else SELECTS_NO_POD

@@ -11,7 +11,7 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.causes import text_of_cause
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.blocked_drains import blocked_drains
-from gxsim.plan.damage import ONE_NODE, REGIONS, ZONES
+from gxsim.plan.damage import ONE_NODE, REGIONS, SELECTS_NO_POD, ZONES
 from gxsim.plan.headroom import headroom
 from gxsim.plan.snapshot_pair import taken_unix_s
 from gxsim.plan.survive import Survival, most_losses
@@ -119,7 +119,7 @@ def fleet(
 
 
 def _severity(member: Member) -> tuple[Any, ...]:
-    """A majority that is lost now weighs most; then all that fails after the worst loss of a node, or before it.
+    """A majority that is lost now weighs most; then what stays down after the worst loss, then all that fails.
 
     Among equals count whether a loss stops anything, what fails now, the kind of that loss, unsafe nodes and room.
     """
@@ -127,6 +127,7 @@ def _severity(member: Member) -> tuple[Any, ...]:
     return (
         not row["safe"],
         len(row["down_before"]),
+        _lasting(member),
         member.failing,
         row["nodes"] == 1,
         bool(unsafe),
@@ -137,6 +138,15 @@ def _severity(member: Member) -> tuple[Any, ...]:
         len(row["blocked_nodes"]),
         -(row["room"] or 0),
     )
+
+
+def _lasting(member: Member) -> int:
+    """What is down at the end after the worst loss of one node; a Service that selects no pod is a leftover."""
+    survival = member.survival
+    if len(survival.nodes) == 1:
+        return member.failing
+    by_loss = max((sum(outage.lasts for outage in damage.outages) for damage in survival.unsafe(ONE_NODE)), default=0)
+    return by_loss + sum(why != SELECTS_NO_POD for why in survival.failing_before.columns["why"])
 
 
 def _member(name: str, case: Case, survive: Callable[..., Survival], *, now_unix_s: float, most: int) -> Member:

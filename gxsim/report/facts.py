@@ -268,3 +268,19 @@ def channel_facts(result: Result) -> list[str]:
         slow = "" if p99_s is None else f"; a write takes {duration(p99_s)} at p99"
         sentences.append(f"Channel {series.name} does not stall{slow}.")
     return sentences
+
+
+def load_facts(tables: Mapping[str, Table]) -> list[str]:
+    """The node with the largest share of CPU or memory requested, while nodes are lost and at the end."""
+    parts = []
+    for moment, when in (("during", "during the faults"), ("after", "at the end")):
+        shares = [
+            (row[f"requests_{amount}"] / row[f"allocatable_{amount}"], row["node"], name)
+            for row in tables["nodes"].rows()
+            for amount, name in (("cpu_milli", "CPU"), ("memory_bytes", "memory"))
+            if row["moment"] == moment and row[f"allocatable_{amount}"] and row["pods_running"]
+        ]
+        if shares:
+            share, node, name = max(shares)
+            parts.append(f"{when} {node}, with {share:.0%} of its {name} requested")
+    return [f"The fullest node: {'; '.join(parts)}."] if parts else []

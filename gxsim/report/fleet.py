@@ -102,7 +102,14 @@ def _stops(member: Member) -> Cell:
         parts.append("everything: it has one node")
     elif unsafe := survival.unsafe(ONE_NODE):
         share = f"{len(unsafe)} of {played} nodes{' played' * (played < len(survival.nodes))} unsafe"
-        parts[:0] = [f"{listed(outage_names(unsafe[0].outages), 2)} ({unsafe[0].lost})", share]
+        outages = unsafe[0].outages
+        lasting, longest_s = sum(outage.lasts for outage in outages), max(outage.failing_s for outage in outages)
+        until = (
+            f"{'' if lasting == len(outages) else f'{lasting} '}down at the end"
+            if lasting
+            else f"for {duration(longest_s) if longest_s else 'a while'}"
+        )
+        parts[:0] = [f"{listed(outage_names(outages), 2)} ({unsafe[0].lost}), {until}", share]
     if parts:
         return Cell("; ".join(parts), "bad")
     nothing = (

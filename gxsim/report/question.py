@@ -17,6 +17,7 @@ SUBJECTS = {
     "data": r"data|volumes?",
     "pending": r"pending|unschedulable|fits?",
     "placement": r"what runs|where (?:do|does) \S+ run",
+    "load": r"fullest|busiest|most loaded|how full|utili[sz]ation|overloaded",
     "drain": r"drain\w*",
     "recovery": r"recover\w*|restarted|comes? back|(?:is|are) (?:the |all )?\S+ back|(?:ready|up) again",
     "rollout": r"rollouts?|rolls? out|rolled out|rolling (?:update|restart)|rollbacks?",
@@ -27,6 +28,7 @@ SUBJECTS = {
     "ledger": r"ledger|channels?|piles? up|writes",
     "users": r"users?|clients?|customers?|requests (?:fail|are answered)|latency|who notices",
     "outage": r"outages?|downtime|unavailable|(?:what|who) (?:stops|fails|breaks)|surviv\w+|affected|impact\w*|"
+    r"(?:to|(?:can|could|may) (?:we|i)|safely) lose(?! (?:any )?(?:data|volume|quorum|write))|tolerate|withstand|"
     r"(?:stays?|still) (?:up|available|online)|(?:keeps?|still) work\w*|go(?:es)? down|(?:are|is) down",
 }
 KINDS_OF_WORKLOAD = {  # what a word stands for where nothing has it as its name: parts of names and of images; chosen
@@ -35,10 +37,13 @@ KINDS_OF_WORKLOAD = {  # what a word stands for where nothing has it as its name
     r"queues?|brokers?": r"queue|broker|kafka|rabbitmq|nats",
 }
 EXCEPT = r"\b(?:other than|except(?: for)?|besides|apart from) (?:the )?[\w./-]+"
-SURVIVAL = r"\b(?:survive|stay up|keep working)\b"
-SURVIVES = rf"^(?:do|does|will|would|can) (?!.*(?:\bnot\b|n't|\band\b|\bor\b)).*{SURVIVAL}"
-_PLACE = r"((?:zone[ /])?[\w.-]*\w)"
-FAILING_PLACE = rf"(?:loss of|lose|losing|without) {_PLACE}|{_PLACE} (?:dies|fails|is lost|goes down|is down)"
+SURVIVAL = r"\b(?:survive|tolerate|withstand|stay (?:up|available|online)|keep (?:working|running|serving))\b"
+MAY_LOSE = r"^(?:is it (?:safe|ok|okay|fine) to|(?:can|could|may) (?:we|i)(?: safely| afford to)?) (?=lose\b)"
+SURVIVES = rf"^(?!.*(?:\bnot\b|n't|\bor\b))(?:(?:do|does|will|would|can) .*{SURVIVAL}|{MAY_LOSE})"
+_PLACE = r"(?:zone[ /]|node )?[\w.-]*\w"
+_PLACES = rf"({_PLACE}(?:(?:, | and ){_PLACE})*)"
+_FAILS = r"(?:dies?|fails?|(?:is|are) (?:lost|down)|go(?:es)? down)\b"
+FAILING_PLACE = rf"(?:loss of|failure of|lose|losing|without) {_PLACES}|{_PLACES} {_FAILS}"
 LIMIT = r"\b(?:within|than|under|over|in) (\d+(?:\.\d+)?) ?(s|sec|seconds?|m|min|minutes?|h|hours?)\b"
 UNITS_S = {"s": 1, "m": 60, "h": 3600}
 OPEN = r"\b(?:what happens|what if|mean|(?:is|are) left|what does .* do)\b"  # all that happens answers these
@@ -77,7 +82,7 @@ def asks_if_it_survives(question: str) -> bool:
 
 def is_about_all(question: str) -> bool:
     """Whether *question* asks about the cluster as a whole."""
-    return bool(re.match(r"\w+ (?:we|the cluster) ", question.lower()))
+    return bool(re.match(r"\w+ (?:we|i|the cluster|it \w+ to) ", question.lower()))
 
 
 def limit_s(question: str) -> float | None:
@@ -99,17 +104,22 @@ def _failing_places(result: Result) -> dict[str, set[str]]:
     for node in result.state.nodes:
         for zone in {node.labels[key] for key in LABELS["Zone"] if key in node.labels}:
             places.setdefault(f"zone {zone}", set()).add(node.name)
-    found = map("".join, re.findall(FAILING_PLACE, result.case.scenario.question.lower()))
-    return {name: places[name] for name in (name.replace("zone/", "zone ") for name in found) if name in places}
+    return {name: places[name] for name in _place_words(result.case.scenario.question.lower()) if name in places}
+
+
+def _place_words(text: str) -> list[str]:
+    """What *text* takes to fail: ``worker-1``, ``zone a``, or any other word in such a place."""
+    names = (name for found in re.findall(FAILING_PLACE, text) for name in re.split(", | and ", "".join(found)))
+    return [name.replace("zone/", "zone ").removeprefix("node ") for name in names]
 
 
 def is_about_the_faults(result: Result) -> bool:
     """Whether what the question says after its verb is nothing, or just the nodes that the run loses."""
-    rest = re.split(SURVIVAL, result.case.scenario.question.lower())[-1]
+    rest = re.split(f"{SURVIVAL}|{MAY_LOSE}", result.case.scenario.question.lower())[-1]
     lost = set(result.tables["node_losses"].columns["node"])
     named = set[str]().union(*_failing_places(result).values())
     words = set(re.findall(r"\w+", re.sub(FAILING_PLACE, "", rest)))
-    is_known = len(_failing_places(result)) == len(re.findall(FAILING_PLACE, rest))
+    is_known = len(_failing_places(result)) == len(_place_words(rest))
     return is_known and words <= {"if", "when", "the", "a", "this", "that", "it"} and named in (set(), lost)
 
 

@@ -31,6 +31,7 @@ from gxsim.report.facts import (
     data_facts,
     drain_facts,
     job_facts,
+    load_facts,
     named_facts,
     no_pod_for,
     of_workload,
@@ -153,6 +154,7 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
         "data": lambda: data_facts(result),
         "pending": lambda: pending_facts(tables),
         "placement": lambda: placement_facts(result),
+        "load": lambda: load_facts(tables),
         "drain": lambda: drain_facts(result),
         "recovery": lambda: [lost] * asks_for_node(question, result.state.node_index) + recovery_facts(tables),
         "rollout": lambda: _rollout_answer(result, names),
@@ -173,7 +175,7 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     of_doing = [subject for subject in asked_for if subject in ("rollout", "scaling")]  # a name says only whose it is
     asked[:0] = [sentence for subject in of_doing for sentence in facts[subject]()]
     asked += [sentence for subject in asked_for if subject not in of_doing for sentence in facts[subject]()]
-    asked = _with_yes_or_no(result, named, asked)
+    opening = _with_yes_or_no(result, named, asked)
     if kept and kept[0] in asked:
         services, dead = [], ""
     if "quorum" in asked_for and set(tables["quorum"].columns["group"]) == set(groups) and not groups[MOST_NAMED:]:
@@ -188,6 +190,11 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
         ranked = [*outside(result.case), *of_users, " ".join([*_first_run(result), first]), *others]
     else:
         ranked = list(dict.fromkeys((*outside(result.case), *asked, *of_users[:1], *harm, *of_users[1:], *rest)))
+    if asked and opening[0] != asked[0]:  # yes or no stands before the first fact, or a sentence of its own does
+        is_joined = len(opening) == len(asked)
+        ranked = [part for one in ranked for part in (opening[: 1 if is_joined else 2] if one == asked[0] else [one])]
+    elif opening and not asked:
+        ranked, asked = [*opening, *ranked], opening
     ranked = ranked if asked or is_open(question) else [f"{UNANSWERED} {ranked[0]}", *ranked[1:]]
     own = _of_namespace(result, tables, namespace) if namespace else []
     return list(dict.fromkeys([*(" ".join([*_first_run(result), sentence]) for sentence in own), *ranked]))
