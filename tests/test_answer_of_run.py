@@ -15,6 +15,7 @@ from gxsim.report.document import document
 from gxsim.report.placement_map import placement
 from gxsim.report.story import _nodes_or_zone, headline
 from gxsim.report.terminal import run_answer
+from gxsim.report.tiles import tiles
 from gxsim.report.words import duration
 from gxsim.study.result import Result
 from gxsim.study.simulate import simulate
@@ -280,3 +281,11 @@ def test_a_closed_question_gets_its_answer(tmp_path: Path, question: str, answer
     said = " ".join(run_answer(asked(tmp_path, question, *served("cart", "b"), *served("postgres", "c"))).sentences[1:])
     assert answer in said
     assert said.startswith(("Yes:", "No:")) == answer.startswith(("Yes:", "No:"))
+
+
+def test_a_service_that_selects_no_pod_is_no_good_news(tmp_path: Path) -> None:
+    result = asked(tmp_path, "Does ghost survive?", *served("web", "c"), served("ghost", "c")[1])
+    assert run_answer(result).sentences[1].startswith("default/ghost selects no pod, and has no ready endpoint")
+    assert tiles(result)[0][1:3] == ("1 of 2", "default/ghost")
+    (verdict,) = judge([Expectation.parse("unavailable(default/*) < 1h")], result.tables)
+    assert (verdict.holds, "default/ghost" in verdict.why_unknown) == (False, True)

@@ -1,5 +1,7 @@
 """Shares of time: for how much of a run each request path, channel, consensus group and Service worked."""
 
+from collections.abc import Mapping
+
 import numpy as np
 
 from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
@@ -47,3 +49,10 @@ def uptime_table(health: Health) -> Table:
             }
         )
     return UPTIME.table(rows)
+
+
+def without_pods(tables: Mapping[str, Table]) -> list[str]:
+    """The Services that fail throughout a run as they select no pod; the table ``services`` lacks them."""
+    having = set(tables["services"].columns["service"])
+    down = (row for row in tables["uptime"].rows() if row["kind"] == SERVICE and not row["available_percent"])
+    return [row["object"] for row in down if row["object"] not in having]

@@ -30,7 +30,9 @@ CLUSTERS = TableSchema(
         Column("unsafe_nodes", tuple, "Nodes whose loss stops a Service, a workload, a quorum or the control plane"),
         Column("unsafe_zones", tuple, "The same of zones; both have the worst first"),
         Column("unsafe_regions", tuple, "The same of regions"),
-        Column("failing_services", tuple, "Services that the loss of the first of these nodes stops"),
+        Column(
+            "failing_services", tuple, "Services that the loss of one of these nodes stops, those of the worst first"
+        ),
         Column("failing_workloads", tuple, "The same of workloads that no Service selects"),
         Column("failing_before", tuple, "Services that fail before any loss"),
         Column("down_before", tuple, "Consensus groups without a majority before any loss; the control plane if down"),
@@ -161,8 +163,8 @@ def _member(name: str, case: Case, survive: Callable[..., Survival], *, now_unix
             "unsafe_nodes": survival.nodes if len(survival.nodes) == 1 else tuple(damage.lost for damage in unsafe),
             "unsafe_zones": tuple(damage.lost for damage in survival.unsafe(ZONES)),
             "unsafe_regions": tuple(damage.lost for damage in survival.unsafe(REGIONS)),
-            "failing_services": tuple(outage.name for damage in unsafe[:1] for outage in damage.services),
-            "failing_workloads": tuple(outage.name for damage in unsafe[:1] for outage in damage.workloads),
+            "failing_services": tuple({outage.name: None for damage in unsafe for outage in damage.services}),
+            "failing_workloads": tuple({outage.name: None for damage in unsafe for outage in damage.workloads}),
             "failing_before": tuple(survival.failing_before.columns["service"]),
             "down_before": tuple(survival.down_before),
             "owners": tuple(sorted({*owners, *survival.failing_before.columns["owner"]} - {""})),

@@ -26,6 +26,9 @@ def named_facts(result: Result, named: Named) -> list[str]:
     members = lasting_workloads(result.state) if named.workloads else {}
     ready = {pods.workload: pods for pods in ready_pods(result.timeline, {n: members[n] for n in named.workloads})}
     parts = [f"{name} {of_workload(ready.get(name))}" for name in named.workloads]
+    parts += [
+        f"{name} selects no pod, and has no ready endpoint from the start to the end" for name in named.without_pods
+    ]
     parts += [_of_job(result.tables, name) for name in named.jobs]
     return [
         *([f"{'; '.join(parts)}."] if parts else []),

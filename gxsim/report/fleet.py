@@ -103,6 +103,12 @@ def _stops(member: Member) -> Cell:
     elif unsafe := survival.unsafe(ONE_NODE):
         share = f"{len(unsafe)} of {played} nodes{' played' * (played < len(survival.nodes))} unsafe"
         outages = unsafe[0].outages
+        if others := [
+            name
+            for name in outage_names([one for damage in unsafe[1:] for one in damage.outages])
+            if name not in outage_names(outages)
+        ]:
+            share += f", also for {listed([*dict.fromkeys(others)], 2)}"
         lasting, longest_s = sum(outage.lasts for outage in outages), max(outage.failing_s for outage in outages)
         until = (
             f"{'' if lasting == len(outages) else f'{lasting} '}down at the end"

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple
 
 from gxsim.loader.targets import LABELS
+from gxsim.observe.uptime import without_pods
 from gxsim.state.selection import lasting_workloads
 from gxsim.study.result import Result
 
@@ -52,7 +53,8 @@ OPEN = r"\b(?:what happens|what if|mean|(?:is|are) left|what does .* do)\b"  # a
 class Named(NamedTuple):
     """The objects that a question names; ``services`` are rows of their table, the others names.
 
-    ``absent`` are names in a namespace of the input that none of them has.
+    ``absent`` are names in a namespace of the input that none of them has;
+    ``without_pods`` are Services that select no pod.
     """
 
     services: list[dict[str, Any]]
@@ -60,6 +62,7 @@ class Named(NamedTuple):
     jobs: list[str]
     groups: list[str]
     absent: list[str]
+    without_pods: list[str]
 
 
 def subjects(question: str) -> list[str]:
@@ -137,11 +140,12 @@ def named_objects(result: Result) -> Named:
     tables = result.tables
     words = _words(result)
     if not words:
-        return Named([], [], [], [], [])
+        return Named([], [], [], [], [], [])
     services = {row["service"]: row for row in tables["services"].rows()}
     workloads = [name for name in lasting_workloads(result.state) if name not in services]
     jobs = [*tables["cron_jobs"].columns["cron_job"], *tables["jobs"].columns["job"]]
-    known = {*services, *workloads, *jobs, *tables["workloads"].columns["workload"]}
+    empty = without_pods(tables)
+    known = {*services, *empty, *workloads, *jobs, *tables["workloads"].columns["workload"]}
     known |= {*map(result.state.pod_key, range(len(result.state.pod_names))), *result.state.storage.claims}
     namespaces = {name.partition("/")[0] for name in known}
 
@@ -174,6 +178,7 @@ def named_objects(result: Result) -> Named:
         among(jobs),
         groups if is_of_quorum else [group for group in groups if group == ETCD],
         [word for word in qualified if word not in known],
+        among(empty),
     )
 
 

@@ -139,7 +139,13 @@ def _services(result: Result) -> Grid:
                 ),
                 _spent(service["none_s"], "bad"),
                 *(_spent(spent["none", knowledge], "bad") for knowledge in KNOWLEDGE),
-                *(_spent(spent["degraded", knowledge], "warn") for knowledge in KNOWLEDGE),
+                *(
+                    _spent(
+                        spent["degraded", knowledge] * (spent["degraded", knowledge] >= 1 or not service["none_s"]),
+                        "warn",
+                    )
+                    for knowledge in KNOWLEDGE
+                ),
                 percent(service["misdirected_percent"]),
             )
         )

@@ -25,6 +25,7 @@ from gxsim.observe.ready_pods import ready_pods
 from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
 from gxsim.observe.scalings import resized_pods
 from gxsim.observe.table import Table
+from gxsim.observe.uptime import without_pods
 from gxsim.report.connections import refused_connections
 from gxsim.report.facts import (
     channel_facts,
@@ -117,7 +118,9 @@ def never_serving(result: Result) -> list[str]:
 
 
 def _down_throughout(result: Result) -> list[str]:
-    names = never_serving(result)
+    """That of the Services which the question does not name; these have a sentence of their own."""
+    named = {row["service"] for row in named_objects(result).services}
+    names = [name for name in never_serving(result) if name not in named]
     have = "have" if names[1:] else "has"
     return [f"{listed(names, MOST_NAMED)} {have} no ready endpoint from the start to the end."] if names else []
 
@@ -229,7 +232,12 @@ def _with_yes_or_no(result: Result, named: Named, asked: list[str]) -> list[str]
         ]
     question, names = result.case.scenario.question, {row["service"] for row in named.services}
     is_of_services = not (
-        named.workloads or named.jobs or named.groups or named.absent or named_namespaces(result, named)
+        named.workloads
+        or named.jobs
+        or named.groups
+        or named.absent
+        or named.without_pods
+        or named_namespaces(result, named)
     )
     is_plain = is_of_services and subjects(question) == ["outage"] and (names or is_about_all(question))
     if not (asked and asks_if_it_survives(question) and is_plain and is_about_the_faults(result)) or result.runs > 1:
@@ -354,7 +362,7 @@ def _fate_of_service(tables: Tables, service: Mapping) -> str:
         )
         return f"{name} has no ready endpoint for {_silent_for(tables, service)}{more}"
     if not service["answering_at_start"]:
-        return f"{name} has no ready endpoint at the start"
+        return f"{name} has no ready endpoint at the start{', nor later' * _is_always_down(tables, name)}"
     fewest, at_start = service["fewest_answering"], service["answering_at_start"]
     kept = f"{name} keeps at least {fewest} of {at_start} endpoints"
     if fewest >= at_start:
@@ -363,6 +371,11 @@ def _fate_of_service(tables: Tables, service: Mapping) -> str:
         return f"{kept}, but fails by a dependency for {duration(failing_s)}"
     may_fail = any((row["kind"], row["object"]) == (SERVICE, name) for row in tables["failing"].rows())
     return f"{kept}, but may fail by a dependency" if may_fail else kept
+
+
+def _is_always_down(tables: Tables, service: str) -> bool:
+    rows = (row for row in tables["uptime"].rows() if (row["kind"], row["object"]) == (SERVICE, service))
+    return any(not row["available_percent"] for row in rows)
 
 
 def _out_of_memory(result: Result) -> Iterator[str]:
@@ -736,6 +749,7 @@ def _reduced(tables: Tables) -> str:
 
 def _all_kept(tables: Tables) -> str:
     never = [row["service"] for row in tables["services"].rows() if math.isnan(row["availability_percent"])]
+    never += without_pods(tables)
     if never:
         verb = "have" if never[1:] else "has"
         return f"no Service loses an endpoint, but {listed(never, MOST_NAMED)} {verb} none at the start"

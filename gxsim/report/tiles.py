@@ -7,6 +7,7 @@ from gxsim.dependencies.graph import CONTROL_PLANE, SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.kernels.intervals import combine
 from gxsim.model.notes import UNKNOWN
+from gxsim.observe.uptime import without_pods
 from gxsim.report.facts import unknown_data
 from gxsim.report.grid import Tone
 from gxsim.report.story import is_away, never_serving
@@ -34,12 +35,13 @@ def tiles(result: Result) -> list[Tile]:
 
 def _without_endpoints(result: Result) -> Tile:
     title, services = "Services without endpoints", list(result.tables["services"].rows())
-    if not services:
+    empty = without_pods(result.tables)
+    if not (services or empty):
         return Tile(title, "–", "no Service has pods in the input")
     hit = sorted((row for row in services if row["none_s"]), key=lambda row: -row["none_s"])
-    names = list(dict.fromkeys([*never_serving(result), *(row["service"] for row in hit)]))
+    names = list(dict.fromkeys([*never_serving(result), *empty, *(row["service"] for row in hit)]))
     note = listed(names, MOST_NAMED) if names else "none loses its last one"
-    return Tile(title, f"{len(names)} of {len(services)}", note, "bad" if names else "good")
+    return Tile(title, f"{len(names)} of {len(services) + len(empty)}", note, "bad" if names else "good")
 
 
 def _longest_outage(result: Result) -> Tile:
