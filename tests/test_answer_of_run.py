@@ -287,5 +287,5 @@ def test_a_service_that_selects_no_pod_is_no_good_news(tmp_path: Path) -> None:
     result = asked(tmp_path, "Does ghost survive?", *served("web", "c"), served("ghost", "c")[1])
     assert run_answer(result).sentences[1].startswith("default/ghost selects no pod, and has no ready endpoint")
     assert tiles(result)[0][1:3] == ("1 of 2", "default/ghost")
-    (verdict,) = judge([Expectation.parse("unavailable(default/*) < 1h")], result.tables)
-    assert (verdict.holds, "default/ghost" in verdict.why_unknown) == (False, True)
+    judged = replace(result, verdicts=judge([Expectation.parse("unavailable(default/*) < 1h")], result.tables))
+    assert run_answer(judged).sentences[-1] == "The expectation holds. Not counted, as without any pod: default/ghost."

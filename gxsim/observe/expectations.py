@@ -19,7 +19,6 @@ from gxsim.observe.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.observe.nodes import GIVE_DISK_SIZE
 from gxsim.observe.ranges import NOT_RECOVERED
 from gxsim.observe.table import Table
-from gxsim.observe.uptime import without_pods
 from gxsim.units import human_duration, listed
 
 Tables = Mapping[str, Table]
@@ -183,8 +182,6 @@ def _outage(column: str) -> Callable[[Tables, Expectation], float]:
         rows = _matching(tables["services"], "service", expectation)
         longest_s = float(max(row[column] for row in rows))
         never = [row["service"] for row in rows if math.isnan(row["availability_percent"]) and not row[column]]
-        if "uptime" in tables:
-            never += [name for name in without_pods(tables) if fnmatchcase(name, expectation.argument)]
         is_decided = expectation.holds(longest_s) == expectation.holds(math.inf)
         if expectation.comparison in ("==", "!="):
             is_decided = longest_s > float(expectation.value)

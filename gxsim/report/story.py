@@ -3,6 +3,7 @@
 import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
+from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -72,6 +73,7 @@ from gxsim.state.selection import workloads_without_service
 from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
+OF_SERVICES = ("unavailable", "no_endpoint")  # measures of expectations
 MOST_SENTENCES = 3  # of the answer
 UNANSWERED = "gxsim reads nothing in this question that the run answers. What happens:"
 PAST = {
@@ -548,6 +550,9 @@ def verdict(result: Result) -> str:
     """How many expectations hold, which do not, and which hold only as long as nothing fails that may."""
     doubts = [_may_not_hold(expected, result.runs) for expected in result.verdicts if expected.may_fail_s]
     run_s = {name: time_s for expected in result.verdicts for name, time_s in expected.assumed_run_s.items()}
+    patterns = {one.expectation.argument for one in result.verdicts if one.expectation.measure in OF_SERVICES}
+    if empty := [name for name in without_pods(result.tables) if any(fnmatchcase(name, one) for one in patterns)]:
+        doubts.append(f"Not counted, as without any pod: {listed(empty, MOST_NAMED)}.")
     return " ".join([_held(result), *doubts, *([f"Assumed: {run_time_assumption(run_s)}."] if run_s else [])])
 
 
