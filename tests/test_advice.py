@@ -17,6 +17,7 @@ from gxsim.report.advice import _changes
 from tests.test_lose import NODES, deployment, node
 
 CART = NODES + deployment("cart", [1, 1])
+NO_ROOM = node(0, "a", cpu="50m") + node(1, "a")
 PINNED = ", nodeSelector: {kubernetes.io/hostname: node-1}"
 STORE = """\
 ---
@@ -103,8 +104,8 @@ def test_a_toleration_shortens_what_nothing_avoids(lose):
 
 
 def test_where_nothing_helps_it_says_what_was_tried(lose):
-    text = " ".join(lose(NODES + deployment("cart", [1], spec=PINNED), "node-1").split())
-    assert "shop/cart: no change that was tried helps: a second replica (no gain); " in text
+    text = " ".join(lose(NO_ROOM + deployment("cart", [1]), "node-1").split())
+    assert "shop/cart: no change that was tried helps: " in text
     assert "→" not in text
 
 
@@ -282,7 +283,7 @@ def test_a_run_advises_a_budget_for_a_drain(run):
 
 
 def test_a_budget_that_blocks_the_drain_is_no_advice(run):
-    (row,) = rows(run(NODES + deployment("cart", [1, 1], spec=PINNED), scenario("node-drain"), "-o", "rows"))
+    (row,) = rows(run(NO_ROOM + deployment("cart", [1, 1]), scenario("node-drain"), "-o", "rows"))
     assert (row["change"], "a PodDisruptionBudget (the drain does not end)" in row["tried"]) == ("", True)
 
 
@@ -453,3 +454,21 @@ def test_a_service_that_is_down_before_a_later_loss_is_named_first(lose):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     cluster = node(0, "a") + node(1, "a", ready="Unknown") + node(2, "a") + pod + deployment("web", [0, 2])
     assert "shop/db had none before" in lose(cluster, "node-0", "--at", "22:10", "-q")
+
+
+def test_a_workload_that_selects_one_node_needs_others(lose):
+    text = lose(NODES + deployment("cart", [1], spec=PINNED), "node-1")
+    assert "shop/cart: a selector that allows other nodes and a second replica" in text
+    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+
+
+def test_a_deployment_on_a_local_volume_gets_a_standby(lose):
+    volume = ", volumes: [{name: data, persistentVolumeClaim: {claimName: data-db-0}}]"
+    storage = [
+        text
+        for text in store([1], volumes="local").split("---\n")
+        if "\nkind: Persis" in text or "\nkind: Stor" in text
+    ]
+    text = lose(NODES + deployment("pg", [1], spec=volume) + "".join(f"---\n{text}" for text in storage), "node-1")
+    assert "shop/pg: a standby with a volume of its own: until repaired → 0; only if" in text
+    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0

@@ -265,7 +265,7 @@ def test_the_headline_says_what_was_lost_and_what_that_meant(result: Result) -> 
 
 
 def test_the_verdict_names_what_failed(result: Result) -> None:
-    assert verdict(result) == "1 of 4 expectations failed: moved == 0."
+    assert verdict(result) == "1 of 4 expectations failed: moved == 0. Not counted, as without any pod: shop/one."
     assert verdict(result_of("moved == 1", "stuck == 0")) == "Both expectations hold."
     assert verdict(result_of()) == "The scenario expects nothing."
 

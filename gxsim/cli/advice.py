@@ -10,8 +10,8 @@ Changes = Annotated[
     typer.Option(
         "--with",
         metavar="CHANGE=WORKLOAD",
-        help="Make a change first, such as spread=shop/cart: replica, spread, zone-spread, budget or toleration; or "
-        "volume=POD:NODE. Repeatable.",
+        help="Make a change first, such as spread=shop/cart: replica, standby, spread, zone-spread, any-node, budget "
+        "or toleration; or volume=POD:NODE. Repeatable.",
     ),
 ]
 Advise = Annotated[

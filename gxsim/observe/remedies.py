@@ -7,12 +7,14 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.controllers.named_node import selects_node
 from gxsim.dependencies.graph import DNS, Vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.model.cluster import Workload
 from gxsim.model.fault import Effect
 from gxsim.nodes.durations import StopSignals
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.state import ClusterState
 from gxsim.timeline import Timeline
 from gxsim.traffic.endpoints import REFUSED, Endpoints, service_endpoints
 from gxsim.traffic.pinning import keeping_of
@@ -136,6 +138,8 @@ def _findings(
         yield NO_REPLICAS
     elif _is_recreated(health, workloads) and is_empty.any() and Effect.CHANGES_OBJECTS in effects:
         yield "the strategy Recreate", "use RollingUpdate, which keeps pods running"
+    elif is_empty.any() and (only := _only_node(state, workloads)):
+        yield f"a selector that allows only {only}", "allow other nodes, and run two or more on several"
     elif is_empty.any() and len(nodes) == 1:
         has_data = any(one.claim_templates or one.template.lasting_claims for one in workloads)
         remedy = (
@@ -160,6 +164,15 @@ def _findings(
             yield "no readiness probe", "add one, so that a new pod gets requests only once it answers"
         elif "no_answer" in causes:
             yield "no readiness probe", "add one, so that a pod that hangs gets no requests"
+
+
+def _only_node(state: ClusterState, workloads: list[Workload]) -> str:
+    """The one node of several that the selectors of *workloads* allow; empty where they allow more."""
+    templates = [workload.template for workload in workloads]
+    allowed = [
+        n.name for n in state.nodes if any(t.node_name in ("", n.name) and selects_node(t, n) for t in templates)
+    ]
+    return allowed[0] if len(allowed) == 1 < len(state.nodes) else ""
 
 
 def _is_scaled_to_zero(timeline: Timeline, workloads: list[Workload], endpoints: Endpoints) -> bool:

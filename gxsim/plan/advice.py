@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.controllers.named_node import selects_node
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, STATES
@@ -20,9 +21,11 @@ from gxsim.nodes.host_paths import host_paths
 from gxsim.observe.health import failing_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.advice_changes import (
+    ANY_NODE,
     BUDGET,
     REPLICA,
     SPREAD,
+    STANDBY,
     TOLERATED_S,
     TOLERATION,
     TOPOLOGY_KEYS,
@@ -45,6 +48,8 @@ WORDS = {
     REPLICA: "a second replica",
     SPREAD: "spread over nodes",
     ZONE_SPREAD: "spread over zones",
+    STANDBY: "a standby with a volume of its own",
+    ANY_NODE: "a selector that allows other nodes",
     BUDGET: "a PodDisruptionBudget",
     TOLERATION: f"a toleration of {TOLERATED_S}s",
 }
@@ -216,12 +221,26 @@ class Trials:
             more = [(REPLICA, *names) for names in ((), *more)]
         elif moves or self._unselected(subject, target):
             more = [names for names in more if names != (self._spread,)]
+        if self._is_pinned(target):
+            more = [(ANY_NODE, *names) for names in (*more, ())]
+        if is_alone and self.workloads[target].template.lasting_claims and subject.kind == SERVICE:
+            more.append((STANDBY,))
         if is_silenced and self.workloads[target].kind != "StatefulSet":  # which waits until its old pod is gone
             more.append((TOLERATION,))
         for names in more:
             yield tuple(Change(name, target) for name in names)
         if moves and is_alone:
             yield moves
+
+    def _is_pinned(self, target: Target) -> bool:
+        """Whether the selectors of a workload allow no node but those of the faults, which are not all."""
+        template, nodes, hit = self.workloads[target].template, self.before.state.nodes, self.silenced | self.drained
+        allowed = {
+            row
+            for row, node in enumerate(nodes)
+            if template.node_name in ("", node.name) and selects_node(template, node)
+        }
+        return len(allowed) < len(nodes) and (len(allowed) == 1 or (allowed <= hit and len(hit) < len(nodes)))
 
     def _volume_moves(self, subject: Subject) -> Changes:
         """Moves of half of the pods of *subject* that volumes pin to the nodes of the faults, or of its only one."""
@@ -282,7 +301,9 @@ def _not_evicted(outages: Outages, drained: set[int]) -> int:
 def _caveats(after: Outages, subject: Subject, workload: Workload, changes: Changes) -> Iterator[str]:
     names = {change.name for change in changes}
     has_data = any(host_paths(after.state, pod) for pod in after.nodes_before(subject))
-    if REPLICA in names and (workload.kind == "StatefulSet" or has_data):
+    if ANY_NODE in names:
+        yield "only if its pods need nothing of the nodes that it selects now"
+    if STANDBY in names or (REPLICA in names and (workload.kind == "StatefulSet" or has_data)):
         yield "only if the application replicates its data and fails over"
     elif REPLICA in names and workload.template.lasting_claims:
         yield "only if two pods may share its volume"

@@ -17,7 +17,8 @@ from gxsim.model.cluster import Cluster, PodDisruptionBudget, Workload
 from gxsim.model.node import HOSTNAME
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.placement import PlacedPods, Placement
-from gxsim.model.pod import Pod, PodTemplate, Toleration, TopologySpreadConstraint
+from gxsim.model.pod import Pod, PodAffinityTerm, PodTemplate, Toleration, TopologySpreadConstraint
+from gxsim.model.selectors import LabelSelector, Requirement
 from gxsim.plan.volume_moves import nodes_for, with_moved_volumes
 from gxsim.state import PENDING, kind_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
@@ -26,7 +27,7 @@ from gxsim.study.rollout import rolled_out
 from gxsim.units import listed
 
 REPLICA, SPREAD, ZONE_SPREAD, TOLERATION = "replica", "spread", "zone-spread", "toleration"
-BUDGET, VOLUME = "budget", "volume"
+BUDGET, VOLUME, STANDBY, ANY_NODE = "budget", "volume", "standby", "any-node"
 TOPOLOGY_KEYS = {SPREAD: HOSTNAME, ZONE_SPREAD: "topology.kubernetes.io/zone"}
 TOLERATED_S = 30  # chosen: a node that is silent for a few seconds keeps its pods
 _RULE = "a topologySpreadConstraint on {} with maxSkew 1, DoNotSchedule and nodeTaintsPolicy Honor"
@@ -35,8 +36,11 @@ MEANINGS = {
     **{name: _RULE.format(key) for name, key in TOPOLOGY_KEYS.items()},
     TOLERATION: f"tolerationSeconds {TOLERATED_S} for not-ready and unreachable nodes, with its pods where they are",
     BUDGET: "a PodDisruptionBudget with maxUnavailable 1, in place of those with its selector",
+    STANDBY: "a second Deployment with one pod like its own, on another node and with volumes of its own",
+    ANY_NODE: "no nodeName, nodeSelector or required node affinity",
     VOLUME: "volumes on another node, with their data",
 }
+STANDBY_LABEL = "gxsim/standby-of"
 KINDS = ("Deployment", "StatefulSet")  # whose replicas and templates a user sets
 
 
@@ -119,7 +123,7 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
         changed = replace(
             case, cluster=_applied(cluster, changeable(cluster)[target], names), notes=(*case.notes, note)
         )
-        if any(workload.live for workload in changed.cluster.workloads):
+        if any(workload.live or workload.added for workload in changed.cluster.workloads):
             changed = rolled_out(changed)
         case = replace(
             changed,
@@ -194,12 +198,37 @@ def _applied(cluster: Cluster, old: Workload, names: list[str]) -> Cluster:
             replace(one, least=max(one.least, 2), most=max(one.most, 2)) if one.target == old.full_key else one
             for one in autoscalers
         )
+    if ANY_NODE in names:
+        new = replace(new, template=replace(new.template, node_name="", node_selector={}, node_affinity=None))
     for key in (TOPOLOGY_KEYS[name] for name in names if name in TOPOLOGY_KEYS):
         new = replace(new, template=_spread(new, key))
     if new is not old and _is_running(cluster, old):
         new = replace(new, live=old)
     workloads = tuple(new if workload is old else workload for workload in cluster.workloads)
+    if STANDBY in names:
+        workloads += (_standby(new, is_added=_is_running(cluster, old)),)
     return replace(cluster, workloads=workloads, autoscalers=autoscalers)
+
+
+def _standby(workload: Workload, *, is_added: bool) -> Workload:
+    """A Deployment whose pod the Services of *workload* select; its volumes are taken to be wherever it runs."""
+    template, own = workload.template, Requirement(STANDBY_LABEL, "In", (workload.name,))
+    apart = PodAffinityTerm(HOSTNAME, workload.selector, namespaces=(workload.namespace,))
+    template = replace(
+        template,
+        labels={**template.labels, STANDBY_LABEL: workload.name},
+        claims=(),
+        volumes=tuple(volume for volume in template.volumes if "persistentVolumeClaim" not in volume),
+        pod_anti_affinity=replace(template.pod_anti_affinity, required=(*template.pod_anti_affinity.required, apart)),
+    )
+    return Workload(
+        kind="Deployment",
+        namespace=workload.namespace,
+        name=f"{workload.name}-standby",
+        template=template,
+        selector=LabelSelector((own,)),
+        added=is_added,
+    )
 
 
 def _spread(workload: Workload, key: str) -> PodTemplate:

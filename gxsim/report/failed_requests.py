@@ -245,7 +245,7 @@ def _changes(remedies: Iterable[Row], failed: int) -> list[str]:
     return [
         f"Change: {listed(steps, MOST)} {'have' if steps[1:] else 'has'} {finding}: {remedy}."
         for (finding, remedy), steps in list(alike.items())[:MOST]
-    ]
+    ] + ["These follow from rules; gxsim run tries changes on the same faults, and gives their gain."] * bool(alike)
 
 
 def _assumed_stop(answer: PathsAnswer, rows: Sequence[Row]) -> Iterator[str]:
