@@ -14,6 +14,7 @@ from gxsim.errors import ScenarioError
 from gxsim.plan.blocked_drains import blocked_drains
 from gxsim.plan.fleet import fleet
 from gxsim.study.play import Start
+from tests.test_lose import NODES, deployment
 
 Object = dict[str, Any]
 ZONE = "topology.kubernetes.io/zone"
@@ -330,3 +331,9 @@ def test_a_cluster_whose_outage_lasts_ranks_above_one_with_more_that_end(tmp_pat
     text = survive(healing, lasting).stdout
     assert text.startswith("Look at lasting.json first")
     assert "(a), down at the end" in text
+
+
+def test_what_blocks_a_drain_is_unknown_in_a_snapshot_without_budgets(tmp_path: Path) -> None:
+    for name in ("one", "two"):
+        (tmp_path / f"{name}.yaml").write_text(NODES + deployment("web", [0, 1]))
+    assert "unknown: no budgets in the input" in survive(str(tmp_path / "one.yaml"), str(tmp_path / "two.yaml")).stdout

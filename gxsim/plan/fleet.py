@@ -47,6 +47,7 @@ CLUSTERS = TableSchema(
         Column("drain_blockers", tuple, "Pods that block these drains, each with the cause"),
         Column("drain_causes", tuple, "These causes, each once"),
         Column("drains_not_played", int, "Further nodes of a very large cluster whose drain may be blocked"),
+        Column("budgets_unknown", bool, "Whether the snapshot lacks PodDisruptionBudgets, which may block more"),
         Column("taken", str, "When the snapshot was taken, in UTC; empty: the input is no snapshot"),
         Column("age_s", float, "How long ago that is; empty: the input is no snapshot", "Age"),
         Column("error", str, "Why there is no answer for it, so that the other columns are empty; empty: there is one"),
@@ -213,6 +214,7 @@ def _drains(case: Case, most: int) -> Mapping[str, Any]:
         ),
         "drain_causes": tuple(dict.fromkeys(text_of_cause(blocker.cause) for blocker in blockers)),
         "drains_not_played": drains.unplayed,
+        "budgets_unknown": case.cluster.lacks("PodDisruptionBudget"),
     }
 
 

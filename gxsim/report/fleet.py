@@ -139,6 +139,8 @@ def _room(cluster: Mapping[str, Any]) -> Cell:
 def _drain(cluster: Mapping[str, Any]) -> Cell:
     """``shop/db-0 (budget) on n1``; where more pods block, their causes."""
     unplayed = f"; {counted(cluster['drains_not_played'], 'node')} not played" * bool(cluster["drains_not_played"])
+    if cluster["budgets_unknown"] and not cluster["blocked_nodes"]:
+        return Cell(f"unknown: no budgets in the input{unplayed}", "warn")
     if not cluster["blocked_nodes"]:
         return Cell(f"nothing{unplayed}", "warn" if unplayed else "good")
     blockers, nodes = cluster["drain_blockers"], listed(cluster["blocked_nodes"], 2)

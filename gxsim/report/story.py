@@ -749,6 +749,8 @@ def _reduced(tables: Tables) -> str:
     drops = f"{worst['service']} drops to {worst['fewest_answering']} of {worst['answering_at_start']}"
     if degraded[1:]:
         drops += f", and {len(degraded) - 1} more {'lose' if degraded[2:] else 'loses'} some"
+    if empty := without_pods(tables):
+        drops += f"; {listed(empty, MOST_NAMED)} {'have' if empty[1:] else 'has'} none at the start"
     return f"no Service loses its last endpoint; {drops}"
 
 
