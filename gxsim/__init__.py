@@ -17,11 +17,11 @@ from gxsim.version import VERSION
 
 if TYPE_CHECKING:
     from gxsim.errors import InvariantError, ScenarioError
+    from gxsim.gate.bench import bench
+    from gxsim.gate.review import diff
     from gxsim.loader.case import Case
     from gxsim.plan.allocation import allocation
-    from gxsim.plan.bench import bench
     from gxsim.plan.compare import compare
-    from gxsim.plan.diff import diff
     from gxsim.plan.drain import drain
     from gxsim.plan.explain import explain
     from gxsim.plan.forecast import forecast
@@ -84,9 +84,9 @@ _MODULES = {
     "Result": "study.result",
     "ScenarioError": "errors",
     "allocation": "plan.allocation",
-    "bench": "plan.bench",
+    "bench": "gate.bench",
     "compare": "plan.compare",
-    "diff": "plan.diff",
+    "diff": "gate.review",
     "drain": "plan.drain",
     "explain": "plan.explain",
     "figure": "report.plots",

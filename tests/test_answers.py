@@ -28,7 +28,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(autouse=True)
 def same_speed(monkeypatch: pytest.MonkeyPatch) -> None:
     """What ``bench`` measures differs from run to run."""
-    monkeypatch.setattr("gxsim.plan.bench.ratio", lambda *_: 1.0)
+    monkeypatch.setattr("gxsim.gate.bench.ratio", lambda *_: 1.0)
 
 
 def arguments(name: str, folder: Path) -> dict[str, str]:

@@ -16,7 +16,7 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.plan.bench import (
+from gxsim.gate.bench import (
     Measured,
     _packed,
     compare,
@@ -28,7 +28,7 @@ from gxsim.plan.bench import (
     run_suite,
     write_baseline,
 )
-from gxsim.plan.bench_suite import BenchCase, BenchSuite, load_case, read_suite
+from gxsim.gate.bench_suite import BenchCase, BenchSuite, load_case, read_suite
 from gxsim.plan.calibration import ratio
 from gxsim.plan.keep_placement import place_case
 from gxsim.plan.quality import FIGURES, quality

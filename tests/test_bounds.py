@@ -15,9 +15,9 @@ import pytest
 import gxsim
 from gxsim.api.cron import starts_per_day
 from gxsim.errors import ScenarioError
+from gxsim.gate.bench_suite import BenchCase, load_case
 from gxsim.kernels.keyed import service_times_of
 from gxsim.model.paths import StationChange
-from gxsim.plan.bench_suite import BenchCase, load_case
 from gxsim.study.case import case_of
 from gxsim.study.simulate import simulate
 from tests.small_world import small_world

@@ -7,7 +7,7 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
-from gxsim.plan.bench import read_baseline
+from gxsim.gate.bench import read_baseline
 from tests.test_bounds import DEPLOYMENT, NODE
 
 CLUSTER = NODE + DEPLOYMENT.replace("2147483647", "1")

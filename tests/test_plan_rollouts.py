@@ -130,12 +130,14 @@ def test_what_the_api_server_refuses_is_said_first(tmp_path: Path, old: str, new
     before, after = tmp_path / "old.yaml", tmp_path / "new.yaml"
     before.write_text(NODES + STORE)
     after.write_text(NODES + STORE.replace(old, new))
-    for words in (["whatif", "-f", str(before), "--apply", str(after)], ["diff", str(before), str(after)]):
-        result = CliRunner().invoke(app, words, env={"COLUMNS": "400"})
-        headline, first = result.output.splitlines()[:2]
-        assert headline.startswith("The change is not safe: 1 object is refused") == bool(name)
-        assert first.startswith(f"The API server refuses to change {name}, which stays as it is") == bool(name)
-        assert (why in first, result.exit_code) == (True, int(bool(name)))
+    result = CliRunner().invoke(app, ["whatif", "-f", str(before), "--apply", str(after)], env={"COLUMNS": "400"})
+    headline, first = result.output.splitlines()[:2]
+    assert headline.startswith("The change is not safe: 1 object is refused") == bool(name)
+    assert first.startswith(f"The API server refuses to change {name}, which stays as it is") == bool(name)
+    assert (why in first, result.exit_code) == (True, int(bool(name)))
+    result = CliRunner().invoke(app, ["diff", str(before), str(after)], env={"COLUMNS": "400"})
+    assert result.output.startswith(f"The change is not safe: the API server refuses to change {name}") == bool(name)
+    assert (why in result.output, result.exit_code) == (True, int(bool(name)))
 
 
 def both(file: Path, text: str) -> list[Difference]:

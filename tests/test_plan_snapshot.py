@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.plan.diff import diff
+from gxsim.gate.review import diff
 from gxsim.plan.drain import drain
 from gxsim.plan.explain import explain
 from gxsim.plan.place import place

@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 from gxsim import cli
 from gxsim.cli import app
 from gxsim.cli.output import echo
-from gxsim.plan.bench import Finding
+from gxsim.gate.bench import Finding
 from gxsim.report.gate import junit
 from gxsim.report.markdown import escaped
 from gxsim.report.printable import OBEYED, printable_line

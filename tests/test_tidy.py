@@ -15,7 +15,7 @@ PACKAGE = ROOT / "gxsim"
 FILES = sorted(PACKAGE.rglob("*.py"))
 ORDER = (
     "version errors units garbage progress whole_files kernels rng model api state timeline scheduler loader "
-    "controllers nodes consensus dependencies engine traffic storage observe fabric study plan recordings export "
+    "controllers nodes consensus dependencies engine traffic storage observe fabric study plan gate recordings export "
     "report cli"
 ).split()
 FREE = ("__init__", "__main__")  # the public surface, which imports lazily, and the entry point

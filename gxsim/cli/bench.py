@@ -30,8 +30,8 @@ def bench(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.errors import ScenarioError
-    from gxsim.plan.bench import bench as measure
-    from gxsim.plan.bench import check_replaceable, write_baseline
+    from gxsim.gate.bench import bench as measure
+    from gxsim.gate.bench import check_replaceable, write_baseline
     from gxsim.report.answer import Answer
     from gxsim.report.document import plain, tables_document
     from gxsim.report.footer import footer, footer_document

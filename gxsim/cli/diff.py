@@ -1,15 +1,19 @@
-"""``gxsim diff``: two placements side by side."""
+"""``gxsim diff``: what a change makes worse."""
+
+from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables
-from gxsim.cli.view import View, with_view
+from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
 
-NOT_COMPARED = "Outages after the loss of a node are not compared: gxsim survive gives them for each side."
+if TYPE_CHECKING:
+    from gxsim.gate.review import Review
+
 Side = Annotated[Path, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")]
 
 
@@ -22,45 +26,65 @@ def diff(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
+    fail_on: Annotated[
+        str, typer.Option(metavar="error|warning|never", help="The least severe finding that gives exit code 1.")
+    ] = "error",
     *,
     view: View,
 ) -> None:
     """Is this change safe?
 
-    Says which pods run elsewhere, which are newly Pending, and what the loss of a node then leaves Pending.
-    What -f names belongs to both sides. Where only one side has nodes, they are those of both. Pods that the change
-    does not touch stay where they are. Exits with 1 if a pod is newly Pending, if the API server refuses the change, or
-    if a Service has no ready endpoint on the way.
+    Names what the change makes worse, each with its file and line: outages when a node or zone is lost, protections
+    that are taken away, pods that do not start, the rollout itself, requests and room. What -f names belongs to both
+    sides. Pods that the change does not touch stay where they are. Exits with 1 if a finding is an error.
     """
-    from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
-    from gxsim.plan.diff import diff as compare
-    from gxsim.report.answer import Answer
-    from gxsim.report.changes import change_sentences, unready_grid
-    from gxsim.report.document import tables_document
-    from gxsim.report.planned import changed_nodes_grid, moves_grids
+    from gxsim.gate.review import diff as compare
 
     sides = [[*(filename or ()), side] for side in (old, new)]
     with step(SIMULATE, "the change"):
-        difference = compare(
+        review = compare(
             *sides,
             node_shapes=node_shape or (),
             scheduler=scheduler_config,
             variables=variables_of(set_var),
             strict=strict,
+            fail_on=fail_on,
         )
-    sentences, lines = change_sentences(difference, namespace=view.namespace)
+    own = review.of_namespaces([view.namespace]) if view.namespace else review
+    _print_review(review, own, view)
+    raise typer.Exit(1 if own.fails else 0)
+
+
+def _print_review(review: Review, own: Review, view: View) -> None:
+    """Print *review*, of which *own* is what ``-n`` asks for."""
+    from gxsim.cli.answers import show_answer
+    from gxsim.report.answer import Answer
+    from gxsim.report.changes import in_other_namespaces, unready_grid
+    from gxsim.report.document import tables_document
+    from gxsim.report.footer import footer, input_lines
+    from gxsim.report.planned import changed_nodes_grid, moves_grids
+    from gxsim.report.review import comment, finding_lines, verdict
+
+    elsewhere = [*in_other_namespaces(review, view.namespace)] if view.namespace else []
+    details = [unready_grid(own), changed_nodes_grid(own)]
+    if view.output == Format.markdown and not view.quiet and review.beginning:
+        beginning = review.beginning.in_documents()
+        first = [*elsewhere, *input_lines(beginning, full=view.verbose)]
+        grids = [*moves_grids(own), *(grid for grid in details if grid.rows and view.verbose)]
+        closing = footer(beginning, full=view.verbose, missing=False)
+        echo(*comment(own, grids=grids, first=first, closing=closing).split("\n"))
+        return
     shown = Answer(
-        sentences=sentences,
-        lines=lines,
-        grids=lambda: moves_grids(difference),
-        details=lambda: [unready_grid(difference), changed_nodes_grid(difference)],
-        document=lambda: tables_document("DiffResult", difference.tables.values()),
-        closing=[NOT_COMPARED],
+        sentences=[verdict(own, view.namespace)],
+        lines=[*finding_lines(own, full=view.verbose), *elsewhere],
+        grids=lambda: moves_grids(review),
+        details=lambda: details,
+        document=lambda: tables_document("DiffResult", review.tables.values()),
         main_table="moves",
-        new_namespaces=difference.namespaces,
+        new_namespaces=review.namespaces,
         of_all_namespaces="the figures of nodes",
-        beginning=difference.beginning,
+        beginning=review.beginning,
     )
-    show_answer(shown, view)
-    raise typer.Exit(1 if difference.in_namespace(view.namespace).fails else 0)
+    is_one_line = not (review.has_effect or view.verbose)
+    show_answer(shown, view._replace(quiet=True) if is_one_line else view)

@@ -3,17 +3,12 @@
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Any
 
-from gxsim.loader.case import Case
-from gxsim.loader.file_names import names_in_documents
-from gxsim.loader.inputs import items_of
-from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates, said_once
+from gxsim.loader.updates import RefusedUpdate
 from gxsim.model.names import namespace_in
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.plan.keep_placement import place_sides
 from gxsim.plan.place import NODE_REQUESTS, Placed
 from gxsim.plan.replacements import REFUSED_REPLACEMENTS, newly_refused_replacements
 from gxsim.plan.rollouts import (
@@ -28,10 +23,8 @@ from gxsim.plan.rollouts import (
     RolledOut,
     still_waiting,
 )
-from gxsim.study.beginning import Beginning, notes_of
-from gxsim.study.case import Input, case_of
+from gxsim.study.beginning import Beginning
 from gxsim.study.each_loss import Nodes, for_each_loss
-from gxsim.study.new_volumes import notes_on_new_volumes
 from gxsim.study.node_loss_headroom import lose, single_losses
 
 NOWHERE = "Pending"
@@ -145,33 +138,6 @@ class Difference(Answer):
         tables: dict[str, Any] = {name: rows_of(name) for name in SUBJECTS}
         is_of_others = not len(tables["moves"]) and not self.namespaces <= {*namespaces}
         return replace(self, **tables, rolled_out=self.rolled_out and not is_of_others)
-
-
-def diff(
-    old: Input,
-    new: Input,
-    *,
-    node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
-    variables: Mapping[str, str] | None = None,
-    strict: bool = False,
-) -> Difference:
-    """What changes from *old* to *new*: which pods move, which become Pending, what capacity is left.
-
-    Pods that the change does not touch stay where they are. Where only one side has nodes, they are those of both.
-    The other arguments are as for ``place``, and hold for both sides. Raises ScenarioError.
-    """
-    cases = [case_of(side, node_shapes, variables, scheduler, strict=strict) for side in (old, new)]
-    objects = cases[0].objects, cases[1].objects
-    refused = left_out_objects(*objects, cases[1].cluster.notes) | refused_updates(*objects)
-    before, change = place_sides(cases[0], cases[1], refused)
-    after = change.placed
-    new_volumes = notes_on_new_volumes(before.case.cluster, after.state)
-    started = before.beginning.with_notes((*said_once(notes_of(after.case), refused), *new_volumes))
-    sides = [path for side in (old, new) if not isinstance(side, Case) for path in items_of(side)]
-    file_names = names_in_documents([*before.case.file_names, *after.case.file_names], sides)
-    found = difference(before, after, [change], [*refused.values()])
-    return replace(found, beginning=replace(started, file_names=file_names))
 
 
 def difference(

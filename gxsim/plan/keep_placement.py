@@ -44,6 +44,11 @@ def rolled_out_from(before: Placed, cluster: Cluster, refused: Container[Key] = 
     return change
 
 
+def as_running(placed: Placed) -> Case:
+    """The case of *placed* with its pods as a snapshot would have them, as after any change."""
+    return replace(placed.case, cluster=_going_on(placed.state, placed.state.cluster), placement=None)
+
+
 def _without(refused: Container[Key], old: Cluster, new: Cluster) -> Cluster:
     """*new* with the workloads, pods and Services of *old* whose change is *refused*."""
 
@@ -63,6 +68,9 @@ def _going_on(state: ClusterState, cluster: Cluster) -> Cluster:
     """*cluster* as manifests beside a snapshot of *state*."""
     claims = {claim.key: claim for claim in cluster.claims} | state.storage.claims
     volumes = {volume.name: volume for volume in cluster.volumes} | state.storage.volumes
+    for volume in (volume for volume in cluster.volumes if volume.node_affinity):  # which may be added once
+        if volumes[volume.name].node_affinity is None:
+            volumes[volume.name] = replace(volumes[volume.name], node_affinity=volume.node_affinity)
     cluster = _with_old_defaults(state.cluster, cluster)
     pods = tuple(_pods(state, cluster))
     has_new_pod = any(not pod.node_name and pod.owner is None for pod in pods)
@@ -108,7 +116,7 @@ def place_sides(old: Case, new: Case, refused: Container[Key] = ()) -> tuple[Pla
     if any(side.ran_before for side in (old, new)) and _live_pods(old) == _live_pods(new):
         cluster = _changed_manifests(before, new)
     elif _bound(new.cluster) - _bound(old.cluster) or new.placement not in (None, old.placement):
-        return before, RolledOut(placed=place_case(new))
+        return before, RolledOut(placed=place_case(new), is_given=True)
     after = rolled_out_from(before, cluster, refused)
     notes = (*new.notes, *_notes_on_smaller_nodes(before.state, cluster))
     case = replace(new, cluster=after.placed.case.cluster, placement=None, notes=notes)

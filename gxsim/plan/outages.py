@@ -82,6 +82,11 @@ class Outages:
         owners = [self.state.owners[row] for row in rows - {NO_OWNER}]
         return NO_OWNER in rows or any(not one.deleted and (one.replicas or one.kind == "DaemonSet") for one in owners)
 
+    def workloads(self, subject: Subject) -> list[tuple[str, str, str]]:
+        """Kind, namespace and name of the workloads that have the pods of *subject*."""
+        rows = dict.fromkeys(root_of(self.state, pod) for pod in self.pods.get(subject, ()))
+        return [self.state.owners[row].full_key for row in rows if row != NO_OWNER]
+
     def is_implied(self, subject: Subject) -> bool:
         """Whether another subject says more: a Service with all members of a majority, or the group of one member."""
         own = set(self.pods[subject])

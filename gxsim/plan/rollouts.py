@@ -114,9 +114,14 @@ NOTHING = Lack(0, "")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RolledOut:
-    """A cluster after a change, and rows of the tables above on the way to it."""
+    """A cluster after a change, and rows of the tables above on the way to it, which took ``took_s``.
+
+    Where the cluster ``is_given`` with its pods, nothing is known of the way.
+    """
 
     placed: Placed
+    is_given: bool = False
+    took_s: float = 0.0
     rolled_out: bool = False
     unready: Rows = ()
     held: Rows = ()
@@ -151,6 +156,7 @@ def effects(before: Placed, run: Rollout | None, placed: Placed) -> RolledOut:
     return RolledOut(
         placed=placed,
         rolled_out=run is not None,
+        took_s=run.took_s if run else 0.0,
         unready=tuple(unready),
         held=tuple(
             {"workload": f"{owner.kind} {owner.namespace}/{owner.name}", "why": why}

@@ -36,11 +36,12 @@ def change_sentences(
     own = difference.in_namespace(namespace)
     subject = f"For {namespace}, the change" if namespace else "The change"
     lines = [f"{subject} {_outcome(own, more_waiting)}.", *change_verdict(own)]
-    elsewhere = _in_other_namespaces(difference, namespace) if namespace else ()
+    elsewhere = in_other_namespaces(difference, namespace) if namespace else ()
     return lines[:MOST_SENTENCES], [*lines[MOST_SENTENCES:], *elsewhere, *_after_a_loss(difference)]
 
 
-def _in_other_namespaces(difference: Difference, namespace: str) -> Iterator[str]:
+def in_other_namespaces(difference: Difference, namespace: str) -> Iterator[str]:
+    """That the change harms other namespaces than the one that was asked for."""
     sides = {name: difference.of_namespaces([name]) for name in sorted(difference.namespaces - {namespace})}
     if harmed := [name for name, side in sides.items() if side.fails or len(side.preempted) or _is_blocked(side)]:
         yield f"Not counted: trouble in {listed(harmed, MOST_NAMED)}, which the answer without -n shows."
@@ -54,7 +55,7 @@ def _outcome(difference: Difference, more_waiting: int) -> str:
     """``can be applied: no pod moves``."""
     if not (difference.fails or more_waiting > 0):
         verdict = "needs a drain that is blocked" if _is_blocked(difference) else "can be applied"
-        return f"{verdict}: {_moves(difference)}"
+        return f"{verdict}: {moves_phrase(difference)}"
     pending, refused = difference.newly_pending, len(difference.refused_updates)
     unready, services = len(difference.unready_rollouts), len(difference.interrupted_services)
     harms = [f"{counted(refused, 'object')} {_form(refused, 'is', 'are')} refused"] * bool(refused)
@@ -73,7 +74,7 @@ def _form(count: int, singular: str, plural: str) -> str:
     return singular if count == 1 else plural
 
 
-def _moves(difference: Difference) -> str:
+def moves_phrase(difference: Difference) -> str:
     """``1 pod moves and 2 pods are new``."""
     counts = Counter[tuple[str, str]]()
     for move in difference.moves.rows():

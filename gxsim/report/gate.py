@@ -4,7 +4,7 @@ import xml.etree.ElementTree as ET
 from collections import Counter
 from collections.abc import Sequence
 
-from gxsim.plan.bench import Finding, Measured, Verdict, failed
+from gxsim.gate.bench import Finding, Measured, Verdict, failed
 from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
 from gxsim.report.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.printable import printable

@@ -205,6 +205,13 @@ class Rollout:
             self.timeline = run.run(LONGEST_S, is_over=self._is_still)
         self.end_s = self.timeline.horizon_s
 
+    @property
+    def took_s(self) -> float:
+        """How long after the manifests were applied the last pod of theirs got ready or was gone."""
+        is_own = np.isin(roots(self.state), [*self.changed])
+        changes = (self.timeline.changes(name) for name in ("pod_ready", "pod_exists"))
+        return max(float(one.times_s[is_own[one.rows]].max(initial=APPLIED_S)) for one in changes) - APPLIED_S
+
     def _apply(self) -> None:
         services = tuple(replace(service, live=None) for service in self.cluster.services if service.live)
         store_objects(self.state, Cluster(services=services))

@@ -24,10 +24,10 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.engine.fault_kinds import ALIASES, FAULTS
+from gxsim.gate.bench_suite import BenchSuite
 from gxsim.loader.own_kinds import KINDS, scenario_names
 from gxsim.model.expectation import MEASURES
 from gxsim.model.fields import file_name
-from gxsim.plan.bench_suite import BenchSuite
 from tests.small_world import network, small_world
 
 Names = Mapping[str, Any]

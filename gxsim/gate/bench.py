@@ -17,6 +17,7 @@ from msgspec.json import decode
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.errors import ScenarioError
+from gxsim.gate.bench_suite import BenchCase, BenchSuite, load_case, located_cases, suite_of
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, read_one
 from gxsim.loader.fields import unknown_name
@@ -25,7 +26,6 @@ from gxsim.loader.typed_values import check_kind, read_typed
 from gxsim.model.notes import Note
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.plan.bench_suite import BenchCase, BenchSuite, load_case, located_cases, suite_of
 from gxsim.plan.calibration import ratio
 from gxsim.plan.place import Placed, place_case
 from gxsim.plan.quality import CLOCK_FIGURES, FIGURES, HIGHER, LOWER, quality

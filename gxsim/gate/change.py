@@ -1,0 +1,177 @@
+"""A change as the rules see it: the cluster before, after, and after a restart of the same pods without the change."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, fields, replace
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from gxsim.engine.fault_operations import RESTARTED_AT
+from gxsim.gate.edits import Edits
+from gxsim.gate.findings import Key
+from gxsim.gate.sides import Sides
+from gxsim.loader.objects import WORKLOADS
+from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates
+from gxsim.model.cluster import Cluster
+from gxsim.model.pod import PodAffinityTerm, PodTemplate, TopologySpreadConstraint
+from gxsim.plan.keep_placement import place_sides, rolled_out_from
+from gxsim.plan.place import Placed
+from gxsim.plan.rollouts import RolledOut, effects
+from gxsim.state import NO_OWNER, PENDING, Owner, roots
+
+# Fields of a template that decide neither where its pods run nor how they fare; labels only if something selects them.
+INERT_FIELDS = ("labels", "annotations", "manifest", "written", "saved_needs")
+SETTINGS = ("configMap", "secret", "projected", "downwardAPI")  # kinds of volumes
+
+
+class Side:
+    """One placed cluster with its workloads by their keys."""
+
+    def __init__(self, placed: Placed):
+        self.placed, self.state = placed, placed.state
+        tops = (owner for owner in self.state.owners if owner.parent == NO_OWNER and not owner.deleted)
+        self.workloads: dict[Key, Owner] = {owner.full_key: owner for owner in tops}
+
+    @cached_property
+    def pods(self) -> dict[Key, list[int]]:
+        """The rows of each workload's pods that have a node."""
+        state, pods = self.state, {key: list[int]() for key in self.workloads}
+        rows = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
+        for pod, root in zip(rows.tolist(), roots(state)[rows].tolist(), strict=True):
+            if root != NO_OWNER:
+                pods.setdefault(state.owners[root].full_key, []).append(pod)
+        return pods
+
+    @cached_property
+    def in_namespace(self) -> dict[str, list[Owner]]:
+        """The workloads by their namespace."""
+        owners: dict[str, list[Owner]] = {}
+        for owner in self.workloads.values():
+            owners.setdefault(owner.namespace, []).append(owner)
+        return owners
+
+    def workloads_of(self, pods: Collection[int]) -> tuple[Key, ...]:
+        """The keys of the workloads of *pods*."""
+        rows = dict.fromkeys(self._roots[list(pods)].tolist())
+        return tuple(self.state.owners[row].full_key for row in rows if row != NO_OWNER)
+
+    @cached_property
+    def _roots(self) -> np.ndarray:
+        return roots(self.state)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Change:
+    """What *sides* differ in, and the three clusters that findings compare.
+
+    *rollout* leads from ``old`` to ``new``. *restart* leads from ``old`` to ``restarted`` and only replaces the pods of
+    the workloads in *replaced*, whose templates change: what goes wrong there, too, is not the fault of the change.
+    """
+
+    sides: Sides
+    edits: Edits
+    refused: dict[Key, RefusedUpdate]
+    replaced: tuple[Key, ...]
+    rollout: RolledOut
+    restart: RolledOut
+    old: Side
+    new: Side
+    restarted: Side
+
+    @property
+    def is_restart(self) -> bool:
+        """Whether the change does nothing but replace pods by equal ones."""
+        return self.rollout is self.restart
+
+    @cached_property
+    def touched(self) -> list[Key]:
+        """The workloads after the change that an edit may concern: those of its namespace, or all."""
+        if self.is_restart:
+            return []
+        namespaces = {namespace for _, namespace, _ in self.edits}
+        return [key for key in self.new.workloads if not namespaces or "" in namespaces or key[1] in namespaces]
+
+
+def played_change(sides: Sides) -> Change:
+    """The change between *sides*, rolled out. Raises ScenarioError where neither has a node."""
+    objects, edits = (sides.old.objects, sides.new.objects), Edits(sides)
+    refused = left_out_objects(*objects, sides.new.cluster.notes) | refused_updates(*objects)
+    before, rollout = place_sides(sides.old, sides.new, refused)
+    old, new = Side(before), Side(rollout.placed)
+    if rollout.is_given:
+        rollout = replace(effects(before, None, rollout.placed), is_given=True)
+    templates = {} if rollout.is_given else dict(_restarted_templates(old, new))
+    is_inert = {key for key, template in templates.items() if template is new.workloads[key].workload.template}
+    if edits and all(key in is_inert and _same_but_for_template(old, new, key) for key in edits) and not refused:
+        restart = rollout
+    elif templates:
+        workloads = (
+            replace(one, template=templates.get(one.full_key, one.template)) for one in old.state.cluster.workloads
+        )
+        restart = rolled_out_from(before, replace(old.state.cluster, workloads=tuple(workloads)))
+    else:
+        restart = RolledOut(placed=before)
+    restarted = next((side for side in (old, new) if side.placed is restart.placed), None) or Side(restart.placed)
+    return Change(
+        sides=sides,
+        edits=edits,
+        refused=refused,
+        replaced=tuple(templates),
+        rollout=rollout,
+        restart=restart,
+        old=old,
+        new=new,
+        restarted=restarted,
+    )
+
+
+def _same_but_for_template(old: Side, new: Side, key: Key) -> bool:
+    before, after = old.workloads[key].workload, new.workloads[key].workload
+    own = {
+        name: getattr(before, name) for name in ("template", "labels", "source", "update_revision", "current_revision")
+    }
+    return key[0] in WORKLOADS and replace(after, **own) == before
+
+
+def _restarted_templates(old: Side, new: Side) -> Iterator[tuple[Key, PodTemplate]]:
+    """For each workload whose pods are replaced, a template that does so and changes nothing else.
+
+    That is the new one where it differs in nothing that matters, so that chance is the same on both sides.
+    """
+    pairs = {
+        key: (old.workloads[key].workload.template, owner.workload.template)
+        for key, owner in new.workloads.items()
+        if key in old.workloads and owner.kind not in ("Job", "CronJob")
+    }
+    pairs = {key: (before, after) for key, (before, after) in pairs.items() if not before.is_written_like(after)}
+    selected = _selected_labels(old.state.cluster) | _selected_labels(new.state.cluster) if pairs else set()
+    for key, (before, after) in pairs.items():
+        if _essence(before, selected) == _essence(after, selected):
+            yield key, after
+        else:
+            yield key, replace(before, annotations={**before.annotations, RESTARTED_AT: "now"})
+
+
+def _selected_labels(cluster: Cluster) -> set[str]:
+    """The keys of the labels by which anything selects pods."""
+    rules: list[PodAffinityTerm | TopologySpreadConstraint] = []
+    for template in (workload.template for workload in cluster.workloads):
+        rules += template.topology_spread_constraints
+        for affinity in (template.pod_affinity, template.pod_anti_affinity):
+            rules += [*affinity.required, *affinity.preferred]
+    keys = {key for rule in rules for key in rule.match_label_keys}
+    selectors = [rule.selector for rule in rules] + [service.selector for service in cluster.services]
+    selectors += [budget.selector for budget in cluster.disruption_budgets]
+    return keys | {one.key for selector in selectors if selector for one in selector.requirements}
+
+
+def _essence(template: PodTemplate, selected: Collection[str]) -> dict[str, Any]:
+    """What decides where the pods of *template* run and how they fare."""
+    essence = {one.name: getattr(template, one.name) for one in fields(template) if one.name not in INERT_FIELDS}
+    for name in ("containers", "init_containers"):
+        essence[name] = [replace(one, image=one.image_name, image_pull_policy="") for one in essence[name]]
+    return essence | {
+        "volumes": [volume for volume in template.volumes if volume.keys().isdisjoint(SETTINGS)],
+        "labels": {key: value for key, value in template.labels.items() if key in selected},
+    }

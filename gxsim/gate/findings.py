@@ -1,0 +1,103 @@
+"""A finding: what a change does to one object, how bad that is, and which line causes it."""
+
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass
+
+from gxsim.model.names import namespace_in
+from gxsim.observe.table import Column, Table, TableSchema
+
+ERROR, WARNING, ACCEPTED = "error", "warning", "accepted"
+SEVERITIES = (ERROR, WARNING, ACCEPTED)  # the worst first
+CLUSTER = "cluster"  # the object of a finding about all nodes together
+Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
+FieldPath = tuple[str | int, ...]
+
+# In the order in which findings of one severity are listed.
+RULES = {
+    "refused": "The API server refuses the change of an object",
+    "no-endpoint": "A Service has no ready endpoint after the change, or for a time during its rollout",
+    "not-ready": "New pods stay Pending, are refused or do not get ready",
+    "node-loss": "The loss of one node stops a Service, a workload or a quorum, or does so for longer",
+    "zone-loss": "The same for the loss of one zone",
+    "drain": "A node cannot be drained any more, or the drain of one that goes does not end",
+    "replicas": "A workload has fewer replicas",
+    "anti-affinity": "Pods that anti-affinity kept apart may share a node or zone",
+    "spread": "A topology spread constraint is gone or weaker",
+    "budget": "A PodDisruptionBudget is gone or weaker",
+    "pinned": "A selector, an affinity or a volume ties a workload to one node or zone",
+    "quota": "A quota or LimitRange refuses the pods of the next rollout, or the replacement of a lost pod",
+    "strategy": "The next rollout may take more pods down at once",
+    "priority": "Pods have a lower priority",
+    "probe": "A probe is gone, or takes longer to notice a failure",
+    "toleration": "Pods stay longer on a node that is lost",
+    "requests": "Pods request more, less or nothing",
+    "selector": "A Service, a budget or a rule selects no pod",
+    "preempted": "Pods are deleted to make room",
+    "held": "A rollout is paused, or waits for pods to be deleted",
+    "removed": "A workload or a node is gone",
+    "capacity": "The cluster has more requested, or less room, now or with one node less",
+    "cost": "The nodes cost more",
+    "expectation": "An expectation of the suite does not hold",
+    "exception": "An exception of the suite has expired or is not used",
+}
+FINDINGS = TableSchema(
+    "findings",
+    "What the change makes worse, the worst first",
+    (
+        Column("object", str, "Namespace and name of the workload or Service, a node, or cluster", "Object"),
+        Column("rule", str, "What is the matter, such as replicas or node-loss", "Rule"),
+        Column("severity", str, "error, warning, or accepted by an exception", "Severity"),
+        Column("file", str, "The file that causes it, or that caused it and is gone; empty: unknown", "File"),
+        Column("line", int, "The line in that file; empty: unknown", "Line"),
+        Column("before", str, "What held before the change", "Before"),
+        Column("after", str, "What holds after it", "After"),
+        Column("message", str, "The finding in a sentence about the object"),
+        Column("summary", str, "The same in a few words that name the object"),
+        Column("cause", str, "Kind, namespace and name of the changed object that causes it; empty: unknown"),
+        Column("accepted", str, "The reason of the exception that accepts it; empty: there is none"),
+    ),
+    given_by=("gxsim diff",),
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Finding:
+    """One row of ``findings``.
+
+    A rule names the changed object that is the *cause*, and the *path* of the field in it, as far as it knows them;
+    ``Edits.located`` adds what is missing, and *file* and *line*. *workloads* are those that the finding is about.
+    """
+
+    object: str
+    rule: str
+    severity: str
+    before: str
+    after: str
+    message: str
+    summary: str
+    cause: Key | None = None
+    path: FieldPath = ()
+    workloads: tuple[Key, ...] = ()
+    file: str = ""
+    line: int | None = None
+    accepted: str = ""
+
+
+def name_of(key: Key) -> str:
+    """``shop/web``, or the name alone of an object of the cluster."""
+    return "/".join(filter(None, key[1:]))
+
+
+def key_of(subject: str) -> Key:
+    """The key in ``Deployment shop/web``."""
+    kind, _, name = subject.partition(" ")
+    return kind, namespace_in(subject), name.rpartition("/")[2]
+
+
+def findings_table(findings: Iterable[Finding]) -> Table:
+    """*findings* as a table, the worst first."""
+    rules = list(RULES)
+    ordered = sorted(findings, key=lambda one: (SEVERITIES.index(one.severity), rules.index(one.rule), one.object))
+    names = [column.name for column in FINDINGS.columns]
+    rows = (asdict(one) | {"cause": f"{one.cause[0]} {name_of(one.cause)}" if one.cause else ""} for one in ordered)
+    return FINDINGS.table({name: row[name] for name in names} for row in rows)

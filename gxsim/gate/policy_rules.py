@@ -1,0 +1,190 @@
+"""Findings in the objects beside a workload: disruption budgets, quotas, and the selectors of Services."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.controllers.admission import Admission, Refused
+from gxsim.controllers.deployment import bounds
+from gxsim.controllers.disruption import budget_status, selecting
+from gxsim.gate.change import Change, Side
+from gxsim.gate.findings import ERROR, WARNING, Finding, Key, name_of
+from gxsim.gate.workload_rules import SIZED, Pair, pairs
+from gxsim.model.cluster import PodDisruptionBudget
+from gxsim.model.denial import Denial
+from gxsim.plan.refusals import who_refuses
+from gxsim.state import ClusterState
+from gxsim.units import listed
+
+BUDGET = "PodDisruptionBudget"
+FINE, SLOWER, STUCK, NOT_REPLACED = range(4)  # what admission does to a workload, the worst last
+
+
+class Guard(NamedTuple):
+    """The *budgets* of a workload allow so many evictions at once of the *pods* that they cover, if all are ready."""
+
+    budgets: tuple[PodDisruptionBudget, ...]
+    allowed: int
+    pods: int
+
+    @property
+    def keys(self) -> list[Key]:
+        return [(BUDGET, one.namespace, one.name) for one in self.budgets]
+
+    @property
+    def written(self) -> str:
+        """``minAvailable 2``, of each budget."""
+        bounds = (
+            f"minAvailable {one.min_available or 0}"
+            if one.max_unavailable is None
+            else f"maxUnavailable {one.max_unavailable}"
+            for one in self.budgets
+        )
+        return listed([*bounds]) if self.budgets else "none"
+
+
+def policy_findings(change: Change) -> Iterator[Finding]:
+    """What budgets and quotas do to workloads after the change and did not before, and what selects no pod."""
+    for key in (key for key in change.touched if key[0] in SIZED):
+        yield from _budgets(change, key)
+    admission = cache(Admission)
+    for pair in (pair for pair in pairs(change) if pair.key[0] in SIZED and _has_limits(change.new, pair.key[1])):
+        old, new = (_admitted(side, admission(side.state), pair.key) for side in (change.old, change.new))
+        if new[1] and new[0] > old[0]:
+            yield _refused(pair, new[0], new[1])
+    if not change.is_restart:
+        yield from _idle_selectors(change)
+
+
+def _guard(side: Side, key: Key) -> Guard:
+    state, pods = side.state, side.pods.get(key, ())
+    labels = (state.templates[row].labels for row in dict.fromkeys(state.pod_template[list(pods)].tolist()))
+    of_pods = [selecting(state, key[1], own) for own in labels] if state.cluster.disruption_budgets else []
+    budgets = tuple({id(budget): budget for own in of_pods for budget in own}.values())
+    if not budgets:
+        return Guard((), len(pods), len(pods))
+    statuses = [budget_status(state, budget) for budget in budgets]
+    spare = (0 if one.failure else max(0, one.expected_pods - one.desired_healthy) for one in statuses)
+    # The API refuses to evict a pod that has more than one budget (pkg/registry/core/pod/storage/eviction.go).
+    allowed = 0 if any(own[1:] for own in of_pods) else min(spare)
+    return Guard(budgets, allowed, max(one.expected_pods for one in statuses))
+
+
+def _budgets(change: Change, key: Key) -> Iterator[Finding]:
+    old, new, name = _guard(change.old, key), _guard(change.new, key), name_of(key)
+    if not change.new.pods[key] or not (old.budgets or new.budgets):
+        return
+    cause, names = (
+        change.edits.first((*new.keys, *old.keys, key)),
+        listed([one.name for one in new.budgets or old.budgets]),
+    )
+    if new.budgets and not new.allowed and (old.allowed or not old.budgets):
+        rule, severity = "drain", ERROR
+        why = f"{new.written} of {new.pods}" if len(new.budgets) == 1 else "a pod may have only one"
+        text = f"its nodes can no longer be drained ({BUDGET} {names} allows no eviction: {why})"
+    elif old.allowed < old.pods and not new.budgets:
+        rule, severity = "budget", ERROR
+        is_there = any(
+            (one.namespace, one.name) == old.keys[0][1:] for one in change.new.state.cluster.disruption_budgets
+        )
+        how = "no longer selects them" if is_there else "removed"
+        text = f"a drain may now evict all its pods at once ({BUDGET} {names} {how})"
+    elif old.budgets and new.allowed > old.allowed and old.written != new.written and new.allowed >= min(2, new.pods):
+        rule, severity = "budget", ERROR if new.allowed >= new.pods > 1 else WARNING
+        pods = "all its pods" if new.allowed >= new.pods else f"{new.allowed} of {new.pods} pods"
+        text = f"a drain may now evict {pods} at once ({BUDGET} {names}: {old.written} → {new.written})"
+    else:
+        return
+    yield Finding(
+        object=name,
+        rule=rule,
+        severity=severity,
+        before=old.written,
+        after=new.written,
+        message=text,
+        summary=f"{name}: {text.partition(' (')[0]}",
+        cause=cause,
+        workloads=(key,),
+    )
+
+
+def _has_limits(side: Side, namespace: str) -> bool:
+    policies = (*side.state.cluster.quotas, *side.state.cluster.limit_ranges)
+    return any((one["metadata"].get("namespace") or "default") == namespace for one in policies)
+
+
+def _denial(state: ClusterState, admission: Admission, pod: int) -> Denial | None:
+    """Why one more pod like *pod* would be refused."""
+    owner = int(state.pod_owner[pod])
+    try:
+        admission.check_pod(state, state.pod_names[pod], state.owners[owner].template, now=0.0, owner=owner)
+    except Refused as refusal:
+        return refusal.denial
+    return None
+
+
+def _admitted(side: Side, admission: Admission, key: Key) -> tuple[int, Denial | None]:
+    """What admission does to the next rollout of a workload, and to the replacement of a pod of it."""
+    if not side.pods[key] or not (denial := _denial(side.state, admission, pod := side.pods[key][-1])):
+        return FINE, None
+    without = side.state.copy()
+    without.delete(pod)
+    if lasting := _denial(without, Admission(without), pod):
+        return NOT_REPLACED, lasting
+    owner = side.workloads[key]
+    if owner.kind != "Deployment" or owner.workload.update_strategy != "RollingUpdate":
+        return FINE, None
+    surge, unavailable = bounds(owner.replicas, owner.workload.max_surge, owner.workload.max_unavailable)
+    return STUCK if not unavailable else SLOWER if surge else FINE, denial
+
+
+def _refused(pair: Pair, effect: int, denial: Denial) -> Finding:
+    what = {
+        SLOWER: "its next rollout has no pod to spare",
+        STUCK: "its next rollout gets stuck",
+        NOT_REPLACED: "a lost pod is not replaced",
+    }
+    edits = pair.change.edits
+    policies = (key for key in edits if key[0] in ("ResourceQuota", "LimitRange") and key[1] == pair.key[1])
+    cause, text = edits.first((*policies, pair.key)), f"{what[effect]} ({who_refuses(denial)})"
+    return pair.finding(
+        "quota", WARNING if effect == SLOWER else ERROR, ("admitted", "refused"), text, path=(), cause=cause
+    )
+
+
+def _selecting_nothing(side: Side, namespaces: set[str]) -> set[Key]:
+    """The Services and budgets of *namespaces* whose selector matches no pod, nor the template of any."""
+    state, labels = side.state, defaultdict[str, list[Mapping[str, str]]](list)
+    of_pods = (state.templates[row] for row in np.unique(state.pod_template[state.pod_active]).tolist())
+    for template in (*(owner.template for owner in side.workloads.values()), *of_pods):
+        labels[template.namespace].append(template.labels)
+    selectors = {("Service", one.namespace, one.name): one.selector for one in state.cluster.services}
+    selectors |= {(BUDGET, one.namespace, one.name): one.selector for one in state.cluster.disruption_budgets}
+    return {
+        key
+        for key, selector in selectors.items()
+        if key[1] in namespaces and selector is not None and not any(map(selector.matches, labels[key[1]]))
+    }
+
+
+def _idle_selectors(change: Change) -> Iterator[Finding]:
+    namespaces = {namespace for _, namespace, _ in change.edits}
+    now = _selecting_nothing(change.new, namespaces)
+    said = {row["service"] for row in change.rollout.interrupted}
+    for key in sorted(now - _selecting_nothing(change.old, namespaces) if now else ()):
+        if key[0] == BUDGET or name_of(key) not in said:
+            text = f"the {key[0]} selects no pod"
+            summary = f"{key[0]} {name_of(key)} selects no pod"
+            yield Finding(
+                object=name_of(key),
+                rule="selector",
+                severity=WARNING,
+                before="",
+                after="no pod",
+                message=text,
+                summary=summary,
+                cause=key,
+            )

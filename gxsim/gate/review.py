@@ -1,0 +1,124 @@
+"""Whether a change is safe: the function behind ``gxsim diff``."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, fields, replace
+from pathlib import Path
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes
+from gxsim.gate.change import Change, played_change
+from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Key, findings_table, key_of, name_of
+from gxsim.gate.loss_rules import loss_findings
+from gxsim.gate.placement_rules import placement_findings
+from gxsim.gate.policy_rules import policy_findings
+from gxsim.gate.rollout_rules import rollout_findings
+from gxsim.gate.sides import load_sides
+from gxsim.gate.workload_rules import workload_findings
+from gxsim.loader.updates import said_once
+from gxsim.model.cluster import KIND_NOT_MODELLED
+from gxsim.model.names import namespace_in
+from gxsim.observe.table import Table
+from gxsim.plan.diff import Difference, difference, moves_between
+from gxsim.study.beginning import notes_of
+from gxsim.study.case import Input
+from gxsim.study.new_volumes import notes_on_new_volumes
+
+FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail a change
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Review(Difference):
+    """A Difference with its ``findings``; a change ``fails`` if one has a severity that ``fail_on`` names.
+
+    ``replaced`` are the workloads whose pods get another template, which is over after ``rollout_s``. Without
+    ``has_effect`` the cluster ends as a restart of these would leave it. ``unjudged`` are edited objects of
+    kinds that gxsim does not model.
+    """
+
+    findings: Table = field(default_factory=lambda: FINDINGS.table(()))
+    fail_on: str = "error"
+    replaced: tuple[str, ...] = ()
+    rollout_s: float = 0.0
+    has_effect: bool = True
+    unjudged: tuple[str, ...] = ()
+
+    @property
+    def fails(self) -> bool:
+        """Whether a finding is an error, or what else ``fail_on`` names."""
+        return any(severity in FAIL_ON[self.fail_on] for severity in self.findings.columns["severity"])
+
+    @property
+    def namespaces(self) -> set[str]:
+        """The namespaces that the change has an effect on."""
+        own = set(filter(None, map(namespace_in, self.findings.columns["object"])))
+        return own | super(Review, self).namespaces
+
+    def of_namespaces(self, namespaces: Collection[str]) -> "Review":
+        """The same without what is about objects of other *namespaces*."""
+        own = super(Review, self).of_namespaces(namespaces)
+        assert isinstance(own, Review)
+        findings = self.findings.where(lambda row: namespace_in(row["object"]) in ("", *namespaces))
+        return replace(
+            own, findings=findings, replaced=tuple(one for one in self.replaced if namespace_in(one) in namespaces)
+        )
+
+
+def diff(
+    old: Input,
+    new: Input,
+    *,
+    node_shapes: str | Sequence[str] = (),
+    scheduler: str | Path | None = None,
+    variables: Mapping[str, str] | None = None,
+    strict: bool = False,
+    fail_on: str = "error",
+) -> Review:
+    """What the change from *old* to *new* makes worse, which pods move, and what capacity is left.
+
+    Pods that the change does not touch stay where they are. Where only one side has nodes, they are those of both.
+    *fail_on* is error, warning or never. The other arguments are as for ``place``, and hold for both sides. Raises
+    ScenarioError.
+    """
+    if fail_on not in FAIL_ON:
+        raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
+    sides = load_sides(old, new, node_shapes=node_shapes, scheduler=scheduler, variables=variables, strict=strict)
+    change = played_change(sides)
+    before, after = change.old.placed, change.new.placed
+    found = difference(before, after, [change.rollout], [*change.refused.values()])
+    survival = found.survival if change.restarted is change.old else _survival_beside_restart(change)
+    findings = [*workload_findings(change), *placement_findings(change), *policy_findings(change)]
+    moves = moves_between(change.restarted.placed, after)
+    concerned = {*_workloads_in(moves), *(key for finding in findings for key in finding.workloads)}
+    losses, notes = loss_findings(change, concerned, crowded_nodes(survival))
+    findings += [*rollout_findings(change), *losses, *capacity_findings(change, survival)]
+    findings = change.edits.located(findings)
+    notes += [*sides.notes, *said_once(notes_of(after.case), change.refused)]
+    notes += notes_on_new_volumes(before.case.cluster, after.state)
+    started = replace(before.beginning.with_notes(notes), file_names=sides.file_names)
+    found = replace(found, beginning=started)
+    return Review(
+        **{one.name: getattr(found, one.name) for one in fields(found)},
+        unjudged=tuple(_unjudged(change)),
+        findings=findings_table(findings),
+        fail_on=fail_on,
+        replaced=tuple(map(name_of, change.replaced)),
+        rollout_s=change.rollout.took_s,
+        has_effect=bool(findings or len(moves)),
+    )
+
+
+def _unjudged(change: Change) -> Iterator[str]:
+    parts = (part for case in (change.sides.old, change.sides.new) for part in case.cluster.unmodelled)
+    unmodelled = {(part.kind, part.name) for part in parts if part.reason == KIND_NOT_MODELLED}
+    for key in change.edits:
+        if not unmodelled.isdisjoint(((key[0], name_of(key)), (key[0], key[2]))):
+            yield f"{key[0]} {name_of(key)}"
+
+
+def _survival_beside_restart(change: Change) -> Table:
+    """The table ``survival`` with the restarted cluster as its old side."""
+    return difference(change.restarted.placed, change.new.placed).survival
+
+
+def _workloads_in(moves: Table) -> set[Key]:
+    return {key_of(f"{row['kind']} {row['workload']}") for row in moves.rows()}

@@ -1,0 +1,133 @@
+"""Findings on the way to the changed cluster, as far as a restart of the same pods would have gone better."""
+
+from collections.abc import Iterator, Mapping
+from itertools import groupby
+from math import inf
+from operator import itemgetter
+from typing import Any
+
+from gxsim.gate.change import Change
+from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, key_of, name_of
+from gxsim.state.selection import selected
+from gxsim.units import counted, human_duration
+
+CHANCE_S = 5.0  # by so much the gap of a rollout differs between two runs in which nothing else does; chosen
+
+
+def rollout_findings(change: Change) -> Iterator[Finding]:
+    """What is refused, gets stuck or has no endpoint while the change is rolled out."""
+    for rule in (_refused, _unready, _interrupted, _lesser, _drains):
+        yield from rule(change) if not change.is_restart else ()
+
+
+def _finding(key: Key, rule: str, severity: str, states: tuple[str, str], text: str, summary: str) -> Finding:
+    return Finding(
+        object=name_of(key),
+        rule=rule,
+        severity=severity,
+        before=states[0],
+        after=states[1],
+        message=text,
+        summary=summary,
+        workloads=(key,),
+    )
+
+
+def _refused(change: Change) -> Iterator[Finding]:
+    for key, update in change.refused.items():
+        verb = "change" if update.exists else "create"
+        field: FieldPath = tuple(update.why.partition(":")[0].split(".")) if update.why.startswith("spec.") else ()
+        yield Finding(
+            object=name_of(key),
+            rule="refused",
+            severity=ERROR,
+            before="accepted" if update.exists else "",
+            after="refused",
+            message=f"the API server refuses to {verb} the {key[0]}: {update.why.rstrip('.')}",
+            summary=f"the API server refuses to {verb} {update.subject}",
+            cause=key,
+            path=field,
+            workloads=(key,),
+        )
+
+
+def _unready(change: Change) -> Iterator[Finding]:
+    anyway = {row["workload"]: row for row in change.restart.unready}
+    for row in change.rollout.unready:
+        key, old = key_of(row["workload"]), anyway.get(row["workload"])
+        if old and row["unready"] <= old["unready"]:
+            continue
+        count, new = row["unready"], "new " * change.rollout.rolled_out
+        pods = (
+            f"{counted(count, f'{new}pod')} {'does' if count == 1 else 'do'} not get ready"
+            if count
+            else "new pods are refused"
+        )
+        why = f" ({row['why'].rstrip('.')})" if row["why"] else ""
+        text = f"{'the rollout gets stuck: ' if row['stuck'] else ''}{pods}{why}"
+        summary = f"the rollout of {name_of(key)} gets stuck" if row["stuck"] else f"{name_of(key)}: {pods}"
+        yield _finding(
+            key, "not-ready", ERROR, (str(old["unready"] if old else 0), str(count or "refused")), text, summary
+        )
+
+
+def _none_s(row: Mapping[str, Any] | None) -> float:
+    return 0.0 if row is None else inf if row.get("for_good") or row["none_s"] is None else float(row["none_s"])
+
+
+def _interrupted(change: Change) -> Iterator[Finding]:
+    anyway = {row["service"]: row for row in change.restart.interrupted}
+    services = {service.key: service for service in change.old.state.cluster.services}
+    ways = {"during the rollout": change.rollout.interrupted, "while nodes are drained": change.rollout.drain_gaps}
+    for way, row in ((way, row) for way, rows in ways.items() for row in rows):
+        name = row["service"]
+        old_s, new_s = _none_s(anyway.get(name)), _none_s(row)
+        if new_s <= old_s + CHANCE_S * bool(old_s):
+            continue
+        after = "for good" if new_s == inf else human_duration(new_s)
+        before = human_duration(old_s) if old_s else "none"
+        lasting = "any more" if new_s == inf else f"for {after} {way}"
+        pods = selected(change.old.state, services[name]).nonzero()[0].tolist() if name in services else []
+        yield Finding(
+            object=name,
+            rule="no-endpoint",
+            severity=ERROR,
+            before=before,
+            after=after,
+            message=f"no ready endpoint {lasting}{f', before: {before} in a restart' if old_s else ''}",
+            summary=f"{name} has no ready endpoint {lasting}",
+            cause=key_of(f"Service {name}"),
+            workloads=change.old.workloads_of(pods),
+        )
+
+
+def _lesser(change: Change) -> Iterator[Finding]:
+    """Preempted pods, and rollouts that are held back."""
+    anyway = {row["workload"]: row["pods"] for row in change.restart.preempted}
+    for row in (row for row in change.rollout.preempted if row["pods"] > anyway.get(row["workload"], 0)):
+        key, text = key_of(row["workload"]), f"{counted(row['pods'], 'pod')} preempted to make room"
+        states = str(anyway.get(row["workload"], 0)), str(row["pods"])
+        yield _finding(key, "preempted", WARNING, states, text, f"{name_of(key)}: {text}")
+    held = {row["workload"] for row in change.restart.held}
+    for row in (row for row in change.rollout.held if row["workload"] not in held):
+        key, text = key_of(row["workload"]), f"not all pods get the new template ({row['why']})"
+        yield _finding(key, "held", WARNING, ("", "held"), text, f"{name_of(key)} does not roll out to all pods")
+
+
+def _drains(change: Change) -> Iterator[Finding]:
+    """The nodes that go, and what keeps them from being drained."""
+    obstacles = sorted(change.rollout.drain_obstacles, key=itemgetter("node"))
+    for node, rows in groupby(obstacles, itemgetter("node")):
+        first, *others = sorted(rows, key=lambda row: not row["blocks"])
+        more = f" (and {counted(len(others), 'more pod')})" if others else ""
+        text = f"its drain does not end: {first['pod']}{more} is" if first["blocks"] else "after its drain,"
+        summary = f"a drain of {node} does not end" if first["blocks"] else f"pods run out of memory without {node}"
+        yield _finding(
+            ("Node", "", node), "drain", ERROR, ("", "blocked"), f"{text} {first['why'].rstrip('.')}", summary
+        )
+    old = change.old.state
+    for row, node in enumerate(old.nodes):
+        if node.name not in change.new.state.node_index:
+            pods = counted(int((old.pod_active & (old.pod_node == row)).sum()), "pod")
+            text = f"the node is removed; it has {pods}"
+            yield _finding(("Node", "", node.name), "removed", WARNING, (pods, "none"), text, f"{node.name} is removed")

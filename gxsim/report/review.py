@@ -1,0 +1,161 @@
+"""The findings of ``gxsim diff`` as text: a verdict, a line for each object, and the comment on a pull request."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, RULES, WARNING
+from gxsim.gate.review import Review
+from gxsim.report.changes import moves_phrase
+from gxsim.report.grid import Grid
+from gxsim.report.limits import NO_NODE, short_refusal
+from gxsim.report.markdown import escaped, markdown
+from gxsim.units import counted, human_duration, listed
+
+SIGNS = {ERROR: "❌", WARNING: "⚠️", ACCEPTED: "☑️", "": "✅"}
+TITLES = {ERROR: "Error", WARNING: "Warning", ACCEPTED: "Accepted"}
+MOST_CHARACTERS = 65_000  # GitHub refuses the body of a comment above 65 536; the rest is for who posts it
+MOST_NAMED = 3
+MOST_LINES = 20  # in a terminal, unless all are asked for
+EFFECTS = ("no-endpoint", "not-ready", "node-loss", "zone-loss")  # rules whose findings follow from those of others
+OF_ROLLOUT = ("refused", "no-endpoint", "not-ready", "held")
+Row = Mapping[str, Any]
+
+
+class Line(NamedTuple):
+    """The findings about one *object*: each a *sentence* with its *place*; the *severity* is the worst."""
+
+    severity: str
+    object: str
+    parts: list[tuple[str, str]]
+
+
+def verdict(review: Review, namespace: str = "") -> str:
+    """One sentence: whether the change is safe, and the worst that it does."""
+    subject = f"For {namespace}, the change" if namespace else "The change"
+    worst = _worst(review)
+    if not review.has_effect:
+        return f"{subject} {_without_effect(review)}."
+    if worst is None:
+        return f"{subject} can be applied: {moves_phrase(review)}."
+    if worst["severity"] == ERROR:
+        return f"{subject} is not safe{' for' if _is_named_first(worst) else ':'} {worst['summary']}."
+    return f"{subject} can be applied, with {counted(review.findings.columns['severity'].count(WARNING), 'warning')}."
+
+
+def _worst(review: Review) -> Row | None:
+    return next((row for row in review.findings.rows() if row["severity"] != ACCEPTED), None)
+
+
+def _is_named_first(finding: Row) -> bool:
+    return str(finding["summary"]).startswith(f"{finding['object']}: ")
+
+
+def _unjudged(review: Review) -> str:
+    return f"Not modelled, so not judged: {listed(review.unjudged, MOST_NAMED)}" if review.unjudged else ""
+
+
+def _without_effect(review: Review) -> str:
+    said = f"has no effect on placement, resilience or capacity{_restarts(review)}"
+    return ". ".join(filter(None, (said, _unjudged(review))))
+
+
+def _restarts(review: Review) -> str:
+    if not review.replaced:
+        return ""
+    stuck = [row["workload"].partition(" ")[2] for row in review.unready_rollouts.rows()]
+    gaps = list(review.interrupted_services.columns["service"])
+    harms = [f"the rollout of {listed(stuck, MOST_NAMED)} gets stuck"] * bool(stuck)
+    harms += [f"{listed(gaps, MOST_NAMED)} {'have' if gaps[1:] else 'has'} no endpoint for a time"] * bool(gaps)
+    anyway = f"; as in any restart, {listed(harms)}" if harms else ""
+    return f"; it restarts {listed(review.replaced, MOST_NAMED)}{anyway}"
+
+
+def _lines(review: Review) -> list[Line]:
+    """A line for each object, the worst first; in each, causes stand before their effects."""
+    groups: dict[tuple[str, bool], list[dict[str, Any]]] = {}
+    for row in review.findings.rows():
+        groups.setdefault((row["object"], row["severity"] == ACCEPTED), []).append(row)
+    lines = []
+    for (name, _), rows in groups.items():
+        parts, places = list[tuple[str, str]](), {""}
+        for row in sorted(rows, key=lambda one: (one["rule"] in EFFECTS, list(RULES).index(one["rule"]))):
+            place = "" if name == CLUSTER else ":".join(map(str, filter(None, (row["file"], row["line"]))))
+            accepted = f". Accepted: {row['accepted']}" if row["accepted"] else ""
+            text = _short(row["message"])
+            text = text[0].upper() + text[1:] if parts and not row["rule"].endswith("-loss") else text
+            parts.append((text + accepted, "" if place in places else place))
+            places.add(place)
+        lines.append(Line(rows[0]["severity"], "" if name == CLUSTER else name, parts))
+    return lines
+
+
+def _short(message: str) -> str:
+    """*message* with the scheduler's words in short."""
+    start, bracket, why = message.partition(" (")
+    return f"{start}, as {short_refusal(why[:-1])}" if bracket and NO_NODE.fullmatch(why[:-1]) else message
+
+
+def _with_place(sentence: str, place: str) -> str:
+    """*sentence* with *place* at the end of its first part, inside the brackets that this may end in."""
+    first, stop, rest = re.split(r"(\. (?=[A-Z])|$)", sentence, maxsplit=1)
+    if place:
+        first = f"{first[:-1]}, {place})" if first.endswith(")") else f"{first} ({place})"
+    return first + stop + rest
+
+
+def rollout_sentence(review: Review) -> str:
+    """That the rollout does no harm; empty where it does, or where there is none."""
+    has_trouble = any(row["rule"] in OF_ROLLOUT for row in review.findings.rows()) or len(review.drain_obstacles)
+    if has_trouble or not review.rolled_out or not review.has_effect:
+        return ""
+    if len(review.unready_rollouts) or len(review.interrupted_services):
+        return f"The rollout goes no worse than a restart{_restarts(review)}"
+    ends = f"ends after {human_duration(review.rollout_s)}" if review.rollout_s >= 1 else "ends at once"
+    left = " that stays" * ("removed" in review.findings.columns["rule"])
+    return f"The rollout {ends}, and every Service{left} keeps an endpoint"
+
+
+def finding_lines(review: Review, *, full: bool) -> Iterator[str]:
+    """The findings for a terminal, and what the rollout comes to."""
+    lines = _lines(review)
+    for severity, name, parts in lines if full else lines[:MOST_LINES]:
+        yield f"{': '.join(filter(None, (TITLES[severity], name, '. '.join(_with_place(*part) for part in parts))))}."
+    if not full and lines[MOST_LINES:]:
+        yield f"… and findings about {counted(len(lines) - MOST_LINES, 'more object')} (-v shows all)."
+    if sentence := rollout_sentence(review):
+        yield f"{sentence}."
+    if review.has_effect and review.unjudged:
+        yield f"{_unjudged(review)}."
+
+
+def comment(review: Review, *, grids: Sequence[Grid], first: Sequence[str], closing: Sequence[str]) -> str:
+    """The comment on a pull request, in less than MOST_CHARACTERS: findings, the lines *first*, the rest folded."""
+    worst = _worst(review)
+    if not review.has_effect:
+        title = f"this change {_without_effect(review)}"
+    elif worst and _is_named_first(worst):
+        title = worst["summary"]
+    else:
+        title = f"with this change, {worst['summary']}" if worst else f"with this change, {moves_phrase(review)}"
+    lines = [_marked(line) for line in _lines(review)]
+    lines += [f"{SIGNS['']} {escaped(sentence)}"] if (sentence := rollout_sentence(review)) else []
+    text = f"### gxsim: {escaped(title)}"
+    first = [*[f"{_unjudged(review)}."] * bool(review.unjudged), *first] if review.has_effect else []
+    for done, line in enumerate([*lines, *map(escaped, first)]):
+        if len(text) + len(line) > MOST_CHARACTERS - 100:
+            return f"{text}\n… and {counted(len(lines) + len(first) - done, 'more line')}; `-o json` has all."
+        text += f"\n{line}  "  # two spaces end a line in any Markdown
+    details = [*map(markdown, grids), *map(escaped, closing)] if review.has_effect else []
+    while details and len(text) + sum(len(part) + 2 for part in details) > MOST_CHARACTERS - 100:
+        details.remove(max(details, key=len))
+    folded = "\n\n<details><summary>Details</summary>\n\n{}\n\n</details>".format("\n\n".join(details))
+    return text.rstrip() + (folded if details else "")
+
+
+def _marked(line: Line) -> str:
+    parts = (
+        _with_place(escaped(sentence), f"`{place.replace('`', '')}`" if place else "") for sentence, place in line.parts
+    )
+    name = f"**{escaped(line.object)}**: " if line.object else ""
+    return f"{SIGNS[line.severity]} {name}{'. '.join(parts)}"
