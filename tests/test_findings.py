@@ -1,0 +1,247 @@
+"""What ``gxsim diff`` finds: each rule names the object, the line that causes it, and how bad it is."""
+
+import json
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.errors import ScenarioError
+from gxsim.report import review as report
+from tests.test_lose import node
+
+NODES = "".join(node(number, zone, cpu="2") for number, zone in enumerate("abc"))
+APART = """\
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: web}}}
+"""
+SPREAD = """\
+      topologySpreadConstraints:
+      - {maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: web}}}
+"""  # noqa: E501
+BUDGET = """\
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: keep, namespace: shop}
+spec:
+  minAvailable: 1
+  selector: {matchLabels: {tier: front}}
+"""
+QUOTA = """\
+---
+apiVersion: v1
+kind: ResourceQuota
+metadata: {name: team, namespace: shop}
+spec:
+  hard: {pods: "10"}
+"""
+PROBE = "        readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5}\n"
+WEB = f"""\
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: web, namespace: shop}}
+spec:
+  replicas: 2
+  strategy: {{type: RollingUpdate}}
+  selector: {{matchLabels: {{app: web}}}}
+  template:
+    metadata:
+      labels: {{app: web, tier: front, build: one}}
+    spec:
+      priorityClassName: high
+{APART}{SPREAD}      containers:
+      - name: main
+        image: web:1
+        resources:
+          requests: {{cpu: 500m}}
+{PROBE}---
+apiVersion: v1
+kind: Service
+metadata: {{name: web, namespace: shop}}
+spec:
+  selector: {{app: web}}
+  ports: [{{port: 80}}]
+---
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata: {{name: high}}
+value: 1000
+{BUDGET}{QUOTA}"""
+CLAIM = """\
+---
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: disk}
+spec:
+  capacity: {storage: 1Gi}
+  accessModes: [ReadWriteMany]
+  storageClassName: ""
+  nfs: {server: files, path: /}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data, namespace: shop}
+spec: {storageClassName: "", volumeName: disk, accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}
+"""
+FREE = WEB.replace(APART, "").replace(SPREAD, "")
+POD = "      containers:\n"
+
+
+@pytest.fixture
+def diff(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "200")
+
+    def ask(new, *words, old=WEB, nodes=NODES):
+        for name, text in (("old.yaml", old), ("new.yaml", new), ("nodes.yaml", nodes)):
+            Path(name).write_text(text)
+        return CliRunner().invoke(
+            app, ["diff", "old.yaml", "new.yaml", "-f", "nodes.yaml", *words], catch_exceptions=False
+        )
+
+    return ask
+
+
+def findings(result):
+    return {row["rule"]: row for row in json.loads(result.stdout)["tables"]["findings"]}
+
+
+def line_of(finding):
+    return Path(finding["file"]).read_text().splitlines()[finding["line"] - 1].strip()
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "rule", "severity", "line"),
+    [
+        ("replicas: 2", "replicas: 1", "replicas", "error", "replicas: 1"),
+        ("replicas: 2", "replicas: 1", "node-loss", "error", "replicas: 1"),
+        ("replicas: 2", "replicas: 4", "not-ready", "error", "replicas: 4"),
+        (APART, "", "anti-affinity", "error", "priorityClassName"),
+        (
+            "hostname, labelSelector: {matchLabels: {app: web",
+            "hostname, labelSelector: {matchLabels: {app: wb",
+            "selector",
+            "warning",
+            "- {topologyKey",
+        ),
+        (SPREAD, "", "spread", "error", "priorityClassName"),
+        ("DoNotSchedule", "ScheduleAnyway", "spread", "error", "- {maxSkew"),
+        (BUDGET, "", "budget", "error", "apiVersion: policy/v1"),
+        ("minAvailable: 1", "minAvailable: 0", "budget", "error", "minAvailable: 0"),
+        ("minAvailable: 1", "minAvailable: 2", "drain", "error", "minAvailable: 2"),
+        ("tier: front, build", "tier: back, build", "budget", "error", "labels:"),
+        ("cpu: 500m", "cpu: 1", "requests", "warning", "requests: {cpu: 1}"),
+        ("cpu: 500m", "cpu: 0", "requests", "error", "requests: {cpu: 0}"),
+        ("value: 1000", "value: 10", "refused", "error", "value: 10"),
+        ("      priorityClassName: high\n", "", "priority", "error", "affinity:"),
+        (PROBE, "", "probe", "error", "- name: main"),
+        ("periodSeconds: 5", "periodSeconds: 60", "probe", "warning", "readinessProbe"),
+        ("{type: RollingUpdate}", "{rollingUpdate: {maxUnavailable: 100%}}", "strategy", "error", "strategy"),
+        ("{type: RollingUpdate}", "{type: Recreate}", "strategy", "error", "strategy"),
+        ('pods: "10"', 'pods: "2"', "quota", "error", "hard"),
+        ("  selector: {app: web}\n", "  selector: {app: wb}\n", "no-endpoint", "error", "selector: {app: wb}"),
+    ],
+)
+def test_a_rule_names_the_object_and_the_line(diff, old, new, rule, severity, line):
+    assert old in WEB
+    result = diff(WEB.replace(old, new), "-o", "rows")
+    finding = findings(result)[rule]
+    assert (finding["object"], finding["severity"]) == ("high" if rule == "refused" else "shop/web", severity)
+    assert line_of(finding).startswith(line)
+    assert result.exit_code >= (severity == "error")
+
+
+def test_a_selector_that_leaves_one_node_is_an_error(diff):
+    new = FREE.replace(POD, f"      nodeSelector: {{kubernetes.io/hostname: node-1}}\n{POD}")
+    found = findings(diff(new, "-o", "rows", old=FREE))
+    assert (found["pinned"]["after"], found["node-loss"]["after"]) == ("node-1", "until repaired")
+    assert line_of(found["node-loss"]).startswith("nodeSelector")
+
+
+def test_a_volume_that_gets_a_node_ties_its_pods(diff):
+    old = FREE.replace(POD, f"      volumes: [{{name: d, persistentVolumeClaim: {{claimName: data}}}}]\n{POD}") + CLAIM
+    term = "{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [node-0]}]}"
+    new = old.replace("  nfs:", f"  nodeAffinity: {{required: {{nodeSelectorTerms: [{term}]}}}}\n  nfs:")
+    finding = findings(diff(new, "-o", "rows", old=old))["pinned"]
+    assert (finding["cause"], line_of(finding)[:12]) == ("PersistentVolume disk", "nodeAffinity")
+
+
+def test_a_longer_toleration_makes_an_outage_longer(diff):
+    old = FREE.replace("replicas: 2", "replicas: 1").replace(BUDGET, "")
+    stays = "{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 900}"
+    finding = findings(diff(old.replace(POD, f"      tolerations: [{stays}]\n{POD}"), "-o", "rows", old=old))[
+        "node-loss"
+    ]
+    assert (finding["before"][:2], finding["after"][:3], line_of(finding)[:11]) == ("5m", "15m", "tolerations")
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("web:1", "web:2"),
+        ("cpu: 500m", "cpu: 0.5"),
+        ("build: one", "build: two"),
+        ("spec:\n  replicas", "# why\nspec:\n  replicas"),
+    ],
+)
+@pytest.mark.parametrize("strategy", ["RollingUpdate", "Recreate"])
+def test_a_change_without_effect_says_so_in_one_line(diff, old, new, strategy):
+    before = WEB.replace("RollingUpdate", strategy)
+    for words in ((), ("-o", "markdown")):
+        result = diff(before.replace(old, new), *words, old=before)
+        (line,) = result.stdout.splitlines()
+        assert (result.exit_code, "has no effect" in line) == (0, True)
+
+
+def test_the_gap_of_a_restart_is_said_and_not_blamed_on_the_change(diff):
+    old = WEB.replace("RollingUpdate", "Recreate")
+    assert (
+        "as in any restart, shop/web has no endpoint for a time" in diff(old.replace("web:1", "web:2"), old=old).stdout
+    )
+    assert set(findings(diff(old.replace("500m", "600m"), "-o", "rows", old=old))) == {"requests", "capacity"}
+
+
+def test_an_edit_that_is_not_modelled_is_named(diff):
+    policy = (
+        "---\napiVersion: example.com/v1\nkind: Canary\nmetadata: {name: web, namespace: shop}\nspec: {weight: 1}\n"
+    )
+    assert "Not modelled, so not judged: Canary shop/web" in diff(WEB + policy).stdout
+
+
+def test_a_new_service_with_one_replica_is_a_warning(diff):
+    one = FREE.partition("---\napiVersion: scheduling")[0].replace("web", "blog").replace("replicas: 2", "replicas: 1")
+    result = diff(f"{WEB}---\n{one.replace('tier: front, ', '')}", "-o", "rows")
+    assert (findings(result)["node-loss"]["severity"], result.exit_code) == ("warning", 0)
+
+
+def test_fail_on_chooses_the_exit_code(diff):
+    larger, smaller = WEB.replace("500m", "600m"), WEB.replace("replicas: 2", "replicas: 1")
+    assert [diff(larger, *words).exit_code for words in ((), ("--fail-on", "warning"))] == [0, 1]
+    assert [diff(smaller, *words).exit_code for words in ((), ("--fail-on", "never"))] == [1, 0]
+    with pytest.raises(ScenarioError, match="error, warning, never"):
+        diff(larger, "--fail-on", "all")
+
+
+def test_the_comment_has_the_findings_first_and_the_rest_folded(diff):
+    old = FREE.replace(BUDGET, "")
+    title, finding, rollout, *_ = (
+        text := diff(old.replace("replicas: 2", "replicas: 1"), "-o", "markdown", old=old).stdout
+    ).splitlines()
+    assert title.startswith("### gxsim: with this change, losing node-")
+    assert finding.startswith("❌ **shop/web**: 2 → 1 replicas (`new.yaml:5`). node-")
+    assert finding.rstrip().endswith("without an endpoint, before: none")
+    assert rollout.startswith("✅ The rollout ends")
+    assert "<details>" in text
+
+
+def test_a_comment_that_is_too_long_loses_its_details_first(diff, monkeypatch):
+    diff(WEB.replace(APART, "").replace("500m", "600m"))
+    review = gxsim.diff(["nodes.yaml", "old.yaml"], ["nodes.yaml", "new.yaml"])
+    monkeypatch.setattr(report, "MOST_CHARACTERS", 700)
+    text = report.comment(review, grids=(), first=(), closing=["x" * 500])
+    assert (len(text) < 700, "❌" in text, "<details>" in text) == (True, True, False)
