@@ -80,7 +80,9 @@ def _print_review(review: Review, own: Review, view: View) -> None:
         lines=[*finding_lines(own, full=view.verbose), *elsewhere],
         grids=lambda: moves_grids(review),
         details=lambda: details,
-        document=lambda: tables_document("DiffResult", review.tables.values()),
+        document=lambda: tables_document(
+            "DiffResult", review.tables.values(), hasEffect=own.has_effect, passed=not own.fails
+        ),
         main_table="moves",
         new_namespaces=review.namespaces,
         of_all_namespaces="the figures of nodes",
