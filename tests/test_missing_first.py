@@ -27,7 +27,7 @@ VERDICTS = {
     "place -f cluster.yaml": ", none Pending.\n",
     "explain web -f cluster.yaml": " runs on ",
     "whatif --remove-node node-2 -f cluster.yaml": "All new pods get ready",
-    "diff cluster.yaml cluster.yaml": "",
+    "diff cluster.yaml cluster.yaml -v": "",
     "run scenario.yaml --no-report": "node-0 is lost",
 }
 

@@ -70,7 +70,7 @@ def _print_review(review: Review, own: Review, view: View) -> None:
     details = [unready_grid(own), changed_nodes_grid(own)]
     if view.output == Format.markdown and not view.quiet and review.beginning:
         beginning = review.beginning.in_documents()
-        first = [*elsewhere, *input_lines(beginning, full=view.verbose)]
+        first = [*elsewhere, *input_lines(beginning, full=view.verbose)] if review.has_effect or view.verbose else []
         grids = [*moves_grids(own), *(grid for grid in details if grid.rows and view.verbose)]
         closing = footer(beginning, full=view.verbose, missing=False)
         echo(*comment(own, grids=grids, first=first, closing=closing).split("\n"))

@@ -141,7 +141,7 @@ def comment(review: Review, *, grids: Sequence[Grid], first: Sequence[str], clos
     lines = [_marked(line) for line in _lines(review)]
     lines += [f"{SIGNS['']} {escaped(sentence)}"] if (sentence := rollout_sentence(review)) else []
     text = f"### gxsim: {escaped(title)}"
-    first = [*[f"{_unjudged(review)}."] * bool(review.unjudged), *first] if review.has_effect else []
+    first = [*[f"{_unjudged(review)}."] * bool(review.unjudged and review.has_effect), *first]
     for done, line in enumerate([*lines, *map(escaped, first)]):
         if len(text) + len(line) > MOST_CHARACTERS - 100:
             return f"{text}\n… and {counted(len(lines) + len(first) - done, 'more line')}; `-o json` has all."
