@@ -6,8 +6,8 @@ from dataclasses import asdict, dataclass
 from gxsim.model.names import namespace_in
 from gxsim.observe.table import Column, Table, TableSchema
 
-ERROR, WARNING, ACCEPTED = "error", "warning", "accepted"
-SEVERITIES = (ERROR, WARNING, ACCEPTED)  # the worst first
+ERROR, WARNING = "error", "warning"
+SEVERITIES = (ERROR, WARNING)  # the worst first
 CLUSTER = "cluster"  # the object of a finding about all nodes together
 Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
 FieldPath = tuple[str | int, ...]
@@ -35,10 +35,7 @@ RULES = {
     "preempted": "Pods are deleted to make room",
     "held": "A rollout is paused, or waits for pods to be deleted",
     "removed": "A workload or a node is gone",
-    "capacity": "The cluster has more requested, or less room, now or with one node less",
-    "cost": "The nodes cost more",
-    "expectation": "An expectation of the suite does not hold",
-    "exception": "An exception of the suite has expired or is not used",
+    "capacity": "More is requested, or more pods stay Pending with one node less",
 }
 FINDINGS = TableSchema(
     "findings",
@@ -46,7 +43,7 @@ FINDINGS = TableSchema(
     (
         Column("object", str, "Namespace and name of the workload or Service, a node, or cluster", "Object"),
         Column("rule", str, "What is the matter, such as replicas or node-loss", "Rule"),
-        Column("severity", str, "error, warning, or accepted by an exception", "Severity"),
+        Column("severity", str, "error or warning", "Severity"),
         Column("file", str, "The file that causes it, or that caused it and is gone; empty: unknown", "File"),
         Column("line", int, "The line in that file; empty: unknown", "Line"),
         Column("before", str, "What held before the change", "Before"),
@@ -54,7 +51,6 @@ FINDINGS = TableSchema(
         Column("message", str, "The finding in a sentence about the object"),
         Column("summary", str, "The same in a few words that name the object"),
         Column("cause", str, "Kind, namespace and name of the changed object that causes it; empty: unknown"),
-        Column("accepted", str, "The reason of the exception that accepts it; empty: there is none"),
     ),
     given_by=("gxsim diff",),
 )
@@ -80,7 +76,6 @@ class Finding:
     workloads: tuple[Key, ...] = ()
     file: str = ""
     line: int | None = None
-    accepted: str = ""
 
 
 def name_of(key: Key) -> str:

@@ -92,7 +92,7 @@ def diff(
     losses, notes = loss_findings(change, concerned, crowded_nodes(survival))
     findings += [*rollout_findings(change), *losses, *capacity_findings(change, survival)]
     findings = change.edits.located(findings)
-    notes += [*sides.notes, *said_once(notes_of(after.case), change.refused)]
+    notes += said_once(notes_of(after.case), change.refused)
     notes += notes_on_new_volumes(before.case.cluster, after.state)
     started = replace(before.beginning.with_notes(notes), file_names=sides.file_names)
     found = replace(found, beginning=started)

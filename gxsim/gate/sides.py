@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from datetime import date
 from pathlib import Path
 
 from gxsim.gate.findings import FieldPath
@@ -10,7 +9,6 @@ from gxsim.loader.case import Case
 from gxsim.loader.documents import Document
 from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.inputs import items_of
-from gxsim.model.notes import Note
 from gxsim.study.case import Input, case_of
 
 
@@ -18,15 +16,12 @@ from gxsim.study.case import Input, case_of
 class Sides:
     """The cluster before and after a change.
 
-    *file_names* are what stored documents call the files of both, *notes* what to know of how they were read. *day* is
-    that of the commit that is judged, None without one.
+    *file_names* are what stored documents call the files of both.
     """
 
     old: Case
     new: Case
     file_names: Mapping[str, str]
-    notes: tuple[Note, ...] = ()
-    day: date | None = None
 
     def locate(self, document: Document, path: FieldPath) -> tuple[str, int | None]:
         """File and line of the field at *path* of a *document* of either side; the line is None where it is unknown."""

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, RULES, WARNING
+from gxsim.gate.findings import CLUSTER, ERROR, RULES, WARNING
 from gxsim.gate.review import Review
 from gxsim.report.changes import moves_phrase
 from gxsim.report.grid import Grid
@@ -12,8 +12,8 @@ from gxsim.report.limits import NO_NODE, short_refusal
 from gxsim.report.markdown import escaped, markdown
 from gxsim.units import counted, human_duration, listed
 
-SIGNS = {ERROR: "❌", WARNING: "⚠️", ACCEPTED: "☑️", "": "✅"}
-TITLES = {ERROR: "Error", WARNING: "Warning", ACCEPTED: "Accepted"}
+SIGNS = {ERROR: "❌", WARNING: "⚠️", "": "✅"}
+TITLES = {ERROR: "Error", WARNING: "Warning"}
 MOST_CHARACTERS = 65_000  # GitHub refuses the body of a comment above 65 536; the rest is for who posts it
 MOST_NAMED = 3
 MOST_LINES = 20  # in a terminal, unless all are asked for
@@ -44,7 +44,7 @@ def verdict(review: Review, namespace: str = "") -> str:
 
 
 def _worst(review: Review) -> Row | None:
-    return next((row for row in review.findings.rows() if row["severity"] != ACCEPTED), None)
+    return next(review.findings.rows(), None)
 
 
 def _is_named_first(finding: Row) -> bool:
@@ -73,18 +73,17 @@ def _restarts(review: Review) -> str:
 
 def _lines(review: Review) -> list[Line]:
     """A line for each object, the worst first; in each, causes stand before their effects."""
-    groups: dict[tuple[str, bool], list[dict[str, Any]]] = {}
+    groups: dict[str, list[dict[str, Any]]] = {}
     for row in review.findings.rows():
-        groups.setdefault((row["object"], row["severity"] == ACCEPTED), []).append(row)
+        groups.setdefault(row["object"], []).append(row)
     lines = []
-    for (name, _), rows in groups.items():
+    for name, rows in groups.items():
         parts, places = list[tuple[str, str]](), {""}
         for row in sorted(rows, key=lambda one: (one["rule"] in EFFECTS, list(RULES).index(one["rule"]))):
             place = "" if name == CLUSTER else ":".join(map(str, filter(None, (row["file"], row["line"]))))
-            accepted = f". Accepted: {row['accepted']}" if row["accepted"] else ""
             text = _short(row["message"])
             text = text[0].upper() + text[1:] if parts and not row["rule"].endswith("-loss") else text
-            parts.append((text + accepted, "" if place in places else place))
+            parts.append((text, "" if place in places else place))
             places.add(place)
         lines.append(Line(rows[0]["severity"], "" if name == CLUSTER else name, parts))
     return lines
