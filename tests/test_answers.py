@@ -38,7 +38,9 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
     examples |= {"filename": scenario, "clusters": scenario, "suite": str(folder / "suite.yaml")}
     examples |= {"nodes": "two", "targets": "two", "pod": "front"}
     needed = [
-        one.name for one in COMMANDS[name].params if one.required or one.name in ("scenario", "nodes", "clusters")
+        one.name
+        for one in COMMANDS[name].params
+        if one.required or one.name in ("scenario", "nodes", "clusters", "old", "new")
     ]
     return {argument: examples[argument] for argument in sorted(needed, key=lambda one: one != "filename")}
 

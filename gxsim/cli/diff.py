@@ -14,14 +14,19 @@ from gxsim.progress import SIMULATE, step
 if TYPE_CHECKING:
     from gxsim.gate.review import Review
 
-Side = Annotated[Path, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")]
+Side = Annotated[
+    Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")
+]
 
 
 @with_view()
 def diff(
-    old: Side,
-    new: Side,
+    old: Side = None,
+    new: Side = None,
     filename: MoreFiles = None,
+    base: Annotated[
+        str, typer.Option(metavar="REF", help="In place of OLD and NEW: compare what -f names with its state in git.")
+    ] = "",
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -41,10 +46,13 @@ def diff(
     from gxsim.cli.output import variables_of
     from gxsim.gate.review import diff as compare
 
-    sides = [[*(filename or ()), side] for side in (old, new)]
+    if bool(base) == bool(old) or bool(old) != bool(new) or (base and not filename):
+        raise typer.BadParameter("name OLD and NEW, or give --base origin/main and the files with -f")
+    sides = [[*(filename or ()), side] for side in (old, new) if side] or [filename or []]
     with step(SIMULATE, "the change"):
         review = compare(
             *sides,
+            base=base,
             node_shapes=node_shape or (),
             scheduler=scheduler_config,
             variables=variables_of(set_var),

@@ -20,7 +20,9 @@ GROUPS = {
             "How many more pods, replicas or tenants fit, also with one node less?",
             ("-f cluster.json", "-f cluster.json --workload shop/web"),
         ),
-        "diff": Entry("Is this change safe?", ("main/apps apps -f nodes.yaml", "old.yaml new.yaml -o markdown")),
+        "diff": Entry(
+            "Is this change safe?", ("--base origin/main -f cluster -f apps", "old.yaml new.yaml -o markdown")
+        ),
     },
     "Input": {
         "snapshot": Entry("How do I save my running cluster as one file?", ("cluster.json", "shared.json --anonymise")),

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
+from functools import partial
 from pathlib import Path
 
 from gxsim.errors import Argument, ScenarioError
@@ -12,15 +13,17 @@ from gxsim.gate.loss_rules import loss_findings
 from gxsim.gate.placement_rules import placement_findings
 from gxsim.gate.policy_rules import policy_findings
 from gxsim.gate.rollout_rules import rollout_findings
-from gxsim.gate.sides import load_sides
+from gxsim.gate.sides import Sides, named_sides, sides_in_git
 from gxsim.gate.workload_rules import workload_findings
+from gxsim.loader.case import Case
+from gxsim.loader.inputs import items_of
 from gxsim.loader.updates import said_once
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.names import namespace_in
 from gxsim.observe.table import Table
 from gxsim.plan.diff import Difference, difference, moves_between
 from gxsim.study.beginning import notes_of
-from gxsim.study.case import Input
+from gxsim.study.case import Input, case_of
 from gxsim.study.new_volumes import notes_on_new_volumes
 
 FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail a change
@@ -65,8 +68,9 @@ class Review(Difference):
 
 def diff(
     old: Input,
-    new: Input,
+    new: Input | None = None,
     *,
+    base: str = "",
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -75,13 +79,26 @@ def diff(
 ) -> Review:
     """What the change from *old* to *new* makes worse, which pods move, and what capacity is left.
 
+    With *base*, such as ``origin/main``, *old* are files of a git repository, which are compared with what they were
+    where HEAD left that branch.
     Pods that the change does not touch stay where they are. Where only one side has nodes, they are those of both.
     *fail_on* is error, warning or never. The other arguments are as for ``place``, and hold for both sides. Raises
     ScenarioError.
     """
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
-    sides = load_sides(old, new, node_shapes=node_shapes, scheduler=scheduler, variables=variables, strict=strict)
+    load = partial(case_of, node_shapes=node_shapes, variables=variables, scheduler=scheduler, strict=strict)
+    if not base:
+        if new is None:
+            raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
+        return _reviewed(named_sides(old, new, load), fail_on)
+    if new is not None or isinstance(old, Case):
+        raise ScenarioError(Argument("base", base), "takes the old side from git; name only files, and these once")
+    with sides_in_git(base, items_of(old), load) as sides:
+        return _reviewed(sides, fail_on)
+
+
+def _reviewed(sides: Sides, fail_on: str) -> Review:
     change = played_change(sides)
     before, after = change.old.placed, change.new.placed
     found = difference(before, after, [change.rollout], [*change.refused.values()])
@@ -92,10 +109,10 @@ def diff(
     losses, notes = loss_findings(change, concerned, crowded_nodes(survival))
     findings += [*rollout_findings(change), *losses, *capacity_findings(change, survival)]
     findings = change.edits.located(findings)
-    notes += said_once(notes_of(after.case), change.refused)
+    notes += [*sides.notes, *said_once(notes_of(after.case), change.refused)]
     notes += notes_on_new_volumes(before.case.cluster, after.state)
     started = replace(before.beginning.with_notes(notes), file_names=sides.file_names)
-    found = replace(found, beginning=started)
+    found = replace(found, beginning=started.in_documents() if sides.is_in_git else started)
     return Review(
         **{one.name: getattr(found, one.name) for one in fields(found)},
         unjudged=tuple(_unjudged(change)),

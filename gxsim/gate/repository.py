@@ -1,0 +1,97 @@
+"""The files of a git repository as they were where the present branch left another."""
+
+import os
+import shlex
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+from gxsim.errors import Argument, ScenarioError
+
+NOTHING = '{"apiVersion": "v1", "kind": "List", "items": []}'
+
+
+class BaseTree(NamedTuple):
+    """The tree of the merge base in *folder*, beside the *top* of the working tree.
+
+    *old* and *new* are the inputs of the two sides; the *shared* ones among them are unknown to git.
+    """
+
+    top: Path
+    folder: Path
+    old: list[Path]
+    new: list[Path]
+    shared: list[Path]
+
+    def name_of(self, file: str) -> str | None:
+        """The path of *file* of either side from the top of the repository; None for one outside."""
+        path = Path(file).resolve()
+        return next((path.relative_to(top).as_posix() for top in (self.folder, self.top) if top in path.parents), None)
+
+
+@contextmanager
+def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
+    """*paths* now and in the merge base of *base* and HEAD, whose whole tree is there within. Raises ScenarioError."""
+    where = Argument("base", base)
+    found = _git("rev-parse", "--show-toplevel")
+    if found.returncode:
+        raise ScenarioError(where, f"needs a git repository around the working directory: {found.stderr.strip()}")
+    top, commit = Path(found.stdout.removesuffix("\n")).resolve(), _merge_base(base)
+    with TemporaryDirectory(prefix="gxsim-") as temporary:
+        folder, index = Path(temporary).resolve() / "base", Path(temporary) / "index"
+        # Not git archive, which leaves out what .gitattributes marks export-ignore.
+        for words in (("read-tree", commit), ("checkout-index", "--all", f"--prefix={folder}/")):
+            if (done := _git("-C", str(top), *words, index=index)).returncode:
+                raise ScenarioError(where, f"git {words[0]} failed: {done.stderr.strip()}")
+        tree, empty = BaseTree(top, folder, [], [], []), Path(temporary) / "nothing.json"
+        empty.write_text(NOTHING)
+        for path in paths:
+            _add(tree, path)
+        yield tree._replace(old=tree.old or [empty], new=tree.new or [empty])
+
+
+def _add(tree: BaseTree, path: Path) -> None:
+    """Let *path* be an input of the sides that have it; one that git does not know is one of both."""
+    name = "." if path.resolve() == tree.top else tree.name_of(str(path))
+    was_there = name is not None and (tree.folder / name).exists()
+    is_tracked = name is not None and bool(_git("-C", str(tree.top), "ls-files", "--", f":(literal){name}").stdout)
+    if name is not None and was_there:
+        tree.old.append(tree.folder / name)
+    elif not is_tracked:
+        tree.old.append(path)
+        tree.shared.append(path)
+    if path.exists() or not was_there:
+        tree.new.append(path)
+
+
+def _merge_base(base: str) -> str:
+    """The commit at which HEAD left *base*; raises ScenarioError with the command that brings it."""
+    where = Argument("base", base)
+    is_shallow = _git("rev-parse", "--is-shallow-repository").stdout.strip() == "true"
+    remote, _, branch = base.partition("/")
+    is_remote = bool(branch) and remote in _git("remote").stdout.split()
+    source = [remote, f"+refs/heads/{branch}:refs/remotes/{base}"] if is_remote else ["origin", base]
+    fetch = shlex.join(["git", "fetch", *["--unshallow"] * is_shallow, *source])
+    commit = _git("rev-parse", "--verify", "--quiet", "--end-of-options", f"{base}^{{commit}}")
+    if commit.returncode:
+        raise ScenarioError(where, f"this clone does not have that commit; bring it with: {fetch}")
+    common = _git("merge-base", commit.stdout.strip(), "HEAD")
+    if common.returncode and is_shallow:
+        raise ScenarioError(where, f"this clone lacks the commit at which HEAD left it; bring it with: {fetch}")
+    if common.returncode:
+        raise ScenarioError(where, "it has no commit in common with HEAD")
+    return common.stdout.strip()
+
+
+def _git(*words: str, index: Path | None = None) -> subprocess.CompletedProcess[str]:
+    """What git says to *words*; with *index* it leaves the user's own alone."""
+    environment = os.environ | ({"GIT_INDEX_FILE": str(index)} if index else {})
+    try:
+        return subprocess.run(
+            ["git", *words], capture_output=True, text=True, errors="surrogateescape", env=environment, check=False
+        )
+    except FileNotFoundError:
+        raise ScenarioError(Argument("base"), "needs git, which is not on the PATH; or name OLD and NEW") from None

@@ -1,0 +1,93 @@
+"""``gxsim diff --base``: the old side comes from the repository around the working directory."""
+
+import json
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+from gxsim.cli import app
+from gxsim.errors import ScenarioError
+from tests.test_findings import BUDGET, NODES, PROBE, WEB
+
+pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
+ONE = WEB.replace("replicas: 2", "replicas: 1")
+
+
+def git(command):
+    who = ["-c", "user.name=a", "-c", "user.email=a@example.com", "-c", "commit.gpgsign=false"]
+    return subprocess.run(["git", *who, *shlex.split(command)], check=True, capture_output=True, text=True).stdout
+
+
+def commit(**files):
+    for name, text in files.items():
+        Path(name).mkdir(exist_ok=True)
+        Path(name, "all.yaml").write_text(text)
+    git("add -A")
+    git("commit -m change")
+
+
+def findings(*words, base="main"):
+    result = CliRunner().invoke(app, ["diff", "--base", base, *words, "-o", "rows"], catch_exceptions=False)
+    assert "/gxsim-" not in result.output
+    return {row["rule"]: row for row in json.loads(result.stdout)["tables"]["findings"]}
+
+
+@pytest.fixture(autouse=True)
+def repository(tmp_path, monkeypatch):
+    (tmp_path / "origin").mkdir()
+    monkeypatch.chdir(tmp_path / "origin")
+    git("init -b main")
+    commit(cluster=NODES, apps=WEB)
+    git("checkout -b change")
+
+
+def test_a_finding_names_its_file_from_the_top_of_the_repository(monkeypatch):
+    commit(apps=ONE.replace(BUDGET, ""))
+    monkeypatch.chdir("apps")
+    found = findings("-f", "../cluster", "-f", ".")
+    assert (found["replicas"]["file"], found["replicas"]["line"]) == ("apps/all.yaml", 5)
+    assert (found["budget"]["file"], git("status --short")) == ("apps/all.yaml", "")
+
+
+def test_what_others_merged_meanwhile_is_no_finding():
+    git("checkout main")
+    commit(apps=WEB.replace("replicas: 2", "replicas: 3"))
+    git("checkout change")
+    commit(apps=WEB.replace(PROBE, ""))
+    assert set(findings("-f", ".")) == {"probe"}
+
+
+def test_a_new_path_is_empty_before_and_a_deleted_one_after():
+    git("rm -r apps")
+    commit(blog=ONE.replace("web", "blog"))
+    found = findings("-f", "cluster", "-f", "apps", "-f", "blog")
+    assert (found["removed"]["object"], found["node-loss"]["object"]) == ("shop/web", "shop/blog")
+
+
+def test_a_file_that_git_does_not_know_counts_on_both_sides():
+    commit(apps=ONE)
+    Path("nodes.yaml").write_text(NODES)
+    assert findings("-f", "nodes.yaml", "-f", "apps")["node-loss"]["before"] == "none"
+
+
+def test_a_shallow_clone_gets_the_command_that_brings_the_base(tmp_path, monkeypatch):
+    commit(apps=ONE)
+    git(f"clone --depth 1 --branch change {shlex.quote(Path.cwd().as_uri())} ../clone")
+    monkeypatch.chdir(tmp_path / "clone")
+    with pytest.raises(ScenarioError, match="bring it with: git fetch --unshallow") as refusal:
+        findings("-f", ".", base="origin/main")
+    git(str(refusal.value).rpartition(": git ")[2])
+    assert "replicas" in findings("-f", ".", base="origin/main")
+
+
+def test_an_error_in_the_old_files_names_the_branch():
+    git("checkout main")
+    commit(apps="a: [")
+    git("checkout -b repair")
+    commit(apps=WEB)
+    with pytest.raises(ScenarioError, match=r"^main:apps/all\.yaml"):
+        findings("-f", "cluster", "-f", "apps/all.yaml")
