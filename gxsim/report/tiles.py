@@ -39,7 +39,11 @@ def _without_endpoints(result: Result) -> Tile:
     if not (services or empty):
         return Tile(title, "–", "no Service has pods in the input")
     hit = sorted((row for row in services if row["none_s"]), key=lambda row: -row["none_s"])
-    names = list(dict.fromkeys([*never_serving(result), *empty, *(row["service"] for row in hit)]))
+    names = list(dict.fromkeys([*never_serving(result), *(row["service"] for row in hit)]))
+    if names and empty:  # as the sentences count
+        note = f"{listed(names, MOST_NAMED)}; {len(empty)} more without any pod"
+        return Tile(title, f"{len(names)} of {len(services)}", note, "bad")
+    names += empty
     note = listed(names, MOST_NAMED) if names else "none loses its last one"
     return Tile(title, f"{len(names)} of {len(services) + len(empty)}", note, "bad" if names else "good")
 
