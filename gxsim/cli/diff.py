@@ -34,6 +34,11 @@ def diff(
     fail_on: Annotated[
         str, typer.Option(metavar="error|warning|never", help="The least severe finding that gives exit code 1.")
     ] = "error",
+    sarif: Annotated[Path | None, typer.Option(help="Write the findings as SARIF, for code scanning.")] = None,
+    junit: Annotated[Path | None, typer.Option(help="Write the findings as JUnit XML.")] = None,
+    code_quality: Annotated[
+        Path | None, typer.Option(help="Write the findings as GitLab's code quality report.")
+    ] = None,
     *,
     view: View,
 ) -> None:
@@ -45,10 +50,14 @@ def diff(
     """
     from gxsim.cli.output import variables_of
     from gxsim.gate.review import diff as compare
+    from gxsim.report import finding_files
+    from gxsim.whole_files import check_not_input, write_file
 
     if bool(base) == bool(old) or bool(old) != bool(new) or (base and not filename):
         raise typer.BadParameter("name OLD and NEW, or give --base origin/main and the files with -f")
     sides = [[*(filename or ()), side] for side in (old, new) if side] or [filename or []]
+    files = [(sarif, finding_files.sarif), (junit, finding_files.junit), (code_quality, finding_files.code_quality)]
+    check_not_input((file for file, _ in files if file), (one for side in sides for one in side), "name another file")
     with step(SIMULATE, "the change"):
         review = compare(
             *sides,
@@ -61,6 +70,9 @@ def diff(
         )
     own = review.of_namespaces([view.namespace]) if view.namespace else review
     _print_review(review, own, view)
+    for file, text_of in files:
+        if file:
+            write_file(file, [text_of(own).encode()])
     raise typer.Exit(1 if own.fails else 0)
 
 

@@ -1,13 +1,12 @@
 """The benchmark's verdict as grids, for a job summary, and as JUnit."""
 
-import xml.etree.ElementTree as ET
 from collections import Counter
 from collections.abc import Sequence
 
 from gxsim.gate.bench import Finding, Measured, Verdict, failed
 from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
 from gxsim.report.grid import Cell, Grid, Heading, Tone, row
-from gxsim.report.printable import printable
+from gxsim.report.junit import Check, junit_xml
 from gxsim.report.words import counted
 
 TONES: dict[str, Tone] = {"worse": "bad", "gone": "bad", "better": "good", "changed": "warn", "new": "quiet"}
@@ -76,12 +75,11 @@ def _number(value: float | None, *, signed: bool = False) -> str:
 
 def junit(suite: str, findings: Sequence[Finding]) -> str:
     """JUnit XML: one test case per figure of each case; what is worse is a failure."""
-    failures = sum(failed([finding]) for finding in findings)
-    root = ET.Element("testsuite", name=suite, tests=str(len(findings)), failures=str(failures))
-    for finding in findings:
-        case = ET.SubElement(root, "testcase", classname=finding.case, name=finding.figure)
-        if failed([finding]):
-            text = f"{TITLES.get(finding.figure, finding.figure)}: {_number(finding.before)} → {_number(finding.now)}"
-            ET.SubElement(case, "failure", message=text).text = finding.detail
-    ET.indent(root)
-    return printable(ET.tostring(root, encoding="unicode", xml_declaration=True)) + "\n"
+    return junit_xml(suite, [*map(_check, findings)])
+
+
+def _check(finding: Finding) -> Check:
+    if not failed([finding]):
+        return Check(finding.case, finding.figure)
+    text = f"{TITLES.get(finding.figure, finding.figure)}: {_number(finding.before)} → {_number(finding.now)}"
+    return Check(finding.case, finding.figure, failure=text, detail=finding.detail)

@@ -1,0 +1,105 @@
+"""The findings of a change in the forms that code hosts read: SARIF, GitLab's code quality report, JUnit."""
+
+import hashlib
+import json
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+from gxsim.gate.findings import CLUSTER, ERROR, RULES, WARNING
+from gxsim.gate.review import FAIL_ON, Review
+from gxsim.report.junit import Check, junit_xml
+from gxsim.version import VERSION
+
+NO_FILE = "."  # GitHub and GitLab take no finding without a place
+CODE_QUALITY_SEVERITIES = {ERROR: "critical", WARNING: "minor"}
+
+
+def sarif(review: Review) -> str:
+    """SARIF 2.1.0 (https://docs.oasis-open.org/sarif/sarif/v2.1.0/), with what GitHub's code scanning requires.
+
+    That is listed in https://docs.github.com/en/code-security/code-scanning, "SARIF support for code scanning".
+    """
+    rules = [
+        {"id": rule, **{part: {"text": text} for part in ("shortDescription", "fullDescription", "help")}}
+        for rule, text in RULES.items()
+    ]
+    results = [
+        {
+            "ruleId": row["rule"],
+            "level": row["severity"],
+            "message": {"text": _sentence(row).replace("{", "{{").replace("}", "}}")},  # section 3.11.5
+            "locations": [
+                {
+                    "physicalLocation": {
+                        "artifactLocation": {"uri": _uri(row["file"] or NO_FILE)},
+                        "region": {"startLine": row["line"] or 1},
+                    }
+                }
+            ],
+            "partialFingerprints": {"finding/v1": row["fingerprint"]},
+        }
+        for row in _rows(review)
+    ]
+    run = {"tool": {"driver": {"name": "gxsim", "version": VERSION, "rules": rules}}, "results": results}
+    log = {"$schema": "https://json.schemastore.org/sarif-2.1.0.json", "version": "2.1.0", "runs": [run]}
+    return json.dumps(log, indent=1) + "\n"
+
+
+def code_quality(review: Review) -> str:
+    """GitLab's report: https://docs.gitlab.com/ci/testing/code_quality/#code-quality-report-format."""
+    issues = [
+        {
+            "description": _sentence(row),
+            "check_name": row["rule"],
+            "fingerprint": row["fingerprint"],
+            "severity": CODE_QUALITY_SEVERITIES.get(row["severity"], "info"),
+            "location": {"path": Path(row["file"] or NO_FILE).as_posix(), "lines": {"begin": row["line"] or 1}},
+        }
+        for row in _rows(review)
+    ]
+    return json.dumps(issues, indent=1) + "\n"
+
+
+def junit(review: Review) -> str:
+    """One test case for each finding, failed if it fails the change; without findings one that passes."""
+    checks = [
+        Check(
+            group=row["object"],
+            name=row["name"],
+            failure=_sentence(row) if row["severity"] in FAIL_ON[review.fail_on] else "",
+            detail=": ".join(filter(None, (_place(row), _sentence(row)))),
+            file=row["file"],
+        )
+        for row in _rows(review)
+    ]
+    return junit_xml("gxsim diff", checks or [Check(CLUSTER, "nothing gets worse")])
+
+
+def _rows(review: Review) -> Iterator[dict[str, Any]]:
+    """The findings, each with a ``name`` that is unique for its object and a ``fingerprint`` that no line changes.
+
+    GitLab shows only the first of those that have the same.
+    """
+    seen: Counter[tuple[str, str]] = Counter()
+    for row in review.findings.rows():
+        seen[row["object"], row["rule"]] += 1
+        count = seen[row["object"], row["rule"]]
+        name = row["rule"] if count == 1 else f"{row['rule']} ({count})"
+        fingerprint = hashlib.sha256(json.dumps([row["object"], name]).encode()).hexdigest()
+        yield {**row, "name": name, "fingerprint": fingerprint}
+
+
+def _sentence(row: dict[str, Any]) -> str:
+    return f"{row['object']}: {row['message']}"
+
+
+def _place(row: dict[str, Any]) -> str:
+    return ":".join(str(part) for part in (row["file"], row["line"]) if part)
+
+
+def _uri(file: str) -> str:
+    path = Path(file)
+    return path.as_uri() if path.is_absolute() else quote(path.as_posix(), errors="surrogateescape")
