@@ -1,6 +1,21 @@
 name: gxsim placement gate
-description: Places the manifests of a pull request, names the pods that move and the survival that is lost, and fails if it got worse.
+description: Names what a pull request does to placement, resilience and capacity, in one comment, and fails if it is not safe.
 inputs:
+  paths:
+    description: Files and folders with nodes and workloads, one on each line. With old and new, what both sides share.
+    default: ""
+  base:
+    description: The branch or commit with the old state of the paths; empty takes the target of the pull request.
+    default: ""
+  fail-on:
+    description: The least severe finding that fails the job (error, warning or never).
+    default: error
+  comment:
+    description: The name by which the comment is found again; give each use in one pull request its own. Empty writes none.
+    default: placement
+  token:
+    description: The token that writes the comment.
+    default: ${{ github.token }}
   suite:
     description: A BenchSuite file; empty leaves the benchmark out.
     default: ""
@@ -8,7 +23,7 @@ inputs:
     description: The figures to compare with, as `gxsim bench --update` writes them.
     default: ""
   old:
-    description: Manifests, or a scenario, before the change; empty leaves the comparison of placements out.
+    description: Manifests, or a scenario, before the change, in place of base.
     default: ""
   new:
     description: The same after the change.
@@ -28,10 +43,43 @@ runs:
       shell: bash
       run: python -m pip install --quiet "$GITHUB_ACTION_PATH"
     - name: Compare the placements
-      if: ${{ inputs.old != '' && inputs.new != '' }}
+      if: ${{ inputs.paths != '' || inputs.old != '' && inputs.new != '' }}
       shell: bash
-      env: { OLD: "${{ inputs.old }}", NEW: "${{ inputs.new }}" }
-      run: gxsim diff "$OLD" "$NEW" -o markdown -v | tee -a "$GITHUB_STEP_SUMMARY"
+      env:
+        PATHS: ${{ inputs.paths }}
+        BASE: ${{ inputs.base }}
+        OLD: ${{ inputs.old }}
+        NEW: ${{ inputs.new }}
+        FAIL_ON: ${{ inputs.fail-on }}
+        COMMENT: ${{ inputs.comment }}
+        TOKEN: ${{ inputs.token }}
+        PULL_REQUEST: ${{ github.event.pull_request.number }}
+      run: |
+        words=(--fail-on "${FAIL_ON:-error}")
+        while read -r path; do
+          if [ -n "$path" ]; then words+=(-f "$path"); fi
+        done <<< "$PATHS"
+        if [ -n "$OLD$NEW" ]; then
+          words+=("$OLD" "$NEW" -v)
+        elif [ -n "$BASE$GITHUB_BASE_REF" ]; then
+          words+=(--base "${BASE:-origin/$GITHUB_BASE_REF}")
+        else
+          echo "::error title=gxsim::Outside a pull request, name the old state with the input base."
+          exit 2
+        fi
+        out=$(mktemp -d "${RUNNER_TEMP:-/tmp}/gxsim.XXXXXX")
+        code=0
+        gxsim diff "${words[@]}" -o markdown > "$out/comment.md" 2> "$out/errors" || code=$?
+        cat "$out/errors" >&2
+        if [ "$code" -le 1 ] && [ -s "$out/comment.md" ]; then
+          gxsim diff "${words[@]}" -o json > "$out/result.json" 2> /dev/null || true
+        else
+          { printf '### gxsim: this change could not be judged\n\n'; tail -c 10000 "$out/errors" | sed 's/^/    /'; } > "$out/comment.md"
+          touch "$out/result.json"
+        fi
+        { cat "$out/comment.md"; echo; } | tee -a "$GITHUB_STEP_SUMMARY"
+        python -P -m gxsim.cli.github "$out/comment.md" "$out/result.json"
+        exit "$code"
     - name: Compare the figures
       if: ${{ !cancelled() && inputs.suite != '' }}
       shell: bash

@@ -1,0 +1,94 @@
+"""The part of the GitHub Action that shows what ``gxsim diff`` found: annotations, and one comment that is updated.
+
+``python -m gxsim.cli.github COMMENT RESULT`` reads the files that ``-o markdown`` and ``-o json`` wrote; RESULT is
+empty if the change could not be judged. Sources: "Workflow commands" and "REST API endpoints for issue comments" of
+docs.github.com.
+"""
+
+import itertools
+import json
+import os
+import sys
+from collections.abc import Iterator, Mapping
+from http.client import HTTPException
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+from urllib.request import Request, urlopen
+
+MOST_ANNOTATIONS = 10  # GitHub shows no more of one severity for a step
+PAGE = 100  # the most comments in one answer
+TIMEOUT_S = 30
+
+
+def annotations(findings: Mapping[str, list[Any]]) -> Iterator[str]:
+    """The workflow commands for the worst of *findings*, which are the columns of that table."""
+    rows = (dict(zip(findings, row, strict=True)) for row in zip(*findings.values(), strict=True))
+    for row in itertools.islice(rows, MOST_ANNOTATIONS):
+        place = {"file": row["file"], "line": row["line"]} if row["file"] else {}
+        yield _command(row["severity"], f"{row['object']}: {row['message']}", **place, title=f"gxsim: {row['rule']}")
+
+
+def _command(name: str, message: str, **properties: object) -> str:
+    given = (
+        f"{key}={_escaped(str(value)).replace(':', '%3A').replace(',', '%2C')}"
+        for key, value in properties.items()
+        if value
+    )
+    return f"::{name} {','.join(given)}::{_escaped(message)}"
+
+
+def _escaped(text: str) -> str:
+    return text.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A")
+
+
+def post(text: str, *, pull_request: int, name: str, may_be_new: bool) -> None:
+    """Let *text* be the comment called *name*. Raises OSError, HTTPException or ValueError if GitHub does not."""
+    mark = f"<!-- gxsim: {quote(name)[:200]} -->"
+    body = f"{mark}\n{text}"
+    old = next((one for one in _comments(pull_request) if (one.get("body") or "").startswith(mark)), None)
+    if old is None and may_be_new:
+        _ask("POST", f"{pull_request}/comments", body)
+    elif old is not None and old["body"] != body:
+        _ask("PATCH", f"comments/{old['id']}", body)
+
+
+def _comments(pull_request: int) -> Iterator[dict[str, Any]]:
+    for page in itertools.count(1):
+        found = _ask("GET", f"{pull_request}/comments?per_page={PAGE}&page={page}")
+        yield from found
+        if len(found) < PAGE:
+            return
+
+
+def _ask(method: str, path: str, body: str = "") -> Any:
+    request = Request(
+        f"{os.environ['GITHUB_API_URL']}/repos/{os.environ['GITHUB_REPOSITORY']}/issues/{path}",
+        data=json.dumps({"body": body}).encode() if body else None,
+        headers={"Accept": "application/vnd.github+json", "Content-Type": "application/json"},
+        method=method,
+    )
+    request.add_unredirected_header("Authorization", f"Bearer {os.environ['TOKEN']}")
+    with urlopen(request, timeout=TIMEOUT_S) as answer:
+        return json.load(answer)
+
+
+def main(comment: Path, result: Path) -> None:
+    """Annotate and comment. That GitHub refuses the comment, as it does for a fork, is no failure."""
+    document = json.loads(result.read_text(encoding="utf-8") or "{}")
+    for line in annotations(document["tables"]["findings"]["columns"] if document else {}):
+        print(line)
+    name, number = os.environ.get("COMMENT"), os.environ.get("PULL_REQUEST")
+    if not (name and number):
+        return
+    text = comment.read_text(encoding="utf-8", errors="replace").strip()
+    try:
+        post(text, pull_request=int(number), name=name, may_be_new=document.get("hasEffect", True))
+    except (OSError, HTTPException, ValueError) as error:
+        needs = "A comment needs `pull-requests: write`, which a pull request from a fork does not get"
+        hint = f" {needs}." if getattr(error, "code", None) == 403 else ""
+        print(_command("notice", f"No comment was written ({error}); see the job summary.{hint}", title="gxsim"))
+
+
+if __name__ == "__main__":
+    main(*map(Path, sys.argv[1:]))

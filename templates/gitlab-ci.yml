@@ -1,0 +1,23 @@
+# What a merge request does to placement, resilience and capacity. See docs/ci.md.
+gxsim:
+  image: python:3.13
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+  variables:
+    GIT_DEPTH: "0"
+  before_script:
+    - python -m pip install --quiet "${GXSIM_PACKAGE:?name what pip installs gxsim from}"
+  script:
+    - |
+      words=(--fail-on "${GXSIM_FAIL_ON:-error}")
+      while read -r path; do
+        if [ -n "$path" ]; then words+=(-f "$path"); fi
+      done <<< "${GXSIM_PATHS:?name the files and folders, one on each line}"
+      # A pipeline for merged results holds the newest commit of the target, too.
+      base="${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-$CI_MERGE_REQUEST_DIFF_BASE_SHA}"
+      set -o pipefail
+      gxsim diff --base "$base" "${words[@]}" -o markdown | tee gxsim.md
+  artifacts:
+    when: always
+    expose_as: gxsim
+    paths: [gxsim.md]
