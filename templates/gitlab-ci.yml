@@ -16,8 +16,9 @@ gxsim:
       # A pipeline for merged results holds the newest commit of the target, too.
       base="${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-$CI_MERGE_REQUEST_DIFF_BASE_SHA}"
       set -o pipefail
-      gxsim diff --base "$base" "${words[@]}" -o markdown | tee gxsim.md
+      gxsim diff --base "$base" "${words[@]}" --code-quality gxsim-quality.json -o markdown | tee gxsim.md
   artifacts:
     when: always
     expose_as: gxsim
     paths: [gxsim.md]
+    reports: { codequality: gxsim-quality.json }

@@ -75,7 +75,7 @@ class Comments(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(json.dumps(found).encode())
 
-    do_GET = do_POST = do_PATCH = answer  # noqa: N815
+    do_GET = do_POST = do_PATCH = answer
 
 
 @pytest.fixture
@@ -185,6 +185,16 @@ def test_the_gitlab_job_fails_and_leaves_its_files(repository: Path) -> None:
     done = run("\n".join(job["script"]), repository, **pipeline["variables"], CI_MERGE_REQUEST_DIFF_BASE_SHA=base)
     assert done.returncode == 1
     assert "3 → 1 replicas" in (repository / job["artifacts"]["paths"][0]).read_text(encoding="utf-8")
+    report = json.loads((repository / job["artifacts"]["reports"]["codequality"]).read_text(encoding="utf-8"))
+    assert report[0]["location"]["path"] == "apps/api.yaml"
+
+
+@pytest.mark.parametrize(
+    ("schema", "file"), [("github-actions", "action.yml"), ("gitlab-ci", "templates/gitlab-ci.yml")]
+)
+def test_the_files_follow_their_schemas(schema: str, file: str) -> None:
+    done = run(f"check-jsonschema --builtin-schema vendor.{schema} {file}", ROOT)
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_the_hook_stops_a_harmful_commit(repository: Path) -> None:
