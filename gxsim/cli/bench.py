@@ -21,6 +21,18 @@ def bench(
     ] = None,
     only: Annotated[list[str] | None, typer.Option(help="A case to run; all unless given. Repeatable.")] = None,
     speed: Annotated[bool, typer.Option("--speed/--no-speed", help="Whether to measure speed.")] = True,
+    history: Annotated[
+        Path | None, typer.Option(help="Keep the figures in this file of JSON Lines, one line for each commit.")
+    ] = None,
+    commit: Annotated[str, typer.Option(metavar="NAME", help="What --history calls this run; HEAD unless given.")] = "",
+    plot: Annotated[
+        Path | None, typer.Option("--plot", help="Draw the figures over commits into this file (.svg, .png or .pdf).")
+    ] = None,
+    benchmark_smaller: Annotated[
+        Path | None, typer.Option(help="Write the figures that are better smaller, for benchmark-action.")
+    ] = None,
+    benchmark_bigger: Annotated[Path | None, typer.Option(help="The same for those that are better bigger.")] = None,
+    metrics: Annotated[Path | None, typer.Option(help="Write the figures as GitLab's metrics report.")] = None,
     *,
     view: View,
 ) -> None:
@@ -31,20 +43,30 @@ def bench(
     from gxsim.cli.answers import show_answer
     from gxsim.errors import ScenarioError
     from gxsim.gate.bench import bench as measure
-    from gxsim.gate.bench import check_replaceable, write_baseline
+    from gxsim.gate.bench import check_replaceable, read_baseline, write_baseline
+    from gxsim.gate.bench_suite import read_suite
+    from gxsim.gate.history import by_commit, commit_and_date, entry_of, read_history, write_history
+    from gxsim.plan.quality import HIGHER, LOWER
+    from gxsim.report import figure_files, history_plot
     from gxsim.report.answer import Answer
     from gxsim.report.document import plain, tables_document
     from gxsim.report.footer import footer, footer_document
     from gxsim.report.gate import gate_grids
     from gxsim.report.gate import junit as as_junit
     from gxsim.report.markdown import markdown as as_markdown
+    from gxsim.report.picture_file import write_picture
     from gxsim.whole_files import append_to_file, check_not_input, write_file
 
     if update and (baseline is None or only):
         raise ScenarioError("--update", "needs --baseline FILE, and every case of the suite")
     if update and baseline is not None:
         check_replaceable(baseline)
-    check_not_input(filter(None, (junit, markdown)), filter(None, (suite, baseline)), "name another file")
+    if commit and history is None:
+        raise ScenarioError("--commit", "needs --history FILE")
+    outputs = (junit, markdown, plot, benchmark_smaller, benchmark_bigger, metrics)
+    check_not_input(filter(None, outputs), filter(None, (suite, baseline, history)), "name another file")
+    earlier = read_history(history, read_suite(suite).name) if history else []
+    commit, date = commit_and_date(suite.parent, commit) if history else ("now", None)
     with step(SIMULATE, "cases"):
         answer = measure(suite, baseline=None if update else baseline, only=only or (), speed=speed)
     for name, missing in answer.left_out.items():
@@ -68,4 +90,16 @@ def bench(
         write_file(junit, [as_junit(answer.suite.name, answer.findings or ()).encode()])
     if markdown is not None:
         append_to_file(markdown, ("\n\n".join(as_markdown(grid) for grid in grids) + "\n").encode())
+    for file, better in ((benchmark_smaller, LOWER), (benchmark_bigger, HIGHER)):
+        if file is not None:
+            write_file(file, [figure_files.benchmark_json(answer.measured, better).encode()])
+    if metrics is not None:
+        write_file(metrics, [figure_files.metrics(answer.measured).encode()])
+    if plot and baseline and not (history or update):
+        earlier = [entry_of(answer.suite.name, [*read_baseline(baseline).values()], "baseline")]
+    entries = by_commit([*earlier, entry_of(answer.suite.name, answer.measured, commit, date=date)])
+    if history is not None:
+        write_history(history, entries)
+    if plot is not None:
+        write_picture(lambda: history_plot.figure(entries), plot)
     raise typer.Exit(0 if answer.passed else 1)

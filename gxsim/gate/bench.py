@@ -17,7 +17,7 @@ from msgspec.json import decode
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.errors import ScenarioError
-from gxsim.gate.bench_suite import BenchCase, BenchSuite, load_case, located_cases, suite_of
+from gxsim.gate.bench_suite import BenchCase, BenchSuite, load_case, located_cases, suite_of, with_present_names
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, read_one
 from gxsim.loader.fields import unknown_name
@@ -28,7 +28,7 @@ from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.calibration import ratio
 from gxsim.plan.place import Placed, place_case
-from gxsim.plan.quality import CLOCK_FIGURES, FIGURES, HIGHER, LOWER, quality
+from gxsim.plan.quality import CLOCK_FIGURES, FIGURES, HIGHER, LOWER, NEITHER, quality
 from gxsim.plan.survive import survive
 from gxsim.study.beginning import Beginning
 from gxsim.version import VERSION
@@ -38,6 +38,7 @@ API_VERSION, KIND = "gxsim/v1alpha1", "BenchBaseline"
 REPEATS, MOST_REPEATED = 5, 1000  # placements of up to so many pods are timed so often; larger ones twice
 LEGIBLE = 300  # placements of more pods are packed in a baseline
 MOST_PLACES_BYTES = 64 << 20  # unpacked: those of a million pods
+QUORUM = "quorum"  # with the name of a group, that of a figure
 INEXACT = 1e-6  # figures are rounded to six digits
 
 BENCH_FIGURES = TableSchema(
@@ -85,6 +86,19 @@ class Measured:
     places: Places = field(default_factory=dict)
     speed: float | None = None
     beginning: Beginning | None = None
+
+    @property
+    def all_figures(self) -> dict[str, float]:
+        """``figures``, ``quorum GROUP`` of each group, and ``speed`` if it was measured."""
+        quorum = {f"{QUORUM} {group}": nodes for group, nodes in self.quorum.items()}
+        return {**self.figures, **quorum, **({} if self.speed is None else {"speed": self.speed})}
+
+
+def direction_and_title(figure: str) -> tuple[str, str]:
+    """Which way one of ``Measured.all_figures`` is better, and what it is in words."""
+    name, _, group = figure.partition(" ")
+    others = {QUORUM: (HIGHER, f"nodes that {group} may lose"), "speed": (LOWER, "time, in calibration loops")}
+    return {**FIGURES, **CLOCK_FIGURES, **others}.get(name, (NEITHER, figure))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -241,7 +255,9 @@ def moved(before: Places, now: Places) -> dict[str, int]:
 
 def compare(suite: BenchSuite, before: Mapping[str, Measured], now: Sequence[Measured]) -> list[Finding]:
     """Every figure of every case in both runs; what is worse stands first."""
-    tolerances = {case.name: {**suite.tolerance, **case.tolerance} for case in suite.cases}
+    tolerances = {
+        case.name: with_present_names(suite.tolerance) | with_present_names(case.tolerance) for case in suite.cases
+    }
     findings: list[Finding] = []
     for measured in now:
         known = before.get(measured.name)
@@ -278,7 +294,7 @@ def _compare_case(
     for group in dict.fromkeys((*before.quorum, *now.quorum)):
         pair = (before.quorum.get(group, -1), now.quorum.get(group, -1))
         findings.append(
-            _finding(now.name, f"quorum {group}", *pair, better=HIGHER, allowed=tolerance.get("quorum", 0.0))
+            _finding(now.name, f"{QUORUM} {group}", *pair, better=HIGHER, allowed=tolerance.get("quorum", 0.0))
         )
     moves = moved(before.places, now.places)
     allowed = tolerance.get("moved", 0.0)
@@ -372,7 +388,8 @@ def read_baseline(path: str | Path) -> dict[str, Measured]:
 
 def _measured(name: str, case: _Case, document: Document) -> Measured:
     known = [*FIGURES, *CLOCK_FIGURES]
-    for figure in case.figures:
+    figures = with_present_names(case.figures)
+    for figure in figures:
         if figure not in known:
             raise document.error(("cases", name, "figures", figure), f"unknown figure; {unknown_name(figure, known)}")
     texts = case.places or {}
@@ -385,7 +402,7 @@ def _measured(name: str, case: _Case, document: Document) -> Measured:
             problem = "expected what gxsim bench --update writes; write it again"
             raise document.error(("cases", name, "places"), problem) from None
     places = {key: _nodes_of_text(nodes) for key, nodes in texts.items()}
-    return Measured(name=name, figures=case.figures, quorum=case.quorum or {}, places=places, speed=case.speed)
+    return Measured(name=name, figures=figures, quorum=case.quorum or {}, places=places, speed=case.speed)
 
 
 def _texts(places: Places) -> dict[str, str]:

@@ -30,6 +30,8 @@ from gxsim.plan.place import place_case
 from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
 from gxsim.study.case import case_of
 
+FORMER_NAMES: dict[str, str] = {}  # of figures that got a better name, with that name: files keep the former one
+
 KIND = "BenchSuite"
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
@@ -107,9 +109,14 @@ def located_cases(document: Document, suite: BenchSuite) -> Iterator[None]:
         raise document.error(("spec", "cases", names.index(name), field), error.problem) from None
 
 
+def with_present_names(figures: Mapping[str, float]) -> dict[str, float]:
+    """*figures* of a baseline, a history or a tolerance by the names that they have today."""
+    return {FORMER_NAMES.get(name, name): value for name, value in figures.items()}
+
+
 def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: tuple[str | int, ...]) -> None:
     known = [*FIGURES, *CLOCK_FIGURES, "quorum", "moved"]
-    for figure in tolerance:
+    for figure in with_present_names(tolerance):
         if figure not in known:
             raise document.error((*path, figure), f"unknown figure; {unknown_name(figure, known)}")
 

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Sequence
 
-from gxsim.gate.bench import Finding, Measured, Verdict, failed
+from gxsim.gate.bench import Finding, Measured, Verdict, direction_and_title, failed
 from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
 from gxsim.report.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.junit import Check, junit_xml
@@ -11,7 +11,7 @@ from gxsim.report.words import counted
 
 TONES: dict[str, Tone] = {"worse": "bad", "gone": "bad", "better": "good", "changed": "warn", "new": "quiet"}
 TITLES = {figure: title for figure, (_, title) in {**FIGURES, **CLOCK_FIGURES}.items()}
-TITLES |= {"moved": "pods moved", "speed": "time, in calibration loops", "case": "the case itself"}
+TITLES |= {"moved": "pods moved", "speed": direction_and_title("speed")[1], "case": "the case itself"}
 VERDICTS: tuple[Verdict, ...] = ("worse", "gone", "changed", "better", "same", "new")
 SHOWN = ("pods", "pending", "headroom", "headroom_n1", "pending_n1", "pending_n2", "imbalance_percent")
 
