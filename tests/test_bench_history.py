@@ -43,7 +43,9 @@ def test_a_commit_has_one_line_also_when_it_is_measured_twice():
     for _ in range(2):
         git("commit --allow-empty -m change")
         run("--history", "history")
+    before = Path("history").read_text()
     run("--history", "history", "--commit", "HEAD~1")
+    assert Path("history").read_text() == before
     lines = [json.loads(line) for line in Path("history").read_text().splitlines()]
     assert [line["commit"] for line in lines] == git("rev-list --reverse HEAD").split()
     assert lines[0]["cases"]["all"]["pods"] == 5

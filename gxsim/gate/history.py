@@ -24,7 +24,7 @@ class Entry(Struct, kw_only=True, frozen=True):
     date: str | None = None
     suite: str
     gxsim: str = VERSION
-    cases: dict[str, dict[str, float]]
+    cases: dict[str, dict[str, int | float]]  # whole numbers are written again as they were
 
 
 def entry_of(suite: str, measured: Sequence[Measured], commit: str, *, date: str | None = None) -> Entry:
