@@ -27,6 +27,9 @@ def diff(
     base: Annotated[
         str, typer.Option(metavar="REF", help="In place of OLD and NEW: compare what -f names with its state in git.")
     ] = "",
+    values: Annotated[
+        list[Path] | None, typer.Option(metavar="FILE", help="Values for charts; each side takes its own. Repeatable.")
+    ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -62,6 +65,7 @@ def diff(
         review = compare(
             *sides,
             base=base,
+            values=values or (),
             node_shapes=node_shape or (),
             scheduler=scheduler_config,
             variables=variables_of(set_var),

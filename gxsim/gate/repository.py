@@ -53,6 +53,14 @@ def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
         yield tree._replace(old=tree.old or [empty], new=tree.new or [empty])
 
 
+def on_each_side(tree: BaseTree, paths: Sequence[Path]) -> BaseTree:
+    """*tree* with other *paths* as the inputs of its sides."""
+    other = tree._replace(old=[], new=[], shared=[])
+    for path in paths:
+        _add(other, path)
+    return other
+
+
 def _add(tree: BaseTree, path: Path) -> None:
     """Let *path* be an input of the sides that have it; one that git does not know is one of both."""
     name = "." if path.resolve() == tree.top else tree.name_of(str(path))

@@ -71,6 +71,7 @@ def diff(
     new: Input | None = None,
     *,
     base: str = "",
+    values: str | Path | Sequence[str | Path] = (),
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -80,7 +81,7 @@ def diff(
     """What the change from *old* to *new* makes worse, which pods move, and what capacity is left.
 
     With *base*, such as ``origin/main``, *old* are files of a git repository, which are compared with what they were
-    where HEAD left that branch.
+    where HEAD left that branch. Kustomizations and charts in folders are rendered, charts with the files of *values*.
     Pods that the change does not touch stay where they are. Where only one side has nodes, they are those of both.
     *fail_on* is error, warning or never. The other arguments are as for ``place``, and hold for both sides. Raises
     ScenarioError.
@@ -88,13 +89,14 @@ def diff(
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
     load = partial(case_of, node_shapes=node_shapes, variables=variables, scheduler=scheduler, strict=strict)
+    files = [*map(Path, items_of(values))]
     if not base:
         if new is None:
             raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
-        return _reviewed(named_sides(old, new, load), fail_on)
+        return _reviewed(named_sides(old, new, load, files), fail_on)
     if new is not None or isinstance(old, Case):
         raise ScenarioError(Argument("base", base), "takes the old side from git; name only files, and these once")
-    with sides_in_git(base, items_of(old), load) as sides:
+    with sides_in_git(base, items_of(old), load, files) as sides:
         return _reviewed(sides, fail_on)
 
 

@@ -1,17 +1,21 @@
 """The two sides of a change as Cases, and where a field of one of their objects stands in the user's files."""
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import Argument, ScenarioError
 from gxsim.gate.findings import FieldPath
-from gxsim.gate.repository import base_tree
+from gxsim.gate.repository import base_tree, on_each_side
+from gxsim.gate.sources import Sources
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document
 from gxsim.loader.file_names import names_in_documents
+from gxsim.loader.files import nearest_file, substituted
 from gxsim.loader.inputs import items_of
+from gxsim.loader.rendering import Rendering, check_tools, remove_chance, renderings_of, substitute_of
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.study.case import Input
 
@@ -31,39 +35,99 @@ class Sides:
     file_names: Mapping[str, str]
     notes: tuple[Note, ...] = ()
     is_in_git: bool = False
+    sources: Sources = field(default_factory=Sources)
 
     def locate(self, document: Document, path: FieldPath) -> tuple[str, int | None]:
         """File and line of the field at *path* of a *document* of either side; the line is None where it is unknown."""
-        file, _, line = document.at(path).rpartition(":")
-        return self.file_names.get(file, file) if self.is_in_git or Path(file).is_absolute() else file, int(line)
+        file, _, text = document.at(path).rpartition(":")
+        file, line = self.sources.locate(document, path) or (file, int(text))
+        return self.file_names.get(file, file) if self.is_in_git or Path(file).is_absolute() else file, line
 
 
-def named_sides(old: Input, new: Input, load: Load) -> Sides:
-    """The sides that the user named. Raises ScenarioError."""
-    before, after = load(old), load(new)
-    paths = [path for side in (old, new) if not isinstance(side, Case) for path in items_of(side)]
-    return Sides(old=before, new=after, file_names=names_in_documents([*before.file_names, *after.file_names], paths))
+def named_sides(old: Input, new: Input, load: Load, values: Sequence[Path] = ()) -> Sides:
+    """The sides that the user named; charts get the files of *values*. Raises ScenarioError."""
+    old_paths, new_paths = ([] if isinstance(side, Case) else items_of(side) for side in (old, new))
+    old_values, new_values = _values_of_sides(values, [Path(path) for path in (*old_paths[-1:], *new_paths[-1:])])
+    check_tools(new_paths, new_values)
+    sources = Sources(renderings_of(old_paths, old_values), renderings_of(new_paths, new_values))
+    _check_values(values, sources)
+    remove_chance(*sources)
+    before, after = _loaded(old, sources.old, load), _loaded(new, sources.new, load)
+    names = names_in_documents([*before.file_names, *after.file_names, *_files(sources)], [*old_paths, *new_paths])
+    return Sides(old=before, new=after, file_names=names, notes=_release_notes(sources), sources=sources)
+
+
+def _values_of_sides(values: Sequence[Path], folders: Sequence[Path]) -> tuple[list[Path], list[Path]]:
+    """The *values* of each of the two *folders*: its own, where they lie in one or are named from there."""
+    old, new, tops = list[Path](), list[Path](), [folder.resolve() for folder in folders]
+    for file in values:
+        inner = next((file.resolve().relative_to(top) for top in tops if top in file.resolve().parents), file)
+        own = [folder / inner for folder in folders]
+        if len(own) < 2 or not any(path.is_file() for path in own):
+            own = [file, file]
+        if not any(path.is_file() for path in own):
+            raise ScenarioError(Argument("values", str(file)), "no such file" + nearest_file(file))
+        for side, path in zip((old, new), own, strict=True):
+            side += [path] if path.is_file() else []
+    return old, new
+
+
+def _check_values(values: Sequence[Path], sources: Sources) -> None:
+    if values and not any(one.release for side in sources for one in side):
+        raise ScenarioError(Argument("values", str(values[0])), "is for charts, and no folder here has a Chart.yaml")
+
+
+def _loaded(side: Input, renderings: Sequence[Rendering], load: Load) -> Case:
+    with substituted(substitute_of(renderings)):
+        return load(side)
+
+
+def _files(sources: Sources) -> list[str]:
+    renderings = (*sources.old, *sources.new)
+    return [str(file) for one in renderings for file in (*one.files, *(made.source for made in one.objects))]
+
+
+def _release_notes(sources: Sources) -> tuple[Note, ...]:
+    reason = "rendered as a release of the same name"
+    charts = (one.release for one in sources.new if one.release and one.objects)
+    return tuple(Note(category=ASSUMED, subject=f"chart {name}", reason=reason) for name in charts)
 
 
 @contextmanager
-def sides_in_git(base: str, paths: Sequence[str | Path], load: Load) -> Iterator[Sides]:
+def _named_by_commit(folder: Path, base: str) -> Iterator[None]:
+    """Let errors within call the files of *folder* as git does."""
+    try:
+        yield
+    except ScenarioError as error:
+        inner = re.compile(re.escape(str(folder)) + "/?")
+        named = (inner.sub(lambda _: f"{base}:", part) if isinstance(part, str) else part for part in error.args)
+        raise ScenarioError(*named) from None
+
+
+@contextmanager
+def sides_in_git(base: str, paths: Sequence[str | Path], load: Load, values: Sequence[Path] = ()) -> Iterator[Sides]:
     """*paths* where HEAD left *base*, and as they are now; the old files are there within. Raises ScenarioError."""
     with base_tree(base, [*map(Path, paths)]) as tree:
-        after = load(tree.new)
-        try:
-            before = load(tree.old)
-        except ScenarioError as error:
-            named = (
-                part.replace(f"{tree.folder}/", f"{base}:") if isinstance(part, str) else part for part in error.args
-            )
-            raise ScenarioError(*named) from None
+        given = on_each_side(tree, values)
+        if missing := next((file for file in given.new if not file.is_file()), None):
+            raise ScenarioError(Argument("values", str(missing)), "no such file" + nearest_file(missing))
+        check_tools(tree.new, given.new)
+        with _named_by_commit(tree.folder, base):
+            sources = Sources(renderings_of(tree.old, given.old), renderings_of(tree.new, given.new))
+            _check_values(values, sources)
+            remove_chance(*sources)
+        after = _loaded(tree.new, sources.new, load)
+        with _named_by_commit(tree.folder, base):
+            before = _loaded(tree.old, sources.old, load)
         names = {file: tree.name_of(file) or name for case in (before, after) for file, name in case.file_names.items()}
+        names |= {file: tree.name_of(file) or file for file in _files(sources)}
         reason = "git does not know it, so that it counts before and after the change"
         notes = (
             Note(category=ASSUMED, subject=path.name, reason=reason, first=not _is_snapshot(after, path))
-            for path in tree.shared
+            for path in (*tree.shared, *given.shared)
         )
-        yield Sides(old=before, new=after, file_names=names, notes=tuple(notes), is_in_git=True)
+        said = (*notes, *_release_notes(sources))
+        yield Sides(old=before, new=after, file_names=names, notes=said, is_in_git=True, sources=sources)
 
 
 def _is_snapshot(case: Case, path: Path) -> bool:

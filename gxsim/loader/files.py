@@ -2,10 +2,12 @@
 
 import hashlib
 import json
+import os
 import re
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from difflib import get_close_matches
 from functools import partial
@@ -68,6 +70,34 @@ class Text:
     data: bytes
     named: bool
     stored: StoredFile | None = None
+
+
+class Substitute(NamedTuple):
+    """The *texts* that folders give in place of what is in *paths*, which are resolved files and folders."""
+
+    paths: frozenset[Path]
+    texts: Mapping[Path, Sequence[Text]]
+
+    def has(self, path: Path) -> bool:
+        """Whether *path* is one of the paths."""
+        return bool(self.paths) and Path(os.path.realpath(path)) in self.paths
+
+    def surrounds(self, path: Path, folder: Path) -> bool:
+        """Whether one of the paths is *folder*, or a folder in it that holds *path*."""
+        return bool(self.paths) and any(self.has(folder / part) for part in path.relative_to(folder).parents)
+
+
+_SUBSTITUTE: ContextVar[Substitute] = ContextVar("substitute")
+
+
+@contextmanager
+def substituted(substitute: Substitute) -> Iterator[None]:
+    """Let the folders that are read within give the texts of *substitute*."""
+    token = _SUBSTITUTE.set(substitute)
+    try:
+        yield
+    finally:
+        _SUBSTITUTE.reset(token)
 
 
 def texts(path: str | Path, notes: list[Note]) -> Iterator[Text]:
@@ -135,9 +165,16 @@ def skipped(name: str, reason: str) -> Note:
 def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
     """The texts of the manifests in *folder*, in name order."""
     chosen, others = list[Path](), list[Note]()
+    substitute = _SUBSTITUTE.get(Substitute(frozenset(), {}))
+    yield from substitute.texts.get(folder, ())
     for path in sorted(folder.rglob("*")):
         parts = path.relative_to(folder).parts
-        if path.is_symlink() and not path.is_file():
+        if substitute.has(path):
+            continue
+        if substitute.surrounds(path, folder):
+            is_meant = path.is_file() and _is_manifest(path.name) and not _is_hidden(parts)
+            reason = "the kustomization does not list it; name it with -f if it belongs to the input" * is_meant
+        elif path.is_symlink() and not path.is_file():
             reason = _why_not_followed(parts, is_folder=path.is_dir())
         elif not path.is_file():
             continue
@@ -147,7 +184,7 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
         else:
             reason = _why_skipped(parts, partial(_begin_of, path))
         others += [skipped(str(path), reason)] if reason else []
-    if not chosen:
+    if not chosen and folder not in substitute.texts and not any(map(substitute.has, folder.rglob("*"))):
         inside = f"; {others[0].subject} is in it: {others[0].reason}" if others else ""
         raise ScenarioError(str(folder), f"the folder holds no {', '.join(SUFFIXES)} file{inside}")
     notes += others

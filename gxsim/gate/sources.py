@@ -1,0 +1,81 @@
+"""Which of the user's files and lines causes a field of a rendered object."""
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from difflib import SequenceMatcher
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from gxsim.gate.findings import FieldPath
+from gxsim.loader.documents import Document
+from gxsim.loader.rendering import Rendering
+
+
+class EditedLine(NamedTuple):
+    """A line of the new side that is not in the old one; where lines are gone, the *text* is theirs."""
+
+    file: Path
+    line: int
+    text: str
+
+
+class Sources(NamedTuple):
+    """The kustomizations and charts of both sides."""
+
+    old: Sequence[Rendering] = ()
+    new: Sequence[Rendering] = ()
+
+    def locate(self, document: Document, path: FieldPath) -> tuple[str, int | None] | None:
+        """File and line of the edit behind the field at *path*; None for a *document* that is not rendered.
+
+        That is the edited line of its source, of a patch or of values that has the field's name and value. Where
+        several fit equally there is no line, and where they are in several files, the file is the source.
+        """
+        for one in (*self.new, *self.old):
+            source = next((made.source for made in one.objects if one.name_of(made.source) == document.file), None)
+            if source is None:
+                continue
+            edited = [*self._edited(one, source)] if path and one in self.new else []
+            words = _words_of(document.value, path)
+            fits = [len(words & set(re.findall(r"[\w.%-]+", line.text))) for line in edited]
+            best = [line for line, fit in zip(edited, fits, strict=True) if fit == max(fits)]
+            if len({line.file for line in best}) != 1:
+                return str(source), None
+            return str(best[0].file), best[0].line if len(best) == 1 else None
+        return None
+
+    def _edited(self, new: Rendering, source: Path) -> Iterator[EditedLine]:
+        """The edited lines of *source*, and of those files of *new* that are not the source of another object."""
+        alike = [one for one in self.old if _place(one) == _place(new)]
+        if not alike:
+            return
+        old = max(alike, key=lambda one: one.number == new.number)
+        others = {made.source for made in new.objects if not made.source.name.lower().startswith("kustomization")}
+        values = {file: other for file in new.values for other in old.values if file.name == other.name}
+        for file in dict.fromkeys(new.files):
+            if file == source or file not in others:
+                yield from _edited_lines(values.get(file, old.folder / os.path.relpath(file, new.folder)), file)
+
+
+def _place(rendering: Rendering) -> tuple[Path, str]:
+    return rendering.folder.relative_to(rendering.given), rendering.release
+
+
+def _edited_lines(old: Path, new: Path) -> Iterator[EditedLine]:
+    before, after = (file.read_text("utf-8", "replace").splitlines() if file.is_file() else [] for file in (old, new))
+    if before == after:
+        return
+    for tag, begin, end, first, last in SequenceMatcher(None, before, after).get_opcodes():
+        if tag == "delete":
+            yield EditedLine(new, max(first, 1), " ".join(before[begin:end]))
+        elif tag != "equal":
+            yield from (EditedLine(new, index + 1, after[index]) for index in range(first, last))
+
+
+def _words_of(value: Any, path: FieldPath) -> set[str]:
+    """The name of the field at *path*, and its value if that is a single one."""
+    for step in path:
+        is_there = step in value if isinstance(value, dict) else isinstance(value, list) and step in range(len(value))
+        value = value[step] if is_there else None
+    return {*map(str, path[-1:]), *([str(value)] if isinstance(value, str | int | float) else [])}

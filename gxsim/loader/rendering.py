@@ -1,0 +1,280 @@
+"""Kustomizations and charts in the folders of an input, rendered by the user's own tools."""
+
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from gxsim.errors import ScenarioError
+from gxsim.loader.documents import read
+from gxsim.loader.files import SUFFIXES, Substitute, Text
+
+KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+CHART = "Chart.yaml"
+_ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
+_SOURCE = re.compile(r"^---\n# Source: [^/\n]+/(.+)\n", re.MULTILINE)  # helm pkg/action/action.go
+
+
+@dataclass(slots=True, kw_only=True)
+class Rendered:
+    """An object as a tool printed it, and the *source* that the tool names for it."""
+
+    value: dict[str, Any]
+    source: Path
+
+    @property
+    def identity(self) -> tuple[str, str, str]:
+        """Kind, namespace and name."""
+        metadata = self.value.get("metadata")
+        metadata = metadata if isinstance(metadata, dict) else {}
+        return str(self.value.get("kind")), str(metadata.get("namespace") or ""), str(metadata.get("name"))
+
+
+@dataclass(slots=True, kw_only=True)
+class Rendering:
+    """The *objects* of the kustomization or chart in *folder*, which lies in the folder that was *given*.
+
+    *files* are all that it is made of. *release* is the name that a chart is installed under, empty for a
+    kustomization. *number* tells the renderings of one input apart, which may share their sources.
+    """
+
+    given: Path
+    folder: Path
+    files: list[Path]
+    number: int
+    release: str = ""
+    values: Sequence[Path] = ()
+    objects: list[Rendered] = field(default_factory=list)
+
+    def name_of(self, source: Path) -> str:
+        """What the text is called that *source* is rendered to; its lines are not those of the file."""
+        return f"{source} (rendered{f' {self.number}' if self.number > 1 else ''})"
+
+    def render(self) -> list[Rendered]:
+        """The objects as the tool prints them now. Raises ScenarioError."""
+        return [*(_of_chart(self) if self.release else _of_kustomization(self.folder))]
+
+
+def renderings_of(paths: Sequence[str | Path], values: Sequence[Path] = ()) -> list[Rendering]:
+    """The kustomizations and charts in *paths*, rendered; charts get the files of *values*. Raises ScenarioError."""
+    found = list[Rendering]()
+    for given in (Path(path) for path in paths if Path(path).is_dir()):
+        makers = dict[tuple[str, str, str], Path]()
+        for folder, files in _roots(given).items():
+            if any(folder.resolve() == other.folder.resolve() for other in found):
+                continue
+            one = Rendering(given=given, folder=folder, files=files, number=len(found) + 1)
+            if not _kustomization_in(folder):
+                one.release, one.values = _release(folder), values
+                one.files += values
+                if _mapping_in(folder / CHART).get("type") == "library":
+                    found.append(one)
+                    continue
+            one.objects = one.render()
+            for made in one.objects:
+                other = makers.setdefault(made.identity, folder)
+                if other != folder and made.identity[0] in ("Deployment", "StatefulSet", "DaemonSet"):
+                    what = f"{other} and {folder} both make {made.identity[0]} {made.identity[2]}"
+                    raise ScenarioError(str(given), f"{what}; name the one that is meant for this cluster")
+            found.append(one)
+    return found
+
+
+def check_tools(paths: Sequence[str | Path], values: Sequence[Path]) -> None:
+    """Raise ScenarioError where *paths* need a tool that is missing, with the command to run instead."""
+    for folder in (folder for path in paths if Path(path).is_dir() for folder in _roots(Path(path))):
+        _command(folder, values)
+
+
+def substitute_of(renderings: Sequence[Rendering]) -> Substitute:
+    """What is read in place of the files of *renderings*."""
+    texts = dict[Path, list[Text]]()
+    for one in renderings:
+        texts.setdefault(one.given, []).extend(
+            Text(one.name_of(made.source), json.dumps(made.value, default=str).encode(), named=False)
+            for made in one.objects
+        )
+    return Substitute(frozenset(path.resolve() for one in renderings for path in (one.folder, *one.files)), texts)
+
+
+def _roots(given: Path) -> dict[Path, list[Path]]:
+    """The files of each kustomization and chart in *given* that is no part of another."""
+    found = dict[Path, list[Path]]()
+    for name, below, _ in os.walk(given):
+        folder = Path(name)
+        below[:] = sorted(one for one in below if not one.startswith("."))
+        if file := _kustomization_in(folder):
+            if _mapping_in(file).get("kind") != "Component" or folder == given:
+                found[folder] = _files_of(file, [])
+            below.clear()
+        elif (folder / CHART).is_file():
+            found[folder] = sorted(path for path in folder.rglob("*") if path.is_file())
+            below.clear()
+    parts = {path.resolve() for files in found.values() for path in files[1:]}
+    return {
+        folder: files for folder, files in found.items() if files[0].resolve() not in parts and not _is_plain(folder)
+    }
+
+
+def _kustomization_in(folder: Path) -> Path | None:
+    return next((folder / name for name in KUSTOMIZATIONS if os.path.isfile(folder / name)), None)
+
+
+def _mapping_in(file: Path) -> dict[str, Any]:
+    return next((document.value for document in read([file]) if isinstance(document.value, dict)), {})
+
+
+def _files_of(kustomization: Path, files: list[Path]) -> list[Path]:
+    """*files* with a *kustomization* and every file that it names, also through other kustomizations."""
+    files.append(kustomization)
+    content = _mapping_in(kustomization)
+    for key, value in content.items():
+        for word in _words(value):
+            path = Path(os.path.normpath(kustomization.parent / word.rpartition("=")[2]))
+            inner = _kustomization_in(path) if key in ("resources", "bases", "components") else None
+            if inner and inner.resolve() not in map(Path.resolve, files):
+                _files_of(inner, files)
+            elif os.path.isfile(path) and path not in files:
+                files.append(path)
+    return files
+
+
+def _words(value: Any) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _words(item)
+
+
+def _is_plain(folder: Path) -> bool:
+    """Whether a kustomization only lists the manifests of its *folder*, so that it needs no tool."""
+    file = _kustomization_in(folder)
+    if file is None or (content := _mapping_in(file)).keys() - {"apiVersion", "kind", "metadata", "resources"}:
+        return False
+    there = {path for path in folder.rglob("*") if path.suffix in SUFFIXES} - {file}
+    listed = {folder / name for name in _words(content.get("resources"))}
+    return listed == there or (listed <= there and not _kustomize())
+
+
+def _kustomize() -> list[str]:
+    """The command that builds a kustomization; empty where there is none."""
+    return next((words for words in (["kustomize", "build"], ["kubectl", "kustomize"]) if shutil.which(words[0])), [])
+
+
+def _release(folder: Path) -> str:
+    """The chart's name; without one that can be a release's, the default of ``helm template``."""
+    name = str(_mapping_in(folder / CHART).get("name") or "").lower()
+    return name if re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,51}[a-z0-9])?", name) else "release-name"
+
+
+def _command(folder: Path, values: Sequence[Path] = ()) -> list[str]:
+    """The command that renders *folder*, up to its path. Raises ScenarioError."""
+    if _kustomization_in(folder):
+        tool, command = "kustomize or kubectl", _kustomize() or ["kubectl", "kustomize"]
+    else:
+        options = (word for file in values for word in ("--values", str(file)))
+        tool, command = "helm", ["helm", "template", *options, _release(folder)]
+    if not shutil.which(command[0]):
+        instead = f"render both sides and compare the two files: {shlex.join([*command, str(folder)])} > new.yaml"
+        raise ScenarioError(str(folder), f"needs {tool}, which is not on the PATH; install it, or {instead}")
+    return command
+
+
+def _of_kustomization(folder: Path) -> Iterator[Rendered]:
+    command = _command(folder)
+    with TemporaryDirectory(prefix="gxsim-") as temporary:
+        # A kustomization around the user's asks for the origins, so that no file of theirs is written to.
+        around = Path(temporary).resolve()
+        inner = os.path.relpath(folder.resolve(), around)
+        content = {"resources": [inner], "buildMetadata": ["originAnnotations"]}
+        (around / KUSTOMIZATIONS[0]).write_text(json.dumps(content))
+        try:
+            printed = _printed([*command, str(around)], folder)
+        except ScenarioError:  # says what is wrong in the user's terms, or works with a version that has no origins
+            printed = _printed([*command, os.path.abspath(folder)], folder)
+    for value in _objects(printed, folder):
+        metadata = value.get("metadata", {})
+        origin = (metadata.get("annotations") or {}).pop(_ORIGIN, "")
+        if not metadata.get("annotations"):
+            metadata.pop("annotations", None)
+        named = next(_objects(origin, folder), {})
+        path = named.get("path") or named.get("configuredIn")
+        source = _kustomization_in(folder) or folder
+        if path and "repo" not in named:
+            source = Path(os.path.normpath(folder / os.path.relpath(around / path, folder.resolve())))
+        yield Rendered(value=value, source=source)
+
+
+def _of_chart(chart: Rendering) -> Iterator[Rendered]:
+    printed = _printed([*_command(chart.folder, chart.values), os.path.abspath(chart.folder)], chart.folder)
+    parts = [CHART, *_SOURCE.split(printed)]
+    for name, text in zip(parts[::2], parts[1::2], strict=True):
+        source = chart.folder / name if (chart.folder / name).is_file() else chart.folder / CHART  # a packed subchart
+        yield from (Rendered(value=value, source=source) for value in _objects(text, chart.folder))
+
+
+def _printed(command: Sequence[str], folder: Path) -> str:
+    try:
+        done = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", check=False
+        )
+    except OSError as error:
+        raise ScenarioError(str(folder), f"{command[0]} cannot be run: {error.strerror}") from None
+    if done.returncode:
+        raise ScenarioError(str(folder), f"{command[0]} {command[1]} failed: {' '.join(done.stderr.split())}")
+    return done.stdout
+
+
+def _objects(text: str, folder: Path) -> Iterator[dict[str, Any]]:
+    from gxsim.loader.yaml_values import YamlError, yaml_documents  # start-up time
+
+    try:
+        yield from (value for value, *_ in yaml_documents(text.encode()) if isinstance(value, dict))
+    except YamlError as error:
+        raise ScenarioError(str(folder), f"what it is rendered to is not YAML: {error.problem}") from None
+
+
+def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
+    """Give the charts of *new* the texts of *old* wherever two renderings of *old* differ: passwords, times, checksums.
+
+    *old* has to be rendered first: a time that differs from that of *new* then differs in a further rendering, too.
+    """
+    for before, after in ((one, other) for one in old for other in new if one.objects and one.release):
+        if before.release != after.release:
+            continue
+        again, by_place = _by_place(before.render(), before), _by_place(after.objects, after)
+        by_identity = {made.identity: made for made in after.objects}
+        for place, first in _by_place(before.objects, before).items():
+            if second := again.get(place):
+                same = by_identity.get(first.identity) if first.identity == second.identity else by_place.get(place)
+                if same:
+                    same.value = _without_chance(first.value, second.value, same.value)
+
+
+def _by_place(objects: Sequence[Rendered], chart: Rendering) -> dict[tuple[Path, str, int], Rendered]:
+    """*objects* by template, kind and number: their names may depend on chance."""
+    counts, found = Counter[tuple[Path, str]](), {}
+    for made in objects:
+        key = (made.source.relative_to(chart.folder), made.identity[0])
+        counts[key] += 1
+        found[(*key, counts[key])] = made
+    return found
+
+
+def _without_chance(first: Any, second: Any, new: Any) -> Any:
+    if first == second or not type(first) is type(second) is type(new):
+        return new
+    if isinstance(new, dict):
+        return {key: _without_chance(first.get(key), second.get(key), value) for key, value in new.items()}
+    if isinstance(new, list):
+        return [*map(_without_chance, first, second, new), *new[min(len(first), len(second)) :]]
+    return first
