@@ -7,6 +7,9 @@ inputs:
   base:
     description: The branch or commit with the old state of the paths; empty takes the target of the pull request.
     default: ""
+  values:
+    description: Files with values for the Helm charts among the paths, one on each line.
+    default: ""
   fail-on:
     description: The least severe finding that fails the job (error, warning or never).
     default: error
@@ -48,6 +51,7 @@ runs:
       env:
         PATHS: ${{ inputs.paths }}
         BASE: ${{ inputs.base }}
+        VALUES: ${{ inputs.values }}
         OLD: ${{ inputs.old }}
         NEW: ${{ inputs.new }}
         FAIL_ON: ${{ inputs.fail-on }}
@@ -59,6 +63,9 @@ runs:
         while read -r path; do
           if [ -n "$path" ]; then words+=(-f "$path"); fi
         done <<< "$PATHS"
+        while read -r path; do
+          if [ -n "$path" ]; then words+=(--values "$path"); fi
+        done <<< "$VALUES"
         if [ -n "$OLD$NEW" ]; then
           words+=("$OLD" "$NEW" -v)
         elif [ -n "$BASE$GITHUB_BASE_REF" ]; then
