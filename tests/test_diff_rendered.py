@@ -108,6 +108,12 @@ def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(ku
     assert any("does not list it" in note.reason for note in sides.old.notes)
 
 
+def test_a_secret_that_git_ignores_counts_on_both_sides(kubectl):
+    generated = "resources: [web.yaml]\nsecretGenerator: [{name: keys, envs: [keys.env]}]\n"
+    begin({".gitignore": "*.env\n", "kustomization.yaml": generated, "web.yaml": WEB, "keys.env": "A=1\n"})
+    assert not diff(["nodes.yaml", "."], base="main").has_effect
+
+
 def test_two_environments_in_one_folder_are_refused(kubectl):
     begin(KUSTOMIZED | {"apps/overlays/test/kustomization.yaml": OVERLAY})
     with pytest.raises(ScenarioError, match="prod and main:apps/overlays/test both make Deployment web"):

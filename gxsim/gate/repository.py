@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -59,6 +60,23 @@ def on_each_side(tree: BaseTree, paths: Sequence[Path]) -> BaseTree:
     for path in paths:
         _add(other, path)
     return other
+
+
+def share_ignored(tree: BaseTree, folder: Path, files: Sequence[Path]) -> list[Path]:
+    """Copy those *files* of *folder* that git ignores into the old tree, if it has that folder, and return them."""
+    inner = "." if folder.resolve() == tree.top else tree.name_of(str(folder))
+    if inner is None or not (tree.folder / inner).is_dir():
+        return []
+    shared = []
+    for file in files:
+        name = tree.name_of(str(file))
+        if not name or os.path.lexists(copy := tree.folder / name) or tree.folder not in copy.resolve().parents:
+            continue
+        if not _git("-C", str(tree.top), "check-ignore", "--quiet", "--", name).returncode:
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(file, copy)
+            shared.append(file)
+    return shared
 
 
 def _add(tree: BaseTree, path: Path) -> None:

@@ -8,14 +8,14 @@ from pathlib import Path
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.gate.findings import FieldPath
-from gxsim.gate.repository import base_tree, on_each_side
+from gxsim.gate.repository import base_tree, on_each_side, share_ignored
 from gxsim.gate.sources import Sources
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document
 from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.files import nearest_file, substituted
 from gxsim.loader.inputs import items_of
-from gxsim.loader.rendering import Rendering, check_tools, remove_chance, renderings_of, substitute_of
+from gxsim.loader.rendering import Rendering, check_tools, files_to_render, remove_chance, renderings_of, substitute_of
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.study.case import Input
 
@@ -112,6 +112,7 @@ def sides_in_git(base: str, paths: Sequence[str | Path], load: Load, values: Seq
         if missing := next((file for file in given.new if not file.is_file()), None):
             raise ScenarioError(Argument("values", str(missing)), "no such file" + nearest_file(missing))
         check_tools(tree.new, given.new)
+        ignored = [file for one in files_to_render(tree.new).items() for file in share_ignored(tree, *one)]
         with _named_by_commit(tree.folder, base):
             sources = Sources(renderings_of(tree.old, given.old), renderings_of(tree.new, given.new))
             _check_values(values, sources)
@@ -124,7 +125,7 @@ def sides_in_git(base: str, paths: Sequence[str | Path], load: Load, values: Seq
         reason = "git does not know it, so that it counts before and after the change"
         notes = (
             Note(category=ASSUMED, subject=path.name, reason=reason, first=not _is_snapshot(after, path))
-            for path in (*tree.shared, *given.shared)
+            for path in (*tree.shared, *given.shared, *ignored)
         )
         said = (*notes, *_release_notes(sources))
         yield Sides(old=before, new=after, file_names=names, notes=said, is_in_git=True, sources=sources)

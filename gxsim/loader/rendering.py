@@ -88,9 +88,14 @@ def renderings_of(paths: Sequence[str | Path], values: Sequence[Path] = ()) -> l
     return found
 
 
+def files_to_render(paths: Sequence[str | Path]) -> dict[Path, list[Path]]:
+    """The files of each kustomization and chart in *paths*, by its folder."""
+    return {folder: files for path in paths if Path(path).is_dir() for folder, files in _roots(Path(path)).items()}
+
+
 def check_tools(paths: Sequence[str | Path], values: Sequence[Path]) -> None:
     """Raise ScenarioError where *paths* need a tool that is missing, with the command to run instead."""
-    for folder in (folder for path in paths if Path(path).is_dir() for folder in _roots(Path(path))):
+    for folder in files_to_render(paths):
         _command(folder, values)
 
 
