@@ -245,3 +245,8 @@ def test_a_comment_that_is_too_long_loses_its_details_first(diff, monkeypatch):
     monkeypatch.setattr(report, "MOST_CHARACTERS", 700)
     text = report.comment(review, grids=(), first=(), closing=["x" * 500])
     assert (len(text) < 700, "❌" in text, "<details>" in text) == (True, True, False)
+
+
+def test_pods_that_were_pending_before_are_no_finding(diff):
+    old = WEB.replace("500m", "9")
+    assert "not-ready" not in findings(diff(old.replace("replicas: 2", "replicas: 1"), "-o", "rows", old=old))

@@ -113,6 +113,8 @@ def _reviewed(sides: Sides, fail_on: str) -> Review:
     findings = change.edits.located(findings)
     notes += [*sides.notes, *said_once(notes_of(after.case), change.refused)]
     notes += notes_on_new_volumes(before.case.cluster, after.state)
+    said = {(note.subject, note.reason) for note in before.beginning.notes}  # of the old side's copy of a file
+    notes = [note for note in notes if (note.subject, note.reason) not in said]
     started = replace(before.beginning.with_notes(notes), file_names=sides.file_names)
     found = replace(found, beginning=started.in_documents() if sides.is_in_git else started)
     return Review(

@@ -1,5 +1,6 @@
 """Findings on the way to the changed cluster, as far as a restart of the same pods would have gone better."""
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from itertools import groupby
 from math import inf
@@ -8,6 +9,7 @@ from typing import Any
 
 from gxsim.gate.change import Change
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, key_of, name_of
+from gxsim.state import PENDING, workload_of
 from gxsim.state.selection import selected
 from gxsim.units import counted, human_duration
 
@@ -53,9 +55,14 @@ def _refused(change: Change) -> Iterator[Finding]:
 
 def _unready(change: Change) -> Iterator[Finding]:
     anyway = {row["workload"]: row for row in change.restart.unready}
+    state = change.old.state
+    pending = (state.pod_active & (state.pod_node == PENDING)).nonzero()[0].tolist()
+    waiting = Counter(workload_of(state, pod) for pod in pending)
     for row in change.rollout.unready:
         key, old = key_of(row["workload"]), anyway.get(row["workload"])
-        if old and row["unready"] <= old["unready"]:
+        if (old and row["unready"] <= old["unready"]) or (
+            not row["stuck"] and 0 < row["unready"] <= waiting[name_of(key)]
+        ):
             continue
         count, new = row["unready"], "new " * change.rollout.rolled_out
         pods = (
