@@ -258,9 +258,8 @@ def printed(result: Result, width: int, *, full: bool = False) -> str:
 def test_the_headline_says_what_was_lost_and_what_that_meant(result: Result) -> None:
     assert headline(result) == (
         "node-0 is lost at 23:01:00, noticed after 50s, back after 39m. Quorum is kept by db (at worst 2 of 3 up); "
-        "no Service loses its last endpoint; shop/db drops to 2 of 3, and 1 more loses some; shop/one has none at the start; "
-        ""
-        "for up to 50s traffic goes to dead endpoints; "
+        "no Service loses its last endpoint; shop/db drops to 2 of 3, and 1 more loses some; "
+        "shop/one has none at the start; for up to 50s traffic goes to dead endpoints; "
         "of 2 lost pods 1 moved and 1 came back in place."
     )
 
