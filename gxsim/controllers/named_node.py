@@ -1,5 +1,7 @@
 """New pods whose template names their node: no scheduler is asked, so the kubelet alone judges them."""
 
+from collections.abc import Sequence
+
 import numpy as np
 
 from gxsim.model.node import Node
@@ -61,6 +63,14 @@ def selects_node(template: PodTemplate, node: Node) -> bool:
     """Whether the nodeSelector and the required node affinity of *template* allow *node*."""
     is_selected = template.node_selector.items() <= node.labels.items()
     return is_selected and (not template.node_affinity or template.node_affinity.matches(node.name, node.labels))
+
+
+def allowed_nodes(template: PodTemplate, nodes: Sequence[Node]) -> set[int]:
+    """Rows of the *nodes* that the nodeName, the nodeSelector and the required node affinity of *template* allow."""
+    if not (template.node_name or template.node_selector or template.node_affinity):
+        return set(range(len(nodes)))
+    named = (row for row, node in enumerate(nodes) if template.node_name in ("", node.name))
+    return {row for row in named if selects_node(template, nodes[row])}
 
 
 def _note(state: ClusterState, pod: int, reason: str) -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gxsim.controllers.named_node import selects_node
+from gxsim.controllers.named_node import allowed_nodes
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, name_of
 from gxsim.gate.workload_rules import SIZED, Pair, pairs
@@ -155,11 +155,7 @@ def _possible_nodes(side: Side, key: Key) -> tuple[set[int], set[int]]:
     """Rows of the nodes that a workload's selectors allow, and of those from which a pod reaches its volumes."""
     state, template = side.state, side.workloads[key].workload.template
     nodes = range(len(state.nodes))
-    if template.node_name or template.node_selector or template.node_affinity:
-        named = (row for row in nodes if template.node_name in ("", state.nodes[row].name))
-        allowed = {row for row in named if selects_node(template, state.nodes[row])}
-    else:
-        allowed = set(nodes)
+    allowed = allowed_nodes(template, state.nodes)
     reached = set[int]()
     for pod in side.pods[key]:
         own = set(nodes)

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.controllers.named_node import selects_node
+from gxsim.controllers.named_node import allowed_nodes
 from gxsim.dependencies.graph import DNS, Vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.model.cluster import Workload
@@ -168,11 +168,8 @@ def _findings(
 
 def _only_node(state: ClusterState, workloads: list[Workload]) -> str:
     """The one node of several that the selectors of *workloads* allow; empty where they allow more."""
-    templates = [workload.template for workload in workloads]
-    allowed = [
-        n.name for n in state.nodes if any(t.node_name in ("", n.name) and selects_node(t, n) for t in templates)
-    ]
-    return allowed[0] if len(allowed) == 1 < len(state.nodes) else ""
+    allowed = {row for workload in workloads for row in allowed_nodes(workload.template, state.nodes)}
+    return state.nodes[allowed.pop()].name if len(allowed) == 1 < len(state.nodes) else ""
 
 
 def _is_scaled_to_zero(timeline: Timeline, workloads: list[Workload], endpoints: Endpoints) -> bool:

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.controllers.named_node import selects_node
+from gxsim.controllers.named_node import allowed_nodes
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS, STATES
@@ -235,11 +235,7 @@ class Trials:
     def _is_pinned(self, target: Target) -> bool:
         """Whether the selectors of a workload allow no node but those of the faults, which are not all."""
         template, nodes, hit = self.workloads[target].template, self.before.state.nodes, self.silenced | self.drained
-        allowed = {
-            row
-            for row, node in enumerate(nodes)
-            if template.node_name in ("", node.name) and selects_node(template, node)
-        }
+        allowed = allowed_nodes(template, nodes)
         return len(allowed) < len(nodes) and (len(allowed) == 1 or (allowed <= hit and len(hit) < len(nodes)))
 
     def _volume_moves(self, subject: Subject) -> Changes:
