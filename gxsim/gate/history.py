@@ -1,9 +1,8 @@
 """The figures of a suite over commits: a file of JSON Lines, with one line for each commit."""
 
 import json
-import subprocess
 from collections.abc import Sequence
-from datetime import UTC, datetime
+from datetime import UTC
 from pathlib import Path
 
 from msgspec import DecodeError, Struct, to_builtins
@@ -13,6 +12,7 @@ from msgspec.structs import replace
 from gxsim.errors import Argument, ScenarioError
 from gxsim.gate.bench import Measured
 from gxsim.gate.bench_suite import with_present_names
+from gxsim.gate.repository import commit_of
 from gxsim.version import VERSION
 from gxsim.whole_files import write_file
 
@@ -37,16 +37,12 @@ def commit_and_date(folder: Path, name: str = "") -> tuple[str, str | None]:
 
     A *name* that git does not know stands as it is.
     """
-    words = ["log", "-1", "--no-show-signature", "--format=%H %ct", "--end-of-options", name or "HEAD", "--"]
-    try:
-        found = subprocess.run(["git", *words], cwd=folder, capture_output=True, check=True).stdout
-        commit, seconds = found.decode().split()
-    except (OSError, subprocess.CalledProcessError, ValueError):
-        if name:
-            return name, None
-        problem = f"git knows no commit in {folder}; say what is measured with "
-        raise ScenarioError(Argument("history"), problem, Argument("commit", "NAME")) from None
-    return commit, datetime.fromtimestamp(int(seconds), UTC).isoformat()
+    if commit := commit_of(folder, name or "HEAD"):
+        return commit.hash, commit.made.astimezone(UTC).isoformat()
+    if name:
+        return name, None
+    problem = f"git knows no commit in {folder}; say what is measured with "
+    raise ScenarioError(Argument("history"), problem, Argument("commit", "NAME"))
 
 
 def read_history(path: Path, suite: str) -> list[Entry]:

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from datetime import datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
@@ -13,6 +14,20 @@ from typing import NamedTuple
 from gxsim.errors import Argument, ScenarioError
 
 NOTHING = '{"apiVersion": "v1", "kind": "List", "items": []}'
+
+
+class Commit(NamedTuple):
+    """A commit by its *hash*, and when it was *made*, in the time zone of its committer."""
+
+    hash: str
+    made: datetime
+
+
+def commit_of(folder: Path, name: str = "HEAD") -> Commit | None:
+    """The commit *name* of the repository around *folder*; None where git knows none, or is missing."""
+    words = ("log", "-1", "--no-show-signature", "--format=%H %cI", "--end-of-options", name, "--")
+    found = _git("-C", str(folder), *words).stdout.split() if shutil.which("git") else []
+    return Commit(found[0], datetime.fromisoformat(found[1])) if found else None
 
 
 class BaseTree(NamedTuple):
