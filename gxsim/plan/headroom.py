@@ -30,7 +30,6 @@ from gxsim.plan.resource_measures import REQUESTS, USAGE, VOLUMES, Recount, Reso
 from gxsim.plan.shapes import shape_table
 from gxsim.plan.situations import NodeLosses, node_losses
 from gxsim.plan.webhook_losses import WebhookLosses
-from gxsim.scheduler import Profile
 from gxsim.state import CPU, MEMORY, PENDING, PODS, READY, STORAGE, ClusterState
 from gxsim.state.usage import UsageCoverage, has_pod_usage, usage_coverage
 from gxsim.study.arguments import no_label, takes_case
@@ -39,7 +38,7 @@ from gxsim.study.case import Input, case_of
 from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.missing_kinds import with_missing_kinds
 from gxsim.study.new_volumes import notes_on_new_volumes
-from gxsim.study.node_loss_headroom import Loss, lose, may_move
+from gxsim.study.node_loss_headroom import lose, may_move
 from gxsim.units import counted, listed
 
 MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
@@ -203,25 +202,28 @@ def headroom(
     answer = headroom_of(placed.state, increment, placed.case.model, search, label=by)
     new_volumes = notes_on_new_volumes(placed.case.cluster, _with_copy(placed.state, increment))
     started = with_missing_kinds(placed.beginning, placed.state, at_peak=True)
-    if (replaced := _with_stranded_replaced(placed.state, search.profile)) is not None:
-        nodes = listed([placed.state.nodes[node].name for node in replaced.nodes])
-        subject = f"{counted(len(replaced.moved) + len(replaced.pending), 'pod')} of {nodes}"
+    if stranded := _stranded_pods(placed.state):
+        nodes = listed([placed.state.nodes[node].name for node in _nodes_of(placed.state, stranded)])
+        subject = f"{counted(len(stranded), 'pod')} of {nodes}"
         reason = "not Ready, so that their successors take their room on other nodes first"
         notes = (*notes, Note(category=ASSUMED, subject=subject, reason=reason, first=True))
     return replace(answer, beginning=started.with_notes((*notes, *new_volumes)))
 
 
-def _with_stranded_replaced(state: ClusterState, profile: Profile) -> Loss | None:
-    """*state* once the pods of nodes that are not Ready have been evicted and placed again; None where none will be."""
+def _stranded_pods(state: ClusterState) -> list[int]:
+    """The pods of nodes that are not Ready which will be evicted and made anew."""
     away = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
     there = np.flatnonzero(state.pod_active & np.isin(state.pod_node, away)).tolist()
-    moving = [
+    return [
         pod
         for pod in there
         if may_move(state, pod, away)
         and toleration_s(state.templates[state.pod_template[pod]].tolerations, [UNREACHABLE]) < np.inf
     ]
-    return lose(state, sorted(set(state.pod_node[moving].tolist())), profile, moving=moving) if moving else None
+
+
+def _nodes_of(state: ClusterState, pods: list[int]) -> list[int]:
+    return sorted(set(state.pod_node[pods].tolist()))
 
 
 def _with_copy(state: ClusterState, increment: Increment) -> ClusterState:
@@ -245,8 +247,8 @@ def headroom_of(
     Raises ScenarioError for a *label* no node has.
     """
     model = model or Model()
-    if (replaced := _with_stranded_replaced(state, search.profile)) is not None:
-        state = replaced.state
+    if stranded := _stranded_pods(state):
+        state = lose(state, _nodes_of(state, stranded), search.profile, moving=stranded).state
     measures, profile, at_peak = resource_measures(model), search.profile, peak(state, search.profile)
     worst: dict[tuple[str, str], _Worst] = {}
     single = plain_pod(increment, profile)
