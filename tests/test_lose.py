@@ -725,6 +725,11 @@ def test_a_loss_that_every_service_survives_exits_with_0(lose: Lose) -> None:
     assert out.startswith("node-2 down for 1h: every Service keeps a ready endpoint.\n")
 
 
+def test_the_first_sentence_says_that_a_node_is_not_ready_already(shop: Path, lose: Lose) -> None:
+    shop.write_text(SHOP + node(3, "b", ready="Unknown"))
+    assert lose("node-3", "-q")[1].startswith("node-3, not Ready already, stays down until repaired: ")
+
+
 def test_only_one_namespace_is_told_of(shop: Path, lose: Lose) -> None:
     (shop.parent / "elsewhere.yaml").write_text("{apiVersion: v1, kind: Namespace, metadata: {name: elsewhere}}")
     assert lose("node-1", "-n", "elsewhere", "-f", str(shop.parent / "elsewhere.yaml"))[1].startswith(

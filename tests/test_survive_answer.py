@@ -70,7 +70,7 @@ def test_the_first_sentence_names_unsafe_nodes_and_their_services_worst_first(tm
     result = survive("-f", path)
     assert result.stdout.splitlines()[:2] == [
         "Unsafe to lose: c (default/cache and default/db) and a (default/mail); 2 of 3 nodes.",
-        "No pair of nodes stops more than either node alone.",
+        "No pair of nodes stops what neither node stops alone.",
     ]
     assert result.exit_code == 1
     assert gxsim.survive(path, sizes=1).matrix.columns["rank"] == [2, 3, 1]
@@ -85,7 +85,7 @@ def test_pairs_are_named_with_what_they_add_and_do_not_change_the_exit_code(tmp_
     result = survive("-q", written(tmp_path, served("web", replicas=2)))
     assert result.stdout.splitlines() == [
         "The loss of any one of 3 nodes stops no Service and no known quorum.",
-        "1 of 3 pairs stops more than either node alone, above all a with b (default/web).",
+        "1 of 3 pairs stops what neither node stops alone, above all a with b (default/web).",
     ]
     assert result.exit_code == 0
 

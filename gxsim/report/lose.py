@@ -128,7 +128,18 @@ def headline(answer: LossAnswer) -> str:
     if 0 < answer.outage_runs < answer.runs:
         meant += f"; {answer.outage_runs} of {answer.runs} runs have an outage"
     lasting = "until repaired" if answer.duration_s is None else f"for {human_duration(answer.duration_s)}"
-    return f"{subject(answer)} down {f'from {answer.at} ' if answer.at else ''}{lasting}: {meant}."
+    down = ", not Ready already, stays down" if _is_down_already(answer) else " down"
+    return f"{subject(answer)}{down} {f'from {answer.at} ' if answer.at else ''}{lasting}: {meant}."
+
+
+def _not_ready_before(answer: LossAnswer) -> list[str]:
+    nodes = (answer.state.nodes[row] for target in answer.targets for row in target.nodes)
+    return [node.name for node in nodes if not node.ready]
+
+
+def _is_down_already(answer: LossAnswer) -> bool:
+    """Whether the one node or zone that is lost has no node that is Ready."""
+    return len(answer.targets) == 1 and 0 < len(_not_ready_before(answer)) == len(answer.targets[0].nodes)
 
 
 def _unknown(answer: LossAnswer) -> str:
@@ -705,8 +716,7 @@ def _share(part: Fraction) -> str:
 
 def _before(answer: LossAnswer) -> str:
     """What the loss is not the cause of; Services without a ready endpoint at the start stand in the footer."""
-    down = [answer.state.nodes[row].name for target in answer.targets for row in target.nodes]
-    down = [name for name in down if not answer.state.nodes[answer.state.node_index[name]].ready]
+    down = [] if _is_down_already(answer) else _not_ready_before(answer)
     sentences = [f"{listed(down)} {'was' if len(down) == 1 else 'were'} not Ready before the loss."] if down else []
     if answer.anyway:
         sentences.append(f"Without a ready pod at times also without the loss: {listed(answer.anyway, MOST_NAMES)}.")

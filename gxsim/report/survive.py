@@ -105,10 +105,10 @@ def _pairs(answer: Survival) -> str:
     played = "" if asked == answer.possible[TWO_NODES] else " played"
     pairs = [pair for pair in _beyond_singles(answer) if pair.outages]
     if not pairs:
-        return f"no pair of nodes{played and ' that was played'} stops more than either node alone"
+        return f"no pair of nodes{played and ' that was played'} stops what neither node stops alone"
     worst = _with_outages(" with ".join(pairs[0].nodes), pairs[0].outages)
     stop = "stops" if len(pairs) == 1 else "stop"
-    return f"{len(pairs)} of {counted(asked, 'pair')}{played} {stop} more than either node alone, above all {worst}"
+    return f"{len(pairs)} of {counted(asked, 'pair')}{played} {stop} what neither node stops alone, above all {worst}"
 
 
 def _beyond_singles(answer: Survival) -> list[Damage]:
