@@ -19,6 +19,7 @@ from gxsim.report import placement_map
 from gxsim.report.html import render
 from gxsim.report.plots import page_charts
 from gxsim.report.pods_over_time import places
+from gxsim.report.short_labels import short_labels
 from gxsim.report.tiles import tiles
 from gxsim.report.time_axis import all_marks
 from gxsim.study.result import Result
@@ -86,6 +87,16 @@ axe.run({preload: false, resultTypes: ["violations"]}).then(({violations, passes
   };
   document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify(seen)}));
 });
+"""
+LABELS = """
+const labels = {};
+document.querySelectorAll("details").forEach(one => { one.open = true; });
+document.querySelectorAll(".on-paper").forEach(one => one.classList.remove("on-paper"));
+for (const text of document.querySelectorAll("svg text")) {
+  const [end, edge] = [text, text.closest("svg")].map(one => one.getBoundingClientRect().right);
+  labels[text.textContent] ||= end > edge + 1;
+}
+document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify(labels)}));
 """
 SCHEMES = {"dark": 0, "light": 1}  # Blink's enum PreferredColorScheme
 AMOUNTS = ["900ms", "9s", "59s", "5m03s", "1h", "1h20m", "2d", "never", "–"]
@@ -247,6 +258,37 @@ def test_a_column_that_is_the_same_in_every_row_is_said_once(result: Result) -> 
 def test_a_fault_that_loses_no_node_is_marked_too() -> None:
     crash = gxsim.run("gx/pod-crash")
     assert crash.case.scenario.faults[0].action in [name for _, name in all_marks(crash)]
+
+
+@pytest.mark.parametrize(
+    ("labels", "short"),
+    [
+        (["shop/cart", "worker-1.example.org: 8 pods"], ["shop/cart", "worker-1.example.org: 8 pods"]),
+        (["ip-10-0-1-7.eu-west-1.compute.internal: 8 pods"], ["ip-10-0-1-7: 8 pods"]),
+        (["gke-production-general-1f2e-x7kq.c.acme.internal: 8 pods"], ["…general-1f2e-x7kq: 8 pods"]),
+        (["payments-production/settlement-worker"], ["…production/settlement-worker"]),
+        (
+            ["blue-payments-production/settlement", "green-payments-production/settlement"],
+            ["blue-…production/settlement", "green-…production/settlement"],
+        ),
+        (["a" * 40 + "1", "a" * 40 + "2"], ["…" + "a" * 28 + "1", "…" + "a" * 28 + "2"]),
+    ],
+)
+def test_a_label_that_is_too_long_keeps_what_tells_it_from_the_others(labels: list[str], short: list[str]) -> None:
+    assert short_labels(labels, 30) == short
+
+
+@pytest.mark.slow
+def test_no_label_of_a_chart_is_cut_in_a_narrow_window(tmp_path: Path) -> None:
+    write_cluster(tmp_path, 8)
+    for file in tmp_path.glob("*.yaml"):
+        file.write_text(
+            re.sub(r"node-(?=\d{5})", "gke-production-europe-west4-general-purpose-pool-", file.read_text())
+        )
+    page = render(gxsim.run(tmp_path / "run.yaml")).replace("<body ", '<body style="width: 400px" ')
+    labels = in_chromium(page, LABELS, tmp_path)
+    assert any(label.startswith("…") for label in labels)
+    assert [label for label, is_cut in labels.items() if is_cut] == []
 
 
 def test_the_map_says_what_it_leaves_out(result: Result, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -173,7 +173,8 @@ def load_picture(result: Result, resource: str, shown: Sequence[str]) -> Picture
         most = max(most, *share.values())
     for base, node in zip(_bases(shown), shown, strict=True):
         is_unknown = usages and any(row[f"usage_{amount}"] is None for row in rows if row["node"] == node)
-        texts.append(Text((0, base + 0.93), f"{node} (usage unknown)" if is_unknown else node, centred=True))
+        label = f"{node} (usage unknown)" if is_unknown else node
+        texts.append(Text((0, base + 0.93), label, centred=True, backed=True))
     top = len(shown) + 0.1
     step = next(step for step in (20, 50, 100, 200, 500, 10**9) if most / step <= 7)
     return Picture(

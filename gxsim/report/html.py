@@ -57,6 +57,7 @@ def render(result: Result) -> str:
     environment.filters["breakable"] = _breakable
     environment.filters["json"] = lambda value: json.dumps(value, separators=(",", ":"))
     environment.filters["in_words"] = _in_words
+    environment.filters["with_code"] = _with_code
     template, grids = environment.get_template("report.html.j2"), (sections(result), details(result))
     context = _context(result)
     for share in SHARES:
@@ -69,6 +70,11 @@ def render(result: Result) -> str:
 def _in_words(command: str) -> Markup:
     """A command breaks between its words, not after the dashes of an option."""
     return Markup(re.sub(r"\S*-\S*", r"<span>\g<0></span>", str(escape(command))))
+
+
+def _with_code(text: str) -> Markup:
+    """What stands between backticks is code."""
+    return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(text))))
 
 
 def _breakable(text: str) -> Markup:

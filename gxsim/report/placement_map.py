@@ -7,11 +7,14 @@ import numpy as np
 from gxsim.report.charts import CONDITION_WORDS, CONDITIONS, pods_in_words
 from gxsim.report.grid import Grid, Heading, row
 from gxsim.report.pods_over_time import busiest, pod_points
+from gxsim.report.short_labels import short_labels
 from gxsim.report.words import time_of_day
 from gxsim.state import PENDING
 from gxsim.study.result import Result
 
 MOST_NODES, MOST_POINTS = 60, 4000  # keep the page small
+MOST_LETTERS = 400  # of the labels of all nodes together, but each may have LEAST_LETTERS
+LEAST_LETTERS = 16
 
 
 def placement(result: Result, share: float = 1.0) -> dict[str, Any]:
@@ -59,6 +62,7 @@ def placement(result: Result, share: float = 1.0) -> dict[str, Any]:
     numbers = {pod: i for i, pod in enumerate(dict.fromkeys(change[1] for change in changes))}
     data = {
         "nodes": names,
+        "labels": short_labels(names, max(LEAST_LETTERS, MOST_LETTERS // len(names))),
         "pods": [state.pod_key(pod) for pod in numbers],
         "conditions": [(CONDITION_WORDS[kind], *CONDITIONS[kind]) for kind in sorted(CONDITIONS)],
         "changes": [(time_s, numbers[pod], *now) for time_s, pod, *now in changes],

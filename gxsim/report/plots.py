@@ -24,6 +24,7 @@ from gxsim.report.palette import LIGHT
 from gxsim.report.picture_file import drawing
 from gxsim.report.pods_over_time import DEAD, node_pods, places
 from gxsim.report.shapes import FONT_SIZE, HATCH_WIDTH, Picture
+from gxsim.report.short_labels import with_fitting_texts
 from gxsim.report.svg_picture import Room, svg_element
 from gxsim.report.time_axis import Span, first_loss_s, spans
 from gxsim.report.words import time_of_day
@@ -149,7 +150,7 @@ def _draw_row(drawn: Figure, chart: Chart, top: int, size: tuple[int, int]) -> N
         left, bottom = index * across + panel.margin, top - TITLE - ABOVE - panel.height
         drawn.text(left / width, (top - TITLE + 8) / height, panel.title, color=LIGHT["faint"], va="center")
         inside = (left / width, bottom / height, (across - panel.margin - 2 * SIDE) / width, panel.height / height)
-        draw_picture(panel.draw(), drawn.add_axes(inside))
+        draw_picture(with_fitting_texts(panel.draw(), inside[2] * width), drawn.add_axes(inside))
 
 
 def svg(panel: Panel, name: str, label: str = "") -> str:

@@ -22,12 +22,14 @@ from gxsim.report.shapes import (
     Reading,
     Text,
 )
+from gxsim.report.short_labels import short_labels, with_fitting_texts
 
 ANCHORS = {"left": "start", "center": "middle", "right": "end"}
 ABOVE, CENTRED = -0.24, 0.26  # of the size of a font: where its baseline is, downwards from the point of a text
 TICK_LABELS = 22  # pixels from the axis to the bottom of its labels
 HATCH_GAP = 4.25  # pixels between two lines of a hatch
 FINEST_S = 0.05  # what a picture that zooms tells apart
+LABEL_LETTERS = (120, 90, 70, 56, 48, 42, 36)  # the script takes the longest form of a label that fits the window
 BACKING = 4  # width of the outline in the colour of the paper around a text
 
 
@@ -57,11 +59,12 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
         x, y = room.left + (point[0] - start) * across, room.bottom - (point[1] - low) * upwards
         return round(x, digits), round(y, 2)
 
-    def row(reading: Reading) -> dict[str, object]:
+    def row(reading: Reading, *shorter: str) -> dict[str, object]:
         values = {text: i for i, text in enumerate(dict.fromkeys(text for _, text in reading.steps))}
         steps = [next(equal) for _, equal in groupby(reading.steps, key=lambda step: step[1])]
         return {
             "label": reading.label,
+            "shorter": [form for form in dict.fromkeys(shorter) if form != reading.label],
             "label_y": placed((start, reading.label_y))[1],
             "bottom": placed((start, reading.bottom))[1],
             "values": list(values),
@@ -70,7 +73,8 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
 
     attributes = f' role="img" aria-label="{escape(label)}"' if label else ""
     if zooms:
-        chart = json.dumps({**room._asdict(), "rows": [*map(row, picture.readings)]}, separators=(",", ":"))
+        forms = [short_labels([reading.label for reading in picture.readings], letters) for letters in LABEL_LETTERS]
+        chart = json.dumps({**room._asdict(), "rows": [*map(row, picture.readings, *forms)]}, separators=(",", ":"))
         attributes += " data-chart='" + escape(chart, quote=False).replace("'", "&#39;") + "'"  # its many " stay short
 
     ticks = [(placed((tick.x, low))[0], tick) for tick in picture.ticks]
@@ -78,7 +82,7 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
     lines = [line._replace(start=placed(line.start), end=placed(line.end)) for line in picture.lines]
     axis = [Line((x, room.bottom), (x, room.bottom + TICK_LENGTH), "faint", AXIS_WIDTH) for x, _ in ticks]
     axis.append(Line((room.left, room.bottom), (room.right, room.bottom), "faint", AXIS_WIDTH))
-    texts = [text._replace(at=placed(text.at)) for text in picture.texts]
+    texts = [text._replace(at=placed(text.at)) for text in with_fitting_texts(picture, room.right - room.left).texts]
     texts += [Text((x, room.bottom + TICK_LABELS), t.label, "faint", align=picture.align_of(t)) for x, t in ticks]
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {room.width} {room.height}"{attributes}>',

@@ -100,7 +100,7 @@ for (const table of all("table")) {
 // ---- charts on one time axis ----
 
 const tip = html("div", {class: "tip", hidden: ""}), spoken = html("div", {class: "unseen", role: "status"});
-const charts = [];
+const charts = [], ruler = html("canvas").getContext("2d");
 let tipScroll = 0;
 addEventListener("scroll", () => { if (scrollY !== tipScroll) tip.hidden = true; });
 let [, from_s, to_s] = run.spans[0];
@@ -164,6 +164,11 @@ function liveChart(still, number) {
     });
   }
 
+  function fitting({label, shorter}) {
+    ruler.font = `${getComputedStyle(picture).fontSize} ${getComputedStyle(picture).fontFamily}`;
+    return [label, ...shorter].find(form => ruler.measureText(form).width <= width) ?? shorter.at(-1) ?? label;
+  }
+
   function draw() {
     width = picture.getBoundingClientRect().width;
     shown.textContent = `${timeOfDay(from_s)} to ${timeOfDay(to_s)}`;
@@ -174,7 +179,7 @@ function liveChart(still, number) {
       svg("path", {class: "rule", d: onAxis.map(([time_s]) => upright(time_s)).join("") + `M0,${bottom}H${width}`}),
       ...all(".shape", still).map(moved),
       ...marks(),
-      ...rows.map(row => svg("text", {class: "label", x: 0, y: row.label_y - 3}, row.label)),
+      ...rows.map(row => svg("text", {class: "label", x: 0, y: row.label_y - 3}, fitting(row))),
       ...onAxis.map(([time_s, label]) => {
         const half = LETTER * label.length * 0.6;
         return svg("text", {class: "tick", x: clamp(x(time_s), half, width - half), y: bottom + 19}, label);
@@ -266,12 +271,11 @@ zoom(from_s, to_s);
 // ---- placement map ----
 
 function placementMap(place) {
-  const {nodes, pods, conditions, changes, down, moments} = JSON.parse(place.dataset.map);
+  const {nodes, labels, pods, conditions, changes, down, moments} = JSON.parse(place.dataset.map);
   const stops = [...new Set([0, ...[...changes, ...down].map(change => change[0]), ...moments.map(moment => moment[1])])];
   stops.sort((a, b) => a - b);
   const slider = html("input", {type: "range", min: 0, max: stops.length - 1, "aria-label": "Moment of the run"});
   const clock = html("b"), cards = html("div", {class: pods.length > MOST_NAMED_PODS ? "nodes dense" : "nodes"});
-  const hosts = nodes.map(name => name.replace(/\.[a-z].*/, "")), labels = new Set(hosts).size === nodes.length ? hosts : nodes;
 
   function chip(pod, condition) {
     const [words, colour, hatched] = conditions[condition], title = `${pods[pod]}: ${words}`;
