@@ -13,6 +13,7 @@ from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.plan import advice_tables
 from gxsim.plan.advice import ADVICE
+from gxsim.plan.outages import Outages
 from gxsim.report.advice import _changes
 from tests.test_lose import NODES, deployment, node
 
@@ -405,7 +406,7 @@ def test_a_run_with_a_change_has_a_folder_of_its_own_and_says_so_first(run):
 def test_tiles_and_first_sentence_have_an_outage_that_is_under_way(lose):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     lose(node(0, "a") + node(1, "a", ready="Unknown") + pod, "node-1", "--out", "out")
-    page = " ".join(re.sub("<[^>]*>", " ", Path("out/report.html").read_text()).split())
+    page = " ".join(re.sub("<[^>]*>", " ", Path("out/report.html").read_text().replace("<wbr>", "")).split())
     assert "Services without endpoints 1 of 1 shop/db Longest outage the whole run shop/db" in page
     assert "shop/db has no ready endpoint from the start to the end." in page
 
@@ -472,3 +473,155 @@ def test_a_deployment_on_a_local_volume_gets_a_standby(lose):
     text = lose(NODES + deployment("pg", [1], spec=volume) + "".join(f"---\n{text}" for text in storage), "node-1")
     assert "shop/pg: a standby with a volume of its own: until repaired → 0; only if" in text
     assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+
+
+def not_ready(pods):
+    return pods.replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
+
+
+ONE_LOST = node(0, "a") + node(1, "b", ready="Unknown") + node(2, "b")
+
+
+@pytest.mark.parametrize("target", ["node-1", "node-2"])
+def test_an_outage_under_way_names_what_would_have_avoided_it(lose, target):
+    text = lose(ONE_LOST + not_ready(deployment("cart", [1, 1])), target, "--for", "1m")
+    assert "by losing node-1 again:\n  shop/cart: spread over nodes: 5m" in text
+    assert "    gxsim lose node-1 -f c.yaml --with up=node-1 --with spread=shop/cart\n" in text
+    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+
+
+def test_a_run_shows_what_would_have_avoided_it_by_a_loss(run):
+    text = run(ONE_LOST + not_ready(store([1])), scenario("node-stop", selector="nodes: [node-2]"), "--no-report")
+    assert "gxsim lose node-1 -f s.yaml --with up=node-1 --with replica=shop/db" in text
+    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+
+
+def test_a_node_that_is_up_again_has_its_evicted_pods_and_not_their_successors(lose):
+    cluster = ONE_LOST + not_ready(deployment("cart", [1, 0])).replace("replicas: 2", "replicas: 1")
+    cluster = cluster.replace(
+        "kind: Pod\nmetadata:\n", 'kind: Pod\nmetadata:\n  deletionTimestamp: "2026-01-01T00:00:00Z"\n', 1
+    )
+    Path("c.yaml").write_text(cluster)
+    (pod,) = gxsim.lose("c.yaml", "node-1", changes="up=node-1", advise=False).case.cluster.pods
+    assert (pod.node_name, pod.ready, pod.terminating) == ("node-1", True, False)
+
+
+def test_a_pod_that_waits_for_the_lost_node_of_its_volume_gets_advice(lose):
+    pod = store([1], volumes="local").replace("  nodeName: node-1\n", "")
+    pod = pod.replace('{phase: Running, conditions: [{type: Ready, status: "True"}]}', "{phase: Pending}")
+    (row,) = rows(lose(ONE_LOST + pod, "node-1", "-o", "rows"))
+    assert (row["lost_before"], row["change"]) == ("node-1", "a standby")
+
+
+def test_an_outage_that_began_before_the_loss_says_that_it_is_not_played(lose):
+    crashing = "containerStatuses: [{name: main, restartCount: 9, state: {waiting: {reason: CrashLoopBackOff}}}]"
+    pod = not_ready(store([1])).replace("phase: Running", f"phase: Running, {crashing}")
+    (row,) = rows(lose(ONE_LOST + pod, "node-1", "-o", "rows"))
+    assert row["caveat"] == "nothing tried, as the snapshot does not show that it worked before the loss of node-1"
+
+
+def servers(zones, count):
+    """Nodes in these *zones*, of which the first *count* are servers, and pods on the last two."""
+    nodes = "".join(node(number, zone) for number, zone in enumerate(zones))
+    nodes = nodes.replace(
+        "labels: {kubernetes", 'labels: {node-role.kubernetes.io/control-plane: "", kubernetes', count
+    )
+    return nodes + deployment("web", [len(zones) - 2, len(zones) - 1])
+
+
+@pytest.mark.parametrize(
+    ("zones", "count", "targets", "option", "change"),
+    [
+        ("aabc", 1, ["node-0"], "servers=3", "3 servers with etcd, also on node-2 and node-3"),
+        ("aaaaa", 3, ["node-0", "node-1"], "servers=5", "5 servers with etcd, also on node-3 and node-4"),
+        ("aabbc", 3, ["zone/a"], "zone-servers=3", "3 servers with etcd, on node-4 in place of node-1"),
+    ],
+)
+def test_the_fewest_servers_keep_the_control_plane(lose, zones, count, targets, option, change):
+    (row,) = rows(lose(servers(zones, count), *targets, "-o", "rows"))
+    assert (row["options"], row["change"], row["none_with_change_s"]) == (f"--with {option}", change, 0)
+    assert "control plane is down" not in " ".join(lose(servers(zones, count), *targets, "--with", option).split())
+
+
+def test_servers_in_two_zones_only_move_the_risk(lose):
+    assert "goes down with zone b" in rows(lose(servers("abb", 1), "zone/a", "-o", "rows"))[0]["caveat"]
+
+
+def test_no_number_of_servers_helps_where_all_nodes_are_lost(lose):
+    text = lose(servers("aaa", 1), "zone/a", "--no-advise") + lose(servers("aaa", 1), "zone/a")
+    assert text.count("the control plane: nothing tried, as all nodes are down at once.") == 1
+
+
+def test_two_nodes_are_too_few_for_a_majority(lose):
+    assert "the control plane: too few of the nodes can be servers to have 3." in lose(servers("aa", 1), "node-0")
+
+
+@pytest.mark.parametrize(
+    ("cluster", "change", "said"),
+    [
+        (CART, "servers=3", "runs on none of the nodes"),
+        (CART, "servers=many", "expected a number"),
+        (servers("aaa", 1), "servers=5", "too few nodes"),
+        (servers("aaa", 3), "servers=1", "3 servers already"),
+        (CART, "up=node-1", "is Ready"),
+        (CART, "up=nod-1", "node-1"),
+    ],
+    ids=range(6),
+)
+def test_servers_and_nodes_that_cannot_be_are_named(lose, cluster, change, said):
+    with pytest.raises(ScenarioError, match=said):
+        lose(cluster, "node-1", "--with", change)
+
+
+def owned_by(kind, count):
+    """So many pods on node-1 behind a Service, of a controller of that *kind* or of none."""
+    spec = "containers: [{name: main, image: a:1}]"
+    selector = "{app: db}" if kind == "ReplicationController" else "{matchLabels: {app: db}}"
+    version = {"ReplicationController": "v1", "Job": "batch/v1"}.get(kind, "apps/v1")
+    own = {"DaemonSet": PINNED, "Job": ", restartPolicy: OnFailure"}.get(kind, "")
+    text = f"""\
+---
+apiVersion: {version}
+kind: {kind}
+metadata: {{name: db, namespace: shop, uid: s-db}}
+spec:
+  {"" if own else f"replicas: {count}"}
+  selector: {selector}
+  template: {{metadata: {{labels: {{app: db}}}}, spec: {{{spec}{own}}}}}
+"""
+    _, _, pod, service = STORE.split("---\n")
+    pod = (
+        pod.replace("apps/v1, kind: StatefulSet", f"{version}, kind: {kind}")
+        if kind
+        else re.sub(".*ownerRef.*\n", "", pod)
+    )
+    pod = pod.replace("image: a:1}]", f"image: a:1}}]{own}")
+    pods = "".join(f"---\n{pod.replace('db-0', f'db-{number}')}" for number in range(count))
+    return f"{NODES}{text if kind else ''}{pods}---\n{service}"
+
+
+@pytest.mark.parametrize("kind", ["ReplicaSet", "ReplicationController"])
+@pytest.mark.parametrize(("count", "change"), [(1, "a second replica"), (2, "spread over nodes")])
+def test_a_set_without_a_deployment_gets_advice(lose, kind, count, change):
+    text = lose(owned_by(kind, count), "node-1")
+    assert (f"shop/db: {change}: " in text, "delete its pods" in text) == (True, count == 2)
+    assert rows(shown_by_command(text), "services")[0]["none_s"] == 0
+
+
+@pytest.mark.parametrize(("kind", "said"), [("", "bare Pod"), ("Job", "of a Job"), ("DaemonSet", "a DaemonSet has")])
+def test_pods_without_replicas_say_why_nothing_is_tried(lose, kind, said):
+    assert said in rows(lose(owned_by(kind, 1), "node-1", "-o", "rows"))[0]["caveat"]
+
+
+def test_the_taint_is_played_on_the_nodes_that_its_commands_name(lose, monkeypatch):
+    local = store([2], volumes="local").replace("db", "kv").replace("pv-0", "pv-kv").replace("disk", "local")
+    played, tainted = Outages.played, []
+
+    def watched(start, loss, from_s, actions=()):
+        tainted.extend([[node for one in actions for node in one.selector.nodes]] if actions else [])
+        return played(start, loss, from_s, actions)
+
+    monkeypatch.setattr(Outages, "played", watched)
+    found = rows(lose(NODES + store([1]) + local, "node-1", "node-2", "-o", "rows"), "recovery_actions")
+    assert [row["nodes"] for row in found if row["is_best"] and "taint" in row["action"]] == ["node-1"]
+    assert tainted[:2] == [["node-1", "node-2"], ["node-1"]]

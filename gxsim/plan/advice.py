@@ -19,11 +19,13 @@ from gxsim.model.cluster import Workload
 from gxsim.model.fault import Effect
 from gxsim.nodes.host_paths import host_paths
 from gxsim.observe.health import failing_table
-from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.advice_changes import (
     ANY_NODE,
     BUDGET,
+    KINDS,
     REPLICA,
+    SETS,
     SPREAD,
     STANDBY,
     TOLERATED_S,
@@ -58,7 +60,9 @@ STALLED_S = 900.0  # drains that take so much longer have waited for a time-out;
 SILENCING = (Effect.STOPS_NODES, Effect.CUTS_OFF, Effect.STOPS_COMPONENTS)  # after which a node is marked NotReady
 SUBJECT = (
     Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
-    Column("kind", str, "What is down: a Service, a workload without one, or the majority of a group"),
+    Column(
+        "kind", str, "What is down: a Service, a workload without one, the majority of a group, or the control plane"
+    ),
 )
 ADVICE = TableSchema(
     "advice",
@@ -71,8 +75,13 @@ ADVICE = TableSchema(
         Column("none_s", float, "How long it is down; empty: it lasts"),
         Column("none_with_change_s", float, "The same with the change; empty: there is no change"),
         Column("options", str, "What to add to the command to see the faults with the change"),
-        Column("caveat", str, "What the gain depends on, or what it leaves"),
+        Column("caveat", str, "What the gain depends on, or what it leaves; or why nothing is tried"),
         Column("tried", str, "Other changes that were played, each with what speaks against it"),
+        Column(
+            "lost_before",
+            str,
+            "For an outage under way, the nodes that gxsim lose loses again; empty: the faults cause it",
+        ),
     ),
     given_by=("gxsim lose", "gxsim run", "gxsim drain"),
 )
@@ -80,23 +89,48 @@ Changes = tuple[Change, ...]
 Replay = Callable[[Start], Future]
 
 
-def advice(before: Outages, subjects: Sequence[Subject], trials: "Trials", *, most_trials: float) -> Table:
+def advice_row(subject: Subject, down_s: float) -> dict[str, Any]:
+    """The row of *subject*, which is down for *down_s*, before anything is tried."""
+    return dict.fromkeys(("workload", "change", "options", "caveat", "tried", "lost_before"), "") | {
+        "object": subject.name,
+        "kind": subject.kind,
+        "is_tried": False,
+        "none_s": None if down_s == inf else down_s,
+        "none_with_change_s": None,
+    }
+
+
+def advice(subjects: Sequence[Subject], trials: "Trials", *, most_trials: float) -> Iterator[dict[str, Any]]:
     """One row for each of *subjects*; changes are tried for their workloads until *most_trials* are made."""
-    rows, tried = list[dict[str, Any]](), set[Target]()
+    tried = set[Target]()
     for subject in subjects:
-        target, before_s = trials.workload_of(subject), before.lasting_s[subject]
-        if target is not None and len(trials.played) < most_trials:
+        row, target = advice_row(subject, trials.before.lasting_s[subject]), trials.workload_of(subject)
+        if target is None:
+            yield row | {"caveat": _why_unchangeable(trials.before, subject)}
+            continue
+        if len(trials.played) < most_trials:
             tried.add(target)
-        row = dict.fromkeys(("change", "options", "caveat", "tried"), "") | {
-            "object": subject.name,
-            "kind": subject.kind,
-            "is_tried": target in tried,
-            "workload": f"{target.namespace}/{target.name}" if target else "",
-            "none_s": None if before_s == inf else before_s,
-            "none_with_change_s": None,
-        }
-        rows.append(row | trials.best(subject, target) if target is not None and target in tried else row)
-    return ADVICE.table(rows)
+        row |= {"is_tried": target in tried, "workload": f"{target.namespace}/{target.name}"}
+        yield row | trials.best(subject, target) if target in tried else row
+
+
+def _why_unchangeable(outages: Outages, subject: Subject) -> str:
+    """Why nothing is tried for *subject*, none of whose pods has a workload that can be changed."""
+    state, pods = outages.state, [*outages.nodes_before(subject), *outages.pods[subject]]
+    if not pods:
+        return "nothing tried, as it has no pods"
+    if state.pod_static[pods[0]]:
+        return "nothing tried, as a static pod runs only on the node that has its file"
+    if (row := root_of(state, pods[0])) == NO_OWNER:
+        return "nothing tried, as no controller replaces a bare Pod; a Deployment would"
+    owner = state.owners[row]
+    if owner.kind == "DaemonSet":
+        return "nothing tried, as a DaemonSet has no replicas to add or move; it needs a ready pod on another node"
+    if owner.kind in ("Job", "CronJob"):
+        return "nothing tried, as a second pod of a Job would do its work twice; a Deployment can have replicas"
+    if (controller := owner.workload.owner) and controller.kind not in KINDS:
+        return f"nothing tried, as {controller.kind} {controller.name} sets its replicas and template"
+    return "nothing tried, as the input lacks the Deployment, StatefulSet or ReplicaSet of the pods"
 
 
 class Trials:
@@ -130,7 +164,7 @@ class Trials:
         state = self.before.state
         rows = (root_of(state, pod) for pod in self.before.nodes_before(subject))
         owners = (state.owners[row] for row in rows if row != NO_OWNER)
-        targets = (Target(kind=owner.kind, name=owner.name, namespace=owner.namespace) for owner in owners)
+        targets = (Target(kind=owner.kind_in_cluster, name=owner.name, namespace=owner.namespace) for owner in owners)
         return next((target for target in targets if target in self.workloads), None)
 
     def best(self, subject: Subject, target: Target) -> dict[str, Any]:
@@ -140,7 +174,7 @@ class Trials:
         for changes in self._candidates(subject, target):
             words = self._words(changes)
             try:
-                after = self._play(changes)
+                after = self.play(changes)
             except ScenarioError as error:  # a fault, a Model or a Placement may name the pods as they were
                 tried[words] = f"cannot be played: {error}"
                 continue
@@ -180,7 +214,7 @@ class Trials:
     def _without_room(self, changes: Changes) -> dict[str, set[str]]:
         """The workloads with pods that stay Pending after the loss of a node, by its name."""
         if changes not in self._pending:
-            start = self._start(changes)
+            start = self.start(changes)
             after = (lose(start.state, nodes, start.case.profile) for nodes in losses(start.state, 1, MOST_NODES))
             self._pending[changes] = {
                 start.state.nodes[loss.nodes[0]].name: {workload_of(loss.state, one.pod) for one in loss.pending}
@@ -188,20 +222,20 @@ class Trials:
             }
         return self._pending[changes]
 
-    def _start(self, changes: Changes) -> Start:
+    def start(self, changes: Changes) -> Start:
         if changes not in self._starts:
             self._starts[changes] = Start(with_changes(self.case, [*self.made, *changes]))
         return self._starts[changes]
 
-    def _play(self, changes: Changes) -> Outages:
+    def play(self, changes: Changes) -> Outages:
         if changes not in self.played:
             self.played[changes] = Outages(
-                Health(self.replay(self._start(changes)).timeline, self.case.model), self.before.from_s
+                Health(self.replay(self.start(changes)).timeline, self.case.model), self.before.from_s
             )
         return self.played[changes]
 
     @cached_property
-    def _spread(self) -> str:
+    def spread(self) -> str:
         """Over zones where the faults take all nodes of one, of several that there are; else over nodes."""
         zones = [node.labels.get(TOPOLOGY_KEYS[ZONE_SPREAD]) for node in self.before.state.nodes]
         hit = Counter(zones[node] for node in self.silenced)
@@ -212,7 +246,7 @@ class Trials:
         """What to try: the smallest first of what may avoid the outage, then what can only shorten it."""
         own_nodes = set(self.before.nodes_before(subject).values())
         is_drained, is_silenced = bool(own_nodes & self.drained), bool(own_nodes & self.silenced)
-        helps = {BUDGET: is_drained, self._spread: is_drained or is_silenced}
+        helps = {BUDGET: is_drained, self.spread: is_drained or is_silenced}
         more: list[tuple[str, ...]] = [(name,) for name, may_help in helps.items() if may_help]
         moves = self._volume_moves(subject)
         is_alone = len(self.before.nodes_before(subject)) == 1
@@ -220,7 +254,7 @@ class Trials:
         if self.workloads[target].replicas < 2 and subject.kind != MAJORITY:
             more = [(REPLICA, *names) for names in ((), *more)]
         elif moves or self._unselected(subject, target):
-            more = [names for names in more if names != (self._spread,)]
+            more = [names for names in more if names != (self.spread,)]
         if self._is_pinned(target):
             more = [(ANY_NODE, *names) for names in (*more, ())]
         if is_alone and self.workloads[target].template.lasting_claims and subject.kind == SERVICE:
@@ -245,7 +279,7 @@ class Trials:
         pinned = [state.pod_key(pod) for pod, node in nodes.items() if node in hit and pinning_volumes(state, pod)]
         if len(pinned) < min(2, len(nodes)) or not pinned:
             return ()
-        case, start = self._start(()).case, self._start(()).state
+        case, start = self.start(()).case, self.start(()).state
         moves, taken = list[Change](), {*hit, *nodes.values()}
         rows = {start.pod_key(pod): pod for pod in np.flatnonzero(start.pod_active).tolist()}
         for key in sorted(rows.keys() & pinned, reverse=True)[: max(1, len(pinned) // 2)]:
@@ -280,7 +314,7 @@ class Trials:
         nodes = [after.state.nodes[node] for node in after.nodes_before(subject).values()]
         if len(nodes) == 1 and changes[0].name == VOLUME:  # the last resort, whose caveat says that
             return ""
-        is_by_node = self._spread == SPREAD
+        is_by_node = self.spread == SPREAD
         places = Counter(node.name if is_by_node else node.labels.get(TOPOLOGY_KEYS[ZONE_SPREAD]) for node in nodes)
         fatal = (len(nodes) + 1) // 2 if subject.kind == MAJORITY else len(nodes)
         is_at_risk = max(places.values(), default=0) >= fatal
@@ -305,6 +339,8 @@ def _caveats(after: Outages, subject: Subject, workload: Workload, changes: Chan
         yield "only if two pods may share its volume"
     elif REPLICA in names and workload.update_strategy == "Recreate":
         yield "only if two pods may run at once, which its strategy Recreate avoids"
+    if workload.kind in SETS and not names <= {REPLICA, BUDGET, STANDBY}:
+        yield f"delete its pods one by one, as a {workload.kind} does not replace them for a new template"
     if VOLUME in names:
         yield "its data has to be copied there"
     if VOLUME in names and len(after.nodes_before(subject)) == 1:

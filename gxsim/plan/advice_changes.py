@@ -1,4 +1,4 @@
-"""The small changes of a workload that advice is made of, and a cluster with them: ``lose --with spread=shop/cart``."""
+"""The small changes that advice is made of, and a cluster with them: ``lose --with spread=shop/cart``."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -19,6 +19,8 @@ from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.placement import PlacedPods, Placement
 from gxsim.model.pod import Pod, PodAffinityTerm, PodTemplate, Toleration, TopologySpreadConstraint
 from gxsim.model.selectors import LabelSelector, Requirement
+from gxsim.plan.before_loss import with_nodes_up
+from gxsim.plan.more_servers import Servers, chosen_servers, with_servers_on
 from gxsim.plan.volume_moves import nodes_for, with_moved_volumes
 from gxsim.state import PENDING, kind_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
@@ -28,6 +30,7 @@ from gxsim.units import listed
 
 REPLICA, SPREAD, ZONE_SPREAD, TOLERATION = "replica", "spread", "zone-spread", "toleration"
 BUDGET, VOLUME, STANDBY, ANY_NODE = "budget", "volume", "standby", "any-node"
+SERVERS, ZONE_SERVERS, UP = "servers", "zone-servers", "up"
 TOPOLOGY_KEYS = {SPREAD: HOSTNAME, ZONE_SPREAD: "topology.kubernetes.io/zone"}
 TOLERATED_S = 30  # chosen: a node that is silent for a few seconds keeps its pods
 _RULE = "a topologySpreadConstraint on {} with maxSkew 1, DoNotSchedule and nodeTaintsPolicy Honor"
@@ -39,17 +42,26 @@ MEANINGS = {
     STANDBY: "a second Deployment with one pod like its own, on another node and with volumes of its own",
     ANY_NODE: "no nodeName, nodeSelector or required node affinity",
     VOLUME: "volumes on another node, with their data",
+    SERVERS: "so many servers, each with a member of etcd where that runs on the nodes",
+    ZONE_SERVERS: "the same, spread over the zones",
+    UP: "Ready as before its loss, with the pods that the snapshot shows on it and without their successors",
 }
 STANDBY_LABEL = "gxsim/standby-of"
-KINDS = ("Deployment", "StatefulSet")  # whose replicas and templates a user sets
+SETS = ("ReplicaSet", "ReplicationController")  # which replace no pod when their template changes
+KINDS = ("Deployment", "StatefulSet", *SETS)  # whose replicas and templates a user sets
+ALL_SERVERS = Target(kind="ControlPlane", name="")
 
 
 class Change(NamedTuple):
-    """One of ``MEANINGS`` by its *name*, made to *target*: a workload, or a pod whose volumes move to *node*."""
+    """One of ``MEANINGS`` by its *name*, made to *target*.
+
+    That is a workload, a node, a pod whose volumes move to *node*, or the control plane with so many *servers*.
+    """
 
     name: str
     target: Target
     node: str = ""
+    servers: int = 0
 
 
 def changeable(cluster: Cluster) -> dict[Target, Workload]:
@@ -57,7 +69,7 @@ def changeable(cluster: Cluster) -> dict[Target, Workload]:
     return {
         Target(kind=one.kind, name=one.name, namespace=one.namespace): one
         for one in cluster.workloads
-        if one.kind in KINDS
+        if one.kind in KINDS and not (one.kind in SETS and one.owner)
     }
 
 
@@ -66,6 +78,8 @@ def written(change: Change, cluster: Cluster) -> str:
     target = change.target
     if change.name == VOLUME:
         return f"{VOLUME}={target.namespace}/{target.name}:{change.node}"
+    if change.name in (SERVERS, ZONE_SERVERS, UP):
+        return f"{change.name}={change.servers or target.name}"
     namesakes = sum((one.namespace, one.name) == (target.namespace, target.name) for one in changeable(cluster))
     return f"{change.name}={target.namespace}/{f'{target.kind.lower()}/' if namesakes > 1 else ''}{target.name}"
 
@@ -82,6 +96,17 @@ def _change_of(text: str, cluster: Cluster, namespace: str) -> Change:
         raise ScenarioError(
             where, f"expected CHANGE=WORKLOAD, such as spread=shop/cart; changes: {', '.join(MEANINGS)}"
         )
+    if name in (SERVERS, ZONE_SERVERS):
+        if not workload.isdecimal() or int(workload) < 1:
+            raise ScenarioError(where, f"expected a number of servers, such as {name}=3")
+        return Change(name, ALL_SERVERS, servers=int(workload))
+    if name == UP:
+        nodes = {node.name: node for node in cluster.nodes}
+        if workload not in nodes:
+            raise ScenarioError(where, f"there is no node {workload!r}; {unknown_name(workload, list(nodes))}")
+        if nodes[workload].ready:
+            raise ScenarioError(where, f"{workload} is Ready in the input; name a node that is not")
+        return Change(name, Target(kind="Node", name=workload))
     if name == VOLUME:
         pod, _, node = workload.partition(":")
         if not node:
@@ -95,17 +120,23 @@ def _change_of(text: str, cluster: Cluster, namespace: str) -> Change:
         nearest = unknown_name(
             workload, [f"{one.namespace}/{one.name}" if "/" in workload else one.name for one in known]
         )
-        raise ScenarioError(where, f"there is no Deployment or StatefulSet {workload!r}; {nearest}")
+        raise ScenarioError(where, f"there is no Deployment, StatefulSet or ReplicaSet {workload!r}; {nearest}")
     return Change(name, target)
 
 
 def with_changes(case: Case, changes: Iterable[Change]) -> Case:
     """*case* once *changes* are made and rolled out; those of one workload are made together."""
     by_workload: dict[Target, list[str]] = {}
-    for change in dict.fromkeys(changes):
+    changes = list(dict.fromkeys(changes))
+    if up := [change.target.name for change in changes if change.name == UP]:
+        notes = (_note(f"Node {name}", f"--with takes it to be {MEANINGS[UP]}") for name in up)
+        case = replace(case, cluster=with_nodes_up(case.cluster, up), notes=(*case.notes, *notes))
+    for change in changes:
         if change.name == VOLUME:
             case = _with_moved_volume(case, change)
-        else:
+        elif change.name in (SERVERS, ZONE_SERVERS):
+            case = _with_servers(case, change)
+        elif change.name != UP:
             by_workload.setdefault(change.target, []).append(change.name)
     for target, names in by_workload.items():
         cluster = case.cluster
@@ -117,9 +148,7 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
         if BUDGET in names:
             cluster = _with_budget(cluster, changeable(cluster)[target])
         reason = f"--with gives it {'; '.join(MEANINGS[name] for name in names)}"
-        note = Note(
-            category=ASSUMED, subject=f"{target.kind} {target.namespace}/{target.name}", reason=reason, first=True
-        )
+        note = _note(f"{target.kind} {target.namespace}/{target.name}", reason)
         changed = replace(
             case, cluster=_applied(cluster, changeable(cluster)[target], names), notes=(*case.notes, note)
         )
@@ -133,6 +162,26 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
     return case
 
 
+def _note(subject: str, reason: str) -> Note:
+    return Note(category=ASSUMED, subject=subject, reason=reason, first=True)
+
+
+def _with_servers(case: Case, change: Change) -> Case:
+    """*case* with more servers; raises ScenarioError where it cannot have so many."""
+    start, where = Start(case), Argument("changes", written(change, case.cluster))
+    old = Servers.of(start)
+    if not old.api:
+        raise ScenarioError(where, "the control plane runs on none of the nodes")
+    if change.servers < (fewest := min(len(names) for names in old if names)):
+        raise ScenarioError(where, f"there are {fewest} servers already; write at least that number")
+    new = chosen_servers(start, change.servers, may_move=change.name == ZONE_SERVERS)
+    if new is None:
+        raise ScenarioError(where, "too few nodes can be servers: Ready ones with Linux, neither cordoned nor Spot")
+    etcd = "" if not new.etcd else ", with etcd" if new.etcd == new.api else f", and etcd on {listed(new.etcd)}"
+    note = _note("Control plane", f"--with puts it on {listed(new.api)}{etcd}")
+    return replace(case, model=with_servers_on(case, old, new), notes=(*case.notes, note))
+
+
 def _with_moved_volume(case: Case, change: Change) -> Case:
     """*case* with a pod and its volumes on another node; raises ScenarioError where they cannot be there."""
     state, where = Start(case).state, Argument("changes", written(change, case.cluster))
@@ -144,9 +193,7 @@ def _with_moved_volume(case: Case, change: Change) -> Case:
         raise ScenarioError(where, f"{key} does not fit on {node.name}; it fits on {listed(fitting, 4) or 'no node'}")
     if not any(one.key == key for one in case.cluster.pods):
         case = replace(case, placement=_as_placed(case, but_pod=pod))
-    note = Note(
-        category=ASSUMED, subject=f"Pod {key}", reason=f"--with puts it on {node.name}, with its volumes", first=True
-    )
+    note = _note(f"Pod {key}", f"--with puts it on {node.name}, with its volumes")
     return replace(case, cluster=with_moved_volumes(case.cluster, state, pod, node), notes=(*case.notes, note))
 
 
@@ -202,12 +249,21 @@ def _applied(cluster: Cluster, old: Workload, names: list[str]) -> Cluster:
         new = replace(new, template=replace(new.template, node_name="", node_selector={}, node_affinity=None))
     for key in (TOPOLOGY_KEYS[name] for name in names if name in TOPOLOGY_KEYS):
         new = replace(new, template=_spread(new, key))
-    if new is not old and _is_running(cluster, old):
+    if old.kind in SETS and new.template is not old.template and _is_running(cluster, old):
+        new = replace(new, added=True)  # its pods are deleted, and made anew
+        cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if not _is_of_set(pod, old)))
+    elif new is not old and _is_running(cluster, old):
         new = replace(new, live=old)
     workloads = tuple(new if workload is old else workload for workload in cluster.workloads)
     if STANDBY in names:
         workloads += (_standby(new, is_added=_is_running(cluster, old)),)
     return replace(cluster, workloads=workloads, autoscalers=autoscalers)
+
+
+def _is_of_set(pod: Pod, workload: Workload) -> bool:
+    if pod.owner or pod.static or workload.selector is None:
+        return pod.owner_key == workload.full_key
+    return pod.template.namespace == workload.namespace and workload.selector.matches(pod.template.labels)
 
 
 def _standby(workload: Workload, *, is_added: bool) -> Workload:

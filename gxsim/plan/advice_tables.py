@@ -6,18 +6,23 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, cached_property
 from math import inf
+from typing import Any
 
 from gxsim.dependencies.health import Health
+from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.targets import Target
 from gxsim.observe.table import Table
-from gxsim.plan.advice import ADVICE, Replay, Trials, advice
-from gxsim.plan.advice_changes import Change, with_changes
-from gxsim.plan.loss import LOOK_S
+from gxsim.plan.advice import ADVICE, Replay, Trials, advice, advice_row
+from gxsim.plan.advice_changes import UP, Change, with_changes
+from gxsim.plan.loss import BEGIN_S, LOOK_S, horizon_s
 from gxsim.plan.outages import MAJORITY, Outages, Subject
-from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, is_stranded, recovery_actions
+from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, is_stranded, lost_nodes, recovery_actions
+from gxsim.plan.server_advice import server_advice
 from gxsim.progress import SIMULATE, step
 from gxsim.state.names import is_in_namespace
-from gxsim.study.play import Future, Loss, Start, play
+from gxsim.study.play import Future, Loss, Start, node_stop, play
+from gxsim.units import listed
 
 # Each trial takes as long as the future itself. Chosen so that advice that is not asked for takes a few seconds:
 MOST_PODS = 300  # of the cluster, with those that the run makes
@@ -90,16 +95,19 @@ class AdviceTables(Mapping[str, Table]):
             return inf
         if pods > MOST_PODS or len(self.health.timeline.events) > MOST_EVENTS:
             return 0
-        return max(FEWEST_TRIALS, PODS_BY_TRIALS // pods)
+        return max(FEWEST_TRIALS, PODS_BY_TRIALS // max(pods, 1))
 
     def _play(self, start: Start) -> Future:
         return next(play(start, (), [self.loss]))
 
     def _advice(self) -> Table:
+        return ADVICE.table([*self._of_earlier_loss(), *self._of_faults()])
+
+    def _of_faults(self) -> Iterator[dict[str, Any]]:
         has_faults = self.is_upgrade or bool(self.health.timeline.fault_events)
-        subjects = [subject for subject in self._subjects if has_faults and self._outages.worked_before(subject)]
-        if not subjects:
-            return ADVICE.table(())
+        if not has_faults or self.advise is False:
+            return
+        subjects = [subject for subject in self._subjects if self._outages.worked_before(subject)]
         trials = Trials(
             self._outages,
             self.case,
@@ -108,7 +116,40 @@ class AdviceTables(Mapping[str, Table]):
             is_of_zones=self.is_of_zones,
             is_upgrade=self.is_upgrade,
         )
-        return advice(self._outages, subjects, trials, most_trials=self._most_trials)
+        yield from server_advice(trials, is_tried=self._most_trials > 0)
+        yield from advice(subjects, trials, most_trials=self._most_trials + len(trials.played))
+
+    def _of_earlier_loss(self) -> Iterator[dict[str, Any]]:
+        """For outages under way: the nodes that are not Ready are taken to be up, and are lost again."""
+        outages, nodes = self._outages, self.health.timeline.state.nodes
+        down = (subject for subject in self._subjects if not outages.worked_before(subject))
+        lost = {subject: rows for subject in down if (rows := lost_nodes(outages, subject))}
+        names = [nodes[row].name for row in sorted(set[int]().union(*lost.values()))]
+        earlier = {"lost_before": ", ".join(names)}
+        if not lost or not self._most_trials:
+            yield from (advice_row(subject, outages.lasting_s[subject]) | earlier for subject in lost)
+            return
+        up = [Change(UP, Target(kind="Node", name=name)) for name in names]
+        loss = Loss(faults=(node_stop(names, BEGIN_S, None),), horizon_s=horizon_s(BEGIN_S, None))
+        try:
+            before = Outages.played(Start(with_changes(self.case, [*self.made, *up])), loss, BEGIN_S)
+        except ScenarioError as error:  # a Placement or another change may name the pods as they are now
+            why = {"caveat": f"its loss cannot be played again: {error}"}
+            yield from (advice_row(subject, outages.lasting_s[subject]) | earlier | why for subject in lost)
+            return
+        trials = Trials(
+            before, self.case, lambda start: next(play(start, (), [loss])), [*self.made, *up], is_of_zones=False
+        )
+        played = [subject for subject in before.lasting_s if subject in lost and before.worked_before(subject)]
+        for row in advice(played, trials, most_trials=self._most_trials):
+            options = [*(f"--with {UP}={name}" for name in names), row["options"]]
+            yield row | earlier | {"options": " ".join(options) if row["options"] else ""}
+        for subject in (subject for subject in lost if subject not in played):
+            own = listed([nodes[row].name for row in sorted(lost[subject])], 2)
+            why = {"caveat": f"nothing tried, as the snapshot does not show that it worked before the loss of {own}"}
+            if before.worked_before(subject):
+                why = {"caveat": f"nothing tried, as it stays up when the loss of {own} is played again"}
+            yield advice_row(subject, outages.lasting_s[subject]) | earlier | why
 
     def _recovery_actions(self) -> Table:
         """Outages that are under way get their trials in a cluster of any size, and without the faults."""

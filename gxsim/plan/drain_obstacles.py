@@ -23,6 +23,7 @@ from gxsim.plan.budgets import Remedy, budget_remedy
 from gxsim.plan.evictions import LONGER, NEW_NODE, evicted_pods, fates_since
 from gxsim.plan.failures import controller, returns
 from gxsim.plan.majorities import lost_majorities
+from gxsim.plan.recovery_actions import taint_command
 from gxsim.plan.refusals import gets_own_node, new_node, who_refuses, why_no_node_fits
 from gxsim.scheduler import Profile
 from gxsim.state import ClusterState, kind_of, roots, workload_of
@@ -40,7 +41,6 @@ NODE_DOWN = "node down"
 NO_API_SERVER = "no API server"
 PREEMPTED = "preempted"
 OUT_OF_MEMORY = "out of memory"
-OUT_OF_SERVICE = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
 OBSTACLES = TableSchema(
     "obstacles",
     "Pods that block the drain or stay away with the node, and what helps",
@@ -77,7 +77,7 @@ REMEDIES = {  # of causes as everywhere, but for a node that is going to come ba
     LOST_VOTER: "give its log a persistent volume; else remove and add each such member before the next node",
     "majority": "wait until all members are ready, and drain one of their nodes at a time",
     "webhook": "give the webhook a ready pod on another node first, and a PodDisruptionBudget",
-    NODE_DOWN: f"once the machine is off: kubectl taint node {{node}} {OUT_OF_SERVICE}",
+    NODE_DOWN: f"once the machine is off: {' '.join(taint_command('{node}'))}",
     NO_ROOM: "add a node or free what is short first; else it is Pending until kubectl uncordon {node}",
 }
 

@@ -21,7 +21,7 @@ from gxsim.state import NO_OWNER, PENDING, root_of, roots
 from gxsim.state.selection import ever, lasting_services, workloads_without_service
 from gxsim.study.play import Loss, Start, play
 
-WORKLOAD, MAJORITY = "workload", "majority"
+WORKLOAD, MAJORITY, CONTROL_PLANE = "workload", "majority", "control plane"
 CHANCE_S = 30.0  # by so much an outage differs between two runs in which nothing else does; chosen
 FEWER_S = 120.0  # for so long a workload may have fewer pods than in another run by the order of events; chosen
 
@@ -71,6 +71,23 @@ class Outages:
         series = since(self.series[subject], from_s)
         down_s, _, to_s = spent(series, series.answering == 0, self.timeline.horizon_s)
         return inf if down_s and to_s is None else down_s
+
+    @property
+    def without_api_s(self) -> float:
+        """How long no API server answers or etcd takes no writes; inf where that does not end."""
+        return self._lacking_s("apiserver_up", "etcd_quorum")
+
+    @property
+    def without_controllers_s(self) -> float:
+        """How long not all of API server, controllers and scheduler work; inf where that does not end."""
+        return self._lacking_s("control_plane")
+
+    def _lacking_s(self, *names: str) -> float:
+        levels = [self.timeline.levels(name) for name in names]
+        times_s = np.unique(np.concatenate([[self.from_s], *(times_s for times_s, _ in levels)]))
+        times_s = times_s[times_s >= self.from_s]
+        lacks = np.any([at(changed_s, values, times_s, 1.0) < 1 for changed_s, values in levels], axis=0)
+        return inf if lacks[-1] else float(durations(times_s, self.timeline.horizon_s)[lacks].sum())
 
     def worked_before(self, subject: Subject) -> bool:
         """Whether *subject* was up just before ``from_s``."""

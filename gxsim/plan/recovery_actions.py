@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from gxsim.controllers.named_node import allowed_nodes
 from gxsim.controllers.pod_gc import OUT_OF_SERVICE_KEY
 from gxsim.dependencies.endpoints import since
 from gxsim.model.cluster import Volume
@@ -20,6 +21,7 @@ from gxsim.plan.advice import SUBJECT
 from gxsim.plan.outages import CHANCE_S, Outages, Subject
 from gxsim.state import NO_OWNER, PENDING, READY, UNKNOWN, ClusterState, kind_of, root_of
 from gxsim.state.columns import ORIGIN_SCHEDULER
+from gxsim.state.volume_nodes import pinning_volumes, volume_nodes
 from gxsim.study.play import Loss, Start
 from gxsim.units import human_duration, listed
 
@@ -73,35 +75,67 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
     if not found:
         return RECOVERY_ACTIONS.table(())
     start, rows = start_of(), {subject: list[dict[str, Any]]() for subject in found}
+
+    def played(action: str, concerned: Mapping[Subject, Stranded]) -> dict[Subject, dict[str, Any]]:
+        after = Outages.played(start, loss, before.from_s, _faults(action, before, _pods(concerned), at_s))
+        worse = [f"it is worse for {listed(names, 2)}"] if (names := after.worse_than(before)) else []
+        tried = {}
+        for subject, one in concerned.items():
+            backup = _backup(before, one) if action == RESTORE else None
+            tried[subject] = {
+                "object": subject.name,
+                "kind": subject.kind,
+                "action": action,
+                "nodes": ", ".join(_node_names(before.state, one.pods)),
+                "is_under_way": not loss.faults and not before.worked_before(subject),
+                "at_s": at_s,
+                "left_s": _finite(before.down_s(subject, at_s)),
+                "left_with_action_s": _finite(after.down_s(subject, at_s)),
+                "restore_s": max(backup.restore_s) if backup else None,
+                "commands": _script(action, before.state, one.pods),
+                "risk": "; ".join([_risk(action, backup), *_left_to_do(action, before.state, one), *worse]),
+            }
+        return tried
+
     for action in (TAINT, FORCE, RESTORE):
         concerned = {
             subject: one
             for subject, one in found.items()
             if action != RESTORE or (not _best(rows[subject]) and _may_restore(before, subject, one))
         }
-        pods = {pod: node for one in concerned.values() for pod, node in one.pods.items()}
-        if not pods:
+        if not concerned:
             continue
-        after = Outages.played(start, loss, before.from_s, _faults(action, before, pods, at_s))
-        worse = [f"it is worse for {listed(names, 2)}"] if (names := after.worse_than(before)) else []
-        for subject, one in concerned.items():
-            backup = _backup(before, one) if action == RESTORE else None
-            rows[subject].append(
-                {
-                    "object": subject.name,
-                    "kind": subject.kind,
-                    "action": action,
-                    "nodes": ", ".join(_node_names(before.state, one.pods)),
-                    "is_under_way": not loss.faults and not before.worked_before(subject),
-                    "at_s": at_s,
-                    "left_s": _finite(before.down_s(subject, at_s)),
-                    "left_with_action_s": _finite(after.down_s(subject, at_s)),
-                    "restore_s": max(backup.restore_s) if backup else None,
-                    "commands": "\n".join(map(shlex.join, _commands(action, before.state, one.pods))),
-                    "risk": "; ".join([_risk(action, backup), *_left_to_do(action, before.state, one), *worse]),
-                }
-            )
+        tried = played(action, concerned)
+        helped = {subject: concerned[subject] for subject, row in tried.items() if _best([*rows[subject], row]) is row}
+        if helped and _faults(action, before, _pods(helped), at_s) != _faults(action, before, _pods(concerned), at_s):
+            alone = played(action, helped)  # as only their commands are shown
+            if all(_best([*rows[subject], row]) is row for subject, row in alone.items()):
+                tried |= alone
+            else:  # they need what is done for the others
+                commands = _script(action, before.state, _pods(concerned))
+                tried |= {subject: tried[subject] | {"commands": commands} for subject in helped}
+        for subject, row in tried.items():
+            rows[subject].append(row)
     return RECOVERY_ACTIONS.table(row | {"is_best": row is _best(own)} for own in rows.values() for row in own)
+
+
+def taint_command(node: str) -> list[str]:
+    """The words of the command that marks *node* as out of service."""
+    return ["kubectl", "taint", "node", node, f"{OUT_OF_SERVICE_KEY}={TAINT_VALUE}:NoExecute"]
+
+
+def lost_nodes(outages: Outages, subject: Subject) -> set[int]:
+    """Rows of the nodes that are not Ready in the input, and on which a pod of *subject* is or has to be."""
+    state, timeline, rows = outages.state, outages.timeline, set[int]()
+    lost = {row for row, node in enumerate(state.nodes) if not node.ready}
+    exists, nodes = (timeline.at(name, 0.0) for name in ("pod_exists", "pod_node"))
+    for pod in (pod for pod in outages.pods[subject] if lost and exists[pod]):
+        possible = {int(nodes[pod])}
+        if nodes[pod] == PENDING:
+            possible = allowed_nodes(state.templates[state.pod_template[pod]], state.nodes)
+            possible = possible.intersection(*(volume_nodes(state, volume) for volume in pinning_volumes(state, pod)))
+        rows |= possible if possible <= lost else set()
+    return rows
 
 
 def is_stranded(outages: Outages, subject: Subject) -> bool:
@@ -130,6 +164,14 @@ def _stranded(outages: Outages, subject: Subject) -> Stranded | None:
     return Stranded(pods, marked_s) if pods else None
 
 
+def _pods(found: Mapping[Subject, Stranded]) -> dict[int, int]:
+    return {pod: node for stranded in found.values() for pod, node in stranded.pods.items()}
+
+
+def _script(action: str, state: ClusterState, pods: Mapping[int, int]) -> str:
+    return "\n".join(map(shlex.join, _commands(action, state, pods)))
+
+
 def _finite(seconds: float) -> float | None:
     return None if seconds == inf else seconds
 
@@ -155,7 +197,10 @@ def _backup(outages: Outages, stranded: Stranded) -> Backup | None:
 
 
 def _may_restore(before: Outages, subject: Subject, stranded: Stranded) -> bool:
-    """Whether volumes pin the pods, and giving them up may pay: a backup is in reach, or the outage lasts."""
+    """Whether volumes pin the pods, and giving them up may pay: a backup is in reach, or the outage lasts.
+
+    A node that comes back brings the data along, which a restore without a known backup would lose.
+    """
     if not any(_claims(before.state, pod) for pod in stranded.pods):
         return False
     backup = _backup(before, stranded)
@@ -222,8 +267,7 @@ def _faults(action: str, before: Outages, pods: Mapping[int, int], at_s: float) 
 def _commands(action: str, state: ClusterState, pods: Mapping[int, int]) -> Iterator[list[str]]:
     """The words of each command of *action*."""
     if action == TAINT:
-        for name in _node_names(state, pods):
-            yield ["kubectl", "taint", "node", name, f"{OUT_OF_SERVICE_KEY}={TAINT_VALUE}:NoExecute"]
+        yield from map(taint_command, _node_names(state, pods))
         return
     for pod, node in pods.items():
         template = state.templates[state.pod_template[pod]]

@@ -15,6 +15,7 @@ from gxsim.report.advice_text import AdviceList
 from gxsim.units import counted, human_duration, listed
 
 MOST_NAMES = 4
+OF_THE_INPUT = ("-f", "-n", "--seed", "--node-shape", "--scheduler-config", "--set-var", "--with")  # options
 Row = Mapping[str, Any]
 
 
@@ -30,8 +31,10 @@ def advice_lists(
     actions = list(tables[RECOVERY_ACTIONS.name].rows())
     under_way = _actions([row for row in actions if row["is_under_way"]], "until repaired")
     later = [row for row in actions if not row["is_under_way"]]
-    changes = _changes(list(tables[ADVICE.name].rows()), command, endless)
-    return [*under_way, *changes, *(_actions(later, endless) if full else _named_actions(later))]
+    rows = list(tables[ADVICE.name].rows())
+    changes = _changes([row for row in rows if not row["lost_before"]], command, endless)
+    earlier = _earlier_changes([row for row in rows if row["lost_before"]], command)
+    return [*under_way, *earlier, *changes, *(_actions(later, endless) if full else _named_actions(later))]
 
 
 def in_documents(command: Sequence[str], case: Case) -> list[str]:
@@ -60,10 +63,30 @@ def _lasts(seconds: float | None, endless: str) -> str:
     return endless if seconds is None else human_duration(seconds) if seconds else "0"
 
 
-def _changes(rows: Sequence[Row], command: Sequence[str], endless: str) -> Iterator[AdviceList]:
-    untried = [_name(row) for row in rows if row["workload"] and not row["is_tried"]]
+def _earlier_changes(rows: Sequence[Row], command: Sequence[str]) -> Iterator[AdviceList]:
+    """What would have avoided the outages under way; ``gxsim lose`` shows it, on the input of *command*."""
+    if not rows:
+        return
+    nodes = rows[0]["lost_before"].split(", ")
+    words = ["gxsim", "lose", *nodes]
+    if list(command[1:2]) == ["run"] and command[2:] and not command[2].startswith("-"):
+        words += ["-f", command[2]]
+    words += [word for pair in pairwise(command) if pair[0] in OF_THE_INPUT for word in pair]
+    title = f"What would have avoided it, each tried by losing {listed(nodes, MOST_NAMES)} again:"
+    yield from _changes(rows, words, "until repaired", title=title, tense="have avoided")
+
+
+def _changes(
+    rows: Sequence[Row],
+    command: Sequence[str],
+    endless: str,
+    *,
+    title: str = "What would help, each tried on the simulation:",
+    tense: str = "avoid",
+) -> Iterator[AdviceList]:
+    untried = [_name(row) for row in rows if not row["caveat"] and not row["is_tried"]]
     if untried and not any(row["is_tried"] for row in rows):
-        yield AdviceList(f"--advise tries changes that would avoid {counted(len(rows), 'outage')}.", [])
+        yield AdviceList(f"--advise tries changes that would {tense} {counted(len(rows), 'outage')}.", [])
         return
     items = []
     helped = _grouped(
@@ -77,18 +100,16 @@ def _changes(rows: Sequence[Row], command: Sequence[str], endless: str) -> Itera
             why = "; ".join(filter(None, [row["caveat"], tried])) or "none of the changes that gxsim tries applies"
             items.append((f"{names}: {why}.", list[str]()))
             continue
-        of = "" if any(one["workload"] == one["object"] for one in group) else f" ({row['workload']})"
+        of = "" if any(one["workload"] in ("", one["object"]) for one in group) else f" ({row['workload']})"
         gain = f"{row['change']}{of}: {_lasts(row['none_s'], endless)} → {_lasts(row['none_with_change_s'], endless)}"
         shown = " ".join(filter(None, [shlex.join(command), row["options"]]))
         items.append((f"{names}: {'; '.join(filter(None, [gain, row['caveat']]))}.", [shown]))
-    if others := [_name(row) for row in rows if not row["workload"]]:
-        items.append(
-            (f"{listed(others, MOST_NAMES)}: nothing tried, as no Deployment or StatefulSet has the pods.", [])
-        )
+    for group in _grouped((row for row in rows if row["caveat"] and not row["is_tried"]), "caveat"):
+        items.append((f"{listed([_name(row) for row in group], MOST_NAMES)}: {group[0]['caveat']}.", []))
     if untried:
         items.append((f"{listed(untried, MOST_NAMES)}: --advise tries changes for these, too.", []))
     if items:
-        yield AdviceList("What would help, each tried on the simulation:", items)
+        yield AdviceList(title, items)
 
 
 def _actions(rows: Sequence[Row], endless: str) -> Iterator[AdviceList]:
