@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from gxsim.plan.graph import graph
     from gxsim.plan.headroom import headroom
     from gxsim.plan.lose import lose
+    from gxsim.plan.paths import paths
     from gxsim.plan.place import place
     from gxsim.plan.run import run
     from gxsim.plan.survive import survive
@@ -39,7 +40,6 @@ if TYPE_CHECKING:
     from gxsim.study.bundled import scenarios
     from gxsim.study.case import load
     from gxsim.study.ledger import ledger
-    from gxsim.study.paths import paths
     from gxsim.study.quorum import quorum
     from gxsim.study.result import Result
     from gxsim.study.simulate import simulate
@@ -96,7 +96,7 @@ _MODULES = {
     "ledger": "study.ledger",
     "load": "study.case",
     "lose": "plan.lose",
-    "paths": "study.paths",
+    "paths": "plan.paths",
     "place": "plan.place",
     "quorum": "study.quorum",
     "run": "plan.run",

@@ -144,7 +144,8 @@ def test_tries_that_find_no_endpoint_are_counted(tmp_path: Path) -> None:
 
 def test_a_rate_limit_that_fails_requests_has_a_remedy(tmp_path: Path) -> None:
     answer = paths(world(tmp_path, faults=[], edge={"rateLimit": 0.01}))
-    assert any(line.startswith("Change: proxy has a rate limit of 0.01/s") for line in first_lines(answer))
+    start = "Change (by rule, not tried): proxy has a rate limit of 0.01/s"
+    assert any(line.startswith(start) for line in first_lines(answer))
 
 
 def test_a_rate_may_name_a_service_without_its_namespace(tmp_path: Path) -> None:

@@ -191,9 +191,8 @@ def test_the_first_lines_say_how_many_where_how_long_why_and_what_to_change(tmp_
         "In that time: 100% of the requests to shop/web, N% of shop/api.",
         "Why: no ready endpoint at shop/db (N, by inferred calls); pods of shop/db are out of reach and still "
         "endpoints (N, by inferred calls); users are sent to a node that is down (N).",
-        "Change: shop/db has a selector that allows only d: allow other nodes, and run two or more on several.",
-        "These follow from rules; gxsim run tries changes on the same faults, and gives their gain.",
     ]
+    assert answer.tables["advice"].columns["object"] == ["shop/db"]
 
 
 def test_replicas_on_one_node_are_to_be_spread_and_a_drain_needs_a_budget(tmp_path: Path) -> None:

@@ -53,7 +53,8 @@ def test_json_has_every_table_and_the_same_bytes_each_time(tmp_path: Path) -> No
     assert one == other
     tables = json.loads(one)["tables"]
     of_requests = {"paths", "waterfall", "stations", "traffic_nodes", "saturation", "traffic_over_time", "caches"}
-    assert set(tables) == {*of_requests, "failing", "health", "request_failures", "remedies"}
+    of_advice = ("advice", "recovery_actions")
+    assert set(tables) == {*of_requests, "failing", "health", "request_failures", "remedies", *of_advice}
 
 
 def test_an_unknown_hypothesis_is_refused(tmp_path: Path) -> None:

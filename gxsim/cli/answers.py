@@ -9,14 +9,13 @@ import msgspec
 from gxsim.cli.output import echo, echo_text, show
 from gxsim.cli.view import Format, View
 from gxsim.errors import ScenarioError
-from gxsim.loader.fields import nearest_name
+from gxsim.observe.scope import unknown_namespace
 from gxsim.report import document
 from gxsim.report.advice_text import AdviceList, advice_lines, advice_markdown
 from gxsim.report.answer import Answer
 from gxsim.report.footer import footer, footer_document, input_lines, with_missing
 from gxsim.report.grid import Grid
 from gxsim.report.one_namespace import NamespaceFilter
-from gxsim.units import listed
 
 MOST_TITLES = 4  # of the details that a line names
 
@@ -42,11 +41,10 @@ def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
     if not view.namespace or answer.is_of_namespace or answer.beginning is None:
         return None
     namespaces = answer.beginning.namespaces.union(answer.new_namespaces)
-    if view.namespace not in namespaces:
-        near = nearest_name(view.namespace, namespaces)
-        hint = f"; did you mean {near!r}?" if near else f"; it has {listed(sorted(namespaces), MOST_TITLES)}"
-        raise ScenarioError("-n", f"the input has no namespace {view.namespace!r}{hint}")
-    return NamespaceFilter(view.namespace, namespaces - {view.namespace}, answer.whole_tables)
+    if problem := unknown_namespace(view.namespace, namespaces):
+        raise ScenarioError("-n", problem)
+    others = () if answer.has_own_rows else namespaces - {view.namespace}
+    return NamespaceFilter(view.namespace, others, answer.whole_tables, answer.other_names)
 
 
 def of_namespace_only(namespace: str, of_all_namespaces: str) -> str:

@@ -50,24 +50,27 @@ def forecast(
     from gxsim.plan.forecast import forecast as ask
     from gxsim.report.answer import Answer
     from gxsim.report.document import tables_document
-    from gxsim.report.forecast import MAIN_GRIDS, forecast_document, storage_grids
+    from gxsim.report.forecast import forecast_document, main_grids, storage_grids
     from gxsim.report.forecast_opening import forecast_lines, forecast_sentences
 
     case, first_day = case_from(scenario, filename, node_shape, set_var, strict=strict), start.date() if start else None
     with step(SIMULATE, "growth"):
-        answer = ask(case, horizon_days=horizon, from_traffic=traffic, paths=paths, seed=seed)
+        answer = ask(case, horizon_days=horizon, from_traffic=traffic, paths=paths, seed=seed, namespace=view.namespace)
     if plot is not None:
         from gxsim.report.forecast_plot import draw
 
         draw(answer.levels, plot, first_day)
+    main = main_grids(answer.levels)
     shown = Answer(
         sentences=forecast_sentences(answer, first_day),
         lines=forecast_lines(answer, first_day),
-        grids=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name in MAIN_GRIDS],
-        details=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name not in MAIN_GRIDS],
+        grids=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name in main],
+        details=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name not in main],
         main_table="disks",
         document=lambda: forecast_document(answer) | tables_document("ForecastResult", answer.tables.values()),
         beginning=answer.beginning,
         about=(ABOUT_ETCD,),
+        of_all_namespaces="the disks of nodes, etcd and documented figures",
+        has_own_rows=True,
     )
     show_answer(shown, view)

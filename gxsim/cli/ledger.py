@@ -83,6 +83,7 @@ def ledger(
             seed=seed,
             runs=runs,
             progress=all_runs.advance if runs > 1 else None,
+            namespace=view.namespace,
         )
     grids = [
         *([rounds(answer.tables["ledger_fit_rounds"])] if answer.fit is not None else []),
@@ -102,5 +103,7 @@ def ledger(
         document=lambda: tables_document("LedgerResult", answer.tables.values(), scenario=case.scenario.name),
         beginning=answer.result.beginning,
         about=(ABOUT_SERVICES,),
+        of_all_namespaces="the times and limits of channels that it shares",
+        has_own_rows=True,
     )
     show_answer(shown, view)

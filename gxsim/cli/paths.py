@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
+from gxsim.cli.advice import Advise, Changes, command_words
 from gxsim.cli.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
-from gxsim.cli.view import View, with_view
+from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
 
 
@@ -28,6 +30,8 @@ def paths(
     plot: Annotated[Path | None, typer.Option("--plot", help="Draw into this file (.svg, .png or .pdf).")] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
     runs: Runs = 1,
+    changes: Changes = None,
+    advise: Advise = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
@@ -41,13 +45,14 @@ def paths(
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from, echo
     from gxsim.model.notes import ABOUT_PATHS, ABOUT_SERVICES
+    from gxsim.plan.paths import paths as follow
+    from gxsim.report.advice import advice_lists, in_documents
     from gxsim.report.answer import Answer
     from gxsim.report.assumed_times import closing_lines, shown_grids
     from gxsim.report.document import tables_document
     from gxsim.report.failed_requests import paths_opening
     from gxsim.report.model_file import model_file_lines
     from gxsim.report.paths import answer_grids, is_detail
-    from gxsim.study.paths import paths as follow
     from gxsim.study.request_model import with_requests
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
@@ -56,16 +61,38 @@ def paths(
         return
     with step(SIMULATE, "runs" if runs > 1 else "requests") as all_runs:
         progress = all_runs.advance if runs > 1 else None
-        answer = follow(case, rate=rate, delays=delays, load_sweep=sweep, seed=seed, runs=runs, progress=progress)
+        answer = follow(
+            case,
+            rate=rate,
+            delays=delays,
+            load_sweep=sweep,
+            seed=seed,
+            runs=runs,
+            progress=progress,
+            changes=changes or (),
+            advise=advise,
+            namespace=view.namespace,
+        )
     if plot is not None:
         from gxsim.report.paths_plot import draw
 
         draw(answer.traffic, answer.tables, plot)
     sentences, lines = paths_opening(answer)
     grids = shown_grids(answer_grids(answer), answer, verbose=view.verbose)
+    options: dict[str, Sequence[object] | None] = {
+        "-f": filename,
+        "--rate": rate,
+        "--delays": [delays],
+        "--seed": [seed],
+        "-n": [view.namespace],
+    }
+    options |= {"--node-shape": node_shape, "--set-var": set_var, "--with": changes}
+    words = command_words(["paths", scenario], options)
+    command = in_documents(words, case) if view.output == Format.markdown else words
     shown = Answer(
         sentences=sentences,
         lines=lines,
+        advice=() if view.quiet or view.is_data else advice_lists(answer.tables, command, full=view.verbose),
         grids=lambda: [grid for grid in grids if not is_detail(grid)],
         details=lambda: [grid for grid in grids if is_detail(grid)],
         main_table="paths",
@@ -73,5 +100,7 @@ def paths(
         document=lambda: tables_document("PathsResult", answer.tables.values(), scenario=case.scenario.name),
         beginning=answer.beginning,
         about=(ABOUT_SERVICES, ABOUT_PATHS),
+        of_all_namespaces="the rates of users and of the bottleneck, and the load of steps and nodes",
+        has_own_rows=True,
     )
     show_answer(shown, view)

@@ -42,7 +42,8 @@ def quorum(
     from gxsim.study.quorum import quorum as ask
 
     with step(SIMULATE, "elections"):
-        answer = ask(case_from(scenario, filename, node_shape, set_var, strict=strict), seed=seed)
+        case = case_from(scenario, filename, node_shape, set_var, strict=strict)
+        answer = ask(case, seed=seed, namespace=view.namespace)
     tables = answer.tables
     asked_for = [subsets_grid(tables, "members")] if members else []
     groups = groups_grid(tables)
@@ -57,5 +58,7 @@ def quorum(
         main_table="consensus_groups",
         document=lambda: tables_document("QuorumResult", answer.tables.values(), scenario=answer.case.scenario.name),
         beginning=answer.beginning,
+        of_all_namespaces="groups of nodes and the control plane",
+        has_own_rows=True,
     )
     show_answer(shown, view)

@@ -44,7 +44,8 @@ def run(
 ) -> None:
     """What happens in this scenario, and when?
 
-    Exits with 1 if an expectation of the scenario fails, in any run.
+    Exits with 1 if an expectation of the scenario fails, in any run; with -n only objects of that namespace and those
+    in none count.
     """
     from gxsim.cli.output import case_from
     from gxsim.plan.run import run as play_scenario
@@ -71,6 +72,7 @@ def run(
             namespace=view.namespace,
         )
     options = {"-f": filename, "--seed": [seed], "--node-shape": node_shape, "--set-var": set_var, "--with": changes}
+    options["-n"] = [view.namespace]
     result = replace(result, command=command_words(["run", scenario], options))
     written = files.write(result, folder, page=report) if folder is not None else []
     _print_result(result, view)
@@ -89,19 +91,22 @@ def _no_scenario(case: Case, scenario: str, filename: list[Path] | None) -> tupl
 
 def _print_result(result: Result, view: View) -> None:
     from gxsim.cli.answers import show_answer
+    from gxsim.observe.scope import scope_of
     from gxsim.report.answer import Answer
 
+    others = scope_of(result.case, view.namespace).others
     if view.is_data:
         from gxsim.report.document import document
 
-        show_answer(Answer(document=lambda: document(result), main_table="services", beginning=result.beginning), view)
+        answer = Answer(document=lambda: document(result), main_table="services", beginning=result.beginning)
+        show_answer(replace(answer, other_names=others), view)
     elif view.quiet:
         from gxsim.report.footer import input_lines
         from gxsim.report.outside import outside
         from gxsim.report.story import answer_sentences, verdict
 
         first = (sentence for sentence in answer_sentences(result) if sentence not in outside(result.case))
-        echo(*[verdict(result)] if result.verdicts else first)
+        echo(*[verdict(result)] if result.verdicts or result.not_judged else first)
         for line in (*outside(result.case), *(input_lines(result.beginning) if result.beginning else ())):
             echo(line, err=True)
     else:
@@ -111,6 +116,5 @@ def _print_result(result: Result, view: View) -> None:
         is_cut = view.output == Format.table and not view.namespace
         command = in_documents(result.command, result.case) if view.output == Format.markdown else result.command
         advice = advice_lists(result.tables, command, full=view.verbose)
-        show_answer(
-            replace(run_answer(result, full=view.verbose, is_cut=is_cut, namespace=view.namespace), advice=advice), view
-        )
+        answer = run_answer(result, full=view.verbose, is_cut=is_cut, namespace=view.namespace)
+        show_answer(replace(answer, advice=advice, other_names=others), view)

@@ -46,6 +46,9 @@ class View(NamedTuple):
         return self.output in (Format.table, Format.wide)
 
 
+NAMESPACE_HELP = (
+    "Simulate the whole cluster, and answer for this namespace and what belongs to none; names are looked up in it."
+)
 FORMATS_HELP = "How to print. wide: all columns, each row in one line; rows: JSON with one object for each row"
 
 
@@ -58,7 +61,7 @@ def with_view(
         _option("output", formats, formats.table, "-o", "; ".join(filter(None, (FORMATS_HELP, formats_help))) + "."),
         _option("json", bool, False, "", "Short for -o json."),
         _option("table", str, "", "", "Only this table of -o csv, json, yaml or rows; csv has the main one otherwise."),
-        *[_option("namespace", str, "", "-n", "Answer for this namespace, and look names up in it.")] * has_namespaces,
+        *[_option("namespace", str, "", "-n", NAMESPACE_HELP)] * has_namespaces,
         _option("quiet", bool, False, "-q", "The answer only; of a scenario with expectations, their verdict."),
         _option("verbose", bool, False, "-v", "All details, and every object that is not modelled or assumed."),
     ]

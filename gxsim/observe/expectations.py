@@ -3,6 +3,7 @@
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Any
@@ -18,6 +19,7 @@ from gxsim.observe.causes import REFUSERS
 from gxsim.observe.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.observe.nodes import GIVE_DISK_SIZE
 from gxsim.observe.ranges import NOT_RECOVERED
+from gxsim.observe.scope import Scope
 from gxsim.observe.table import Table
 from gxsim.units import human_duration, listed
 
@@ -55,15 +57,31 @@ class Verdict:
         return {"duration": human_duration, "percent": "{:.1f}%".format}.get(unit, "{:g}".format)(self.observed)
 
 
-def judge(expectations: tuple[Expectation, ...], tables: Tables) -> tuple[Verdict, ...]:
-    """A verdict on each expectation, from the run's tables; ScenarioError for one that names nothing there is."""
+def judge(expectations: tuple[Expectation, ...], tables: Tables, scope: Scope | None = None) -> tuple[Verdict, ...]:
+    """A verdict on each expectation, from the run's tables; ScenarioError for one that names nothing there is.
+
+    Only the objects of *scope* count, and an expectation that names none of them gets no verdict.
+    """
     verdicts = []
     for position, expectation in enumerate(expectations):
         try:
-            verdicts.append(_verdict(tables, expectation))
+            verdict = _verdict(tables, expectation)
         except LookupError as error:
             raise ScenarioError(f"expect[{position}]", f"{expectation.text}: {error.args[0]}") from None
+        if scope is None or not scope.namespace:
+            verdicts.append(verdict)
+            continue
+        with suppress(LookupError):
+            verdicts.append(_verdict(_of_scope(tables, scope, expectation), expectation))
     return tuple(verdicts)
+
+
+def _of_scope(tables: Tables, scope: Scope, expectation: Expectation) -> Tables:
+    """The rows that count; the sum over all paths does only where *expectation* does not choose by a pattern."""
+    own = scope.tables(tables)
+    if expectation.measure == "answered" and expectation.argument != "all":
+        own["paths"] = own["paths"].where(lambda row: row["path"] != "all")
+    return own
 
 
 def _verdict(tables: Tables, expectation: Expectation) -> Verdict:
@@ -287,8 +305,10 @@ def _detected(tables: Tables, expectation: Expectation) -> float:
 def _p99(tables: Tables, expectation: Expectation) -> float:
     from gxsim.observe.traffic import is_endless  # start-up time: most runs follow no request
 
-    path, _, population = expectation.argument.partition("/")
     paths = list(_played(tables, "paths", "traffic").rows())
+    path, _, population = expectation.argument.rpartition("/")
+    if not path or any(row["path"] == expectation.argument for row in paths):  # a name may have a slash
+        path, population = expectation.argument, ""
     rows = [r for r in paths if r["path"] == path and fnmatchcase(r["population"], population or "*")]
     if not rows:
         names = sorted({f"{r['path']}/{r['population']}" for r in paths})

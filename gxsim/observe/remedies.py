@@ -27,13 +27,14 @@ REMEDIES = TableSchema(
     (
         Column("step", str, "The Service", "Step"),
         Column("finding", str, "What is the matter with it", "Finding"),
-        Column("remedy", str, "What to change", "Change"),
+        Column("remedy", str, "What to change, by a rule and not tried; or that `advice` has it", "Change"),
         Column("failed", int, "Requests that fail there, for any cause", "Failed"),
     ),
     given_by=("gxsim paths",),
 )
 OF_ENDPOINTS = {"no_endpoint", "refused", "no_connection", "no_answer", "timed_out", "no_lookup"}
 ONE_REPLICA = "one replica"
+BY_ADVICE = "see the table advice"  # which has changes that were tried
 SHARED_ADDRESS = (
     "raise the limit, or let it see their own addresses by externalTrafficPolicy: Local, the PROXY protocol or "
     "X-Forwarded-For"
@@ -139,15 +140,11 @@ def _findings(
     elif _is_recreated(health, workloads) and is_empty.any() and Effect.CHANGES_OBJECTS in effects:
         yield "the strategy Recreate", "use RollingUpdate, which keeps pods running"
     elif is_empty.any() and (only := _only_node(state, workloads)):
-        yield f"a selector that allows only {only}", "allow other nodes, and run two or more on several"
+        yield f"a selector that allows only {only}", BY_ADVICE
     elif is_empty.any() and len(nodes) == 1:
-        has_data = any(one.claim_templates or one.template.lasting_claims for one in workloads)
-        remedy = (
-            "run a standby with its own volume on another node" if has_data else "run two or more, on several nodes"
-        )
-        yield ONE_REPLICA, remedy
+        yield ONE_REPLICA, BY_ADVICE
     elif len(set(nodes.tolist())) == 1 and any(lost.all() for lost in is_lost):
-        yield f"all its replicas on {state.nodes[nodes[0]].name}", "spread them with topologySpreadConstraints"
+        yield f"all its replicas on {state.nodes[nodes[0]].name}", BY_ADVICE
     elif causes & {"no_connection", "timed_out"} and Effect.STOPS_NODES in effects:
         yield DEAD_CONNECTIONS if is_kept else DEAD_ENDPOINTS
     elif "no_connection" in causes and health.own.services[service.key].external_traffic_policy == "Local":
@@ -158,7 +155,7 @@ def _findings(
     elif is_kept and causes & {"no_connection", "no_answer"}:
         yield DEAD_CONNECTIONS
     if is_empty.any() and len(nodes) > 1 and Effect.DRAINS_NODES in effects and not _has_budget(health, workloads):
-        yield "no PodDisruptionBudget", "add one with maxUnavailable: 1, so that a drain waits for the new pod"
+        yield "no PodDisruptionBudget", BY_ADVICE
     if not any(container.readiness_probe for one in workloads for container in one.template.containers):
         if "refused" in causes and _is_listed_early(endpoints):
             yield "no readiness probe", "add one, so that a new pod gets requests only once it answers"

@@ -156,7 +156,7 @@ TRAFFIC_OVER_TIME = TableSchema(
         Column("from_s", float, "When the interval begins"),
         Column("to_s", float, "When it ends"),
         Column("rate", float, "Requests sent per second, without those sent again"),
-        Column("attempts_rate", float, "Requests sent per second, with those sent again"),
+        Column("attempts_rate", float, "Requests sent per second, with those sent again; empty: only some paths count"),
         Column("answered_percent", float, "Share of requests that were answered"),
         *(
             Column(f"{name}_s", float, f"Latency that {100 * probability:g} % of the answers do not exceed")
@@ -191,17 +191,17 @@ LOAD_LATENCY = TableSchema(
 )
 
 
-def tables_of(traffic: Traffic, state: ClusterState) -> list[Table]:
-    """The tables of a *traffic* that has been run."""
+def tables_of(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = None) -> list[Table]:
+    """The tables of a *traffic* that has been run; sums over paths are of those of *shown*, if it has only some."""
     overloads = Overloads(traffic)
     queues, overloaded = growing_queues(overloads), overloads.table()
     return [
-        path_table(traffic, queues),
+        path_table(shown or traffic, queues),
         waterfall_table(traffic),
         station_table(traffic),
         node_traffic_table(traffic, state),
         saturation_table(traffic, overloaded),
-        curve_table(traffic),
+        curve_table(shown or traffic),
         cache_table(traffic),
         *([growing_queue_table(traffic, queues)] if queues else []),
         *([overloaded] if len(overloaded) else []),
@@ -229,7 +229,7 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
                 "lasts_s": lasts_s,
                 "sent": sent,
                 "rate": sent / lasts_s,
-                "attempts": int(attempts[slots].sum()) if path == ALL else None,
+                "attempts": int(attempts[slots].sum()) if path == ALL and traffic.has_all_routes else None,
                 **{cause: int(count) for cause, count in zip(CAUSES, counts, strict=True)},
                 "answered_percent": share,
                 "answered_low_percent": low,
@@ -493,7 +493,7 @@ def curve_table(traffic: Traffic) -> Table:
                 "from_s": float(edges_s[slot]),
                 "to_s": float(edges_s[slot + 1]),
                 "rate": sent / lengths_s[slot],
-                "attempts_rate": float(attempts[slot] / lengths_s[slot]),
+                "attempts_rate": float(attempts[slot] / lengths_s[slot]) if traffic.has_all_routes else None,
                 "answered_percent": 100 * float(outcomes[ANSWERED, slot]) / sent if sent else None,
             }
             for name, probability in QUANTILES.items():

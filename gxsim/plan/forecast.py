@@ -9,6 +9,7 @@ import numpy as np
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.loader.bounds import check_forecast
 from gxsim.observe.answer import Answer, by_name
+from gxsim.observe.scope import Scope, scope_of
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.place import place_case
 from gxsim.rng import Streams
@@ -249,22 +250,25 @@ def forecast(
     from_traffic: bool = False,
     paths: int = 10_000,
     seed: int | None = None,
+    namespace: str = "",
 ) -> StorageForecast:
     """How disks and volumes of *case* fill over *horizon_days* (or ``3y``), and what a loss of their data costs.
 
     The model's ranges are drawn *paths* times. *from_traffic* takes growth per write, where the model gives it, in
-    place of growth per day. Raises ScenarioError.
+    place of growth per day. With *namespace* the answer is about its volumes and Services, the volumes with which
+    these fail, and the disks of nodes. Raises ScenarioError.
     """
     whole_days = days("horizon_days", horizon_days)
     check_forecast(whole_days, paths)
     case = case_of(case).with_seed(seed)
+    scope = scope_of(case, namespace)
     placed, model, streams = place_case(case), case.model, Streams(case.scenario.seed)
     state = placed.state
     levels = storage.forecast(state, model, streams, horizon_days=whole_days, paths=paths, from_traffic=from_traffic)
     restarts = restarts_s(state, model)
     exposed = exposures(state, model, Draws(streams, paths), levels.claim_levels_bytes())
     pairs = second_losses(state, model, exposed)
-    return StorageForecast(
+    answer = StorageForecast(
         levels=levels,
         purchases=storage.purchases(levels, restarts),
         moves=storage.moves(levels, restarts),
@@ -279,11 +283,38 @@ def forecast(
         lost_standbys=storage.lost_standbys(
             state, model, case.scenario.seed, horizon_days=whole_days, paths=paths, from_traffic=from_traffic
         ),
-        assumes={
-            i: deciding_inputs(levels.rows[i], state, model, from_traffic=from_traffic) for i in levels.headline_rows()
-        },
         left_out=left_out(state, model),
         without_store=without_store(state, model),
+    )
+    answer = _of_scope(answer, scope) if namespace else answer
+    rows, first = answer.levels.rows, answer.levels.headline_rows()
+    return replace(
+        answer, assumes={i: deciding_inputs(rows[i], state, model, from_traffic=from_traffic) for i in first}
+    )
+
+
+def _of_scope(answer: StorageForecast, scope: Scope) -> StorageForecast:
+    """*answer* without the volumes, workloads and Services that do not count."""
+    harms = [
+        replace(one, fails=tuple(filter(scope.has, one.fails)), may_fail=tuple(filter(scope.has, one.may_fail)))
+        for one in answer.outages
+    ]
+    harmful = {row for one in harms if one.fails or one.may_fail for row in one.rows}
+    kept = [i for i, row in enumerate(answer.levels.rows) if scope.has(row.workload) or i in harmful]
+    levels, places = answer.levels.of_rows(kept), {row: place for place, row in enumerate(kept)}
+    names = {row.name for row in levels.rows}
+    return replace(
+        answer,
+        levels=levels,
+        purchases=[one for one in answer.purchases if one.row.name in names],
+        moves=[one for one in answer.moves if one.claim in names],
+        exposures=[one for one in answer.exposures if one.namespace == scope.namespace],
+        growth=[one for one in answer.growth if one.growth.namespace == scope.namespace],
+        outages=[
+            replace(one, rows=rows) for one in harms if (rows := tuple(places[i] for i in one.rows if i in places))
+        ],
+        lost_standbys=[one for one in answer.lost_standbys if scope.has(one.workload)],
+        without_store=[*filter(scope.has, answer.without_store)],
     )
 
 

@@ -21,7 +21,7 @@ class Answer:
     (``ABOUT_OUTAGES``, …), ``closing`` are lines below the grids. ``is_of_namespace`` says that the command has
     followed ``-n`` itself; else the rows of other namespaces are left out; ``new_namespaces`` are those that
     ``beginning`` does not know. Where sentences and exit code follow it, ``of_all_namespaces`` names what does not,
-    and the grids and tables named in ``whole_tables`` keep all their rows.
+    and the grids and tables named in ``whole_tables`` keep all their rows; all do if it ``has_own_rows`` only.
     """
 
     sentences: Sequence[str] = ()
@@ -36,5 +36,7 @@ class Answer:
     about: Collection[str] = ()
     is_of_namespace: bool = False
     of_all_namespaces: str = ""
+    other_names: Collection[str] = ()  # of groups, paths and channels whose rows ``-n`` leaves out
+    has_own_rows: bool = False
     whole_tables: Collection[str] = ()
     new_namespaces: Collection[str] = ()

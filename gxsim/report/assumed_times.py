@@ -36,11 +36,11 @@ def closing_lines(answer: PathsAnswer, *, verbose: bool) -> list[str]:
 
 
 def _assumed_steps(answer: PathsAnswer) -> list[str]:
-    return [stop.name for stop in answer.traffic.plan.stops if stop.station.assumed]
+    return [stop.name for stop in answer.traffic.plan.visited_stops if stop.station.assumed]
 
 
 def _has_stated_times(answer: PathsAnswer) -> bool:
-    return any(not stop.station.assumed and not stop.within for stop in answer.traffic.plan.stops)
+    return any(not stop.station.assumed and not stop.within for stop in answer.traffic.plan.visited_stops)
 
 
 def _marked(grid: Grid, assumed: Sequence[str]) -> Grid:

@@ -45,6 +45,7 @@ def document(result: Result) -> dict[str, Any]:
             **({"runs": result.runs, "failedSeeds": result.failed_seeds} if result.runs > 1 else {}),
             "scenario": _scenario(case),
             "verdicts": [_verdict(verdict) for verdict in result.verdicts],
+            **({"namespace": result.namespace, "notJudged": result.not_judged} if result.namespace else {}),
             "assumptions": result.assumptions,
             "notModelled": _not_modelled(case),
             **(footer_document(result.beginning) if result.beginning is not None else {}),

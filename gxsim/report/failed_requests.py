@@ -9,12 +9,14 @@ from numpy.typing import NDArray
 from gxsim.dependencies.graph import PATH
 from gxsim.observe.failure_causes import Rise, failure_causes
 from gxsim.observe.health import FAILING, HEALTH
+from gxsim.observe.remedies import BY_ADVICE
 from gxsim.observe.request_failures import MANY, Failures
 from gxsim.observe.stopping_pods import NO_POD_AT_CALLER
 from gxsim.observe.traffic import FAILURES
 from gxsim.report.connections import refused_connections
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
+from gxsim.report.one_namespace import is_only_of_others
 from gxsim.report.paths import latency_sentence
 from gxsim.report.paths_opening import opening_lines
 from gxsim.report.saturation import RISES, bottleneck_sentence, capacity_sentences, near_limit, queue_sentences
@@ -81,7 +83,7 @@ def _failures(answer: PathsAnswer, rows: Sequence[Row]) -> Iterator[str]:
 
 def _speed(answer: PathsAnswer) -> list[str]:
     """Latency and bottleneck; nothing where a service time is assumed."""
-    if any(stop.station.assumed for stop in answer.traffic.plan.stops):
+    if any(stop.station.assumed for stop in answer.traffic.plan.visited_stops):
         return []
     return [*latency_sentence(answer.tables["paths"]), *bottleneck_sentence(answer.tables["saturation"])]
 
@@ -94,7 +96,7 @@ def _further_lines(answer: PathsAnswer, rows: Sequence[Row], speed: Sequence[str
     lines += scaling_sentences(answer.tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, clock_s)}")
     lines += [*caller_sentences(answer.tables), *cold_caches(answer.tables), *multiplied_calls(answer.tables)]
     lines += serving_sentences(answer.traffic.plan)
-    if not any(stop.station.assumed for stop in answer.traffic.plan.stops):
+    if not any(stop.station.assumed for stop in answer.traffic.plan.visited_stops):
         lines += capacity_sentences(answer.tables, only_warnings=True, clock_s=clock_s)
         is_slow = any(row["cause"] in ("too_late", "full") for row in rows[:1])
         lines += near_limit(answer.tables) if is_slow else []
@@ -165,6 +167,8 @@ def _fault(event: FaultEvent) -> str:
 def _without_pods(answer: PathsAnswer) -> Iterator[str]:
     """That routes lead to Services which select no pod."""
     for note in (note for note in answer.case.notes if note.reason == SELECTS_NO_POD):
+        if is_only_of_others(note.subject, answer.scope, answer.case.cluster.namespaces):
+            continue
         yield (
             f"{note.subject[0].upper()}{note.subject[1:]}, as {note.reason}; they are not counted below. "
             "Compare its selector with the labels of the pods."
@@ -238,14 +242,15 @@ def _cause(cause: str, by_step: Counter[str], *, is_certain: bool) -> str:
 
 
 def _changes(remedies: Iterable[Row], failed: int) -> list[str]:
+    """The *remedies* that advice does not try: those for callers, probes and limits."""
     alike = defaultdict[tuple[str, str], list[str]](list)
     for row in remedies:
-        if row["failed"] >= LEAST_SHARE * failed:
+        if row["failed"] >= LEAST_SHARE * failed and row["remedy"] != BY_ADVICE:
             alike[row["finding"], row["remedy"]].append(row["step"])
     return [
-        f"Change: {listed(steps, MOST)} {'have' if steps[1:] else 'has'} {finding}: {remedy}."
+        f"Change (by rule, not tried): {listed(steps, MOST)} {'have' if steps[1:] else 'has'} {finding}: {remedy}."
         for (finding, remedy), steps in list(alike.items())[:MOST]
-    ] + ["These follow from rules; gxsim run tries changes on the same faults, and gives their gain."] * bool(alike)
+    ]
 
 
 def _assumed_stop(answer: PathsAnswer, rows: Sequence[Row]) -> Iterator[str]:
@@ -262,7 +267,7 @@ def _assumed_stop(answer: PathsAnswer, rows: Sequence[Row]) -> Iterator[str]:
 
 def _without_faults(answer: PathsAnswer) -> Iterator[str]:
     """What a run without faults can say of them."""
-    stops = (stop for stop in answer.traffic.plan.stops if stop.edge is None and not stop.within)
+    stops = (stop for stop in answer.traffic.plan.visited_stops if stop.edge is None and not stop.within)
     single = [stop.name for stop in stops if np.count_nonzero(stop.endpoints.replicas.begin_s <= 0) == 1]
     weak = f" Requests depend on a single pod at {listed(single, MOST)}." if single else ""
     yield f"No fault is played: add a Scenario with -f for a rollout, a drain or a loss (docs/requests.md).{weak}"

@@ -38,7 +38,6 @@ SOON_DAYS, YEAR_AHEAD_DAYS = 90.0, 365.0
 NOT_ENFORCED = "Nothing enforces the size of a claim on a node's own disk: such a volume can fill the whole disk."
 ENFORCED = "A network volume is as large as its claim."
 UNKNOWN = "unknown"
-MAIN_GRIDS = ("quotas", "disks", "purchases")  # the others are details
 VERDICT_TONES: dict[str, Tone] = {"holds": "good", "contradicted": "bad", "depends": "warn"}
 
 
@@ -55,6 +54,13 @@ def storage_grids(answer: StorageForecast, start: date | None) -> list[Grid]:
         statement_grid(answer.statements),
     ]
     return [grid for grid in grids if grid.rows]
+
+
+def main_grids(forecast: Forecast) -> set[str]:
+    """The names of the grids that are no details: network volumes with data, and disks unless only those have any."""
+    has_volumes = any(has_hard_limit(disk) and disk.kind == "volume" and disk.holds for disk in forecast.rows)
+    has_disks = not has_volumes or any(disk.kind == "node" and disk.holds for disk in forecast.rows)
+    return {"quotas", "purchases", *["volumes"] * has_volumes, *["disks"] * has_disks}
 
 
 def forecast_grids(

@@ -39,7 +39,12 @@ def _latency(tables: Mapping[str, Table], channel: str) -> str:
     latency = next((row for row in rows if row["channel"] == channel), None)
     if latency is None or latency["median_s"] is None:
         count = latency["count"] if latency else 0
-        return f"How long a write to {channel} takes is unknown: the run commits {count:,}, too few for a median."
+        why = (
+            f"the run commits {count:,}, too few for a median; give the Scenario a longer horizon"
+            if count
+            else "the run commits none"
+        )
+        return f"How long a write to {channel} takes is unknown: {why}."
     slow = "" if latency["p99_s"] is None else f", and {duration(latency['p99_s'])} at p99"
     return f"A write to {channel} takes {duration(latency['median_s'])} from command to commit at the median{slow}."
 

@@ -5,10 +5,19 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from gxsim.observe.scope import Scope
 from gxsim.report.grid import Grid
 
 _NAMED = re.compile(r"(?<![\w./-])([a-z0-9-]+)/(?=[\w*])")
 _SUBJECT = re.compile(r"(?:[A-Za-z]+ )?([a-z0-9-]+)/[\w./:*-]+")  # a text that is an object, with or without its kind
+
+
+def is_only_of_others(sentence: str, scope: Scope, namespaces: Collection[str]) -> bool:
+    """Whether *sentence* names objects in *namespaces*, groups, paths or channels, and none that counts in *scope*."""
+    counts = [scope.namespace in ("", namespace) for namespace in _NAMED.findall(sentence) if namespace in namespaces]
+    words = set(re.findall(r"[\w./-]*\w", sentence))
+    counts += [scope.has(name, kind) for kind, name in scope.parts if name in words]
+    return bool(counts) and not any(counts)
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,6 +31,7 @@ class NamespaceFilter:
     namespace: str
     others: Collection[str]
     whole: Collection[str] = ()
+    other_names: Collection[str] = ()  # of the groups, paths and channels of *others*
 
     def grid(self, grid: Grid) -> Grid:
         """*grid* with the rows that stay."""
@@ -42,4 +52,6 @@ class NamespaceFilter:
         texts: Sequence[str] = [value for value in values if isinstance(value, str)]
         subjects = (match[1] for text in texts[:2] if (match := _SUBJECT.fullmatch(text)))
         is_of_other = any(subject in self.others for subject in subjects) or any(t in self.others for t in texts[:1])
+        names = [text.rpartition(" ")[2] for text in texts[:1]]  # without the kind; an organisation is channel/name
+        is_of_other |= any(not {name, name.partition("/")[0]}.isdisjoint(self.other_names) for name in names)
         return not is_of_other or any(self.namespace in _NAMED.findall(text) for text in texts)

@@ -160,13 +160,13 @@ def _users(table: Table) -> Grid:
     note = " ".join(["All paths together.", *(text for name, text in PHASE_MEANINGS.items() if name in shown)])
     if any(is_endless(phase, "p99") for phase in lines):
         note += f" {GROWS.capitalize()}: the longer the run, the longer these requests wait."
-    if any(phase["attempts"] > phase["sent"] for phase in lines):
+    if any((phase["attempts"] or 0) > phase["sent"] for phase in lines):
         note += " Rate in brackets: with the retries of users."
     return Grid(name="paths", title="Requests of users", note=note, columns=columns, rows=rows)
 
 
 def _rate(phase: Mapping[str, Any]) -> str:
-    again = f" ({phase['attempts'] / phase['lasts_s']:.1f}/s)" if phase["attempts"] > phase["sent"] else ""
+    again = f" ({phase['attempts'] / phase['lasts_s']:.1f}/s)" if (phase["attempts"] or 0) > phase["sent"] else ""
     return f"{phase['rate']:.1f}/s{again}"
 
 

@@ -88,7 +88,9 @@ def _over_time(axes: Axes, table: Table) -> None:
 
 
 def _again(axes: Axes, whole: list[dict[str, object]]) -> None:
-    """What is sent per second, where users send again."""
+    """What is sent per second, where users send again and that is known."""
+    if any(interval["attempts_rate"] is None for interval in whole):
+        return
     rows = [
         {name: float(str(interval[name])) for name in ("from_s", "to_s", "rate", "attempts_rate")} for interval in whole
     ]

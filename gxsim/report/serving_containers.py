@@ -14,7 +14,7 @@ MOST = 3  # sentences, and Services in each
 def serving_sentences(plan: Plan) -> list[str]:
     """A sentence for each thing about preStop hooks that decides when pods of *plan* refuse, and that is not plain."""
     alike = defaultdict[tuple[str, str], dict[str, None]](dict)
-    for stop in plan.stops:
+    for stop in plan.visited_stops:
         if stop.service is not None and not stop.station.accepts_while_stopping:
             for template in stop.stopped:
                 for parts in (*_of_choice(stop.service, template), *_of_hook(stop.service.container_in(template))):
@@ -44,7 +44,7 @@ def _of_choice(service: Service, template: PodTemplate) -> Iterator[tuple[str, s
 def _of_hook(serving: Container) -> Iterator[tuple[str, str]]:
     hook = f"the preStop hook of container {serving.name} in"
     if serving.pre_stop.stops_first:
-        yield f"Change: {hook}", "stops the server before it sleeps: sleep first."
+        yield f"Change (by rule, not tried): {hook}", "stops the server before it sleeps: sleep first."
     elif command := serving.pre_stop.unknown_first:
         otherwise = "if it stops the server, the sleep does not help"
         yield f"Assumed: `{command}` before the sleep in {hook}", f"leaves the server listening; {otherwise}."

@@ -1,8 +1,9 @@
 """What happened in a run, in sentences; every figure comes from the tables."""
 
 import math
-from collections import Counter
+from collections import ChainMap, Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
+from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any, NamedTuple
@@ -25,6 +26,7 @@ from gxsim.observe.ranges import NO_ENDPOINT, NOT_RECOVERED, SKEW, UNAVAILABLE, 
 from gxsim.observe.ready_pods import ready_pods
 from gxsim.observe.rollouts import Stall, replaced_pods, stalled_rollouts
 from gxsim.observe.scalings import resized_pods
+from gxsim.observe.scope import scope_of
 from gxsim.observe.table import Table
 from gxsim.observe.uptime import without_pods
 from gxsim.report.connections import refused_connections
@@ -48,6 +50,7 @@ from gxsim.report.facts import (
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
+from gxsim.report.one_namespace import is_only_of_others
 from gxsim.report.outside import outside
 from gxsim.report.question import (
     MOST_NAMED,
@@ -129,15 +132,21 @@ def _down_throughout(result: Result) -> list[str]:
 
 def answer_sentences(result: Result, namespace: str | None = None) -> list[str]:
     """The answer in at most three sentences, of which the last is the verdict if the scenario expects something."""
-    judged = [verdict(result)] if result.verdicts else []
-    return [*ranked_sentences(result, namespace)[: MOST_SENTENCES - len(judged)], *judged]
+    judged = [verdict(result)] if result.verdicts or result.not_judged else []
+    ranked = [sentence for sentence in ranked_sentences(result, namespace) if sentence not in judged]
+    return [*ranked[: MOST_SENTENCES - len(judged)], *judged]
 
 
 def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     """What the headline says, in short sentences and the weightiest first; before all, what the question names.
 
-    The facts about a *namespace* stand even before that.
+    The facts about a *namespace* (else that of *result*) stand even before that; those only about others are left out.
     """
+    namespace = namespace or result.namespace
+    scope = scope_of(result.case, namespace)
+    counted_pods = scope.tables({name: result.tables[name] for name in ("pods", "unrecovered")})
+    result = replace(result, services=tuple(one for one in result.services if scope.has(one.name)))
+    result = replace(result, tables=ChainMap(counted_pods, result.tables))  # type: ignore[arg-type]  # only read
     tables, of_users, of_causes, lost, last = _findings(result)
     named, has_news = named_objects(result), _tells_of_services(result)
     quorum = _sentence([_quorum(tables)])
@@ -201,8 +210,13 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     elif opening and not asked:
         ranked, asked = [*opening, *ranked], opening
     ranked = ranked if asked or is_open(question) else [f"{UNANSWERED} {ranked[0]}", *ranked[1:]]
-    own = _of_namespace(result, tables, namespace) if namespace else []
-    return list(dict.fromkeys([*(" ".join([*_first_run(result), sentence]) for sentence in own), *ranked]))
+    if not namespace:
+        return list(dict.fromkeys(ranked))
+    own = [" ".join([*_first_run(result), sentence]) for sentence in _of_namespace(result, tables, namespace)]
+    namespaces = result.case.cluster.namespaces
+    ranked = [sentence for sentence in ranked if not is_only_of_others(sentence, scope, namespaces)]
+    unjudged = [verdict(result)] if result.not_judged and not result.verdicts else []
+    return list(dict.fromkeys([*own, *ranked, *unjudged]))
 
 
 def _others_kept(tables: Tables) -> list[str]:
@@ -553,6 +567,11 @@ def verdict(result: Result) -> str:
     patterns = {one.expectation.argument for one in result.verdicts if one.expectation.measure in OF_SERVICES}
     if empty := [name for name in without_pods(result.tables) if any(fnmatchcase(name, one) for one in patterns)]:
         doubts.append(f"Not counted, as without any pod: {listed(empty, MOST_NAMED)}.")
+    if result.not_judged:
+        names = listed(result.not_judged, MOST_NAMED)
+        doubts.append(
+            f"Not judged, as only of other namespaces: {counted(len(result.not_judged), 'expectation')}, {names}."
+        )
     return " ".join([_held(result), *doubts, *([f"Assumed: {run_time_assumption(run_s)}."] if run_s else [])])
 
 
@@ -572,7 +591,7 @@ def _held(result: Result) -> str:
         if not expected.holds or expected.expectation.text in result.failed_seeds
     ]
     if not result.verdicts:
-        return "The scenario expects nothing."
+        return f"The scenario expects nothing{f' of {result.namespace}' * bool(result.namespace)}."
     if failed:
         return f"{len(failed)} of {counted(len(result.verdicts), 'expectation')} failed: {listed(failed)}."
     held = f"All {len(result.verdicts)} expectations hold" if len(result.verdicts) > 1 else "The expectation holds"

@@ -46,7 +46,8 @@ def run_answer(result: Result, *, full: bool = False, is_cut: bool = True, names
         document=dict,
         beginning=result.beginning,
         about=_about(result),
-        of_all_namespaces="expectations, counts and the timeline",
+        of_all_namespaces="the timeline and the figures of nodes",
+        whole_tables=("expectations",),
     )
 
 

@@ -41,6 +41,16 @@ class Forecast:
     dates: NDArray
     reached: NDArray
 
+    def of_rows(self, rows: list[int]) -> "Forecast":
+        """The same forecast with some of its *rows*."""
+        return replace(
+            self,
+            rows=tuple(self.rows[row] for row in rows),
+            levels_bytes=self.levels_bytes[rows],
+            dates=self.dates[:, rows],
+            reached=self.reached[:, rows],
+        )
+
     def first_month_bytes(self) -> NDArray:
         """(rows, 3) by how much each quantile grows in the first month, or by the month up to an earlier horizon."""
         grown = self.levels_bytes[:, 1] - self.levels_bytes[:, 0]

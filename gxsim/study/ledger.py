@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
+from gxsim.dependencies.graph import CHANNEL
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.own_measurement import Fit, fit_report
 from gxsim.fabric.saturation import DURATION_S, saturation_sweep
@@ -18,6 +19,7 @@ from gxsim.model.ledger import ANEW, ENVELOPE, GATEWAY, LOST, PERSISTENT
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.ranges import Figures
 from gxsim.observe.request_ranges import channel_figures
+from gxsim.observe.scope import Scope, scope_of
 from gxsim.observe.table import Table
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, load
@@ -74,6 +76,7 @@ def ledger(
     seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
+    namespace: str = "",
 ) -> LedgerAnswer:
     """Every write to the ledgers of *case* followed to its projection: latency, stalls, peers, clients, saturation.
 
@@ -81,6 +84,7 @@ def ledger(
     (``lost``, ``envelope`` or ``anew``), *broadcast* how they reach orderers (``gateway`` or ``persistent``); as the
     model says where they are empty. With *waits_for_commit* each submitter does so, whatever the model says. Further
     *runs* have the seeds after *seed*, and give the table ``ranges``; *progress* gets the share of them that is done.
+    With *namespace* the answer is about the channels with a part in it: clients, peers or orderers.
 
     *fit* is a report of Hyperledger Caliper, to which the costs of a channel's peers are fitted before the run;
     *fit_round* and *fit_channel* choose its round and the channel. Raises ScenarioError where no ledger is described or
@@ -112,10 +116,12 @@ def ledger(
         case, scenario=replace(case.scenario, data_plane=data_plane), model=replace(case.model, ledgers=ledgers)
     )
     case = case.with_seed(seed)
-    fitted = None
+    scope, fitted = scope_of(case, namespace), None
+    scope.check_has_any(CHANNEL, [channel.name for channel in ledgers])
     if report is not None:
         case, fitted = _fitted(case, name, report, round_name=fit_round, channel_name=fit_channel)
-    once = partial(_run, case, name)
+        scope.check_has_any(CHANNEL, [fitted.channel])
+    once = partial(_run, case, name, scope=scope)
     result, ranges = first_with_ranges(once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
     result = replace(result, beginning=result.beginning and result.beginning.of_runs(runs, result.seed, "ledger"))
     saturation = result.tables["ledger_saturation"]
@@ -143,13 +149,14 @@ def _fitted(case: Case, name: str, report: CaliperReport, *, round_name: str, ch
     return replace(case, model=replace(case.model, ledgers=ledgers)), fit
 
 
-def _run(case: Case, name: str, seed: int | None, *, progress: Callable[[float], None] | None) -> Result:
+def _run(case: Case, name: str, seed: int | None, *, scope: Scope, progress: Callable[[float], None] | None) -> Result:
     result = simulate(case, seed=seed)
-    if not result.ledgers:
+    ledgers = tuple(series for series in result.ledgers if scope.has(series.name, CHANNEL))
+    if not ledgers:
         raise ScenarioError(name, NO_ORDERER)
     if progress:
         progress(1.0)
-    return result
+    return replace(result, ledgers=ledgers, tables=scope.tables(result.tables))
 
 
 def _figures(result: Result) -> Figures:

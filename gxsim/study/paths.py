@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from gxsim.dependencies.graph import PATH
 from gxsim.dependencies.health import Health
 from gxsim.errors import Argument, ScenarioError
 from gxsim.observe.answer import Answer, by_name
@@ -19,6 +20,7 @@ from gxsim.observe.remedies import remedy_table
 from gxsim.observe.request_failures import Failures
 from gxsim.observe.request_ranges import path_figures
 from gxsim.observe.saturation import capacity_of
+from gxsim.observe.scope import Scope, scope_of
 from gxsim.observe.table import Table
 from gxsim.observe.traffic import compared_table, sweep_table, tables_of
 from gxsim.rng import Streams
@@ -49,10 +51,12 @@ class PathsAnswer(Answer):
     case: Case
     tables: Mapping[str, Table] = field()
     traffic: Traffic
+    health: Health = field(repr=False)
     failures: Failures = field(repr=False)
     fault_events: tuple[FaultEvent, ...] = field(repr=False)
     beginning: Beginning | None
     runs: int = 1
+    scope: Scope = field(default_factory=Scope, repr=False)
 
 
 def paths(
@@ -64,21 +68,18 @@ def paths(
     seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
+    namespace: str = "",
 ) -> PathsAnswer:
     """Every request of *case* followed to its end: success, latency by region and phase, bottlenecks.
 
-    *rate* gives the requests a second: ``200`` in all, ``{"shop/web": 100}`` or ``"shop/web=100"`` those that users
-    send to one Service, or a list of both kinds; populations of the Model are scaled to it. What the Model lacks comes
-    from the dependency graph or is assumed, as the notes say; ``case.model`` of the answer is what was played.
-
-    *delays* between nodes are by ``distance``, by ``links`` or ``both``, which adds a table that compares them; as the
-    model says where it is empty. *load_sweep* adds the latency under a load that grows up to saturation. Further *runs*
-    have the following seeds, and give the table ``ranges``. *progress* is called with the part that is done, 0 to 1.
+    The arguments are those of ``gxsim.paths``, which adds the advice.
     Raises ScenarioError.
     """
     case = with_requests(load(case).with_seed(seed), rate)
     case.check_names("traffic")
-    once = partial(_run, case, delays=delays, load_sweep=load_sweep)
+    scope = scope_of(case, namespace)
+    scope.check_has_any(PATH, [path.name for path in case.model.paths if path.share])
+    once = partial(_run, case, scope=scope, delays=delays, load_sweep=load_sweep)
     first, ranges = first_with_ranges(once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
     tables = first.tables if ranges is None else {**first.tables, **by_name(ranges)}
     started = first.beginning and first.beginning.of_runs(runs, case.scenario.seed, "paths")
@@ -90,7 +91,13 @@ def _figures(answer: PathsAnswer) -> Figures:
 
 
 def _run(
-    case: Case, seed: int | None, *, delays: str, load_sweep: bool, progress: Callable[[float], None] | None
+    case: Case,
+    seed: int | None,
+    *,
+    scope: Scope,
+    delays: str,
+    load_sweep: bool,
+    progress: Callable[[float], None] | None,
 ) -> PathsAnswer:
     """The first run, or a further one with its *seed*; that plays only what its figures need."""
     case, names = case.with_seed(seed), DELAYS if delays == "both" else (delays,)
@@ -112,8 +119,10 @@ def _run(
                 clock_s=case.scenario.clock_s,
                 progress=_part(progress, len(runs), len(models), timeline.horizon_s),
             )
+    whole, runs = runs[names[0]], {name: _of_scope(one, scope) for name, one in runs.items()}
     traffic = runs[names[0]]
-    tables = tables_of(traffic, result.state)
+    scope = dataclasses.replace(scope, visited={stop.name for stop in traffic.plan.visited_stops})
+    tables = tables_of(whole, result.state, shown=traffic)
     tables += [result.tables[name] for name in ("connections", "scalings") if len(result.tables.get(name, ()))]
     tables += [result.tables["failing"], result.tables["health"], *bridged_tables(traffic, health)]
     failures = Failures(traffic)
@@ -122,15 +131,23 @@ def _run(
     if len(runs) > 1:
         tables.append(compared_table(runs))
     if load_sweep:
-        tables.append(sweep_load(timeline, result.seed, traffic))
+        tables.append(sweep_load(timeline, result.seed, whole))
     return PathsAnswer(
         case=case,
-        tables=by_name(*tables),
+        tables=scope.tables(by_name(*tables)),
+        health=health,
+        scope=scope,
         traffic=traffic,
         failures=failures,
         fault_events=tuple(timeline.fault_events),
         beginning=result.beginning,
     )
+
+
+def _of_scope(traffic: Traffic, scope: Scope) -> Traffic:
+    """*traffic* with the paths that count."""
+    numbers = [number for number, route in enumerate(traffic.plan.routes) if scope.has(route.path.name, PATH)]
+    return traffic if len(numbers) == len(traffic.plan.routes) else traffic.of_routes(numbers)
 
 
 def sweep_load(timeline: Timeline, seed: int, traffic: Traffic) -> Table:

@@ -6,11 +6,13 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 
 from gxsim.consensus.members import Members, members
+from gxsim.dependencies.graph import GROUP
 from gxsim.errors import ScenarioError
 from gxsim.kernels.pairs import ByGroups
 from gxsim.loader.case import Case
 from gxsim.model.model import Network
 from gxsim.observe.answer import Answer, by_name
+from gxsim.observe.scope import scope_of
 from gxsim.observe.table import Table
 from gxsim.rng import Streams
 from gxsim.state import ClusterState
@@ -41,10 +43,11 @@ class QuorumAnswer(Answer):
     beginning: Beginning
 
 
-def quorum(case: Input, *, seed: int | None = None) -> QuorumAnswer:
+def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> QuorumAnswer:
     """What each consensus group of *case* may lose, how long a failover takes, and what distance costs a write.
 
-    Nothing has gone wrong yet. Raises ScenarioError where there is no group.
+    Nothing has gone wrong yet. With *namespace* only groups with members in it count, and those of nodes or of the
+    control plane. Raises ScenarioError where there is no group.
     """
     case = case_of(case).with_seed(seed)
     case.check_names()
@@ -59,10 +62,12 @@ def quorum(case: Input, *, seed: int | None = None) -> QuorumAnswer:
         raise ScenarioError(
             "model.consensusGroups", "none matches a pod or node of this cluster; name one with its labels"
         )
+    scope = scope_of(case, namespace)
+    scope.check_has_any(GROUP, [group.group.name for group in groups])
     with case.located():
         failovers = failover_table(groups, delays_by_region(case.model.network, state.nodes), streams, trials=TRIALS)
         tables = by_name(*answers(case, state, groups, streams), failovers)
-    return QuorumAnswer(case=case, tables=tables, beginning=beginning(case, state))
+    return QuorumAnswer(case=case, tables=scope.tables(tables), beginning=beginning(case, state))
 
 
 def answers(case: Case, state: ClusterState, groups: Sequence[Members], streams: Streams) -> list[Table]:

@@ -28,7 +28,8 @@ class Result(Answer):
 
     ``beginning`` says where the pods came from and what is known about the input. Of several ``runs`` this is the
     first, with the table ``ranges`` of all; ``failed_seeds`` are those in which an expectation fails, by its text.
-    ``command`` has the words of the command that gave it, where one did.
+    ``command`` has the words of the command that gave it, where one did. With a ``namespace`` the ``verdicts`` are on
+    its objects and on what is in none.
     """
 
     case: Case
@@ -46,6 +47,13 @@ class Result(Answer):
     runs: int = 1
     failed_seeds: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     command: tuple[str, ...] = ()
+    namespace: str = ""
+
+    @property
+    def not_judged(self) -> tuple[str, ...]:
+        """The expectations that name only objects of other namespaces."""
+        judged = {verdict.expectation.text for verdict in self.verdicts}
+        return tuple(one.text for one in self.case.scenario.expect if self.namespace and one.text not in judged)
 
     @property
     def passed(self) -> bool:

@@ -16,6 +16,7 @@ from gxsim.observe.expectations import Verdict, judge
 from gxsim.observe.incident_pods import EVICTED
 from gxsim.observe.placement import placement_table
 from gxsim.observe.ranges import EXPECTATION, Figure, Figures, figures_of, range_table, with_ranges
+from gxsim.observe.scope import Scope, scope_of
 from gxsim.observe.table import Table
 from gxsim.rng import Streams
 from gxsim.study import data_plane
@@ -50,20 +51,27 @@ ASSUMPTIONS = (
 
 
 def simulate(
-    case: Input, *, seed: int | None = None, runs: int = 1, progress: Callable[[float], None] | None = None
+    case: Input,
+    *,
+    seed: int | None = None,
+    runs: int = 1,
+    progress: Callable[[float], None] | None = None,
+    namespace: str = "",
 ) -> Result:
     """Run *case* (or the scenario at this path) from its start to its horizon, and say what it means.
 
     *seed* replaces the scenario's own, and breaks the scheduler's ties where the scenario does not say how. Further
     *runs* have the following seeds, are played in parallel, and give the table ``ranges``. *progress* is called with
-    the simulated seconds of all runs. Raises ScenarioError for what is wrong in the scenario, never for an outage.
+    the simulated seconds of all runs. With *namespace* expectations are judged on its objects and on what is in none.
+    Raises ScenarioError for what is wrong in the scenario, never for an outage.
     """
     check_runs(runs)
     case = load(case).with_seed(seed)
     case.check_names(*case.scenario.data_plane)
-    with further_runs(partial(_measured, case), case.scenario.seed, runs) as others:
+    scope = scope_of(case, namespace)
+    with further_runs(partial(_measured, case, scope), case.scenario.seed, runs) as others:
         with case.located():
-            result = _simulated(case, case.scenario.seed, progress)
+            result = _simulated(case, case.scenario.seed, progress, scope=scope)
         by_seed = {result.seed: _Measured.of(result.tables, result.verdicts, result.timeline)} if runs > 1 else {}
         for own_seed, measured in others:
             by_seed[own_seed] = measured
@@ -88,7 +96,7 @@ class _Measured(NamedTuple):
         return cls(figures, tuple(verdict.expectation.text for verdict in verdicts if not verdict.holds))
 
 
-def _measured(case: Case, seed: int) -> _Measured:
+def _measured(case: Case, scope: Scope, seed: int) -> _Measured:
     """A further run, of whose tables only those are made that figures and expectations read."""
     case = case.with_seed(seed)
     with case.located():
@@ -99,7 +107,7 @@ def _measured(case: Case, seed: int) -> _Measured:
         else:
             played = data_plane.gap_tables(case, future.timeline, future.streams)
         tables = ChainMap(by_name(*played), run)  # type: ignore[arg-type]  # only read
-        return _Measured.of(tables, judge(case.scenario.expect, tables), future.timeline)
+        return _Measured.of(tables, judge(case.scenario.expect, tables, scope), future.timeline)
 
 
 def _with_ranges(first: Result, by_seed: Mapping[int, _Measured]) -> Result:
@@ -121,7 +129,7 @@ def _future(start: Start, progress: Callable[[float], None] | None) -> Future:
     return next(play(start, (), [Loss(faults=scenario.faults, horizon_s=scenario.horizon_s)], progress=progress))
 
 
-def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None) -> Result:
+def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, *, scope: Scope) -> Result:
     start = Start(case, seed)
     at_start = [node_loss_headroom(start.state, case.model, case.profile)]
     if case.placement is not None:
@@ -146,7 +154,8 @@ def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None) 
         services=tuple(run.services),
         quorum=tuple(run.quorum),
         ledgers=played.ledgers,
-        verdicts=judge(scenario.expect, tables),
+        verdicts=judge(scenario.expect, tables, scope),
+        namespace=scope.namespace,
         assumptions=(
             *ASSUMPTIONS,
             *caveats(future.timeline, case.model, scenario.data_plane),

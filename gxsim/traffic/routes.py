@@ -188,6 +188,11 @@ class Plan:
     connected: Mapping[tuple[int, int], Mapping[int, Windows]]
 
     @property
+    def visited_stops(self) -> list[Stop]:
+        """The stops of ``routes``."""
+        return [self.stops[number] for number in sorted({number for route in self.routes for number in route.stops})]
+
+    @property
     def feeds_back(self) -> bool:
         """Whether what happens at a step, or to a user, changes what happened before it on the way."""
         stations = (stop.station for stop in self.stops)

@@ -1,8 +1,9 @@
 """The traffic of a run: every request of every population through its path, on the timeline the cluster left."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
+from copy import copy
+from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
@@ -78,6 +79,15 @@ class Traffic:
     tally: Tally
     horizon_s: float
     writes_s: Mapping[str, NDArray]
+    has_all_routes: bool = True
+
+    def of_routes(self, numbers: Sequence[int]) -> "Traffic":
+        """The requests of some routes; what is counted by stop or by population stays that of all."""
+        tally, plan = copy(self.tally), replace(self.plan, routes=tuple(self.plan.routes[n] for n in numbers))
+        for name in ("sent", "outcomes", "histograms", "latency_s", "answers"):
+            setattr(tally, name, getattr(tally, name)[list(numbers)])
+        tally.steps = [tally.steps[number] for number in numbers]
+        return replace(self, plan=plan, tally=tally, has_all_routes=False)
 
 
 def run_traffic(
