@@ -125,6 +125,10 @@ def test_a_run_without_any_verdict_says_what_it_has_not_judged(tmp_path: Path) -
     )
 
 
+def test_what_holds_for_the_whole_cluster_holds_for_each_namespace(tmp_path: Path) -> None:
+    assert gxsim.run(cluster(tmp_path, ["stuck == 2", "no_endpoint(*) > 1m"]), namespace="shop").passed
+
+
 def test_a_misspelt_name_of_another_namespace_stays_an_error(tmp_path: Path) -> None:
     with pytest.raises(ScenarioError, match="no service matches"):
         gxsim.run(cluster(tmp_path, ["no_endpoint(blog/wbe) == 0s"]), namespace="shop")

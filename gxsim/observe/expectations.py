@@ -60,7 +60,8 @@ class Verdict:
 def judge(expectations: tuple[Expectation, ...], tables: Tables, scope: Scope | None = None) -> tuple[Verdict, ...]:
     """A verdict on each expectation, from the run's tables; ScenarioError for one that names nothing there is.
 
-    Only the objects of *scope* count, and an expectation that names none of them gets no verdict.
+    Only the objects of *scope* count, and an expectation that names none of them gets no verdict. What holds for
+    the whole cluster, such as ``moved == 10``, holds for each namespace.
     """
     verdicts = []
     for position, expectation in enumerate(expectations):
@@ -72,7 +73,8 @@ def judge(expectations: tuple[Expectation, ...], tables: Tables, scope: Scope | 
             verdicts.append(verdict)
             continue
         with suppress(LookupError):
-            verdicts.append(_verdict(_of_scope(tables, scope, expectation), expectation))
+            own = _verdict(_of_scope(tables, scope, expectation), expectation)
+            verdicts.append(verdict if verdict.holds and not own.holds else own)
     return tuple(verdicts)
 
 
