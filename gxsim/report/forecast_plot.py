@@ -1,4 +1,4 @@
-"""Levels over months as fan charts: one panel for each disk and for the volumes that fill up first."""
+"""Levels over months as fan charts: one panel for each of the disks and volumes that fill up first."""
 
 from datetime import date, timedelta
 from pathlib import Path
@@ -9,6 +9,7 @@ import numpy as np
 from gxsim.report.forecast import alike
 from gxsim.report.palette import LIGHT
 from gxsim.report.picture_file import write_picture
+from gxsim.report.short_labels import short_labels
 from gxsim.storage.amounts import decimal
 from gxsim.storage.forecast import ALERT_SHARE, Forecast
 
@@ -16,7 +17,9 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-COLUMNS, MOST_VOLUMES = 3, 6
+COLUMNS, MOST_NODES, MOST_VOLUMES = 3, 11, 6
+TITLE_LETTERS = 60
+LEAST_DAYS_IN_MONTHS = 365  # a shorter horizon is labelled with days
 
 
 def draw(forecast: Forecast, file: Path, start: date | None = None) -> None:
@@ -32,12 +35,15 @@ def figure(forecast: Forecast, start: date | None = None) -> "Figure":
     lines = -(-len(panels) // COLUMNS)
     drawn = Figure(figsize=(4.6 * COLUMNS, 2.5 * lines + 0.5), layout="constrained", facecolor=LIGHT["paper"])
     axes = drawn.subplots(lines, COLUMNS, squeeze=False)
-    for panel, (row, title) in zip(axes.flat, panels, strict=False):
+    titles = [f"{name} ({decimal(forecast.rows[row].size_bytes)})" for row, name in panels]
+    for panel, (row, _), title in zip(axes.flat, panels, short_labels(titles, TITLE_LETTERS), strict=False):
         _fan(panel, forecast, row, title, start)
     for empty in axes.flat[len(panels) :]:
         empty.set_visible(False)
+    nodes = sum(row.kind == "node" for row in forecast.rows)
+    left_out = f". Drawn: the {MOST_NODES} of {nodes} nodes that fill up first" if nodes > MOST_NODES else ""
     drawn.suptitle(
-        "Bytes stored: P10 to P90 shaded, P50 as a line; dashed: 85 %, solid: full",
+        f"Bytes stored: P10 to P90 shaded, P50 as a line; dashed: 85 %, solid: full{left_out}",
         fontsize=9,
         color=LIGHT["faint"],
     )
@@ -45,16 +51,14 @@ def figure(forecast: Forecast, start: date | None = None) -> "Figure":
 
 
 def _panels(forecast: Forecast) -> list[tuple[int, str]]:
-    disks = [(i, row.name) for i, row in enumerate(forecast.rows) if row.kind in ("node", "cluster")]
+    nodes = [i for i, row in enumerate(forecast.rows) if row.kind == "node"]
+    if len(nodes) > MOST_NODES:
+        nodes.sort(key=lambda i: _urgency(forecast, i))
+    clusters = [i for i, row in enumerate(forecast.rows) if row.kind == "cluster"]
+    disks = [(i, forecast.rows[i].name) for i in (*nodes[:MOST_NODES], *clusters)]
     volumes = [group for group in alike(forecast) if forecast.rows[group[0]].kind in ("volume", "copies")]
     volumes = [group for group in volumes if not np.isnan(forecast.dates[1, group[0], 1])]
-    volumes.sort(
-        key=lambda group: (
-            forecast.dates[1, group[0], 1],
-            forecast.dates[0, group[0], 0],
-            -_fullest(forecast, group[0]),
-        )
-    )
+    volumes.sort(key=lambda group: _urgency(forecast, group[0]))
     return disks + [(group[0], _title(forecast, group)) for group in volumes[:MOST_VOLUMES]]
 
 
@@ -63,8 +67,10 @@ def _title(forecast: Forecast, group: list[int]) -> str:
     return name if len(group) == 1 else f"{name} and {len(group) - 1} alike"
 
 
-def _fullest(forecast: Forecast, i: int) -> float:
-    return float(forecast.levels_bytes[i, :, 2].max() / forecast.rows[i].size_bytes)
+def _urgency(forecast: Forecast, i: int) -> list[float]:
+    """Sorts by the day on which a row is full, then by its first alert and its highest level; unknown ones last."""
+    fullest = forecast.levels_bytes[i, :, 2].max() / (forecast.rows[i].size_bytes or np.nan)
+    return [np.inf if np.isnan(key) else key for key in (forecast.dates[1, i, 1], forecast.dates[0, i, 0], -fullest)]
 
 
 def _fan(axes: "Axes", forecast: Forecast, row: int, title: str, start: date | None) -> None:
@@ -76,7 +82,7 @@ def _fan(axes: "Axes", forecast: Forecast, row: int, title: str, start: date | N
     axes.plot(days, levels[:, 1] / scale, color=LIGHT["answering"], linewidth=1.6)
     axes.axhline(size / scale, color=LIGHT["bad"], linewidth=1.3)
     axes.axhline(ALERT_SHARE * size / scale, color=LIGHT["warn"], linewidth=1.1, linestyle=(0, (4, 3)))
-    axes.set_title(f"{title} ({decimal(size)})", fontsize=8.5, loc="left", color=LIGHT["ink"])
+    axes.set_title(title, fontsize=8.5, loc="left", color=LIGHT["ink"])
     axes.set(xlim=(0, days[-1]), ylim=(0, (np.fmax(1.08 * size, 1.05 * filled) or scale) / scale))
     if forecast.rows[row].is_growth_unknown:
         axes.text(0.5, 0.5, "unknown", transform=axes.transAxes, ha="center", color=LIGHT["faint"])
@@ -90,5 +96,7 @@ def _fan(axes: "Axes", forecast: Forecast, row: int, title: str, start: date | N
 
 def _label(day: float, horizon_days: float, start: date | None) -> str:
     if start is not None:
-        return (start + timedelta(days=round(day))).strftime("%Y-%m")
+        return (start + timedelta(days=round(day))).strftime(
+            "%Y-%m-%d" if horizon_days < LEAST_DAYS_IN_MONTHS else "%Y-%m"
+        )
     return f"{day / 365.25:.3g} y" if horizon_days > 600 else f"{day:.0f} d"

@@ -77,9 +77,9 @@ def _with_code(text: str) -> Markup:
     return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(text))))
 
 
-def _breakable(text: str) -> Markup:
-    """Names may break after a slash."""
-    return escape(text).replace("/", Markup("/<wbr>"))
+def _breakable(text: str, least_letters: int = 1) -> Markup:
+    """Names of *least_letters* or more may break after a slash."""
+    return Markup(re.sub(rf"\S{{{least_letters},}}", lambda name: name[0].replace("/", "/<wbr>"), str(escape(text))))
 
 
 def _context(result: Result) -> dict[str, Any]:
