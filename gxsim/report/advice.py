@@ -107,7 +107,7 @@ def _changes(
     for group in _grouped((row for row in rows if row["caveat"] and not row["is_tried"]), "caveat"):
         items.append((f"{listed([_name(row) for row in group], MOST_NAMES)}: {group[0]['caveat']}.", []))
     if untried:
-        items.append((f"{listed(untried, MOST_NAMES)}: --advise tries changes for these, too.", []))
+        items.append((f"{listed(untried, MOST_NAMES)}: not tried yet; --advise does.", []))
     if items:
         yield AdviceList(title, items)
 

@@ -22,6 +22,7 @@ from gxsim.report.node_load import rank_nodes
 from gxsim.report.ranges import of_first_run, range_grid, span, uptime_grid
 from gxsim.report.returns import returns_grid
 from gxsim.report.scalings import scalings_grid
+from gxsim.report.story import is_away
 from gxsim.report.unknown import AT_LEAST, UNKNOWN_CELL, disk_cell, disk_note, groups_note, usage_note
 from gxsim.report.words import counted, duration, percent, time_of_day
 from gxsim.study.node_loss_headroom import HEADROOM
@@ -63,6 +64,7 @@ def _losses(result: Result) -> Grid:
     for loss in result.tables["node_losses"].rows():
         lost_s, noticed_s, back_s = loss["lost_s"], loss["noticed_s"], loss["back_s"]
         unnoticed = Cell("never", "bad") if noticed_s is None else Cell(duration(noticed_s - lost_s), "warn")
+        unnoticed = Cell("before the start", "quiet") if is_away(result, loss) else unnoticed
         back = Cell("not within the run", "bad") if back_s is None else Cell(time_of_day(back_s, start_s))
         rows.append(
             row(
@@ -247,7 +249,7 @@ def _volumes(result: Result) -> Grid:
         heading(VOLUMES["disk_loss_s"], meaning="acknowledged writes, at worst, if the disk is lost"),
         Heading("Data also in", False, 110),
     )
-    note = f"{len(hit)} of {counted(len(volumes), 'volume')} that one node has went out of reach."
+    note = f"Out of reach at some time: {len(hit)} of {counted(len(volumes), 'volume')} that are tied to a node."
     return Grid(name="volumes", title="Volumes at risk", note=note, columns=columns, rows=tuple(rows))
 
 
