@@ -80,14 +80,14 @@ def paths(
     sentences, lines = paths_opening(answer)
     grids = shown_grids(answer_grids(answer), answer, verbose=view.verbose)
     options: dict[str, Sequence[object] | None] = {
-        "-f": filename,
+        "-f": [scenario, *(filename or ())],
         "--rate": rate,
         "--delays": [delays],
         "--seed": [seed],
         "-n": [view.namespace],
     }
     options |= {"--node-shape": node_shape, "--set-var": set_var, "--with": changes}
-    words = command_words(["paths", scenario], options)
+    words = command_words(["paths"], options)
     command = in_documents(words, case) if view.output == Format.markdown else words
     shown = Answer(
         sentences=sentences,

@@ -171,7 +171,7 @@ def _bottleneck(step: Row) -> Iterator[tuple[float, str]]:
         scaled = f" That is before {step['step'].partition(' > ')[0]} is scaled up: the {later}."
         text += " The pods that come later add nothing to that." if _are_idle(step) else scaled
     is_short = max(rate, step["later_rate"] or 0.0) <= step["offered_rate"] * (1 + 1e-9)
-    yield rate, f"{text} {_change(step)}" if is_short else text
+    yield rate, f"{text} {_change(step).removesuffix('.')} (by rule, not tried)." if is_short else text
 
 
 def _at_peak(step: Row) -> str:
