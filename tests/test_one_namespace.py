@@ -88,6 +88,7 @@ def file(tmp_path_factory: pytest.TempPathFactory) -> str:
         ("forecast --paths 100 --horizon 1y", "The claim shop/data-orderer-0 is full in 3 months."),
         ("quorum", "shop-raft may lose 1 of 3 members."),
         ("ledger", "A write to shop-orders takes"),
+        ("lose d", "d down until repaired: every Service in shop keeps"),
         ("paths", "None of "),
         ("run", "shop/web keeps its endpoint throughout"),
     ],

@@ -36,7 +36,7 @@ class Scope:
         """Whether the object *name* counts; it is written ``namespace/name`` unless *kind* is one of a Model."""
         if kind == ORGANISATION:  # written channel/name
             return self.has(name.partition("/")[0], CHANNEL)
-        namespaces = self.parts.get((kind, name), ()) if kind in NOUNS else _namespaces([name])
+        namespaces = self.parts[kind, name] if (kind, name) in self.parts else _namespaces([name])
         is_visited = kind not in NOUNS and name in self.visited
         return not (self.namespace and namespaces) or self.namespace in namespaces or is_visited
 
@@ -76,6 +76,11 @@ def scope_of(case: Case, namespace: str) -> Scope:
     if problem := unknown_namespace(namespace, case.cluster.namespaces):
         raise ScenarioError(Argument("namespace"), problem)
     return Scope(namespace=namespace, parts=_parts(case.model))
+
+
+def concerns(namespace: str, kind: str, name: str, model: Model) -> bool:
+    """Whether an answer about *namespace* counts this object: those of no namespace, such as etcd, concern all."""
+    return not namespace or Scope(namespace=namespace, parts=_parts(model)).has(name, kind)
 
 
 def unknown_namespace(namespace: str, namespaces: Collection[str]) -> str:

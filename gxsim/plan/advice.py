@@ -83,7 +83,7 @@ ADVICE = TableSchema(
             "For an outage under way, the nodes that gxsim lose loses again; empty: the faults cause it",
         ),
     ),
-    given_by=("gxsim lose", "gxsim run", "gxsim drain"),
+    given_by=("gxsim lose", "gxsim run", "gxsim drain", "gxsim paths"),
 )
 Changes = tuple[Change, ...]
 Replay = Callable[[Start], Future]

@@ -12,11 +12,10 @@ from gxsim.dependencies.own_states import Votes
 from gxsim.dependencies.states import FAILS, STATES, failing_without
 from gxsim.dependencies.workloads import workloads_of_pods
 from gxsim.kernels.intervals import at
-from gxsim.model.model import Model
+from gxsim.observe.scope import concerns
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.majorities import judged_groups
 from gxsim.state import ClusterState
-from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import workloads_without_service
 from gxsim.study.beginning import Beginning
 
@@ -150,14 +149,6 @@ def down_before(health: Health, lost_s: float, namespace: str) -> dict[str, str]
     }
     is_down = health.own(CONTROL_PLANE).at(np.nextafter(lost_s, 0.0)) == FAILS
     return down | ({"control plane": "down"} if is_down else {})
-
-
-def concerns(namespace: str, kind: str, name: str, model: Model) -> bool:
-    """Whether an answer about *namespace* counts this object: those of no namespace, such as etcd, concern all."""
-    stated = (group.namespace for group in model.consensus_groups if (kind, name) == (GROUP, group.name))
-    if own := next(stated, ""):
-        return namespace in ("", own)
-    return "/" not in name or is_in_namespace(name, namespace)
 
 
 def unselected_workloads(state: ClusterState, graph: Graph) -> tuple[Vertex, ...]:

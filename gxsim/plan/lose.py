@@ -40,6 +40,7 @@ from gxsim.observe.health import FAILING, chain_of, failing_table
 from gxsim.observe.ranges import Figures, range_table
 from gxsim.observe.returns import RETURNS, returns_table
 from gxsim.observe.scalings import SCALINGS, scaling_table
+from gxsim.observe.scope import concerns
 from gxsim.observe.services import SERVICES, service_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.advice_changes import Change, changes_of, with_changes
@@ -304,7 +305,7 @@ class _Answer:
             out_of_memory=out_of_memory(self.loss),
             refused_by_webhooks=refused_by_webhooks(self.loss),
             node_losses=self.loss.future.tables["node_losses"],
-            pods=self.loss.future.tables["pods"],
+            pods=self.loss.future.tables["pods"].where(lambda row: self._is_asked_for(row["workload"])),
             volumes=self.data.local_volumes(),
             host_paths=self.data.host_paths(),
             required_paths=self.data.required_paths(),
@@ -370,7 +371,7 @@ class _Answer:
             row
             for row in failing_table(self.loss.health, self.loss.lost_s).rows()
             if written.isdisjoint(chain_of(row))
-            and (row["kind"] in OF_NO_NAMESPACE or self._is_asked_for(row["object"]))
+            and concerns(self.loss.namespace, row["kind"], row["object"], self.loss.health.model)
         )
 
     def _degraded(self, services: Collection[str], failing: Table) -> dict[str, str]:

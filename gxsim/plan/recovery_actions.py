@@ -54,7 +54,7 @@ RECOVERY_ACTIONS = TableSchema(
         Column("commands", str, "What to type, one command in each line"),
         Column("risk", str, "What it may cost"),
     ),
-    given_by=("gxsim lose", "gxsim run", "gxsim drain"),
+    given_by=("gxsim lose", "gxsim run", "gxsim drain", "gxsim paths"),
 )
 
 

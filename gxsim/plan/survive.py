@@ -26,6 +26,7 @@ from gxsim.model.node import Node
 from gxsim.observe.answer import Answer
 from gxsim.observe.health import FAILING, failing_table
 from gxsim.observe.nodes import KINDS_OF_LOAD, capacity
+from gxsim.observe.scope import concerns
 from gxsim.observe.services import service_table
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.observe.workloads import answering_by_owner
@@ -37,7 +38,6 @@ from gxsim.plan.damage import (
     ZONES,
     Damage,
     Outage,
-    concerns,
     down_before,
     failing_before,
     majorities_lost_s,
