@@ -67,6 +67,10 @@ def lose(tmp_path, monkeypatch):
     return ask
 
 
+def barred(spec):
+    return node(0, "a").replace("\nstatus:", f"\nspec: {{{spec}}}\nstatus:") + node(1, "a") + deployment("cart", [1, 1])
+
+
 def rows(text, table="advice"):
     return json.loads(text)["tables"][table]
 
@@ -78,13 +82,16 @@ def rows(text, table="advice"):
         (NODES + deployment("cart", [1, 2]), "zone/b", "spread over zones"),
         (NODES + deployment("cart", [1]), "node-1", "a second replica"),
         (NODES + STORE, "node-1", "a second replica"),
+        (barred("taints: [{key: gpu, effect: NoSchedule}]"), "node-1", "a toleration of the taint gpu and spread"),
+        (barred("unschedulable: true"), "node-1", "no cordon on node-0 and spread"),
+        (NO_ROOM + deployment("cart", [1]), "node-1", "one more node like node-1 and a second replica"),
     ],
-    ids=["spread", "zones", "replica", "store"],
+    ids=["spread", "zones", "replica", "store", "taint", "cordon", "full"],
 )
 def test_the_printed_command_shows_the_gain(lose, cluster, target, change):
     text = lose(cluster, target, "--for", "1h", "--seed", "3")
     assert f": {change}" in text
-    assert "→ 0" in text
+    assert "→ 0" in " ".join(text.split())
     command = next(line for line in text.replace("\\\n", "").splitlines() if line.startswith("    gxsim lose"))
     assert "--for 1h --seed 3" in command
     shown = CliRunner().invoke(app, shlex.split(command)[1:], catch_exceptions=False)
@@ -105,7 +112,7 @@ def test_a_toleration_shortens_what_nothing_avoids(lose):
 
 
 def test_where_nothing_helps_it_says_what_was_tried(lose):
-    text = " ".join(lose(NO_ROOM + deployment("cart", [1]), "node-1").split())
+    text = " ".join(lose(node(1, "a") + deployment("cart", [1]), "node-1").split())
     assert "shop/cart: no change that was tried helps: " in text
     assert "→" not in text
 
@@ -122,7 +129,7 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
     cluster += deployment("cart", [1], spec=", tolerations: [{operator: Exists}]")
     cart = next(row for row in rows(lose(cluster, "node-1", "-o", "rows")) if row["object"] == "shop/cart")
     assert "a second replica (worse for shop/web)" in cart["tried"]
-    assert "replica" not in cart["change"]
+    assert cart["change"] == "one more node like node-0 and a second replica"
 
 
 def test_large_clusters_and_quiet_try_nothing(lose, monkeypatch):
@@ -285,7 +292,8 @@ def test_a_run_advises_a_budget_for_a_drain(run):
 
 def test_a_budget_that_blocks_the_drain_is_no_advice(run):
     (row,) = rows(run(NO_ROOM + deployment("cart", [1, 1]), scenario("node-drain"), "-o", "rows"))
-    assert (row["change"], "a PodDisruptionBudget (the drain does not end)" in row["tried"]) == ("", True)
+    assert "a PodDisruptionBudget (the drain does not end)" in row["tried"]
+    assert row["change"] == "one more node like node-1 and a PodDisruptionBudget"
 
 
 def test_page_document_and_function_have_the_advice_of_a_run(run):

@@ -11,7 +11,8 @@ Changes = Annotated[
         "--with",
         metavar="CHANGE=WORKLOAD",
         help="Make a change first, such as spread=shop/cart: replica, standby, spread, zone-spread, any-node, budget "
-        "or toleration; or volume=POD:NODE, servers=3, zone-servers=3, up=NODE. Repeatable.",
+        "or toleration; or taint=WORKLOAD:KEY, volume=POD:NODE, uncordon=NODE, node=NODE, servers=3, "
+        " zone-servers=3, up=NODE. Repeatable.",
     ),
 ]
 Advise = Annotated[

@@ -24,13 +24,16 @@ from gxsim.plan.advice_changes import (
     ANY_NODE,
     BUDGET,
     KINDS,
+    NODE,
     REPLICA,
     SETS,
     SPREAD,
     STANDBY,
+    TAINT,
     TOLERATED_S,
     TOLERATION,
     TOPOLOGY_KEYS,
+    UNCORDON,
     VOLUME,
     ZONE_SPREAD,
     Change,
@@ -39,6 +42,7 @@ from gxsim.plan.advice_changes import (
     written,
 )
 from gxsim.plan.outages import CHANCE_S, MAJORITY, Outages, Subject
+from gxsim.plan.spare_nodes import barred_node, node_to_copy, untolerated_keys
 from gxsim.plan.volume_moves import nodes_for
 from gxsim.state import NO_OWNER, root_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
@@ -52,6 +56,9 @@ WORDS = {
     ZONE_SPREAD: "spread over zones",
     STANDBY: "a standby with a volume of its own",
     ANY_NODE: "a selector that allows other nodes",
+    TAINT: "a toleration of the taint {}",
+    UNCORDON: "no cordon on {}",
+    NODE: "one more node like {}",
     BUDGET: "a PodDisruptionBudget",
     TOLERATION: f"a toleration of {TOLERATED_S}s",
 }
@@ -257,14 +264,41 @@ class Trials:
             more = [names for names in more if names != (self.spread,)]
         if self._is_pinned(target):
             more = [(ANY_NODE, *names) for names in (*more, ())]
+        with_room = [
+            (*room, *(Change(name, target) for name in names))
+            for room in self._more_room(target)
+            for names in (*more, ())
+        ]
         if is_alone and self.workloads[target].template.lasting_claims and subject.kind == SERVICE:
             more.append((STANDBY,))
         if is_silenced and self.workloads[target].kind != "StatefulSet":  # which waits until its old pod is gone
             more.append((TOLERATION,))
         for names in more:
             yield tuple(Change(name, target) for name in names)
+        yield from with_room
         if moves and is_alone:
             yield moves
+
+    def _more_room(self, target: Target) -> Iterator[Changes]:
+        """What may give the pods of a workload a node, where they find none without those of the faults."""
+        template, nodes, hit = self.workloads[target].template, self.before.state.nodes, self.silenced | self.drained
+        if f"{target.namespace}/{target.name}" not in self._pending_after_faults or self._is_pinned(target):
+            return
+        if node := barred_node(template, nodes, hit):
+            taints = (Change(TAINT, target, taint=key) for key in untolerated_keys(template, node))
+            yield (*[Change(UNCORDON, Target(kind="Node", name=node.name))] * node.unschedulable, *taints)
+        if node := node_to_copy(template, nodes, hit):
+            yield (Change(NODE, Target(kind="Node", name=node.name)),)
+
+    @cached_property
+    def _pending_after_faults(self) -> set[str]:
+        """The workloads with pods that find no node without those of the faults, unless these are all."""
+        start, names = self.start(()), [self.before.state.nodes[row].name for row in self.silenced | self.drained]
+        rows = sorted(start.state.node_index[name] for name in names if name in start.state.node_index)
+        if not 0 < len(rows) < len(start.state.nodes):
+            return set()
+        loss = lose(start.state, rows, start.case.profile)
+        return {workload_of(loss.state, one.pod) for one in loss.pending}
 
     def _is_pinned(self, target: Target) -> bool:
         """Whether the selectors of a workload allow no node but those of the faults, which are not all."""
@@ -293,6 +327,8 @@ class Trials:
         def words(change: Change) -> str:
             if change.name == VOLUME:
                 return f"the volume of {change.target.name} on {change.node}"
+            if change.name in (TAINT, UNCORDON, NODE):
+                return WORDS[change.name].format(change.taint or change.target.name)
             is_standby = change.name == REPLICA and self.workloads[change.target].claim_templates
             return "a standby" if is_standby else WORDS[change.name]
 
@@ -333,13 +369,17 @@ def _caveats(after: Outages, subject: Subject, workload: Workload, changes: Chan
     has_data = any(host_paths(after.state, pod) for pod in after.nodes_before(subject))
     if ANY_NODE in names:
         yield "only if its pods need nothing of the nodes that it selects now"
+    if TAINT in names:
+        yield "only if its pods may run on the nodes that the taint keeps for others"
+    if UNCORDON in names:
+        yield "only if the reason for the cordon is gone"
     if STANDBY in names or (REPLICA in names and (workload.kind == "StatefulSet" or has_data)):
         yield "only if the application replicates its data and fails over"
     elif REPLICA in names and workload.template.lasting_claims:
         yield "only if two pods may share its volume"
     elif REPLICA in names and workload.update_strategy == "Recreate":
         yield "only if two pods may run at once, which its strategy Recreate avoids"
-    if workload.kind in SETS and not names <= {REPLICA, BUDGET, STANDBY}:
+    if workload.kind in SETS and not names <= {REPLICA, BUDGET, STANDBY, UNCORDON, NODE}:
         yield f"delete its pods one by one, as a {workload.kind} does not replace them for a new template"
     if VOLUME in names:
         yield "its data has to be copied there"

@@ -21,6 +21,7 @@ from gxsim.model.pod import Pod, PodAffinityTerm, PodTemplate, Toleration, Topol
 from gxsim.model.selectors import LabelSelector, Requirement
 from gxsim.plan.before_loss import with_nodes_up
 from gxsim.plan.more_servers import Servers, chosen_servers, with_servers_on
+from gxsim.plan.spare_nodes import uncordoned, with_toleration, with_worker_like
 from gxsim.plan.volume_moves import nodes_for, with_moved_volumes
 from gxsim.state import PENDING, kind_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
@@ -31,6 +32,8 @@ from gxsim.units import listed
 REPLICA, SPREAD, ZONE_SPREAD, TOLERATION = "replica", "spread", "zone-spread", "toleration"
 BUDGET, VOLUME, STANDBY, ANY_NODE = "budget", "volume", "standby", "any-node"
 SERVERS, ZONE_SERVERS, UP = "servers", "zone-servers", "up"
+TAINT, UNCORDON, NODE = "taint", "uncordon", "node"
+OF_NODES = (UP, UNCORDON, NODE)
 TOPOLOGY_KEYS = {SPREAD: HOSTNAME, ZONE_SPREAD: "topology.kubernetes.io/zone"}
 TOLERATED_S = 30  # chosen: a node that is silent for a few seconds keeps its pods
 _RULE = "a topologySpreadConstraint on {} with maxSkew 1, DoNotSchedule and nodeTaintsPolicy Honor"
@@ -41,6 +44,9 @@ MEANINGS = {
     BUDGET: "a PodDisruptionBudget with maxUnavailable 1, in place of those with its selector",
     STANDBY: "a second Deployment with one pod like its own, on another node and with volumes of its own",
     ANY_NODE: "no nodeName, nodeSelector or required node affinity",
+    TAINT: "a toleration of a taint",
+    UNCORDON: "no cordon on it",
+    NODE: "one more worker like it",
     VOLUME: "volumes on another node, with their data",
     SERVERS: "so many servers, each with a member of etcd where that runs on the nodes",
     ZONE_SERVERS: "the same, spread over the zones",
@@ -56,12 +62,14 @@ class Change(NamedTuple):
     """One of ``MEANINGS`` by its *name*, made to *target*.
 
     That is a workload, a node, a pod whose volumes move to *node*, or the control plane with so many *servers*.
+    *taint* is the key of one that the workload tolerates.
     """
 
     name: str
     target: Target
     node: str = ""
     servers: int = 0
+    taint: str = ""
 
 
 def changeable(cluster: Cluster) -> dict[Target, Workload]:
@@ -78,10 +86,11 @@ def written(change: Change, cluster: Cluster) -> str:
     target = change.target
     if change.name == VOLUME:
         return f"{VOLUME}={target.namespace}/{target.name}:{change.node}"
-    if change.name in (SERVERS, ZONE_SERVERS, UP):
+    if change.name in (SERVERS, ZONE_SERVERS, *OF_NODES):
         return f"{change.name}={change.servers or target.name}"
     namesakes = sum((one.namespace, one.name) == (target.namespace, target.name) for one in changeable(cluster))
-    return f"{change.name}={target.namespace}/{f'{target.kind.lower()}/' if namesakes > 1 else ''}{target.name}"
+    name = f"{target.namespace}/{f'{target.kind.lower()}/' if namesakes > 1 else ''}{target.name}"
+    return f"{change.name}={name}{f':{change.taint}' if change.taint else ''}"
 
 
 def changes_of(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Change]:
@@ -100,12 +109,14 @@ def _change_of(text: str, cluster: Cluster, namespace: str) -> Change:
         if not workload.isdecimal() or int(workload) < 1:
             raise ScenarioError(where, f"expected a number of servers, such as {name}=3")
         return Change(name, ALL_SERVERS, servers=int(workload))
-    if name == UP:
+    if name in OF_NODES:
         nodes = {node.name: node for node in cluster.nodes}
         if workload not in nodes:
             raise ScenarioError(where, f"there is no node {workload!r}; {unknown_name(workload, list(nodes))}")
-        if nodes[workload].ready:
+        if name == UP and nodes[workload].ready:
             raise ScenarioError(where, f"{workload} is Ready in the input; name a node that is not")
+        if name == UNCORDON and not nodes[workload].unschedulable:
+            raise ScenarioError(where, f"{workload} is not cordoned in the input; name a node that is")
         return Change(name, Target(kind="Node", name=workload))
     if name == VOLUME:
         pod, _, node = workload.partition(":")
@@ -113,7 +124,12 @@ def _change_of(text: str, cluster: Cluster, namespace: str) -> Change:
             raise ScenarioError(where, "expected volume=POD:NODE, such as volume=shop/db-1:worker-3")
         space, _, pod = pod.rpartition("/")
         return Change(name, Target(kind="Pod", name=pod, namespace=space or namespace), node)
-    known = list(changeable(cluster))
+    known, key = list(changeable(cluster)), ""
+    if name == TAINT:
+        workload, _, key = workload.partition(":")
+        if key not in (keys := sorted({taint.key for node in cluster.nodes for taint in node.taints})):
+            hint = unknown_name(key, keys) if keys else "no node has a taint"
+            raise ScenarioError(where, f"expected taint=WORKLOAD:KEY with the key of a node's taint; {hint}")
     target = choose(workload, [one for one in known if one.namespace == namespace], where)
     target = target or choose(workload, known, where)
     if target is None:
@@ -121,12 +137,12 @@ def _change_of(text: str, cluster: Cluster, namespace: str) -> Change:
             workload, [f"{one.namespace}/{one.name}" if "/" in workload else one.name for one in known]
         )
         raise ScenarioError(where, f"there is no Deployment, StatefulSet or ReplicaSet {workload!r}; {nearest}")
-    return Change(name, target)
+    return Change(name, target, taint=key)
 
 
 def with_changes(case: Case, changes: Iterable[Change]) -> Case:
     """*case* once *changes* are made and rolled out; those of one workload are made together."""
-    by_workload: dict[Target, list[str]] = {}
+    by_workload: dict[Target, list[Change]] = {}
     changes = list(dict.fromkeys(changes))
     if up := [change.target.name for change in changes if change.name == UP]:
         notes = (_note(f"Node {name}", f"--with takes it to be {MEANINGS[UP]}") for name in up)
@@ -136,10 +152,12 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
             case = _with_moved_volume(case, change)
         elif change.name in (SERVERS, ZONE_SERVERS):
             case = _with_servers(case, change)
+        elif change.name in (UNCORDON, NODE):
+            case = _with_spare_node(case, change)
         elif change.name != UP:
-            by_workload.setdefault(change.target, []).append(change.name)
-    for target, names in by_workload.items():
-        cluster = case.cluster
+            by_workload.setdefault(change.target, []).append(change)
+    for target, own in by_workload.items():
+        cluster, names = case.cluster, list(dict.fromkeys(change.name for change in own))
         if not {TOLERATION, BUDGET}.issuperset(names) and not _is_running(cluster, changeable(cluster)[target]):
             is_spread = not TOPOLOGY_KEYS.keys().isdisjoint(names)
             case = replace(case, placement=_as_placed(case, but=target if is_spread else None))
@@ -149,9 +167,7 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
             cluster = _with_budget(cluster, changeable(cluster)[target])
         reason = f"--with gives it {'; '.join(MEANINGS[name] for name in names)}"
         note = _note(f"{target.kind} {target.namespace}/{target.name}", reason)
-        changed = replace(
-            case, cluster=_applied(cluster, changeable(cluster)[target], names), notes=(*case.notes, note)
-        )
+        changed = replace(case, cluster=_applied(cluster, changeable(cluster)[target], own), notes=(*case.notes, note))
         if any(workload.live or workload.added for workload in changed.cluster.workloads):
             changed = rolled_out(changed)
         case = replace(
@@ -164,6 +180,14 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
 
 def _note(subject: str, reason: str) -> Note:
     return Note(category=ASSUMED, subject=subject, reason=reason, first=True)
+
+
+def _with_spare_node(case: Case, change: Change) -> Case:
+    """*case* with a node uncordoned, or with one more; the pods that have a node stay there."""
+    name, placement = change.target.name, case.placement if case.cluster.pods else _as_placed(case)
+    cluster = (uncordoned if change.name == UNCORDON else with_worker_like)(case.cluster, name)
+    note = _note(f"Node {name}", f"--with gives the cluster {MEANINGS[change.name]}")
+    return replace(case, cluster=cluster, placement=placement, notes=(*case.notes, note))
 
 
 def _with_servers(case: Case, change: Change) -> Case:
@@ -236,11 +260,13 @@ def _as_placed(case: Case, *, but: Target | None = None, but_pod: int | None = N
     return Placement(pods=tuple(pods))
 
 
-def _applied(cluster: Cluster, old: Workload, names: list[str]) -> Cluster:
+def _applied(cluster: Cluster, old: Workload, changes: Sequence[Change]) -> Cluster:
     """*cluster* with the replicas and the spread of *old* changed, as by a manifest beside a snapshot."""
-    new, autoscalers = old, cluster.autoscalers
+    new, autoscalers, names = old, cluster.autoscalers, [change.name for change in changes]
+    for key in (change.taint for change in changes if change.taint):
+        new = replace(new, template=with_toleration(new.template, key))
     if REPLICA in names:
-        new = replace(old, replicas=2) if old.replicas < 2 else old
+        new = replace(new, replicas=2) if old.replicas < 2 else new
         autoscalers = tuple(
             replace(one, least=max(one.least, 2), most=max(one.most, 2)) if one.target == old.full_key else one
             for one in autoscalers

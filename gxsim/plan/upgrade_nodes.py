@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 
 from gxsim.consensus.members import member_nodes
 from gxsim.loader.autoscalers import TAINTS
+from gxsim.model.cluster import Cluster
 from gxsim.model.node import Node, labels_of_twin
 from gxsim.study.play import Start
 
@@ -54,18 +55,23 @@ def order_of(start: Start, surge: int) -> Order:
 
 def _with_replacements(start: Start, nodes: Sequence[Node]) -> Start:
     """*start* with a node like each of *nodes* behind the others, which is no part of the cluster yet."""
-    cluster, taken = start.case.cluster, start.state.node_index
+    larger = with_twins(start.case.cluster, nodes)
+    return Start(replace(start.case, cluster=larger), absent=range(len(larger.nodes) - len(nodes), len(larger.nodes)))
+
+
+def with_twins(cluster: Cluster, nodes: Sequence[Node]) -> Cluster:
+    """*cluster* with a new node like each of *nodes* behind the others."""
+    taken = {node.name for node in cluster.nodes}
     names = {
         node.name: next(name for n in itertools.count(1) if (name := node.name + "-new" * n) not in taken)
         for node in nodes
     }
     csi_nodes = (replace(csi, name=names[csi.name]) for csi in cluster.csi_nodes if csi.name in names)
-    larger = replace(
+    return replace(
         cluster,
         nodes=(*cluster.nodes, *(_replacement(node, names[node.name]) for node in nodes)),
         csi_nodes=(*cluster.csi_nodes, *csi_nodes),
     )
-    return Start(replace(start.case, cluster=larger), absent=range(len(cluster.nodes), len(larger.nodes)))
 
 
 def _replacement(node: Node, name: str) -> Node:

@@ -118,6 +118,7 @@ def data_facts(result: Result) -> list[str]:
         longest = duration(max(row["unreachable_s"] for row in away))
         names = listed([row["claim"] for row in away], 2)
         parts.append(f"{names} {'are' if away[1:] else 'is'} out of reach for {'up to ' if away[1:] else ''}{longest}")
+        parts[0] += " if the disks survive"
     return [f"{'; '.join(parts)}. Data in memory, emptyDir and hostPath is not counted."]
 
 

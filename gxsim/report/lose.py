@@ -86,6 +86,9 @@ def headline(answer: LossAnswer) -> str:
         unready = [name for name in unready if name not in answer.taken_down]
         none_before = f"; {listed(unready, 2)} had none before" if unready else ""
         meant = f"{every} Service{where}{known} keeps a ready endpoint{none_before}"
+        if unready and _is_down_already(answer):
+            have = f"{listed(unready, 3)} {'have' if unready[1:] else 'has'} no ready endpoint now"
+            meant = f"{have}; every other Service{where}{known} keeps one"
     elif answer.on_unknown_nodes:
         names = listed([row["service"] for row in answer.lost], 2)
         meant = f"{names} {'loses its' if lost == 1 else 'lose their'} last ready endpoint"

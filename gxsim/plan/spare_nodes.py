@@ -1,0 +1,58 @@
+"""What would give pods a node that find none after a loss: a toleration, an uncordon, or one more node."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from gxsim.controllers.named_node import allowed_nodes
+from gxsim.controllers.node_lifecycle import UNSCHEDULABLE_KEY
+from gxsim.loader.servers import ROLES
+from gxsim.model.cluster import Cluster
+from gxsim.model.node import Node
+from gxsim.model.pod import PodTemplate, Toleration
+from gxsim.plan.upgrade_nodes import OF_CONDITIONS, with_twins
+from gxsim.scheduler.plugins.taint_toleration import first_untolerated
+
+
+def untolerated_keys(template: PodTemplate, node: Node) -> list[str]:
+    """The keys of the taints that keep pods of *template* off *node*, without those that tell its state."""
+    own = (taint for taint in node.taints if not taint.key.startswith(OF_CONDITIONS))
+    return sorted({taint.key for taint in own if first_untolerated([taint], template.tolerations)})
+
+
+def barred_node(template: PodTemplate, nodes: Sequence[Node], lost: Collection[int]) -> Node | None:
+    """Of the nodes that only taints or a cordon keep *template* off, the one with the fewest; servers last."""
+    allowed = (nodes[row] for row in sorted(allowed_nodes(template, nodes)) if row not in lost)
+    barred = (node for node in allowed if node.ready and (node.unschedulable or untolerated_keys(template, node)))
+    return min(barred, key=lambda node: (_is_server(node), len(untolerated_keys(template, node))), default=None)
+
+
+def node_to_copy(template: PodTemplate, nodes: Sequence[Node], lost: Collection[int]) -> Node | None:
+    """The largest node that takes pods of *template*; one that is not *lost* where there is one."""
+    rows = (row for row in sorted(allowed_nodes(template, nodes)) if not untolerated_keys(template, nodes[row]))
+    fitting = [row for row in rows if all(nodes[row].allocatable.get(n, 0) >= v for n, v in template.requests.items())]
+    row = max(fitting, key=lambda row: (row not in lost, nodes[row].allocatable.get("cpu", 0)), default=None)
+    return None if row is None else nodes[row]
+
+
+def _is_server(node: Node) -> bool:
+    return not node.labels.keys().isdisjoint(ROLES)
+
+
+def with_toleration(template: PodTemplate, key: str) -> PodTemplate:
+    """*template* with a toleration of every taint with *key*."""
+    return replace(template, tolerations=(*template.tolerations, Toleration(key, "Exists", "", "", None)))
+
+
+def uncordoned(cluster: Cluster, name: str) -> Cluster:
+    """*cluster* after ``kubectl uncordon`` of the node *name*."""
+
+    def opened(node: Node) -> Node:
+        return replace(node, unschedulable=False, taints=tuple(t for t in node.taints if t.key != UNSCHEDULABLE_KEY))
+
+    return replace(cluster, nodes=tuple(opened(node) if node.name == name else node for node in cluster.nodes))
+
+
+def with_worker_like(cluster: Cluster, name: str) -> Cluster:
+    """*cluster* with one more node like the node *name*, which is no server."""
+    node = next(node for node in cluster.nodes if node.name == name)
+    return with_twins(cluster, [replace(node, labels={k: v for k, v in node.labels.items() if k not in ROLES})])
