@@ -289,3 +289,14 @@ def test_a_service_that_selects_no_pod_is_no_good_news(tmp_path: Path) -> None:
     assert tiles(result)[0][1:3] == ("1 of 2", "default/ghost")
     judged = replace(result, verdicts=judge([Expectation.parse("unavailable(default/*) < 1h")], result.tables))
     assert run_answer(judged).sentences[-1] == "The expectation holds. Not counted, as without any pod: default/ghost."
+
+
+@pytest.mark.parametrize("measure", ["unavailable", "no_endpoint", "without"])
+def test_an_outage_that_outlasts_the_run_is_below_no_bound(tmp_path: Path, measure: str) -> None:
+    result = asked(tmp_path, "", *served("cart", "b"), faults=(fault("node-stop", "b"),))
+    bounds = tuple(Expectation.parse(f"{measure}(default/cart) {bound}") for bound in ("< 3h", "< 1m", "> 1m"))
+    open_ended, failed, held = judge(bounds, result.tables)
+    assert (open_ended.holds, open_ended.observed) == (False, "unknown")
+    assert "default/cart is still down at the end" in open_ended.why_unknown
+    assert (failed.holds, failed.why_unknown, held.holds) == (False, "", True)
+    assert "(still none at the end)" in run_answer(result).sentences[0]

@@ -9,7 +9,7 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE
-from gxsim.dependencies.states import MAY_FAIL, STATES
+from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
@@ -89,12 +89,43 @@ def _of_scope(tables: Tables, scope: Scope, expectation: Expectation) -> Tables:
 def _verdict(tables: Tables, expectation: Expectation) -> Verdict:
     try:
         observed = MEASURERS[expectation.measure](tables, expectation)
+        _need_an_end(tables, expectation, observed)
     except NotKnown as reason:
         return Verdict(expectation=expectation, observed=UNKNOWN, holds=False, why_unknown=str(reason))
     holds = expectation.holds(observed)
     may_fail_s = _may_fail_s(tables, expectation, observed) if holds and expectation.measure in AT_WORST else {}
     run_s = _assumed_run_s(tables, expectation)
     return Verdict(expectation=expectation, observed=observed, holds=holds, may_fail_s=may_fail_s, assumed_run_s=run_s)
+
+
+def _need_an_end(tables: Tables, expectation: Expectation, observed: float | str) -> None:
+    """Raise NotKnown if an outage stays below its bound only because the run ends first."""
+    if expectation.measure in LASTING and expectation.comparison in ("<", "<=") and expectation.holds(observed):
+        lasting = dict.fromkeys(LASTING[expectation.measure](tables))
+        if names := [name for name in lasting if fnmatchcase(name, expectation.argument)]:
+            is_down = f"{listed(names, 3)} {'are' if names[1:] else 'is'} still down at the end of the run"
+            raise NotKnown(f"{is_down}; a longer horizon tells for how long")
+
+
+def _without_endpoint_at_end(tables: Tables) -> Iterator[str]:
+    rows = (row for row in tables["services"].rows() if row["none_s"] > row["scaled_to_zero_s"] == 0)
+    return (row["service"] for row in rows if row["none_to_s"] is None)
+
+
+def _failing_at_end(tables: Tables) -> Iterator[str]:
+    yield from _without_endpoint_at_end(tables)
+    rows = (row for row in tables["failing"].rows() if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS]))
+    yield from (row["object"] for row in rows if row["to_s"] is None and not row["by_itself"])
+
+
+def _short_at_end(tables: Tables) -> Iterator[str]:
+    yield from (workload for workload, _ in _unreplaced(tables))
+    yield from (row["workload"] for row in _never_up(tables))
+
+
+def _without_quorum_at_end(tables: Tables) -> Iterator[str]:
+    last = {row["group"]: row["quorum"] for row in tables["quorum"].rows()}
+    return (group for group, has_quorum in last.items() if not has_quorum)
 
 
 def _may_fail_s(tables: Tables, expectation: Expectation, observed: float) -> dict[str, float]:
@@ -447,6 +478,12 @@ def _played(tables: Tables, name: str, plane: str) -> Table:
     return tables[name]
 
 
+LASTING: dict[str, Callable[[Tables], Iterator[str]]] = {  # by measure: the objects whose outage has not ended
+    "unavailable": _failing_at_end,
+    "no_endpoint": _without_endpoint_at_end,
+    "without": _short_at_end,
+    **dict.fromkeys(("quorum_lost", "write_gap"), _without_quorum_at_end),
+}
 AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence[Span], float], float]]] = {
     # by measure: the kinds of its objects, and its value if one of them fails whenever it may
     "unavailable": ((SERVICE,), _longer_s),

@@ -32,9 +32,20 @@ def fleet_sentences(fleet: Fleet) -> list[str]:
         subject = f"Each of the {'other ' * bool(missing)}{clusters}"
         subject = subject if len(fleet.members) > 1 else names[fleet.members[0].row["cluster"]]
         return [*missing, f"{subject} can lose any one node: no Service, workload or known quorum{where} stops."]
-    count = f"{len(unsafe)} of {clusters}{' with an answer' * bool(missing)} {'does' if len(unsafe) == 1 else 'do'}"
+    count = f"{len(unsafe)} of {clusters}{' with an answer' * bool(missing)}"
+    is_by_loss = all(
+        member.survival.unsafe() or len(member.survival.nodes) == 1
+        for member in fleet.members
+        if not member.row["safe"]
+    )
+    does, has = ("does", "has") if len(unsafe) == 1 else ("do", "have")
+    trouble = (
+        f"{does} not survive every loss of one node"
+        if is_by_loss
+        else f"{has} an outage now or after the loss of one node"
+    )
     return [
-        f"Look at {names[unsafe[0]]} first: {count} not survive every loss of one node{where and f' for {namespace}'}.",
+        f"Look at {names[unsafe[0]]} first: {count} {trouble}{where and f' for {namespace}'}.",
         *single_node_sentences(fleet.members[0].survival)[: 2 - len(missing)],
         *missing,
     ]

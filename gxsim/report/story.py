@@ -740,7 +740,8 @@ def _silent_for(tables: Tables, service: Mapping) -> str:
     if off_s := service["scaled_to_zero_s"]:
         off, wanted_s = f"{duration(off_s)} while scaled to 0", round(service["none_s"] - off_s, 3)
         return f"{duration(wanted_s)} (and {off})" if wanted_s else off
-    return duration(service["none_s"]) + _range(tables, SERVICE, service["service"], NO_ENDPOINT)
+    lasts = " (still none at the end)" if service["none_to_s"] is None else ""
+    return duration(service["none_s"]) + (_range(tables, SERVICE, service["service"], NO_ENDPOINT) or lasts)
 
 
 def _without_endpoint(tables: Tables) -> str:
