@@ -10,6 +10,7 @@ import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.report import review as report
+from tests.test_advice import STORE
 from tests.test_lose import node
 
 NODES = "".join(node(number, zone, cpu="2") for number, zone in enumerate("abc"))
@@ -250,3 +251,11 @@ def test_a_comment_that_is_too_long_loses_its_details_first(diff, monkeypatch):
 def test_pods_that_were_pending_before_are_no_finding(diff):
     old = WEB.replace("500m", "9")
     assert "not-ready" not in findings(diff(old.replace("replicas: 2", "replicas: 1"), "-o", "rows", old=old))
+
+
+def test_a_pod_that_is_made_anew_between_two_snapshots_is_no_refused_update(tmp_path):
+    for name, uid, place in (("old.yaml", "first", "node-1"), ("new.yaml", "second", "node-2")):
+        pod = STORE.replace("  name: db-0\n", f"  name: db-0\n  uid: {uid}\n").replace("node-1", place)
+        (tmp_path / name).write_text(NODES + pod)
+    review = gxsim.diff(tmp_path / "old.yaml", tmp_path / "new.yaml")
+    assert (review.fails, review.moves.columns["new"]) == (False, ["node-2"])

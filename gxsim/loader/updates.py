@@ -15,6 +15,7 @@ from gxsim.api.quota import Used, add_usage, demands, exceeded, growth, quota_of
 from gxsim.api.rules.updates import resize_violations
 from gxsim.api.versions import in_current_version
 from gxsim.api.violations import Violation
+from gxsim.loader.cluster_files import value_at
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.manifests import STAYS
 from gxsim.loader.objects import READ_ERRORS
@@ -65,6 +66,12 @@ def _subject(key: Identity) -> str:
     return f"{key[1]} {'/'.join(filter(None, key[2:]))}"
 
 
+def _is_made_anew(old: Object, new: Object) -> bool:
+    """Whether two objects of one name have different uids, so that the second replaces the first and is no update."""
+    uids = [value_at(one, ("metadata", "uid")) for one in (old, new)]
+    return all(uids) and uids[0] != uids[1]
+
+
 def _refused(before: Sequence[Document], after: Sequence[Document]) -> Iterator[tuple[Key, RefusedUpdate]]:
     known = {id(document) for document in before}
     changed = {key: document for document in after if id(document) not in known and (key := _key(document))}
@@ -73,7 +80,7 @@ def _refused(before: Sequence[Document], after: Sequence[Document]) -> Iterator[
     old_claims = {key: d.value for d in before if has_claim and (key := _key(d)) and key[1] == CLAIM}
     grown: dict[Identity, Object] = {}
     for key, document in changed.items():
-        if key in old and old[key] != document.value:
+        if key in old and old[key] != document.value and not _is_made_anew(old[key], document.value):
             with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
                 live, manifest = _running(old[key]), readable(in_current_version(document.value))[0]
                 result = applied(live, manifest) if is_live(live) and not is_live(manifest) else manifest

@@ -214,7 +214,7 @@ class Trials:
         if any(change.name not in (BUDGET, TOLERATION) for change in changes):
             own, before = f"{target.namespace}/{target.name}", self._without_room(())
             for node, workloads in self._without_room(changes).items():
-                if node in before and (names := sorted(workloads - before[node] - {own})):
+                if node in before and (names := sorted(workloads - before[node] - {own, f"{own}-standby"})):
                     yield f"it takes the room that {listed(names, 2)} would need if {node} were lost"
                     return
 
