@@ -157,11 +157,11 @@ def next_pod_name(state: ClusterState, owner: int, node: int = -1, *, index: int
 
 
 def replica_set_of(
-    state: ClusterState, deployment: int, template: PodTemplate, now: float, *, replicas: int = 0
+    state: ClusterState, deployment: int, template: PodTemplate, now: float, *, replicas: int = 0, hashed: str = ""
 ) -> Owner:
-    """A new ReplicaSet for *template*; its pods carry the template's hash."""
+    """A new ReplicaSet for *template*; its pods carry the template's hash, which is *hashed* if that is known."""
     controller = state.owners[deployment]
-    hashed = revision_name(controller) if template is controller.template else template_hash(template)
+    hashed = hashed or (revision_name(controller) if template is controller.template else template_hash(template))
     return replace(
         Owner.of(controller.workload, parent=deployment, created_s=now),
         kind="ReplicaSet",

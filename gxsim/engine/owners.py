@@ -260,10 +260,10 @@ class Owners:
         """A ReplicaSet as its pods show it."""
         controller = self.state.owners[row]
         template, hashed = _shared_template(pods), pods[0].template.labels[HASH_LABEL]
-        if controller.template.makes(template):
-            template = replace(controller.template, labels={**controller.template.labels, HASH_LABEL: hashed})
-        owner = replica_set_of(self.state, row, template, self.created_s)
-        owner.name, owner.template = key[2], template
+        owner = replica_set_of(self.state, row, controller.template, self.created_s, hashed=hashed)
+        owner.name = key[2]
+        if not controller.template.makes(template):
+            owner.template = template
         owner.replicas = sum(pod.phase not in OVER and not pod.terminating for pod in pods)
         owner.name_revision(hashed)
         return owner

@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.garbage import collector_paused
 from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes
 from gxsim.gate.change import Change, played_change
 from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Key, findings_table, key_of, name_of
@@ -17,11 +18,12 @@ from gxsim.gate.sides import Sides, named_sides, sides_in_git
 from gxsim.gate.workload_rules import workload_findings
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
+from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.loader.updates import said_once
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.names import namespace_in
 from gxsim.observe.table import Table
-from gxsim.plan.diff import Difference, difference, moves_between
+from gxsim.plan.diff import Difference, difference, moves_between, pending_by_node, survival_table
 from gxsim.study.beginning import notes_of
 from gxsim.study.case import Input, case_of
 from gxsim.study.new_volumes import notes_on_new_volumes
@@ -66,6 +68,8 @@ class Review(Difference):
         )
 
 
+@collector_paused()
+@equal_parts_read_once()
 def diff(
     old: Input,
     new: Input | None = None,
@@ -104,9 +108,9 @@ def _reviewed(sides: Sides, fail_on: str) -> Review:
     change = played_change(sides)
     before, after = change.old.placed, change.new.placed
     found = difference(before, after, [change.rollout], [*change.refused.values()])
-    survival = found.survival if change.restarted is change.old else _survival_beside_restart(change)
+    survival = _survival_beside_restart(change, found.survival)
     findings = [*workload_findings(change), *placement_findings(change), *policy_findings(change)]
-    moves = moves_between(change.restarted.placed, after)
+    moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
     concerned = {*_workloads_in(moves), *(key for finding in findings for key in finding.workloads)}
     losses, notes = loss_findings(change, concerned, crowded_nodes(survival))
     findings += [*rollout_findings(change), *losses, *capacity_findings(change, survival)]
@@ -136,9 +140,12 @@ def _unjudged(change: Change) -> Iterator[str]:
             yield f"{key[0]} {name_of(key)}"
 
 
-def _survival_beside_restart(change: Change) -> Table:
-    """The table ``survival`` with the restarted cluster as its old side."""
-    return difference(change.restarted.placed, change.new.placed).survival
+def _survival_beside_restart(change: Change, survival: Table) -> Table:
+    """The table *survival* with the restarted cluster as its old side, unless no pod stays Pending on the new one."""
+    if change.restarted is change.old or not any(survival.columns["new_pending"]):
+        return survival
+    after = {row["node_lost"]: row["new_pending"] for row in survival.rows() if row["new_pending"] is not None}
+    return survival_table(after if change.is_restart else pending_by_node(change.restarted.placed, {}), after)
 
 
 def _workloads_in(moves: Table) -> set[Key]:

@@ -19,6 +19,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.files import LARGE_BYTES, STDIN, SUFFIXES, Passage, Text, skipped, texts
 from gxsim.loader.origins import origin_of
 from gxsim.loader.pages import Pages
+from gxsim.loader.read_once import results_of
 from gxsim.loader.sharing import SharedParts
 from gxsim.loader.unread import drop_unread
 from gxsim.model.export_command import SNAPSHOT
@@ -102,6 +103,12 @@ class Document:
         """Another *value* that stands where this one does."""
         return Document(value, self.file, self._node, self.line, raw=self._raw, named=self.named, origin=self.origin)
 
+    def in_file(self, text: Text) -> "Document":
+        """The same document in *text*, which has the content of its own file."""
+        return Document(
+            self.value, text.name, self._node, self.line, raw=self._raw, named=text.named, origin=self.origin
+        )
+
     @property
     def source(self) -> str:
         return f"{self.file}:{self.line}"
@@ -179,7 +186,7 @@ def read(
     noted = [] if notes is None else notes
     documents: list[Document] = []
     damaged: list[tuple[Document, Violation]] = []
-    pages, shared = Pages(), SharedParts()
+    pages, shared, known = Pages(), SharedParts(), results_of("read")
     for path in paths:
         for text in texts(path, noted):
             if (not text.data or text.data.isspace()) and str(path) != os.devnull:
@@ -189,8 +196,14 @@ def read(
             printed = _PRINTED.match(text.data)
             if printed and (text.named or printed["internal"]):
                 raise ScenarioError(text.name, f"expected YAML or JSON, got {_printed(printed)}")
+            digest = "" if digests is None and known is None else hashlib.sha256(text.data).hexdigest()
             if digests is not None:
-                digests[text.name] = hashlib.sha256(text.data).hexdigest()
+                digests[text.name] = digest
+            key = digest, whole, *implied_header(text.name).values(), Path(text.name).suffix, *(variables or {}).items()
+            if known and key in known:
+                documents += (one.in_file(text) for one in known[key])
+                continue
+            first, remarks = len(documents), (len(noted), len(damaged), pages.seen)
             for document in _documents(text, variables or {}, noted, pages):
                 if _is_returned(document.value):
                     if problem := wrong_type(document.value):
@@ -201,6 +214,8 @@ def read(
                     if kind_of(document.value):
                         shared.add(document.value)
                 documents.append(document)
+            if known is not None and remarks == (len(noted), len(damaged), pages.seen):  # which name their file
+                known[key] = documents[first:]
     pages.check()
     for document, problem in damaged:
         reason, where = f"{problem}; {_DAMAGED}", document.at(steps(problem.path))

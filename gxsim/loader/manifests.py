@@ -4,8 +4,10 @@ Only what cannot be read is refused. An object that an API server would refuse i
 """
 
 import hashlib
+import marshal
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from difflib import get_close_matches
 from itertools import count, filterfalse
@@ -38,6 +40,7 @@ from gxsim.loader.pod_fields import assumed_runtime_classes
 from gxsim.loader.pods import WRITTEN
 from gxsim.loader.precedence import Identity, identity, is_live, is_returned, manifests_last
 from gxsim.loader.priorities import notes_on_stated_priorities, refusal_of_stated, shown_priority_classes
+from gxsim.loader.read_once import results_of
 from gxsim.loader.releases import tolerates_extended_resources
 from gxsim.loader.required_objects import ACCOUNT, whole_lists
 from gxsim.loader.service_lb import follow_services, service_lb
@@ -466,8 +469,29 @@ def _stored(document: Document, obj: Object, context: AdmissionContext, flaws: F
 
     What a server returned was defaulted and admitted when it was created. It is taken as it is.
     """
-    if not _is_modelled(obj):
+    if not _is_modelled(obj) or (is_returned(obj) and obj["kind"] not in WORKLOADS):
         return obj
+    known = results_of("stored")
+    if known is None:
+        return _newly_stored(document, obj, context, flaws)
+    key, notes = _content(obj), len(flaws.notes)
+    if key in known and known[key][0] == context:
+        return known[key][1]
+    stored = _newly_stored(document, obj, context, flaws)
+    if len(flaws.notes) == notes:
+        known[key] = context, stored, obj
+    return stored
+
+
+def _content(obj: Object) -> bytes | int:
+    """What equal manifests have in common, in which 1 is not true; for any other object what it alone has."""
+    with suppress(ValueError):
+        if not is_returned(obj):
+            return marshal.dumps(obj, 2)  # later versions also tell which parts are shared
+    return id(obj)
+
+
+def _newly_stored(document: Document, obj: Object, context: AdmissionContext, flaws: Flaws) -> Object | None:
     if not is_returned(obj):
         written, unread = _readable(document, obj, flaws)
         obj, problems = (written, unread) if unread else _completed(written, context)

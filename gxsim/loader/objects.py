@@ -1,7 +1,7 @@
 """Every other object of the API's own shape into nouns, and a list of objects into a Cluster."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -28,6 +28,7 @@ from gxsim.loader.pods import (
     pod_template,
     requested_bytes,
 )
+from gxsim.loader.read_once import results_of
 from gxsim.loader.selectors import equal_labels, label_selector, node_selector
 from gxsim.loader.webhooks import Configuration, configuration, is_configuration, with_webhooks
 from gxsim.model.cluster import (
@@ -453,11 +454,12 @@ def cluster(
     configuring: list[Object] = []
     of_webhooks: list[Configuration] = []
     taken = 0.0
-    index = 0
+    index, known = 0, results_of("objects")
     for item in objects:
         obj, source = item if isinstance(item, tuple) else (item, "")
         try:
-            taken = max(taken, newest_unix_s(obj))
+            newest_s, typed = _read(obj, source, known)
+            taken = max(taken, newest_s)
             kind, metadata = obj["kind"], obj.get("metadata")
             metadata = metadata if isinstance(metadata, dict) else {}
             if kind == "Namespace":
@@ -466,9 +468,8 @@ def cluster(
             elif kind in ("Endpoints", "EndpointSlice"):
                 endpoints.append(written_endpoints(obj))
             elif kind in READERS and (kind not in KINDS or kind_of(obj)):
-                field, read = READERS[kind]
-                if field:
-                    fields[field].append(read(obj, source))
+                if field := READERS[kind][0]:
+                    fields[field].append(typed)
                 fields["unmodelled"] += unmodelled_parts(obj, source)
                 if metadata.get("namespace"):
                     used[metadata["namespace"]] = {NAMESPACE_LABEL: metadata["namespace"]}
@@ -506,6 +507,19 @@ def cluster(
         **lists,
     )
     return with_webhooks(result, of_webhooks, namespaces.keys())
+
+
+def _read(obj: Object, source: str, known: dict[Hashable, Any] | None) -> tuple[float, Any]:
+    """The newest time of *obj*, and what the reader of its kind makes of it; *known* are those of an earlier input."""
+    if known and id(obj) in known:
+        newest_s, typed, _ = known[id(obj)]
+        return newest_s, typed if getattr(typed, "source", source) == source else replace(typed, source=source)
+    newest_s, kind = newest_unix_s(obj), obj["kind"]
+    field, read = READERS.get(kind, ("", _as_written))
+    typed = read(obj, source) if field and (kind not in KINDS or kind_of(obj)) else None
+    if known is not None:
+        known[id(obj)] = newest_s, typed, obj
+    return newest_s, typed
 
 
 def configurations_of(objects: Iterable[Object]) -> Configurations:

@@ -27,6 +27,7 @@ class Pages:
     def __init__(self) -> None:
         self._pages: list[Page] = []  # those that others follow
         self._ended: set[tuple[str, str]] = set()  # kind and resourceVersion of lists whose last page is there
+        self.seen = 0  # lists of one kind, which may be pages
 
     def see(self, kind: str, metadata: Any, source: str) -> None:
         """Take note of a list by its *metadata* (ListMeta in apimachinery pkg/apis/meta/v1/types.go)."""
@@ -34,6 +35,7 @@ class Pages:
         if name not in KINDS or not isinstance(metadata, Mapping):
             return
         version, rest = str(metadata.get("resourceVersion") or ""), metadata.get("remainingItemCount")
+        self.seen += 1
         if metadata.get("continue"):
             self._pages.append(Page(name, version, source, rest if isinstance(rest, int) else None))
         else:

@@ -156,7 +156,7 @@ def difference(
     return Difference(
         moves=moves_between(old, new),
         nodes=_nodes(old, new),
-        survival=_survival(_pending_by_node(old, pending[0]), _pending_by_node(new, pending[1])),
+        survival=survival_table(pending_by_node(old, pending[0]), pending_by_node(new, pending[1])),
         refused_updates=REFUSED_UPDATES.table(
             {"object": update.subject, "why": update.why, "exists": update.exists} for update in refused
         ),
@@ -218,7 +218,7 @@ def _nodes(old: Placed, new: Placed) -> Table:
     )
 
 
-def _pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int]:
+def pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int]:
     """Pods that would be Pending if a node were lost, by its name; those of some losses are *known*."""
     state, profile = placed.state, placed.framework.profile
     asked = single_losses(state)
@@ -228,7 +228,8 @@ def _pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, in
     return {state.nodes[lost[0]].name: pending[lost] for lost in asked}
 
 
-def _survival(before: Mapping[str, int], after: Mapping[str, int]) -> Table:
+def survival_table(before: Mapping[str, int], after: Mapping[str, int]) -> Table:
+    """The table ``survival`` of what ``pending_by_node`` says of both sides."""
     return SURVIVAL_BEFORE_AND_AFTER.table(
         {"node_lost": node, "old_pending": before.get(node), "new_pending": after.get(node)}
         for node in dict.fromkeys((*before, *after))

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Container, Iterable, Iterator
 from dataclasses import replace
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import numpy as np
 
@@ -230,11 +230,11 @@ def _pod_in_snapshot(state: ClusterState, row: int, pod: Pod | None) -> Pod | No
         return pod
     if node == PENDING:
         return None
-    if pod is None:
-        owner = state.owners[state.pod_owner[row]]
-        template = state.templates[state.pod_template[row]]
-        pod = Pod(name=state.pod_names[row], template=template, owner=_reference(owner))
-    return replace(pod, node_name=state.nodes[node].name, phase="Running", ready=True)
+    running: dict[str, Any] = {"node_name": state.nodes[node].name, "phase": "Running", "ready": True}
+    if pod is not None:
+        return replace(pod, **running)
+    owner, template = state.owners[state.pod_owner[row]], state.templates[state.pod_template[row]]
+    return Pod(name=state.pod_names[row], template=template, owner=_reference(owner), **running)
 
 
 def _reference(owner: Owner) -> OwnerReference:

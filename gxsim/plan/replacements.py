@@ -40,8 +40,8 @@ def refused_replacements(state: ClusterState) -> dict[int, Denial]:
 
 def newly_refused_replacements(old: ClusterState, new: ClusterState) -> Iterator[dict[str, Any]]:
     """Rows of ``REFUSED_REPLACEMENTS`` for the workloads of *new* whose pods could be replaced in *old*."""
-    known = {_workload(old, pod) for pod in refused_replacements(old)}
     pods = Counter((_workload(new, pod), who_refuses(denial)) for pod, denial in refused_replacements(new).items())
+    known = {_workload(old, pod) for pod in (refused_replacements(old) if pods else ())}
     return ({"workload": name, "pods": count, "why": why} for (name, why), count in pods.items() if name not in known)
 
 

@@ -1,0 +1,24 @@
+"""Inputs that are nearly equal, as the two sides of a change: what they have in common is read and checked once."""
+
+from collections.abc import Hashable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Any
+
+_KNOWN: ContextVar[dict[str, dict[Hashable, Any]] | None] = ContextVar("known", default=None)
+
+
+@contextmanager
+def equal_parts_read_once() -> Iterator[None]:
+    """Let the inputs that are loaded within share the results of equal files and objects."""
+    token = _KNOWN.set({})
+    try:
+        yield
+    finally:
+        _KNOWN.reset(token)
+
+
+def results_of(step: str) -> dict[Hashable, Any] | None:
+    """Where a *step* of loading keeps its results for the next input; None where there will be none."""
+    known = _KNOWN.get()
+    return None if known is None else known.setdefault(step, {})
