@@ -204,7 +204,11 @@ def test_the_gap_of_a_restart_is_said_and_not_blamed_on_the_change(diff):
     assert (
         "as in any restart, shop/web has no endpoint for a time" in diff(old.replace("web:1", "web:2"), old=old).stdout
     )
-    assert set(findings(diff(old.replace("500m", "600m"), "-o", "rows", old=old))) == {"requests", "capacity"}
+    assert set(findings(diff(old.replace("500m", "600m"), "-o", "rows", old=old))) == {
+        "requests",
+        "capacity",
+        "headroom",
+    }
 
 
 def test_an_edit_that_is_not_modelled_is_named(diff):

@@ -38,7 +38,7 @@ def bench(
 ) -> None:
     """Place and measure the cases of a suite, and compare every figure with a baseline.
 
-    Exits with 1 if a figure is worse than the baseline by more than the suite tolerates.
+    Exits with 1 if an expectation does not hold, or a figure is worse than the baseline by more than is tolerated.
     """
     from gxsim.cli.answers import show_answer
     from gxsim.errors import ScenarioError
@@ -53,8 +53,10 @@ def bench(
     from gxsim.report.footer import footer, footer_document
     from gxsim.report.gate import gate_grids
     from gxsim.report.gate import junit as as_junit
+    from gxsim.report.markdown import escaped
     from gxsim.report.markdown import markdown as as_markdown
     from gxsim.report.picture_file import write_picture
+    from gxsim.report.review import idle_exceptions
     from gxsim.whole_files import append_to_file, check_not_input, write_file
 
     if update and (baseline is None or only):
@@ -77,7 +79,8 @@ def bench(
     beginnings = {case.name: case.beginning for case in answer.measured if case.beginning is not None}
     document = tables_document("BenchResult", answer.tables.values(), suite=answer.suite.name)
     document["cases"] = {name: plain(footer_document(beginning)) for name, beginning in beginnings.items()}
-    closing = [
+    idle = [f"{text}." for text in idle_exceptions(answer.exceptions)]
+    closing = idle + [
         f"{name}: {line}" for name, beginning in beginnings.items() for line in footer(beginning, full=view.verbose)
     ]
     shown = Answer(
@@ -89,7 +92,7 @@ def bench(
     if junit is not None:
         write_file(junit, [as_junit(answer.suite.name, answer.findings or ()).encode()])
     if markdown is not None:
-        append_to_file(markdown, ("\n\n".join(as_markdown(grid) for grid in grids) + "\n").encode())
+        append_to_file(markdown, ("\n\n".join([*map(as_markdown, grids), *map(escaped, idle)]) + "\n").encode())
     for file, better in ((benchmark_smaller, LOWER), (benchmark_bigger, HIGHER)):
         if file is not None:
             write_file(file, [figure_files.benchmark_json(answer.measured, better).encode()])

@@ -37,6 +37,10 @@ def diff(
     fail_on: Annotated[
         str, typer.Option(metavar="error|warning|never", help="The least severe finding that gives exit code 1.")
     ] = "error",
+    suite: Annotated[
+        Path | None,
+        typer.Option(metavar="FILE", help="A BenchSuite, for its expectations and exceptions."),
+    ] = None,
     sarif: Annotated[Path | None, typer.Option(help="Write the findings as SARIF, for code scanning.")] = None,
     junit: Annotated[Path | None, typer.Option(help="Write the findings as JUnit XML.")] = None,
     code_quality: Annotated[
@@ -52,10 +56,15 @@ def diff(
     sides. Pods that the change does not touch stay where they are. Exits with 1 if a finding is an error.
     """
     from gxsim.cli.output import variables_of
+    from gxsim.gate.bench_suite import is_suite
     from gxsim.gate.review import diff as compare
     from gxsim.report import finding_files
     from gxsim.whole_files import check_not_input, write_file
 
+    suites = [*filter(None, [suite]), *filter(is_suite, filename or ())]
+    filename = [path for path in filename or () if path not in suites]
+    if len(set(suites)) > 1:
+        raise typer.BadParameter(f"name one suite, not {suites[0]} and {suites[-1]}")
     if bool(base) == bool(old) or bool(old) != bool(new) or (base and not filename):
         raise typer.BadParameter("name OLD and NEW, or give --base origin/main and the files with -f")
     sides = [[*(filename or ()), side] for side in (old, new) if side] or [filename or []]
@@ -71,6 +80,7 @@ def diff(
             variables=variables_of(set_var),
             strict=strict,
             fail_on=fail_on,
+            suite=next(iter(suites), None),
         )
     own = review.of_namespaces([view.namespace]) if view.namespace else review
     _print_review(review, own, view)

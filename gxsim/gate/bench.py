@@ -2,12 +2,13 @@
 
 import base64
 import json
+import math
 import os
-import re
 import zlib
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Annotated, Literal
 
@@ -17,12 +18,25 @@ from msgspec.json import decode
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.errors import ScenarioError
-from gxsim.gate.bench_suite import BenchCase, BenchSuite, load_case, located_cases, suite_of, with_present_names
+from gxsim.gate.bench_suite import (
+    BenchCase,
+    BenchSuite,
+    has_kind,
+    load_case,
+    located_cases,
+    suite_of,
+    with_present_names,
+)
+from gxsim.gate.change import Side
+from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
+from gxsim.gate.expectations import RULE, Observed, Observer, badness, read_expectation
+from gxsim.gate.loss_rules import Losses
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, read_one
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.inputs import items_of
 from gxsim.loader.typed_values import check_kind, read_typed
+from gxsim.model.expectation import Expectation
 from gxsim.model.notes import Note
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
@@ -57,17 +71,20 @@ GATE = TableSchema(
     "One row per figure in both runs",
     (
         Column("case", str, "Name of the case"),
-        Column("figure", str, "Name of the figure, as in the table figures"),
+        Column("figure", str, "Name of the figure, as in the table figures, or an expectation"),
         Column("before", float, "Its value in the baseline; empty: there is none"),
         Column("now", float, "Its value now; empty: there is none"),
         Column("allowed", float, "By how much it may be worse"),
-        Column("verdict", str, "worse, gone, changed, better, same or new"),
+        Column(
+            "verdict", str, "worse, gone, changed, better, same or new; of an expectation: broken, accepted or holds"
+        ),
         Column("detail", str, "What else there is to say"),
     ),
     given_by=("gxsim bench",),
 )
 
-Verdict = Literal["worse", "better", "changed", "same", "new", "gone"]
+Verdict = Literal["worse", "better", "changed", "same", "new", "gone", "broken", "accepted", "holds"]
+WORST_FIRST: tuple[Verdict, ...] = ("broken", "worse", "gone", "accepted", "changed", "better", "new", "holds", "same")
 Amount = Annotated[int, Meta(ge=0, description="a number of at least 0")] | Annotated[float, Meta(ge=0)]
 Nodes = Annotated[str, Meta(pattern=r"^([^, ]+( x[0-9]+)?(, |$))*$", description="nodes such as 'a x2, b'")]
 Places = Mapping[str, Counter[str]]  # of pods that are interchangeable: how many run on which node
@@ -77,7 +94,8 @@ Places = Mapping[str, Counter[str]]  # of pods that are interchangeable: how man
 class Measured:
     """One case: figures by name, quorum tolerance by group, where pods are, and speed (None: not measured).
 
-    ``beginning`` says where the pods came from; a baseline does not have it.
+    ``beginning`` says where the pods came from; a baseline does not have it, nor what is ``observed`` for each
+    expectation and object.
     """
 
     name: str
@@ -86,6 +104,7 @@ class Measured:
     places: Places = field(default_factory=dict)
     speed: float | None = None
     beginning: Beginning | None = None
+    observed: Mapping[Expectation, Mapping[str, Observed]] = field(default_factory=dict)
 
     @property
     def all_figures(self) -> dict[str, float]:
@@ -118,6 +137,7 @@ class Finding:
 class BenchAnswer(Answer):
     """The figures of each case of a suite; with a baseline, ``findings`` compares every figure with it.
 
+    They also have the verdicts on what the suite expects, with its ``exceptions`` for these.
     ``left_out`` are optional cases whose files are not there, each with the first that is missing.
     """
 
@@ -125,10 +145,11 @@ class BenchAnswer(Answer):
     measured: Sequence[Measured]
     findings: Sequence[Finding] | None
     left_out: Mapping[str, str]
+    exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
 
     @property
     def passed(self) -> bool:
-        """Whether no figure is worse than the baseline by more than the suite tolerates."""
+        """Whether all that is expected holds, and no figure is worse than the baseline by more than is tolerated."""
         return not failed(self.findings or ())
 
     @property
@@ -144,7 +165,8 @@ class BenchAnswer(Answer):
             {"case": case.name, **{name: case.figures.get(name) for name in names}, "speed": case.speed}
             for case in self.measured
         )
-        return by_name(figures) if self.findings is None else by_name(GATE.table(map(asdict, self.findings)), figures)
+        gate = [] if self.findings is None else [GATE.table(map(asdict, self.findings))]
+        return by_name(*gate, figures, *[self.exceptions] * bool(len(self.exceptions)))
 
 
 def bench(
@@ -157,7 +179,12 @@ def bench(
     before = read_baseline(baseline) if baseline is not None else None
     read, measured = run_suite(suite, only=items_of(only), speed=speed)
     findings = compare(read, before, measured) if before is not None else None
-    return BenchAnswer(suite=read, measured=measured, findings=findings, left_out=left_out(read, suite))
+    exceptions = Exceptions([one for one in read.exceptions if fnmatchcase(RULE, one.rule)], Path(suite).parent)
+    if verdicts := [verdict for case in measured for verdict in _verdicts(case, exceptions)]:
+        findings = _worst_first([*verdicts, *(findings or ())])
+    return BenchAnswer(
+        suite=read, measured=measured, findings=findings, left_out=left_out(read, suite), exceptions=exceptions.table()
+    )
 
 
 def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True) -> tuple[BenchSuite, list[Measured]]:
@@ -174,7 +201,13 @@ def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True)
     cases = [case for case in suite.cases if not only or case.name in only]
     there = [case for case in cases if not (case.optional and case.absent(folder))]
     with located_cases(document, suite):
-        return suite, [measure(case, folder, speed=speed) for case in there]
+        measured = [measure(case, folder, speed=speed, expect=suite.expectations) for case in there]
+    if not suite.cases:
+        raise document.error(("spec",), "the field 'cases' is missing: the placements to measure")
+    for position, expectation in enumerate(suite.expectations if len(there) == len(suite.cases) else ()):
+        if not any(case.observed[expectation] for case in measured):
+            raise document.error(("spec", "expect", position), f"nothing matches {expectation.argument!r} in any case")
+    return suite, measured
 
 
 def left_out(suite: BenchSuite, path: str | Path) -> dict[str, str]:
@@ -183,20 +216,26 @@ def left_out(suite: BenchSuite, path: str | Path) -> dict[str, str]:
     return {case.name: case.absent(folder) for case in suite.cases if case.optional and case.absent(folder)}
 
 
-def measure(case: BenchCase, folder: Path, *, speed: bool = True) -> Measured:
-    """The figures of one case; its speed is that of the placement alone."""
+def measure(case: BenchCase, folder: Path, *, speed: bool = True, expect: Sequence[Expectation] = ()) -> Measured:
+    """The figures of one case, and what it and its suite *expect*; its speed is that of the placement alone."""
     loaded = load_case(case, folder)
     placed = place_case(loaded)
     placement_quality = quality(placed, most_losses=case.losses)
     on_clock = _on_clock(loaded, case.losses) if case.clock else {}
     repeats = REPEATS if placement_quality.figures["pods"] <= MOST_REPEATED else 2
+    observer = Observer(Losses(Side(placed)), known=placement_quality, most=case.losses)
+    own = [*map(read_expectation, case.expect)]
+    if idle := next((one for one in own if not observer.objects(one)), None):
+        raise ScenarioError(f"{case.name}: expect", observer.why_no_object(idle))
+    observed = {expectation: observer.observe(expectation) for expectation in (*expect, *own)}
     return Measured(
         name=case.name,
         figures={**placement_quality.figures, **on_clock},
         quorum=placement_quality.quorum,
         places=places(placed),
         speed=round(ratio(lambda: place_case(loaded), repeats), 3) if speed else None,
-        beginning=placed.beginning,
+        beginning=placed.beginning.with_notes(observer.notes),
+        observed=observed,
     )
 
 
@@ -267,14 +306,35 @@ def compare(suite: BenchSuite, before: Mapping[str, Measured], now: Sequence[Mea
         findings += _compare_case(known, measured, tolerances.get(measured.name, {}), suite.speed_percent)
     names = {case.name for case in suite.cases}
     findings += [Finding(case=name, figure="case", verdict="gone") for name in before if name not in names]
-    order = ("worse", "gone", "changed", "better", "new", "same")
-    return sorted(findings, key=lambda finding: order.index(finding.verdict))
+    return _worst_first(findings)
+
+
+def _worst_first(findings: Sequence[Finding]) -> list[Finding]:
+    return sorted(findings, key=lambda finding: WORST_FIRST.index(finding.verdict))
+
+
+def _verdicts(case: Measured, exceptions: Exceptions) -> Iterator[Finding]:
+    """For each expectation that it holds, or each object with which it does not."""
+    for expectation, observed in case.observed.items():
+        ranked = sorted(observed.items(), key=lambda item: -badness(expectation, item[1].value))
+        failing = [(name, one) for name, one in ranked if not expectation.holds(one.value)]
+        for name, one in failing or ranked[:1]:
+            exception = exceptions.accepting(name, RULE) if failing else None
+            until = f"; exception until {exception.last_day}: {exception.reason}" if exception else ""
+            yield Finding(
+                case=case.name,
+                figure=expectation.text,
+                now=one.value if math.isfinite(one.value) else None,
+                verdict="accepted" if exception else "broken" if failing else "holds",
+                detail=f"{name}: {one.text}{until}",
+            )
 
 
 def failed(findings: Sequence[Finding]) -> bool:
-    """Whether the gate stays shut: something is worse, or a whole case of the baseline is gone."""
+    """Whether the gate stays shut: something is broken or worse, or a whole case of the baseline is gone."""
     return any(
-        finding.verdict == "worse" or (finding.verdict, finding.figure) == ("gone", "case") for finding in findings
+        finding.verdict in ("broken", "worse") or (finding.verdict, finding.figure) == ("gone", "case")
+        for finding in findings
     )
 
 
@@ -354,10 +414,8 @@ class _Baseline(Struct, kw_only=True, rename="camel"):
 
 def check_replaceable(path: str | Path) -> None:
     """Raise ScenarioError where the file *path* holds anything but a baseline; one that is damaged may be replaced."""
-    if os.path.isfile(path) and (content := Path(path).read_bytes()).strip():
-        text = content.decode(json.detect_encoding(content), "ignore")
-        if not re.search(rf"""kind["']?\s*:\s*["']?{KIND}\b""", text):
-            raise ScenarioError(str(path), f"is no {KIND}, and would be overwritten; name another file, or delete it")
+    if os.path.isfile(path) and Path(path).read_bytes().strip() and not has_kind(Path(path), KIND):
+        raise ScenarioError(str(path), f"is no {KIND}, and would be overwritten; name another file, or delete it")
 
 
 def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[Measured]) -> None:

@@ -1,22 +1,29 @@
 """A suite of placements to compare over time: its file, and each case of it placed."""
 
+import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec import Struct
 
 from gxsim.errors import ScenarioError
+from gxsim.gate.exceptions import Accepted
+from gxsim.gate.expectations import read_expectation
 from gxsim.loader.bounds import check_growth
 from gxsim.loader.case import Case
+from gxsim.loader.cluster_files import value_at
 from gxsim.loader.documents import Document, read_one
 from gxsim.loader.fields import read_fields, unknown_name
 from gxsim.loader.own_kinds import check_header
 from gxsim.loader.tables import UserTable, read_table
 from gxsim.loader.typed_values import read_typed
 from gxsim.model.cluster import Cluster
+from gxsim.model.expectation import Expectation
 from gxsim.model.fields import python_names, spec
 from gxsim.model.model import Model
 from gxsim.model.node import HOSTNAME, Node
@@ -54,6 +61,7 @@ class BenchCase:
     losses: int = spec(64, doc="Most losses of one and of two nodes to look at; the dearest", ge=0)
     optional: bool = spec(False, doc="Whether the case is left out where its files are not there")
     tolerance: Mapping[str, float] = spec(doc="How much worse a figure may be, in its own unit", ge=0, factory=dict)
+    expect: tuple[str, ...] = spec((), doc="What must hold in this case, beside what the suite expects")
 
     def absent(self, folder: Path) -> str:
         """The first of its files that is not there; empty if all are."""
@@ -66,9 +74,48 @@ class BenchSuite:
     """``kind: BenchSuite``: what is compared, and how far it may drift."""
 
     name: str = spec("suite", doc="Name of the suite")
-    cases: tuple[BenchCase, ...] = spec(doc="The placements")
+    cases: tuple[BenchCase, ...] = spec((), doc="The placements; gxsim diff needs none")
     speed_percent: float = spec(100.0, doc="How much slower a case may be against the calibration loop", ge=0)
     tolerance: Mapping[str, float] = spec(doc="How much worse a figure may be, in every case", ge=0, factory=dict)
+    expect: tuple[str, ...] = spec((), doc="What must never get worse, such as headroom_n1 >= 3")
+    exceptions: tuple[Accepted, ...] = spec((), doc="Findings that do not fail the gate")
+
+    @property
+    def expectations(self) -> list[Expectation]:
+        """``expect``, read."""
+        return [*map(read_expectation, self.expect)]
+
+
+class Policy(NamedTuple):
+    """A *suite* for its expectations and exceptions, with its *document*."""
+
+    suite: BenchSuite
+    document: Document
+
+
+def is_suite(path: Path) -> bool:
+    """Whether *path* is a small file that says it is a suite."""
+    is_small = path.is_file() and path.stat().st_size <= MEBIBYTE
+    return is_small and has_kind(path, KIND)
+
+
+def has_policy(path: Path) -> bool:
+    """Whether the suite at *path* has expectations or exceptions, be they right or not."""
+    document = read_one(path)
+    return any(value_at(document.value, ("spec", name)) for name in ("expect", "exceptions"))
+
+
+def has_kind(path: Path, kind: str) -> bool:
+    """Whether the text of the file *path* names *kind* as its own, also where it cannot be read as a document."""
+    content = path.read_bytes()
+    text = content.decode(json.detect_encoding(content), "ignore")
+    return bool(re.search(rf"""kind["']?\s*:\s*["']?{kind}\b""", text))
+
+
+def read_policy(path: str | Path) -> Policy:
+    """The suite at *path*; raises ScenarioError."""
+    document = read_one(path)
+    return Policy(suite_of(document), document)
 
 
 class _Metadata(Struct):
@@ -91,7 +138,9 @@ def suite_of(document: Document) -> BenchSuite:
         if bool(case.files) == bool(case.trace_nodes and case.trace_pods):
             raise document.error(("spec", "cases", i), "expected either files, or traceNodes and tracePods")
         _check_tolerance(document, case.tolerance, ("spec", "cases", i, "tolerance"))
+        _check_expectations(document, case.expect, ("spec", "cases", i, "expect"))
     _check_tolerance(document, suite.tolerance, ("spec", "tolerance"))
+    _check_expectations(document, suite.expect, ("spec", "expect"))
     metadata = read_typed(_Metadata, document, document.value.get("metadata") or {}, ("metadata",))
     return replace(suite, name=str(metadata.name or Path(document.file).stem))
 
@@ -119,6 +168,14 @@ def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: t
     for figure in with_present_names(tolerance):
         if figure not in known:
             raise document.error((*path, figure), f"unknown figure; {unknown_name(figure, known)}")
+
+
+def _check_expectations(document: Document, texts: Sequence[str], path: tuple[str | int, ...]) -> None:
+    for position, text in enumerate(texts):
+        try:
+            read_expectation(text)
+        except ValueError as error:
+            raise document.error((*path, position), str(error)) from None
 
 
 def load_case(case: BenchCase, folder: Path) -> Case:

@@ -2,10 +2,15 @@
 
 from collections.abc import Iterator
 
-from gxsim.gate.change import Change
+from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import CLUSTER, WARNING, Finding
 from gxsim.observe.table import Table
+from gxsim.plan.free_capacity import RoomsAfterLosses, Search, room
+from gxsim.plan.increments import OnePod
+from gxsim.plan.requested_increment import median_pod
+from gxsim.plan.resource_measures import REQUESTS
 from gxsim.state import CPU, MEMORY
+from gxsim.study.node_loss_headroom import lose, losses
 from gxsim.units import counted, human_bytes, human_cpu, listed
 
 
@@ -15,7 +20,7 @@ def crowded_nodes(survival: Table) -> list[str]:
 
 
 def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
-    """More requests, and more pods that stay Pending after the loss of a node."""
+    """More requests, more pods that stay Pending after the loss of a node, and less headroom."""
     if change.is_restart:
         return
     totals = [side.state.requested.sum(axis=0) for side in (change.restarted, change.new)]
@@ -38,3 +43,34 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
             message=text,
             summary=parts[0],
         )
+    if more or any(kind == "Node" for kind, *_ in change.edits) or _pods(change.new) > _pods(change.restarted):
+        yield from _less_headroom(change)
+
+
+def _pods(side: Side) -> int:
+    return int(side.state.pod_active.sum())
+
+
+def _less_headroom(change: Change) -> Iterator[Finding]:
+    """That fewer pods of the median size before the change fit."""
+    pod = median_pod(change.old.state, change.new.state)
+    old, new = (_headroom(side, pod) for side in (change.restarted, change.new))
+    if new[0] < old[0] or new[1] < old[1]:
+        summary = f"room for {counted(new[0], 'more pod')} {pod.size}"
+        yield Finding(
+            object=CLUSTER,
+            rule="headroom",
+            severity=WARNING,
+            before=f"{old[0]}; with one node less {old[1]}",
+            after=f"{new[0]}; with one node less {new[1]}",
+            message=f"{summary}, before: {old[0]}; with one node less {new[1]}, before: {old[1]}",
+            summary=f"{summary}, before: {old[0]}",
+        )
+
+
+def _headroom(side: Side, pod: OnePod) -> tuple[int, int]:
+    """How many of *pod* fit now, and after the worst loss of one node."""
+    state, search = side.state, Search(profile=side.placed.framework.profile)
+    now, rooms = room(state, pod, REQUESTS, search).fits, RoomsAfterLosses(state, pod, [REQUESTS], search)
+    after = (rooms.after(lose(state, lost, search.profile))[0].fits for lost in losses(state, 1))
+    return now, min(now, min(after, default=0))

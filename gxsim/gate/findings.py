@@ -6,8 +6,8 @@ from dataclasses import asdict, dataclass
 from gxsim.model.names import namespace_in
 from gxsim.observe.table import Column, Table, TableSchema
 
-ERROR, WARNING = "error", "warning"
-SEVERITIES = (ERROR, WARNING)  # the worst first
+ERROR, WARNING, ACCEPTED = "error", "warning", "accepted"
+SEVERITIES = (ERROR, WARNING, ACCEPTED)  # the worst first
 CLUSTER = "cluster"  # the object of a finding about all nodes together
 Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
 FieldPath = tuple[str | int, ...]
@@ -19,6 +19,7 @@ RULES = {
     "not-ready": "New pods stay Pending, are refused or do not get ready",
     "node-loss": "The loss of one node stops a Service, a workload or a quorum, or does so for longer",
     "zone-loss": "The same for the loss of one zone",
+    "expectation": "What the suite expects does not hold any more, or is further from holding",
     "drain": "A node cannot be drained any more, or the drain of one that goes does not end",
     "replicas": "A workload has fewer replicas",
     "anti-affinity": "Pods that anti-affinity kept apart may share a node or zone",
@@ -36,6 +37,8 @@ RULES = {
     "held": "A rollout is paused, or waits for pods to be deleted",
     "removed": "A workload or a node is gone",
     "capacity": "More is requested, or more pods stay Pending with one node less",
+    "headroom": "Fewer pods of the median size still fit, now or with one node less",
+    "cost": "The nodes cost more, or requests take more of what they cost",
 }
 FINDINGS = TableSchema(
     "findings",
@@ -43,7 +46,7 @@ FINDINGS = TableSchema(
     (
         Column("object", str, "Namespace and name of the workload or Service, a node, or cluster", "Object"),
         Column("rule", str, "What is the matter, such as replicas or node-loss", "Rule"),
-        Column("severity", str, "error or warning", "Severity"),
+        Column("severity", str, "error, warning, or accepted by an exception of the suite", "Severity"),
         Column("file", str, "The file that causes it, or that caused it and is gone; empty: unknown", "File"),
         Column("line", int, "The line in that file; empty: unknown", "Line"),
         Column("before", str, "What held before the change", "Before"),
@@ -51,6 +54,8 @@ FINDINGS = TableSchema(
         Column("message", str, "The finding in a sentence about the object"),
         Column("summary", str, "The same in a few words that name the object"),
         Column("cause", str, "Kind, namespace and name of the changed object that causes it; empty: unknown"),
+        Column("reason", str, "Why an exception accepts it"),
+        Column("last_day", str, "The last day of that exception"),
     ),
     given_by=("gxsim diff",),
 )
@@ -76,6 +81,8 @@ class Finding:
     workloads: tuple[Key, ...] = ()
     file: str = ""
     line: int | None = None
+    reason: str = ""
+    last_day: str = ""
 
 
 def name_of(key: Key) -> str:

@@ -60,6 +60,13 @@ class Losses:
             for area in self.of_node[-1]:
                 self.areas[area].append(node.name)
         self.worst: dict[tuple[Subject, str], Stop] = {}
+        self.played = set[Area]()
+
+    @classmethod
+    def of(cls, change: Change) -> "tuple[Losses, Losses]":
+        """Those before and after *change*."""
+        is_as_given = change.restarted is change.old and not change.rollout.is_given
+        return cls(change.restarted, is_as_given=is_as_given), cls(change.new)
 
     @cached_property
     def start(self) -> Start:
@@ -78,6 +85,9 @@ class Losses:
 
     def play(self, area: Area) -> None:
         """Lose *area* for good, and keep what that stops for longer than the others of its kind."""
+        if area in self.played:
+            return
+        self.played.add(area)
         loss = Loss(faults=(node_stop(self.areas[area], BEGIN_S, None),), horizon_s=horizon_s(BEGIN_S, None))
         outages = Outages.played(self.start, loss, BEGIN_S)
         found = {
@@ -95,7 +105,7 @@ class Losses:
 
 
 def loss_findings(
-    change: Change, concerned: Collection[Key], crowded: Collection[str]
+    change: Change, losses: tuple[Losses, Losses], concerned: Collection[Key], crowded: Collection[str]
 ) -> tuple[list[Finding], list[Note]]:
     """The findings, and a note if not all losses that may matter were played.
 
@@ -106,8 +116,7 @@ def loss_findings(
     has_other_nodes = any(kind == "Node" for kind, *_ in change.edits)
     if change.is_restart or not (concerned or crowded or has_other_nodes):
         return [], []
-    old = Losses(change.restarted, is_as_given=change.restarted is change.old and not change.rollout.is_given)
-    new, pods = Losses(change.new), int(change.new.state.pod_active.sum())
+    (old, new), pods = losses, int(change.new.state.pod_active.sum())
     shares, is_small = (old.shares(concerned), new.shares(concerned)), pods <= SMALL_PODS
     everywhere = {Area(NODE, name) for name in crowded}
     if is_small:

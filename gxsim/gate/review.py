@@ -4,13 +4,18 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
+from gxsim.gate.bench_suite import Policy, has_policy, is_suite, read_policy
 from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes
 from gxsim.gate.change import Change, played_change
+from gxsim.gate.cost_rules import cost_findings
+from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
+from gxsim.gate.expectation_rules import EXPECTED, judge_change, with_exceptions
 from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Key, findings_table, key_of, name_of
-from gxsim.gate.loss_rules import loss_findings
+from gxsim.gate.loss_rules import Losses, loss_findings
 from gxsim.gate.placement_rules import placement_findings
 from gxsim.gate.policy_rules import policy_findings
 from gxsim.gate.rollout_rules import rollout_findings
@@ -22,6 +27,7 @@ from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.loader.updates import said_once
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.names import namespace_in
+from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.observe.table import Table
 from gxsim.plan.diff import Difference, difference, moves_between, pending_by_node, survival_table
 from gxsim.study.beginning import notes_of
@@ -37,7 +43,7 @@ class Review(Difference):
 
     ``replaced`` are the workloads whose pods get another template, which is over after ``rollout_s``. Without
     ``has_effect`` the cluster ends as a restart of these would leave it. ``unjudged`` are edited objects of
-    kinds that gxsim does not model.
+    kinds that gxsim does not model. ``expected`` and ``exceptions`` are those of a suite.
     """
 
     findings: Table = field(default_factory=lambda: FINDINGS.table(()))
@@ -46,6 +52,8 @@ class Review(Difference):
     rollout_s: float = 0.0
     has_effect: bool = True
     unjudged: tuple[str, ...] = ()
+    expected: Table = field(default_factory=lambda: EXPECTED.table(()))
+    exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
 
     @property
     def fails(self) -> bool:
@@ -81,30 +89,31 @@ def diff(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     fail_on: str = "error",
+    suite: str | Path | None = None,
 ) -> Review:
     """What the change from *old* to *new* makes worse, which pods move, and what capacity is left.
 
     With *base*, such as ``origin/main``, *old* are files of a git repository, which are compared with what they were
     where HEAD left that branch. Kustomizations and charts in folders are rendered, charts with the files of *values*.
     Pods that the change does not touch stay where they are. Where only one side has nodes, they are those of both.
-    *fail_on* is error, warning or never. The other arguments are as for ``place``, and hold for both sides. Raises
-    ScenarioError.
+    *fail_on* is error, warning or never. *suite* is a BenchSuite with expectations and exceptions. The other arguments
+    are as for ``place``, and hold for both sides. Raises ScenarioError.
     """
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
     load = partial(case_of, node_shapes=node_shapes, variables=variables, scheduler=scheduler, strict=strict)
-    files = [*map(Path, items_of(values))]
+    files, policy = [*map(Path, items_of(values))], read_policy(suite) if suite else None
     if not base:
         if new is None:
             raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
-        return _reviewed(named_sides(old, new, load, files), fail_on)
+        return _reviewed(named_sides(old, new, load, files), fail_on, policy)
     if new is not None or isinstance(old, Case):
         raise ScenarioError(Argument("base", base), "takes the old side from git; name only files, and these once")
     with sides_in_git(base, items_of(old), load, files) as sides:
-        return _reviewed(sides, fail_on)
+        return _reviewed(sides, fail_on, policy)
 
 
-def _reviewed(sides: Sides, fail_on: str) -> Review:
+def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     change = played_change(sides)
     before, after = change.old.placed, change.new.placed
     found = difference(before, after, [change.rollout], [*change.refused.values()])
@@ -112,10 +121,20 @@ def _reviewed(sides: Sides, fail_on: str) -> Review:
     findings = [*workload_findings(change), *placement_findings(change), *policy_findings(change)]
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
     concerned = {*_workloads_in(moves), *(key for finding in findings for key in finding.workloads)}
-    losses, notes = loss_findings(change, concerned, crowded_nodes(survival))
-    findings += [*rollout_findings(change), *losses, *capacity_findings(change, survival)]
+    losses = Losses.of(change)
+    stopped, notes = loss_findings(change, losses, concerned, crowded_nodes(survival))
+    costs, prices = cost_findings(change)
+    findings += [*rollout_findings(change), *stopped, *capacity_findings(change, survival), *costs]
+    notes += prices
+    has_effect, of_suite = bool(findings or len(moves)), dict[str, Any]()
+    if policy:
+        judged = judge_change(policy, losses, concerned, has_effect=has_effect)
+        exceptions = Exceptions(policy.suite.exceptions, Path(policy.document.file).parent)
+        findings = [with_exceptions(finding, exceptions) for finding in (*findings, *judged.findings)]
+        notes += [*judged.notes, *exceptions.notes]
+        of_suite = {"expected": judged.expected, "exceptions": exceptions.table()}
     findings = change.edits.located(findings)
-    notes += [*sides.notes, *said_once(notes_of(after.case), change.refused)]
+    notes += [*_unused_suites(sides.new, policy), *sides.notes, *said_once(notes_of(after.case), change.refused)]
     notes += notes_on_new_volumes(before.case.cluster, after.state)
     said = {(note.subject, note.reason) for note in before.beginning.notes}  # of the old side's copy of a file
     notes = [note for note in notes if (note.subject, note.reason) not in said]
@@ -128,8 +147,17 @@ def _reviewed(sides: Sides, fail_on: str) -> Review:
         fail_on=fail_on,
         replaced=tuple(map(name_of, change.replaced)),
         rollout_s=change.rollout.took_s,
-        has_effect=bool(findings or len(moves)),
+        has_effect=has_effect,
+        **of_suite,
     )
+
+
+def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
+    """That a suite in a folder of the input expects something, unless one is named."""
+    for file in (file for note in case.notes if note.category == NO_EFFECT and not policy for file in note.files):
+        if is_suite(Path(file)) and has_policy(Path(file)):
+            reason = "its expectations and exceptions count only where --suite names it"
+            yield Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,), first=True)
 
 
 def _unjudged(change: Change) -> Iterator[str]:

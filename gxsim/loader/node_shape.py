@@ -7,6 +7,7 @@ from collections.abc import Container, Mapping, Sequence
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.bounds import MOST_NODES
 from gxsim.loader.fields import unknown_name
+from gxsim.loader.prices import PRICE, read_price
 from gxsim.model.limits import at_most
 from gxsim.model.node import HUGE_PAGES, Node, is_extended
 from gxsim.units import cpu_milli, own_bytes, whole
@@ -29,7 +30,8 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
 
     Fields: ``cpu`` and ``memory`` must be given; ``count`` 1, ``name`` node, ``pods`` 110, ``storage`` 100Gi, ``zone``
     none unless given; ``gpu``, any resource with its domain, such as ``amd.com/gpu``, and huge pages, such as
-    ``hugepages-2Mi``, none; ``volumes`` that it attaches as many as the other nodes. Raises ScenarioError.
+    ``hugepages-2Mi``, none; ``volumes`` that it attaches as many as the other nodes; ``price`` for an hour unknown.
+    Raises ScenarioError.
     """
     fields = {**DEFAULTS, **_fields(shape)}
     extended = {name: amount for name, amount in fields.items() if is_extended(name)}
@@ -47,11 +49,13 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
             **{name: (own_bytes if HUGE_PAGES in name else whole)(amount) for name, amount in extended.items()},
         }
         numbers = {name: whole(fields[name]) for name in ("count", VOLUMES) if name in fields}
+        read_price(fields.get("price", "0"))
     except ValueError as error:
         raise ScenarioError(Argument("node_shapes", shape), str(error)) from None
     _check_sense(shape, fields, allocatable | numbers)
     names = (name for number in itertools.count() if (name := f"{fields['name']}-{number}") not in taken)
     annotations = {ATTACH_LIMIT: str(numbers[VOLUMES])} if VOLUMES in numbers else {}
+    annotations |= {PRICE: fields["price"]} if "price" in fields else {}
     return tuple(
         _node(name, fields["zone"], amounts=allocatable, annotations=annotations)
         for name in itertools.islice(names, numbers["count"])
@@ -97,8 +101,8 @@ def _fields(shape: str) -> dict[str, str]:
             raise ScenarioError(
                 Argument("node_shapes", shape), f"expected name=value, got {part!r}; for example {EXAMPLE.value}"
             )
-        if name not in (*DEFAULTS, *REQUIRED, VOLUMES) and not is_extended(name):
-            problem = f"unknown field {name!r}; {unknown_name(name, [*REQUIRED, *DEFAULTS, 'gpu', VOLUMES])}"
+        if name not in (*DEFAULTS, *REQUIRED, VOLUMES, "price") and not is_extended(name):
+            problem = f"unknown field {name!r}; {unknown_name(name, [*REQUIRED, *DEFAULTS, 'gpu', VOLUMES, 'price'])}"
             raise ScenarioError(Argument("node_shapes", shape), problem)
         if fields.setdefault(name, value) != value:
             raise ScenarioError(Argument("node_shapes", shape), f"{name} is given twice: {fields[name]} and {value}")

@@ -2,6 +2,7 @@
 
 import operator
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 from difflib import get_close_matches
 
@@ -105,17 +106,17 @@ class Expectation:
     value: float | str
 
     @classmethod
-    def parse(cls, text: str) -> "Expectation":
+    def parse(cls, text: str, measures: Mapping[str, tuple[bool, str, str]] = MEASURES) -> "Expectation":
         """Read the notation; ValueError says what is wrong and what to write instead."""
         match = _GRAMMAR.match(text)
         if not match:
             raise ValueError(f"expected a comparison such as 'pending == 0' or 'quorum(etcd) == kept', got {text!r}")
         measure, argument, comparison, value = match.groups()
-        if measure not in MEASURES:
-            near = get_close_matches(measure, MEASURES, n=1)
-            hint = f"did you mean {near[0]!r}?" if near else f"expected one of {', '.join(MEASURES)}"
+        if measure not in measures:
+            near = get_close_matches(measure, measures, n=1)
+            hint = f"did you mean {near[0]!r}?" if near else f"expected one of {', '.join(measures)}"
             raise ValueError(f"unknown measure {measure!r}; {hint}")
-        takes_argument, unit, _ = MEASURES[measure]
+        takes_argument, unit, _ = measures[measure]
         if takes_argument != bool(argument and argument.strip()):
             raise ValueError(f"{measure!r} {'needs a name in brackets' if takes_argument else 'takes no brackets'}")
         return cls(

@@ -17,11 +17,12 @@ from gxsim.plan.requested_increment import median_pod
 from gxsim.plan.resource_measures import REQUESTS
 from gxsim.scheduler import Profile
 from gxsim.scheduler.skews import skews_of
-from gxsim.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, owner_name
+from gxsim.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, owner_name, roots
 from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.node_loss_headroom import MOST_LOSSES, lose, losses
 
 LOWER, HIGHER, NEITHER = "lower", "higher", "neither"
+WITH_REPLICAS = ("Deployment", "StatefulSet", "ReplicaSet")
 
 # Which way each figure is better, what it is in words, and its unit.
 FIGURES: Mapping[str, tuple[str, str]] = {
@@ -36,6 +37,7 @@ FIGURES: Mapping[str, tuple[str, str]] = {
     "fragmentation_percent": (LOWER, "free cpu a typical pod cannot use, %"),
     "spread_violations": (LOWER, "spread constraints violated"),
     "replicas_together": (LOWER, "replicas beside one of their own"),
+    "on_one_node": (LOWER, "workloads with all pods on one node"),
     "guarded": (HIGHER, "pods kept apart by a hard rule"),
     "headroom": (HIGHER, "typical pods that still fit"),
     "headroom_n1": (HIGHER, "typical pods that fit without one node"),
@@ -81,6 +83,7 @@ def quality(placed: Placed, typical: OnePod | None = None, *, most_losses: int =
         "fragmentation_percent": fragmentation_percent(state),
         "spread_violations": sum(skew > most for _, skew, most in skews(state)),
         "replicas_together": _together(state),
+        "on_one_node": _on_one_node(state),
         "guarded": sum(_is_guarded(state.templates[state.pod_template[p]]) for p in np.flatnonzero(state.pod_active)),
         **survival,
     }
@@ -148,6 +151,14 @@ def _together(state: ClusterState) -> int:
             namespace = state.templates[state.pod_template[pod]].namespace
             beside[namespace, owner_name(state, pod), int(state.pod_node[pod])] += 1
     return sum(count - 1 for count in beside.values())
+
+
+def _on_one_node(state: ClusterState) -> int:
+    """Workloads that keep replicas running and have them all on one node."""
+    pods = np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER))
+    places = set(zip(roots(state)[pods].tolist(), state.pod_node[pods].tolist(), strict=True))
+    nodes = Counter(owner for owner, _ in places)
+    return sum(count == 1 and state.owners[owner].kind in WITH_REPLICAS for owner, count in nodes.items())
 
 
 def _is_guarded(template: PodTemplate) -> bool:

@@ -10,9 +10,10 @@ from gxsim.report.junit import Check, junit_xml
 from gxsim.report.words import counted
 
 TONES: dict[str, Tone] = {"worse": "bad", "gone": "bad", "better": "good", "changed": "warn", "new": "quiet"}
+TONES |= {"broken": "bad", "accepted": "warn", "holds": "good"}
 TITLES = {figure: title for figure, (_, title) in {**FIGURES, **CLOCK_FIGURES}.items()}
 TITLES |= {"moved": "pods moved", "speed": direction_and_title("speed")[1], "case": "the case itself"}
-VERDICTS: tuple[Verdict, ...] = ("worse", "gone", "changed", "better", "same", "new")
+VERDICTS: tuple[Verdict, ...] = ("broken", "worse", "gone", "accepted", "changed", "better", "holds", "same", "new")
 SHOWN = ("pods", "pending", "headroom", "headroom_n1", "pending_n1", "pending_n2", "imbalance_percent")
 
 
@@ -45,7 +46,8 @@ def _changes(findings: Sequence[Finding]) -> Grid:
     )
     titles = ("Case", "Figure", "Baseline", "Now", "By", "Verdict", "Which")
     columns = tuple(Heading(title, 2 <= i <= 4) for i, title in enumerate(titles))
-    title = "Placement against the baseline"
+    is_compared = any(finding.verdict not in ("broken", "accepted", "holds") for finding in findings)
+    title = f"Placement against {'the baseline' if is_compared else 'what the suite expects'}"
     return Grid(name="gate", title=title, note=summary(findings), columns=columns, rows=rows)
 
 
@@ -82,4 +84,5 @@ def _check(finding: Finding) -> Check:
     if not failed([finding]):
         return Check(finding.case, finding.figure)
     text = f"{TITLES.get(finding.figure, finding.figure)}: {_number(finding.before)} → {_number(finding.now)}"
+    text = f"{finding.figure} does not hold ({finding.detail})" if finding.verdict == "broken" else text
     return Check(finding.case, finding.figure, failure=text, detail=finding.detail)

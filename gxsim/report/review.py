@@ -1,23 +1,28 @@
 """The findings of ``gxsim diff`` as text: a verdict, a line for each object, and the comment on a pull request."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from gxsim.gate.findings import CLUSTER, ERROR, RULES, WARNING
+from gxsim.gate.exceptions import EXPIRED, UNUSED
+from gxsim.gate.expectation_rules import AS_BEFORE, HOLDS
+from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, RULES, WARNING
 from gxsim.gate.review import Review
+from gxsim.observe.table import Table
 from gxsim.report.changes import moves_phrase
 from gxsim.report.grid import Grid
 from gxsim.report.limits import NO_NODE, short_refusal
 from gxsim.report.markdown import escaped, markdown
 from gxsim.units import counted, human_duration, listed
 
-SIGNS = {ERROR: "❌", WARNING: "⚠️", "": "✅"}
-TITLES = {ERROR: "Error", WARNING: "Warning"}
+SIGNS = {ERROR: "❌", WARNING: "⚠️", ACCEPTED: "☑️", "": "✅"}
+TITLES = {ERROR: "Error", WARNING: "Warning", ACCEPTED: "Accepted"}
 MOST_CHARACTERS = 65_000  # GitHub refuses the body of a comment above 65 536; the rest is for who posts it
 MOST_NAMED = 3
 MOST_LINES = 20  # in a terminal, unless all are asked for
-EFFECTS = ("no-endpoint", "not-ready", "node-loss", "zone-loss")  # rules whose findings follow from those of others
+EFFECTS = ("no-endpoint", "not-ready", "node-loss", "zone-loss", "expectation")  # which follow from other findings
+WITH_NAMES = ("node-loss", "zone-loss", "expectation")  # rules whose sentences begin with a name
 OF_ROLLOUT = ("refused", "no-endpoint", "not-ready", "held")
 Row = Mapping[str, Any]
 
@@ -40,7 +45,9 @@ def verdict(review: Review, namespace: str = "") -> str:
         return f"{subject} can be applied: {moves_phrase(review)}."
     if worst["severity"] == ERROR:
         return f"{subject} is not safe{' for' if _is_named_first(worst) else ':'} {worst['summary']}."
-    return f"{subject} can be applied, with {counted(review.findings.columns['severity'].count(WARNING), 'warning')}."
+    counts = Counter(review.findings.columns["severity"])
+    nouns = {WARNING: "warning", ACCEPTED: "accepted finding"}
+    return f"{subject} can be applied, with {listed([counted(count, nouns[name]) for name, count in counts.items()])}."
 
 
 def _worst(review: Review) -> Row | None:
@@ -57,7 +64,7 @@ def _unjudged(review: Review) -> str:
 
 def _without_effect(review: Review) -> str:
     said = f"has no effect on placement, resilience or capacity{_restarts(review)}"
-    return ". ".join(filter(None, (said, _unjudged(review))))
+    return ". ".join(filter(None, (said, _unjudged(review), *idle_exceptions(review.exceptions))))
 
 
 def _restarts(review: Review) -> str:
@@ -73,18 +80,19 @@ def _restarts(review: Review) -> str:
 
 def _lines(review: Review) -> list[Line]:
     """A line for each object, the worst first; in each, causes stand before their effects."""
-    groups: dict[str, list[dict[str, Any]]] = {}
+    groups: dict[tuple[str, str, str], list[dict[str, Any]]] = {}
     for row in review.findings.rows():
-        groups.setdefault(row["object"], []).append(row)
+        groups.setdefault((row["object"], row["reason"], row["last_day"]), []).append(row)
     lines = []
-    for name, rows in groups.items():
+    for (name, reason, last_day), rows in groups.items():
         parts, places = list[tuple[str, str]](), {""}
         for row in sorted(rows, key=lambda one: (one["rule"] in EFFECTS, list(RULES).index(one["rule"]))):
             place = "" if name == CLUSTER else ":".join(map(str, filter(None, (row["file"], row["line"]))))
             text = _short(row["message"])
-            text = text[0].upper() + text[1:] if parts and not row["rule"].endswith("-loss") else text
+            text = text[0].upper() + text[1:] if parts and row["rule"] not in WITH_NAMES else text
             parts.append((text, "" if place in places else place))
             places.add(place)
+        parts += [(f"Exception until {last_day}: {reason.strip().rstrip('.')}", "")] if reason else []
         lines.append(Line(rows[0]["severity"], "" if name == CLUSTER else name, parts))
     return lines
 
@@ -124,8 +132,31 @@ def finding_lines(review: Review, *, full: bool) -> Iterator[str]:
         yield f"… and findings about {counted(len(lines) - MOST_LINES, 'more object')} (-v shows all)."
     if sentence := rollout_sentence(review):
         yield f"{sentence}."
-    if review.has_effect and review.unjudged:
-        yield f"{_unjudged(review)}."
+    if held := _held(review):
+        yield f"{held}."
+    yield from _remarks(review)
+
+
+def _held(review: Review) -> str:
+    texts = [row["expectation"] for row in review.expected.rows() if row["verdict"] == HOLDS]
+    return f"As expected: {listed(texts, MOST_NAMED)}" if texts else ""
+
+
+def _remarks(review: Review) -> list[str]:
+    """What is not judged, what fails as it did before, and the exceptions that accept nothing."""
+    rows = (row for row in review.expected.rows() if row["verdict"] == AS_BEFORE)
+    failing = (f"As before, {row['expectation']} does not hold ({row['object']}: {row['observed']})" for row in rows)
+    texts = (_unjudged(review), *failing, *idle_exceptions(review.exceptions)) if review.has_effect else ()
+    return [f"{text}." for text in texts if text]
+
+
+def idle_exceptions(exceptions: Table) -> Iterator[str]:
+    """Which *exceptions* have expired, and which accept no finding."""
+    for state in (EXPIRED, UNUSED):
+        rows = [row for row in exceptions.rows() if row["state"] == state]
+        names = [f"{row['object']} ({row['rule']}, until {row['last_day']})" for row in rows]
+        if names:
+            yield f"{state.capitalize()} exception{'s' * bool(names[1:])}: {listed(names, MOST_LINES)}"
 
 
 def comment(review: Review, *, grids: Sequence[Grid], first: Sequence[str], closing: Sequence[str]) -> str:
@@ -133,14 +164,16 @@ def comment(review: Review, *, grids: Sequence[Grid], first: Sequence[str], clos
     worst = _worst(review)
     if not review.has_effect:
         title = f"this change {_without_effect(review)}"
+    elif worst and worst["severity"] == ACCEPTED:
+        title = f"this change has {counted(len(review.findings), 'finding')}, accepted by exceptions"
     elif worst and _is_named_first(worst):
         title = worst["summary"]
     else:
         title = f"with this change, {worst['summary']}" if worst else f"with this change, {moves_phrase(review)}"
     lines = [_marked(line) for line in _lines(review)]
-    lines += [f"{SIGNS['']} {escaped(sentence)}"] if (sentence := rollout_sentence(review)) else []
+    lines += [f"{SIGNS['']} {escaped(sentence)}" for sentence in (rollout_sentence(review), _held(review)) if sentence]
     text = f"### gxsim: {escaped(title)}"
-    first = [*[f"{_unjudged(review)}."] * bool(review.unjudged and review.has_effect), *first]
+    first = [*_remarks(review), *first]
     for done, line in enumerate([*lines, *map(escaped, first)]):
         if len(text) + len(line) > MOST_CHARACTERS - 100:
             return f"{text}\n… and {counted(len(lines) + len(first) - done, 'more line')}; `-o json` has all."

@@ -1,0 +1,126 @@
+"""What ``expect:`` of a suite measures on a placed cluster: outages by the worst loss of one node, and figures."""
+
+from collections.abc import Collection, Iterator
+from fnmatch import fnmatchcase
+from functools import cached_property
+from math import inf
+from typing import NamedTuple
+
+from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.graph import SERVICE, Graph, service_vertex
+from gxsim.gate.findings import CLUSTER, Key
+from gxsim.gate.loss_rules import FEWEST_LOSSES, NODE, POD_RUNS, SMALL_PODS, Area, Losses
+from gxsim.loader.fields import unknown_name
+from gxsim.model.expectation import Expectation
+from gxsim.model.notes import ASSUMED, Note
+from gxsim.plan.outages import Subject
+from gxsim.plan.quality import FIGURES, Quality, quality, quorum_tolerance
+from gxsim.progress import SIMULATE, step
+from gxsim.study.beginning import unready_services
+from gxsim.study.node_loss_headroom import MOST_LOSSES
+from gxsim.units import human_duration
+
+RULE = "expectation"
+UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
+MEASURES = {
+    UNAVAILABLE: (True, "duration", "how long a matching Service fails after the worst loss of one node"),
+    TOLERATES: (True, "count", "nodes that a matching consensus group may lose, whichever they are"),
+    **{name: (False, "percent" if "percent" in name else "count", title) for name, (_, title) in FIGURES.items()},
+}
+
+
+class Observed(NamedTuple):
+    """The *value* of a measure for one object, and the same as *text*; *workloads* have the object's pods."""
+
+    value: float
+    text: str
+    workloads: tuple[Key, ...] = ()
+
+
+def read_expectation(text: str) -> Expectation:
+    """An entry of ``expect``; raises ValueError."""
+    return Expectation.parse(text, MEASURES)
+
+
+def badness(expectation: Expectation, value: float) -> float:
+    """A number that is the larger, the further *value* is on the wrong side of *expectation*."""
+    if expectation.comparison in ("==", "!="):
+        return abs(value - float(expectation.value)) * (1 if expectation.comparison == "==" else -1)
+    return value if "<" in expectation.comparison else -value
+
+
+class Observer:
+    """Measures the side of *losses*, each thing once; ``notes`` say where not all losses were played.
+
+    Of too many losses, those with pods of the workloads in *first* are played. *known* are its figures, if any.
+    """
+
+    def __init__(
+        self, losses: Losses, *, first: Collection[Key] = (), known: Quality | None = None, most: int | None = None
+    ):
+        self.losses, self.state, self.model = losses, losses.side.state, losses.side.placed.case.model
+        self.first, self.known, self.pods = first, known, int(self.state.pod_active.sum())
+        self.most = max(FEWEST_LOSSES, POD_RUNS // max(1, self.pods)) if most is None else max(1, most)
+        self.notes: list[Note] = []
+
+    def objects(self, expectation: Expectation) -> list[str]:
+        """The names of the objects that *expectation* is about."""
+        return [name for name in self._names(expectation) if fnmatchcase(name, expectation.argument or name)]
+
+    def why_no_object(self, expectation: Expectation) -> str:
+        """That *expectation* is about nothing, and the nearest name."""
+        noun = "Service" if expectation.measure == UNAVAILABLE else "consensus group"
+        return f"no {noun} matches; {unknown_name(expectation.argument, self._names(expectation))}"
+
+    def observe(self, expectation: Expectation) -> dict[str, Observed]:
+        """The measure of *expectation* for each of its objects."""
+        names = self.objects(expectation)
+        if expectation.measure == UNAVAILABLE:
+            return dict(self._outages(names, expectation))
+        if expectation.measure == TOLERATES:
+            return {name: Observed(self._tolerances[name], str(self._tolerances[name])) for name in names}
+        self.known = self.known or quality(self.losses.side.placed, most_losses=MOST_LOSSES)
+        value = self.known.figures[expectation.measure]
+        return {CLUSTER: Observed(value, f"{value:.1f}%" if "percent" in expectation.measure else f"{value:g}")}
+
+    def _names(self, expectation: Expectation) -> list[str]:
+        if expectation.measure == UNAVAILABLE:
+            return sorted(service.key for service in self.state.cluster.services)
+        return sorted(self._tolerances) if expectation.measure == TOLERATES else [CLUSTER]
+
+    @cached_property
+    def _tolerances(self) -> dict[str, int]:
+        return dict(quorum_tolerance(self.state, self.model))
+
+    @cached_property
+    def _graph(self) -> Graph:
+        return graph_of(self.state, self.model)
+
+    def _outages(self, services: list[str], expectation: Expectation) -> Iterator[tuple[str, Observed]]:
+        areas, down = self._nodes_to_lose(services), set(unready_services(self.state))
+        with step(SIMULATE, "losses") as progress:
+            for done, area in enumerate(areas[: self.most]):
+                progress.advance(done, len(areas[: self.most]))
+                self.losses.play(area)
+        if areas[self.most :]:
+            reason = f"judged by {self.most} of the {len(areas)} nodes whose loss may stop such a Service"
+            self.notes.append(Note(category=ASSUMED, subject=expectation.text, reason=reason, first=True))
+        for name in services:
+            if name in down:
+                yield name, Observed(inf, "no ready endpoint even with all nodes", self._workloads(name))
+            elif stop := self.losses.worst.get((Subject(SERVICE, name), NODE)):
+                lasting = "until repaired" if stop.lasts_s == inf else human_duration(stop.lasts_s)
+                yield name, Observed(stop.lasts_s, f"{lasting} without {stop.area.name}", stop.workloads)
+            else:
+                yield name, Observed(0.0, "no outage")
+
+    def _workloads(self, service: str) -> tuple[Key, ...]:
+        return tuple(self._graph.backends.get(service_vertex(service), ()))
+
+    def _nodes_to_lose(self, services: list[str]) -> list[Area]:
+        """Those with at least half of the pods of a workload that *services* need; in a small cluster, all."""
+        needed = {vertex for name in services for vertex in self._graph.below(service_vertex(name))}
+        shares, own = self.losses.shares(needed), self.losses.shares(needed.intersection(self.first))
+        areas = self.losses.areas if self.pods <= SMALL_PODS and services else shares
+        nodes = (area for area in areas if area.kind == NODE)
+        return sorted(nodes, key=lambda area: (-own.get(area, 0.0), -shares.get(area, 0.0), area))
