@@ -51,7 +51,7 @@ def bench(
     from gxsim.report.answer import Answer
     from gxsim.report.document import plain, tables_document
     from gxsim.report.footer import footer, footer_document
-    from gxsim.report.gate import gate_grids
+    from gxsim.report.gate import gate_grids, sentence
     from gxsim.report.gate import junit as as_junit
     from gxsim.report.markdown import escaped
     from gxsim.report.markdown import markdown as as_markdown
@@ -84,6 +84,7 @@ def bench(
         f"{name}: {line}" for name, beginning in beginnings.items() for line in footer(beginning, full=view.verbose)
     ]
     shown = Answer(
+        sentences=[sentence(answer.measured, answer.findings)],
         grids=lambda: grids,
         closing=closing,
         document=lambda: document,

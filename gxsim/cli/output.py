@@ -44,7 +44,7 @@ Shapes = Annotated[
     list[str] | None,
     typer.Option(
         "--node-shape",
-        help="Nodes to add, such as count=4,cpu=16,memory=64Gi. Also: gpu, pods, storage, volumes, zone, name. "
+        help="Nodes to add, such as count=4,cpu=16,memory=64Gi. Also: gpu, pods, storage, volumes, zone, name, price. "
         "Or like=NAME[,count=2]. Repeatable.",
     ),
 ]

@@ -23,6 +23,25 @@ def gate_grids(measured: Sequence[Measured], findings: Sequence[Finding] | None)
     return [figures] if findings is None else [_changes(findings), figures]
 
 
+def sentence(measured: Sequence[Measured], findings: Sequence[Finding] | None) -> str:
+    """Whether the suite passes, and the first reason why not."""
+    cases = counted(len(measured), "case")
+    if findings is None:
+        return f"{cases} measured, and compared with no baseline."
+    if not (bad := [finding for finding in findings if failed([finding])]):
+        return f"The suite passes, with {cases}."
+    more = f", and {len(bad) - 1} more" if bad[1:] else ""
+    return f"The suite fails in the case {bad[0].case}: {_failure(bad[0])}{more}."
+
+
+def _failure(finding: Finding) -> str:
+    if finding.verdict == "broken":
+        return f"{finding.figure} does not hold ({finding.detail})"
+    if finding.verdict == "gone":
+        return "it is in the baseline, and no longer in the suite"
+    return f"{TITLES.get(finding.figure, finding.figure)}: {_number(finding.before)} → {_number(finding.now)}"
+
+
 def summary(findings: Sequence[Finding]) -> str:
     """One line: whether the gate is open, and how many figures are what."""
     counts = Counter(finding.verdict for finding in findings)
@@ -83,6 +102,4 @@ def junit(suite: str, findings: Sequence[Finding]) -> str:
 def _check(finding: Finding) -> Check:
     if not failed([finding]):
         return Check(finding.case, finding.figure)
-    text = f"{TITLES.get(finding.figure, finding.figure)}: {_number(finding.before)} → {_number(finding.now)}"
-    text = f"{finding.figure} does not hold ({finding.detail})" if finding.verdict == "broken" else text
-    return Check(finding.case, finding.figure, failure=text, detail=finding.detail)
+    return Check(finding.case, finding.figure, failure=_failure(finding), detail=finding.detail)
