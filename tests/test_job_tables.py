@@ -9,7 +9,8 @@ import yaml
 import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.report.lose import paragraphs
-from gxsim.report.story import headline, verdict
+from gxsim.report.story import headline
+from gxsim.report.verdict import verdict
 from gxsim.study.result import Result
 
 Object = dict[str, Any]

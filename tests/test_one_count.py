@@ -12,8 +12,8 @@ from gxsim.plan.place import place
 from gxsim.plan.quality import quality
 from gxsim.plan.survive import survive
 from gxsim.plan.upgrade import upgrade
-from gxsim.report.story import verdict
 from gxsim.report.upgrade import upgrade_lines
+from gxsim.report.verdict import verdict
 from gxsim.study.case import case_of
 from tests.test_dependencies import application, intervals, need, node, own, scenario, shop, stop
 from tests.test_horizontal_autoscalers import saved

@@ -8,7 +8,8 @@ import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.loader.servers import ROLES
 from gxsim.plan.survive import survive
-from gxsim.report.story import headline, what_goes_wrong
+from gxsim.report.faults import what_goes_wrong
+from gxsim.report.story import headline
 from gxsim.study.result import Result
 
 CLUSTER = """

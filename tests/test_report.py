@@ -31,6 +31,7 @@ from gxsim.observe.unrecovered import UNRECOVERED
 from gxsim.report import document, files
 from gxsim.report.details import details
 from gxsim.report.document import csv_text
+from gxsim.report.faults import what_goes_wrong
 from gxsim.report.html import render
 from gxsim.report.incident import chronicle
 from gxsim.report.incident import incident as told_incident
@@ -39,10 +40,11 @@ from gxsim.report.plots import charts, figure, svg
 from gxsim.report.pods_over_time import ANSWERING, ARRIVED, DEAD, DOWN, STARTING, WAITING, node_pods
 from gxsim.report.sections import sections
 from gxsim.report.shapes import Area, Picture, Text, rectangle
-from gxsim.report.story import headline, verdict, what_goes_wrong
+from gxsim.report.story import headline
 from gxsim.report.svg_picture import Room, svg_element
 from gxsim.report.terminal import story
 from gxsim.report.time_axis import Span, marks, spans, ticks
+from gxsim.report.verdict import verdict
 from gxsim.report.words import counted, listed, percent, time_of_day
 from gxsim.state import (
     ENDPOINT_NOT_READY,

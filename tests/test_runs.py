@@ -11,7 +11,8 @@ from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.report.lose import paragraphs
 from gxsim.report.ranges import share
-from gxsim.report.story import headline, verdict
+from gxsim.report.story import headline
+from gxsim.report.verdict import verdict
 from tests.test_dependencies import application, need, node, own, scenario, shop, stop
 from tests.test_horizontal_autoscalers import saved
 

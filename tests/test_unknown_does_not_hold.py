@@ -8,7 +8,7 @@ import pytest
 
 from gxsim import headroom, simulate
 from gxsim.report.document import document
-from gxsim.report.story import verdict
+from gxsim.report.verdict import verdict
 
 Object = dict[str, Any]
 ON_N1 = {"nodeSelector": {"kubernetes.io/hostname": "n1"}}

@@ -103,7 +103,8 @@ def _print_result(result: Result, view: View) -> None:
     elif view.quiet:
         from gxsim.report.footer import input_lines
         from gxsim.report.outside import outside
-        from gxsim.report.story import answer_sentences, verdict
+        from gxsim.report.story import answer_sentences
+        from gxsim.report.verdict import verdict
 
         first = (sentence for sentence in answer_sentences(result) if sentence not in outside(result.case))
         echo(*[verdict(result)] if result.verdicts or result.not_judged else first)

@@ -12,6 +12,7 @@ from markupsafe import Markup, escape
 from gxsim.model.notes import NOT_MODELLED
 from gxsim.report.advice import advice_lists, in_documents
 from gxsim.report.details import details
+from gxsim.report.faults import what_goes_wrong
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.grid import Grid, telling
 from gxsim.report.incident import NOTE, TITLE, chronicle
@@ -22,9 +23,10 @@ from gxsim.report.plots import Chart, page_charts
 from gxsim.report.printable import printable
 from gxsim.report.ranges import first_run_title, of_first_run
 from gxsim.report.sections import sections
-from gxsim.report.story import ranked_sentences, verdict, what_goes_wrong
+from gxsim.report.story import ranked_sentences
 from gxsim.report.tiles import tiles
 from gxsim.report.time_axis import STEPS_S, all_marks, spans
+from gxsim.report.verdict import verdict
 from gxsim.report.words import counted, duration
 from gxsim.study.result import Result
 from gxsim.version import VERSION

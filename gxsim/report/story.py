@@ -4,7 +4,6 @@ import math
 from collections import ChainMap, Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
-from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -13,14 +12,10 @@ from gxsim.controllers.horizontal_autoscaler import RESCALED
 from gxsim.dependencies.endpoints import ServiceSeries
 from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE
 from gxsim.dependencies.states import FAILS, STATES
-from gxsim.engine.fault_kinds import WORKFLOW, kind_of
 from gxsim.kernels.intervals import durations, runs
-from gxsim.model.fault import Fault, FaultSelector
 from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
 from gxsim.observe.event_harms import memory_events
-from gxsim.observe.expectations import Verdict
-from gxsim.observe.jobs import run_time_assumption
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, NOT_RECOVERED, SKEW, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.ready_pods import ready_pods
@@ -70,13 +65,13 @@ from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sen
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
+from gxsim.report.verdict import verdict
 from gxsim.report.words import counted, duration, listed, time_of_day
 from gxsim.state import READY, workload_of
 from gxsim.state.selection import workloads_without_service
 from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
-OF_SERVICES = ("unavailable", "no_endpoint")  # measures of expectations
 MOST_SENTENCES = 3  # of the answer
 UNANSWERED = "gxsim reads nothing in this question that the run answers. What happens:"
 PAST = {
@@ -558,111 +553,6 @@ def _bounded_scales(result: Result) -> Iterator[str]:
     events = {event.name: event.message for event in rescales if (event.time_s, event.name) not in syncs}
     for name, message in list(events.items())[:MOST_NAMED]:
         yield f"HorizontalPodAutoscaler {name} overrides the operation scale ({message})."
-
-
-def verdict(result: Result) -> str:
-    """How many expectations hold, which do not, and which hold only as long as nothing fails that may."""
-    doubts = [_may_not_hold(expected, result.runs) for expected in result.verdicts if expected.may_fail_s]
-    run_s = {name: time_s for expected in result.verdicts for name, time_s in expected.assumed_run_s.items()}
-    patterns = {one.expectation.argument for one in result.verdicts if one.expectation.measure in OF_SERVICES}
-    if empty := [name for name in without_pods(result.tables) if any(fnmatchcase(name, one) for one in patterns)]:
-        doubts.append(f"Not counted, as without any pod: {listed(empty, MOST_NAMED)}.")
-    if result.not_judged:
-        names = listed(result.not_judged, MOST_NAMED)
-        doubts.append(
-            f"Not judged, as only of other namespaces: {counted(len(result.not_judged), 'expectation')}, {names}."
-        )
-    return " ".join([_held(result), *doubts, *([f"Assumed: {run_time_assumption(run_s)}."] if run_s else [])])
-
-
-def _may_not_hold(expected: Verdict, runs: int) -> str:
-    """That an expectation holds only as what may fail is not counted."""
-    services = [f"{service} for {duration(time_s)}" for service, time_s in expected.may_fail_s.items()]
-    return (
-        f"{expected.expectation.text} holds only because what may fail is not counted: "
-        f"{listed(services, MOST_NAMED)}{' in the first run' if runs > 1 else ''}; needs in a Model decide it."
-    )
-
-
-def _held(result: Result) -> str:
-    failed = [
-        expected.expectation.text + (" (unknown)" if expected.why_unknown else _in_runs(result, expected))
-        for expected in result.verdicts
-        if not expected.holds or expected.expectation.text in result.failed_seeds
-    ]
-    if not result.verdicts:
-        return f"The scenario expects nothing{f' of {result.namespace}' * bool(result.namespace)}."
-    if failed:
-        return f"{len(failed)} of {counted(len(result.verdicts), 'expectation')} failed: {listed(failed)}."
-    held = f"All {len(result.verdicts)} expectations hold" if len(result.verdicts) > 1 else "The expectation holds"
-    held = "Both expectations hold" if len(result.verdicts) == 2 else held
-    return f"{held} in all {result.runs} runs." if result.runs > 1 else f"{held}."
-
-
-def _in_runs(result: Result, expected: Verdict) -> str:
-    seeds = result.failed_seeds.get(expected.expectation.text)
-    if not seeds:
-        return ""
-    which = "this one among them" if seeds[0] == result.seed else f"first with --seed {seeds[0]}"
-    return f" (in {len(seeds)} of {result.runs} runs, {which})"
-
-
-def what_goes_wrong(fault: Fault, start_s: float) -> str:
-    """One fault in one line: its action, its targets, its time."""
-    if fault.steps:
-        return f"{_steps(fault)} {_when(fault, start_s)}"
-    return f"{fault.action} {_targets(fault)} {_when(fault, start_s)}".replace("  ", " ")
-
-
-def _steps(fault: Fault) -> str:
-    """A workflow as its steps, one after another or at once."""
-    steps = [_steps(step) if step.steps else f"{step.action} {_targets(step)}".rstrip() for step in fault.steps]
-    return f"({(' then ' if fault.action == 'serial' else ' with ').join(steps)})"
-
-
-def _targets(fault: Fault) -> str:
-    """What a fault is done to, in short; nothing where its action says so itself."""
-    if fault.kind == WORKFLOW:
-        return ""
-    match kind_of(fault, fault.name).targets:
-        case "the cluster":
-            return "/".join(
-                str(fault.parameters[key]) for key in ("namespace", "name", "file") if key in fault.parameters
-            )
-        case "components":
-            return str(fault.parameters.get("component", ""))
-    targets = selected(fault.selector)
-    if fault.mode != "all":
-        targets = f"{fault.mode}{f' {fault.value}' if fault.value else ''} of {targets}"
-    return targets
-
-
-def selected(selector: FaultSelector) -> str:
-    """The targets of a fault, as its selector names them."""
-    parts = [
-        *selector.failure_domains,
-        *selector.nodes,
-        *(f"{key}={value}" for key, value in selector.node_selectors.items()),
-        *(f"{namespace}/{pod}" for namespace, pods in selector.pods.items() for pod in pods),
-        *selector.workloads,
-        *(f"{key}={value}" for key, value in selector.label_selectors.items()),
-        *(f"{e.key} {e.operator} {','.join(e.values)}".rstrip() for e in selector.expression_selectors),
-        *(f"{key}={value}" for key, value in selector.field_selectors.items()),
-        *(f"namespace {namespace}" for namespace in selector.namespaces),
-    ]
-    return ", ".join(parts) or "everything"
-
-
-def _when(fault: Fault, start_s: float) -> str:
-    if fault.mtbf_s is not None:
-        lasting_s = fault.mttr_s if fault.mttr_s is not None else fault.duration_s
-        lasting = f", for {duration(lasting_s)}" if lasting_s is not None else ""
-        return f"at random, every {duration(fault.mtbf_s)} on average{lasting}"
-    if fault.trace or fault.trace_file:
-        return f"as traced ({counted(len(fault.trace), 'occurrence')})" if fault.trace else f"from {fault.trace_file}"
-    lasting = f" for {duration(fault.duration_s)}" if fault.duration_s is not None else ""
-    again = f", every {duration(fault.schedule_s)}" if fault.schedule_s is not None else ""
-    return f"at {time_of_day(fault.at_s, start_s)}{lasting}{again}"
 
 
 def _nodes_or_zone(result: Result, names: list[str]) -> str:

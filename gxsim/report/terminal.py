@@ -6,13 +6,14 @@ from rich.console import Group, RenderableType
 
 from gxsim.model.notes import ABOUT_ETCD, ABOUT_NODE_LOSS, ABOUT_OUTAGES, ABOUT_SERVERS
 from gxsim.report.answer import Answer
+from gxsim.report.faults import what_goes_wrong
 from gxsim.report.fitted import FittedGrid, text_line
 from gxsim.report.footer import footer
 from gxsim.report.grid import Grid
 from gxsim.report.incident import incident
 from gxsim.report.ranges import of_first_run
 from gxsim.report.sections import sections
-from gxsim.report.story import answer_sentences, ranked_sentences, what_goes_wrong
+from gxsim.report.story import answer_sentences, ranked_sentences
 from gxsim.report.words import counted, duration, listed
 from gxsim.study.result import Result
 
