@@ -17,7 +17,7 @@ from gxsim.gate.expectations import read_expectation
 from gxsim.loader.bounds import check_growth
 from gxsim.loader.case import Case
 from gxsim.loader.cluster_files import value_at
-from gxsim.loader.documents import Document, read_one
+from gxsim.loader.documents import Document, read, read_one
 from gxsim.loader.fields import read_fields, unknown_name
 from gxsim.loader.own_kinds import check_header
 from gxsim.loader.tables import UserTable, read_table
@@ -101,8 +101,7 @@ def is_suite(path: Path) -> bool:
 
 def has_policy(path: Path) -> bool:
     """Whether the suite at *path* has expectations or exceptions, be they right or not."""
-    document = read_one(path)
-    return any(value_at(document.value, ("spec", name)) for name in ("expect", "exceptions"))
+    return any(value_at(one.value, ("spec", name)) for one in read([path]) for name in ("expect", "exceptions"))
 
 
 def has_kind(path: Path, kind: str) -> bool:

@@ -140,7 +140,8 @@ class Beginning:
 
     def in_documents(self) -> "Beginning":
         """The same with the names that stored documents have for files."""
-        return replace(self, notes=tuple(note_in_documents(note, self.file_names) for note in self.notes))
+        notes = (note_in_documents(note, self.file_names) for note in self.notes)
+        return replace(self, notes=tuple(dict.fromkeys(notes)))
 
 
 def beginning(case: Case, state: ClusterState) -> Beginning:
