@@ -25,7 +25,7 @@ RULES = {
     "anti-affinity": "Pods that anti-affinity kept apart may share a node or zone",
     "spread": "A topology spread constraint is gone or weaker",
     "budget": "A PodDisruptionBudget is gone or weaker",
-    "pinned": "A selector, an affinity or a volume ties a workload to one node or zone",
+    "pinned": "Selectors, taints, requests or a volume leave a workload's pods one zone, one node or none",
     "quota": "A quota or LimitRange refuses the pods of the next rollout, or the replacement of a lost pod",
     "strategy": "The next rollout may take more pods down at once",
     "priority": "Pods have a lower priority",
@@ -35,7 +35,7 @@ RULES = {
     "selector": "A Service, a budget or a rule selects no pod",
     "preempted": "Pods are deleted to make room",
     "held": "A rollout is paused, or waits for pods to be deleted",
-    "removed": "A workload or a node is gone",
+    "removed": "A workload, a Service or a node is gone",
     "capacity": "More is requested, or more pods stay Pending with one node less",
     "headroom": "Fewer pods of the median size still fit, now or with one node less",
     "cost": "The nodes cost more, or requests take more of what they cost",
@@ -94,6 +94,21 @@ def key_of(subject: str) -> Key:
     """The key in ``Deployment shop/web``."""
     kind, _, name = subject.partition(" ")
     return kind, namespace_in(subject), name.rpartition("/")[2]
+
+
+def idle_selector(key: Key, subject: str, *, summary: str, workloads: tuple[Key, ...] = ()) -> Finding:
+    """The finding that *subject*, the object with *key* or a part of it, selects no pod; *summary* names it alone."""
+    return Finding(
+        object=name_of(key),
+        rule="selector",
+        severity=WARNING,
+        before="",
+        after="no pod",
+        message=f"{subject} selects no pod",
+        summary=f"{summary} selects no pod",
+        cause=key,
+        workloads=workloads,
+    )
 
 
 def findings_table(findings: Iterable[Finding]) -> Table:

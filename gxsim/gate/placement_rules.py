@@ -1,17 +1,16 @@
-"""Findings in the rules that say where pods run: anti-affinity, spread, and what ties a workload to a node or zone."""
+"""Findings in the rules that say where pods run: anti-affinity and spread."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gxsim.controllers.named_node import allowed_nodes
 from gxsim.gate.change import Change, Side
-from gxsim.gate.findings import ERROR, WARNING, Finding, Key, name_of
-from gxsim.gate.workload_rules import SIZED, Pair, pairs
+from gxsim.gate.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
+from gxsim.gate.pinning_rules import pinning_findings
+from gxsim.gate.workload_rules import Pair, pairs
 from gxsim.loader.targets import LABELS
 from gxsim.model.node import HOSTNAME
 from gxsim.model.pod import PodAffinityTerm
 from gxsim.state import Owner
-from gxsim.state.volume_nodes import volume_nodes
 from gxsim.units import counted, listed
 
 AREAS = {HOSTNAME: "node"} | {label: kind.lower() for kind in ("Zone", "Region") for label in LABELS[kind]}
@@ -39,10 +38,9 @@ def placement_findings(change: Change) -> Iterator[Finding]:
     for pair in pairs(change):
         if pair.key[0] != "DaemonSet":
             yield from _kept_apart(pair)
-        if pair.key[0] in SIZED:
-            yield from _pinned(pair)
     for key in (key for key in change.touched if key in change.edits):
         yield from _idle_rules(change, key)
+    yield from pinning_findings(change)
 
 
 def _selected(side: Side, owner: Owner, term: PodAffinityTerm) -> list[Key]:
@@ -136,66 +134,5 @@ def _idle_rules(change: Change, key: Key) -> Iterator[Finding]:
         return names
 
     for name in dict.fromkeys(name for name in idle(change.new) if name not in idle(change.old)):
-        text = f"a rule of its {name} selects no pod"
-        summary = f"{name_of(key)}: {text}"
-        yield Finding(
-            object=name_of(key),
-            rule="selector",
-            severity=WARNING,
-            before="",
-            after="no pod",
-            message=text,
-            summary=summary,
-            cause=key,
-            workloads=(key,),
-        )
-
-
-def _possible_nodes(side: Side, key: Key) -> tuple[set[int], set[int]]:
-    """Rows of the nodes that a workload's selectors allow, and of those from which a pod reaches its volumes."""
-    state, template = side.state, side.workloads[key].workload.template
-    nodes = range(len(state.nodes))
-    allowed = allowed_nodes(template, state.nodes)
-    reached = set[int]()
-    for pod in side.pods[key]:
-        own = set(nodes)
-        for name in state.templates[state.pod_template[pod]].lasting_claims:
-            claim = state.storage.claims.get(f"{key[1]}/{name}")
-            if claim and (volume := state.storage.volumes.get(claim.volume)):
-                own &= set(volume_nodes(state, volume))
-        reached |= own
-        if len(reached) == len(nodes):
-            break
-    return allowed, reached or set(nodes)
-
-
-def _pinned(pair: Pair) -> Iterator[Finding]:
-    change, template = pair.change, pair.templates[1]
-    is_free = not (template.node_name or template.node_selector or template.node_affinity or template.lasting_claims)
-    is_same = pair.key not in change.edits and all(
-        kind not in ("Node", "PersistentVolume") for kind, *_ in change.edits
-    )
-    if is_same or (is_free and not pair.new.workload.claim_templates):
-        return
-    (old_allowed, old_reached), (allowed, reached) = (
-        _possible_nodes(side, pair.key) for side in (change.old, change.new)
-    )
-    for area, labels in (("node", ()), ("zone", LABELS["Zone"])):
-        old, new = _areas(change.old, old_allowed & old_reached, labels), _areas(change.new, allowed & reached, labels)
-        if len(new) == 1 < len(old) and len(_areas(change.new, set(range(len(change.new.state.nodes))), labels)) > 1:
-            by_volume = len(_areas(change.new, allowed, labels)) > 1
-            why = "its volume" if by_volume else "nodeName" if template.node_name else "its node selector or affinity"
-            place = f"on {min(new)}" if area == "node" else f"in zone {min(new)}"
-            text = f"its pods can now run only {place} ({why}; before: {counted(len(old), area)})"
-            volumes = (key for key in change.edits if key[0] == "PersistentVolume" and by_volume)
-            cause = change.edits.first((pair.key, *volumes))
-            yield pair.finding("pinned", ERROR, (counted(len(old), area), min(new)), text, path=(), cause=cause)
-            return
-
-
-def _areas(side: Side, rows: set[int], labels: Sequence[str]) -> set[str]:
-    """The values of the first of *labels* that the nodes in *rows* have; without labels, their names."""
-    nodes = (side.state.nodes[row] for row in rows)
-    if not labels:
-        return {node.name for node in nodes}
-    return {next((node.labels[key] for key in labels if key in node.labels), "") for node in nodes} - {""}
+        subject = f"a rule of its {name}"
+        yield idle_selector(key, subject, summary=f"{name_of(key)}: {subject}", workloads=(key,))

@@ -1,18 +1,17 @@
 """Findings in the objects beside a workload: disruption budgets, quotas, and the selectors of Services."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.controllers.admission import Admission, Refused
-from gxsim.controllers.deployment import bounds
 from gxsim.controllers.disruption import budget_status, selecting
 from gxsim.gate.change import Change, Side
-from gxsim.gate.findings import ERROR, WARNING, Finding, Key, name_of
-from gxsim.gate.workload_rules import SIZED, Pair, pairs
+from gxsim.gate.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
+from gxsim.gate.workload_rules import SIZED, Pair, pairs, rollout_bounds
 from gxsim.model.cluster import PodDisruptionBudget
 from gxsim.model.denial import Denial
 from gxsim.plan.refusals import who_refuses
@@ -20,7 +19,8 @@ from gxsim.state import ClusterState
 from gxsim.units import listed
 
 BUDGET = "PodDisruptionBudget"
-FINE, SLOWER, STUCK, NOT_REPLACED = range(4)  # what admission does to a workload, the worst last
+POLICIES = ("ResourceQuota", "LimitRange")  # kinds that admission asks
+FINE, SMALLER_SURGE, NO_SURGE, STUCK, NOT_REPLACED = range(5)  # what it does to a workload, the worst last
 
 
 class Guard(NamedTuple):
@@ -50,11 +50,13 @@ def policy_findings(change: Change) -> Iterator[Finding]:
     """What budgets and quotas do to workloads after the change and did not before, and what selects no pod."""
     for key in (key for key in change.touched if key[0] in SIZED):
         yield from _budgets(change, key)
-    admission = cache(Admission)
-    for pair in (pair for pair in pairs(change) if pair.key[0] in SIZED and _has_limits(change.new, pair.key[1])):
-        old, new = (_admitted(side, admission(side.state), pair.key) for side in (change.old, change.new))
-        if new[1] and new[0] > old[0]:
-            yield _refused(pair, new[0], new[1])
+    admission, policies = cache(Admission), [key for key in change.edits if key[0] in POLICIES]
+    for pair in (pair for pair in pairs(change) if pair.key[0] != "Job" and _has_limits(change.new, pair.key[1])):
+        own = [key for key in policies if key[1] == pair.key[1]]
+        whole = bool(own) or pair.key in change.edits
+        new, denial = _admitted(change.new, admission(change.new.state), pair.key, whole_surge=whole)
+        if denial and new > _admitted(change.old, admission(change.old.state), pair.key, whole_surge=whole)[0]:
+            yield _refused(pair, new, denial, own)
     if not change.is_restart:
         yield from _idle_selectors(change)
 
@@ -116,43 +118,60 @@ def _has_limits(side: Side, namespace: str) -> bool:
     return any((one["metadata"].get("namespace") or "default") == namespace for one in policies)
 
 
-def _denial(state: ClusterState, admission: Admission, pod: int) -> Denial | None:
-    """Why one more pod like *pod* would be refused."""
-    owner = int(state.pod_owner[pod])
+def _denial(state: ClusterState, admission: Admission, owner: int) -> Denial | None:
+    """Why one more pod of *owner* would be refused."""
     try:
-        admission.check_pod(state, state.pod_names[pod], state.owners[owner].template, now=0.0, owner=owner)
+        admission.check_pod(state, state.owners[owner].name, state.owners[owner].template, now=0.0, owner=owner)
     except Refused as refusal:
         return refusal.denial
     return None
 
 
-def _admitted(side: Side, admission: Admission, key: Key) -> tuple[int, Denial | None]:
-    """What admission does to the next rollout of a workload, and to the replacement of a pod of it."""
-    if not side.pods[key] or not (denial := _denial(side.state, admission, pod := side.pods[key][-1])):
-        return FINE, None
-    without = side.state.copy()
-    without.delete(pod)
-    if lasting := _denial(without, Admission(without), pod):
+def _denial_of_surge(state: ClusterState, owner: int, surge: int) -> Denial | None:
+    """Why not all of *surge* more pods of *owner* would be let in."""
+    state = state.copy()
+    admission, maker = Admission(state), state.owners[owner]
+    try:
+        for number in range(surge):
+            admission.create_pod(state, f"{maker.name}-surge-{number}", maker.template, now=0.0, owner=owner)
+    except Refused as refusal:
+        return refusal.denial
+    return None
+
+
+def _admitted(side: Side, admission: Admission, key: Key, *, whole_surge: bool) -> tuple[int, Denial | None]:
+    """What admission does to a workload's next rollout and to the replacement of a pod; to a CronJob's next pod.
+
+    Without *whole_surge* only the first pod of a rollout is tried.
+    """
+    state, pods = side.state, side.pods[key]
+    if not pods:
+        denial = _denial(state, admission, state.owners.index(side.workloads[key])) if key[0] == "CronJob" else None
+        return NOT_REPLACED if denial else FINE, denial
+    owner = int(state.pod_owner[pods[-1]])
+    surge, unavailable = rollout_bounds(side, key)
+    if not (denial := _denial(state, admission, owner)):
+        denial = _denial_of_surge(state, owner, surge) if whole_surge and surge > 1 else None
+        return SMALLER_SURGE if denial else FINE, denial
+    without = state.copy()
+    without.delete(pods[-1])
+    if lasting := _denial(without, Admission(without), owner):
         return NOT_REPLACED, lasting
-    owner = side.workloads[key]
-    if owner.kind != "Deployment" or owner.workload.update_strategy != "RollingUpdate":
-        return FINE, None
-    surge, unavailable = bounds(owner.replicas, owner.workload.max_surge, owner.workload.max_unavailable)
-    return STUCK if not unavailable else SLOWER if surge else FINE, denial
+    return FINE if not surge else NO_SURGE if unavailable else STUCK, denial
 
 
-def _refused(pair: Pair, effect: int, denial: Denial) -> Finding:
+def _refused(pair: Pair, effect: int, denial: Denial, policies: Sequence[Key]) -> Finding:
+    """A smaller surge is an error where one of the edited *policies* causes it, and not the growth of a workload."""
     what = {
-        SLOWER: "its next rollout has no pod to spare",
+        SMALLER_SURGE: "its next rollout has no room for all pods of its surge",
+        NO_SURGE: "its next rollout has no pod to spare",
         STUCK: "its next rollout gets stuck",
-        NOT_REPLACED: "a lost pod is not replaced",
+        NOT_REPLACED: "its next pod is refused" if pair.key[0] == "CronJob" else "a lost pod is not replaced",
     }
-    edits = pair.change.edits
-    policies = (key for key in edits if key[0] in ("ResourceQuota", "LimitRange") and key[1] == pair.key[1])
-    cause, text = edits.first((*policies, pair.key)), f"{what[effect]} ({who_refuses(denial)})"
-    return pair.finding(
-        "quota", WARNING if effect == SLOWER else ERROR, ("admitted", "refused"), text, path=(), cause=cause
-    )
+    causes = sorted(policies, key=lambda key: (key[2] != denial.exceeded_quota, POLICIES.index(key[0])))
+    is_error = effect >= STUCK or any(key[2] == denial.exceeded_quota or key[0] == "LimitRange" for key in causes)
+    cause, text = pair.change.edits.first((*causes, pair.key)), f"{what[effect]} ({who_refuses(denial)})"
+    return pair.finding("quota", ERROR if is_error else WARNING, ("admitted", "refused"), text, path=(), cause=cause)
 
 
 def _selecting_nothing(side: Side, namespaces: set[str]) -> set[Key]:
@@ -176,15 +195,4 @@ def _idle_selectors(change: Change) -> Iterator[Finding]:
     said = {row["service"] for row in change.rollout.interrupted}
     for key in sorted(now - _selecting_nothing(change.old, namespaces) if now else ()):
         if key[0] == BUDGET or name_of(key) not in said:
-            text = f"the {key[0]} selects no pod"
-            summary = f"{key[0]} {name_of(key)} selects no pod"
-            yield Finding(
-                object=name_of(key),
-                rule="selector",
-                severity=WARNING,
-                before="",
-                after="no pod",
-                message=text,
-                summary=summary,
-                cause=key,
-            )
+            yield idle_selector(key, f"the {key[0]}", summary=f"{key[0]} {name_of(key)}")

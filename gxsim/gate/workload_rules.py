@@ -1,17 +1,17 @@
 """Findings in the fields of one workload: replicas, strategy, requests, priority, probes, tolerations."""
 
 from collections.abc import Iterator, Mapping
-from math import inf
+from math import ceil, floor, inf
 
-from gxsim.controllers.deployment import bounds
+from gxsim.controllers.deployment import bounds, resolve
+from gxsim.controllers.new_defaults import defaults_of, with_defaults
 from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.model.autoscaler import Autoscaler
-from gxsim.model.pod import Probe
+from gxsim.model.pod import Container, Probe
 from gxsim.plan.contention import UNREACHABLE
-from gxsim.state import Owner
 from gxsim.units import counted, human_bytes, human_cpu, human_duration, listed
 
 SIZED = ("Deployment", "StatefulSet", "ReplicaSet")  # kinds with replicas
@@ -25,7 +25,10 @@ class Pair:
     def __init__(self, change: Change, key: Key):
         self.change, self.key, self.name = change, key, name_of(key)
         self.old, self.new = change.old.workloads[key], change.new.workloads[key]
-        self.templates = self.old.workload.template, self.new.workload.template
+        template, cluster = self.new.workload.template, change.new.state.cluster
+        if cluster.has_new_defaults:  # of LimitRanges and classes, which the next pods get
+            template = with_defaults(template, template, defaults_of(cluster))
+        self.templates = self.old.workload.template, template
 
     def in_pod(self, *path: str | int) -> FieldPath:
         """The path of a field of its pods' spec."""
@@ -59,21 +62,25 @@ def workload_findings(change: Change) -> Iterator[Finding]:
     for pair in pairs(change):
         for rule in (_replicas, _strategy, _requests, _priority, _probes, _toleration):
             yield from rule(pair)
-    for key, owner in change.old.workloads.items():
-        if key not in change.new.workloads and key in change.edits:
-            pods, name = counted(len(change.old.pods[key]), "pod"), name_of(key)
-            text = f"the {owner.kind} is removed, with {pods}"
-            summary = f"{name} is removed"
-            yield Finding(
-                object=name,
-                rule="removed",
-                severity=WARNING,
-                before=pods,
-                after="none",
-                message=text,
-                summary=summary,
-                cause=key,
-            )
+    for key in (key for key, edit in change.edits.items() if edit.new is None):
+        if key in change.old.workloads and key not in change.new.workloads:
+            pods = counted(len(change.old.pods[key]), "pod")
+            yield _removed(key, pods, f"the {key[0]} is removed, with {pods}")
+        elif key[0] == "Service" and all(one.key != name_of(key) for one in change.new.state.cluster.services):
+            yield _removed(key, "a Service", "the Service is removed")
+
+
+def _removed(key: Key, before: str, text: str) -> Finding:
+    return Finding(
+        object=name_of(key),
+        rule="removed",
+        severity=WARNING,
+        before=before,
+        after="none",
+        message=text,
+        summary=f"{name_of(key)} is removed",
+        cause=key,
+    )
 
 
 def _autoscaler(side: Side, key: Key) -> Autoscaler | None:
@@ -97,23 +104,27 @@ def _replicas(pair: Pair) -> Iterator[Finding]:
         )
 
 
-def _at_once(owner: Owner, replicas: int) -> int:
-    """How many of so many *replicas* a rollout of *owner* may take down at once."""
-    workload = owner.workload
-    if workload.update_strategy == "Recreate":
-        return replicas
-    return (
-        0
-        if workload.update_strategy == "OnDelete"
-        else bounds(replicas, workload.max_surge, workload.max_unavailable)[1]
-    )
+def _size(side: Side, key: Key) -> int:
+    return len(side.pods[key]) if key[0] == "DaemonSet" else side.workloads[key].replicas
+
+
+def rollout_bounds(side: Side, key: Key, size: int | None = None) -> tuple[int, int]:
+    """How many pods a rollout of a workload may add, and how many it may take down at once, if it has *size* pods."""
+    workload, size = side.workloads[key].workload, _size(side, key) if size is None else size
+    if key[0] == "StatefulSet":
+        may_take_several = side.placed.case.model.control_plane.max_unavailable_stateful_set
+        return 0, min(size, max(1, resolve(workload.max_unavailable, size, floor) * may_take_several))
+    if key[0] not in ("Deployment", "DaemonSet") or workload.update_strategy != "RollingUpdate":
+        return 0, size if workload.update_strategy == "Recreate" else min(size, 1)
+    if key[0] == "Deployment":
+        return bounds(size, workload.max_surge, workload.max_unavailable)
+    surge = resolve(workload.max_surge, size, ceil)
+    return surge, 0 if surge else min(size, max(1, resolve(workload.max_unavailable, size, ceil)))
 
 
 def _strategy(pair: Pair) -> Iterator[Finding]:
-    if pair.key[0] not in ("Deployment", "DaemonSet"):
-        return
-    replicas = len(pair.change.new.pods[pair.key]) if pair.key[0] == "DaemonSet" else pair.new.replicas
-    old, new = _at_once(pair.old, replicas), _at_once(pair.new, replicas)
+    replicas = _size(pair.change.new, pair.key)
+    old, new = (rollout_bounds(side, pair.key, replicas)[1] for side in (pair.change.old, pair.change.new))
     if new > old:
         workload, is_all = pair.new.workload, new >= replicas
         why = "Recreate" if workload.update_strategy == "Recreate" else f"maxUnavailable {workload.max_unavailable}"
@@ -137,8 +148,12 @@ def _requests(pair: Pair) -> Iterator[Finding]:
     changed = (
         one.requests != other.requests for one, other in zip(*(t.containers for t in pair.templates), strict=False)
     )
-    path = pair.in_pod("containers", next((index for index, differs in enumerate(changed) if differs), 0), "resources")
-    yield pair.finding("requests", ERROR if gone else WARNING, (amounts(old), amounts(new)), text, path=path)
+    index = next((index for index, differs in enumerate(changed) if differs), None)
+    path = pair.in_pod() if index is None else pair.in_pod("containers", index, "resources")
+    edits = pair.change.edits
+    cause = edits.first((pair.key, *(key for key in edits if key[:2] == ("LimitRange", pair.key[1]))))
+    states, path = (amounts(old), amounts(new)), path if cause == pair.key else ()
+    yield pair.finding("requests", ERROR if gone else WARNING, states, text, path=path, cause=cause)
 
 
 def _amount(name: str, amount: int) -> str:
@@ -148,10 +163,16 @@ def _amount(name: str, amount: int) -> str:
 
 def _priority(pair: Pair) -> Iterator[Finding]:
     old, new = pair.templates
-    if new.priority < old.priority:
-        is_class = old.priority_class_name == new.priority_class_name != ""
-        cause = ("PriorityClass", "", new.priority_class_name) if is_class else None
-        path = ("value",) if is_class else pair.in_pod("priorityClassName")
+    own = ("PriorityClass", "", new.priority_class_name)
+    if (edit := pair.change.edits.get(own)) and edit.new is None:
+        # Source: admitPod in plugin/pkg/admission/priority/admission.go.
+        text = f"its new pods are refused (PriorityClass {own[2]} is removed)"
+        yield pair.finding("priority", ERROR, (own[2], "none"), text, path=(), cause=own)
+    elif new.priority < old.priority:
+        classes = [("PriorityClass", "", one.priority_class_name) for one in (new, old)]
+        is_own = pair.key in pair.change.edits and classes[0] != classes[1]
+        cause = None if is_own else pair.change.edits.first(classes)
+        path = () if cause else pair.in_pod("priorityClassName")
         text = f"priority {old.priority} → {new.priority} (its pods are preempted and evicted sooner)"
         yield pair.finding("priority", ERROR, (str(old.priority), str(new.priority)), text, path=path, cause=cause)
 
@@ -160,12 +181,23 @@ def _notices_s(probe: Probe) -> float:
     return probe.period_s * probe.failure_threshold
 
 
+def _same_containers(pair: Pair) -> Iterator[tuple[FieldPath, Container, Container]]:
+    """The path of each container and sidecar that both sides have, and the two; a renamed one has kept its place."""
+    for field, group in (("containers", "containers"), ("init_containers", "initContainers")):
+        old, new = (getattr(template, field) for template in pair.templates)
+        by_name, names = {one.name: one for one in old}, {one.name for one in new}
+        for index, container in enumerate(new):
+            renamed = next((one for one in old[index : index + 1] if one.name not in names), None)
+            if before := by_name.get(container.name, renamed):
+                yield pair.in_pod(group, index), before, container
+
+
 def _probes(pair: Pair) -> Iterator[Finding]:
-    before = {container.name: container for container in pair.templates[0].containers}
-    for index, container in enumerate(pair.templates[1].containers):
+    containers = [*_same_containers(pair)]
+    for place, before, container in containers:
         for field, name in PROBES.items():
-            old, new = getattr(before.get(container.name), field, None), getattr(container, field)
-            path, of = pair.in_pod("containers", index, name), f" of {container.name}" if len(before) > 1 else ""
+            old, new = getattr(before, field), getattr(container, field)
+            path, of = (*place, name), f" of {container.name}" if containers[1:] else ""
             if old and not new:
                 yield pair.finding("probe", ERROR, (name, "none"), f"the {name}{of} is removed", path=path)
             elif old and field != "startup_probe" and _notices_s(new) > _notices_s(old):
