@@ -21,7 +21,7 @@ from gxsim.loader.clusters import files_of_one_cluster
 from gxsim.loader.costs import warn_of_placement, warn_of_requests
 from gxsim.loader.csi_nodes import notes_on_missing_drivers
 from gxsim.loader.documents import STDIN, Document, dotted_path, read_one
-from gxsim.loader.exported import partial_kinds
+from gxsim.loader.exported import notes_on_lacking_pods, partial_kinds
 from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.flaws import refuse_left_out
 from gxsim.loader.fractional_bytes import notes_on_fractional_bytes
@@ -204,6 +204,7 @@ def _case(
     cluster = replace(cluster_of(manifests, overlays=overlays, strict=strict), partial_kinds=partial)
     cluster, notes = _with_nodes(cluster, node_shapes)
     documents = manifests_last(inputs.objects)
+    notes += notes_on_lacking_pods(cluster, documents)
     cluster, assumptions = _with_assumptions(cluster, inputs.objects)
     description = _chosen(inputs, "Model", document, scenario.model)
     question = Question(cluster=cluster, documents=documents, scenario=scenario if document else None)

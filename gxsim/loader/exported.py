@@ -1,12 +1,16 @@
-"""Which namespaces each kind of a snapshot covers, where its files hold different ones."""
+"""What exported objects do not cover: namespaces that only some files hold, and pods that no status counts."""
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from gxsim.api.context import namespace_of
-from gxsim.loader.documents import Document
+from gxsim.loader.cluster_files import value_at
+from gxsim.loader.documents import Document, subject_of
+from gxsim.model.cluster import Cluster
 from gxsim.model.export_command import BESIDE_PODS
+from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.origin import UNKNOWN_KIND
+from gxsim.units import counted
 
 
 def partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
@@ -32,3 +36,22 @@ def partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
         for name in BESIDE_PODS & names:
             lacking[name] = lacking.get(name, frozenset(with_pods)) - covered
     return {name: namespaces for name, namespaces in lacking.items() if namespaces}
+
+
+def notes_on_lacking_pods(cluster: Cluster, documents: Iterable[Document]) -> Iterator[Note]:
+    """A note for each exported workload that asks for more replicas than its status counts, as after an edit.
+
+    There is none where the status says why, and beside manifests, whose rollout also makes these pods.
+    """
+    if cluster.changes_snapshot:
+        return
+    for document in (one for one in documents if one.kind in ("Deployment", "StatefulSet")):
+        desired, present = (value_at(document.value, (part, "replicas")) for part in ("spec", "status"))
+        if not (desired.isdecimal() and present.isdecimal() and int(present) < int(desired)):
+            continue
+        key = (document.kind, namespace_of(document.value), value_at(document.value, ("metadata", "name")))
+        workload = next((one for one in cluster.workloads if one.full_key == key), None)
+        if workload and workload.created_unix_s is not None and not (workload.refused and workload.refused.problem):
+            reason = f"starts with the {counted(int(present), 'pod')} of its status, not the {desired} of spec.replicas"
+            reason += "; as a manifest, without status, uid and creationTimestamp, it gets all"
+            yield Note(category=ASSUMED, subject=subject_of(document), reason=reason, source=document.source)
