@@ -7,13 +7,16 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
+from typer.testing import CliRunner
 
+from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.gate.review import diff
 from gxsim.gate.sides import named_sides
+from gxsim.loader.stand_ins import ABOUT_STAND_INS, required_values
 from gxsim.study.case import case_of
 from tests.test_diff_in_git import findings, git
-from tests.test_findings import NODES, WEB
+from tests.test_findings import NODES, PROBE, WEB
 
 pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
 # Helm's own code behind the command line of helm template.
@@ -21,7 +24,11 @@ HELM = """
 import sys, helm_python, yaml
 *options, name, folder = sys.argv[2:]
 values = {key: value for file in options[1::2] for key, value in yaml.safe_load(open(file)).items()}
-for source, text in sorted(helm_python.Chart.load(folder).render(values, name=name).items()):
+try:
+    texts = helm_python.Chart.load(folder).render(values, name=name)
+except Exception as error:
+    sys.exit(f"Error: {error}")
+for source, text in sorted(texts.items()):
     print(f"---\\n# Source: {source}\\n{text}")
 """
 OVERLAY = "resources: [../../base]\nreplicas:\n- name: web\n  count: 2\n"
@@ -112,6 +119,66 @@ def test_a_secret_that_git_ignores_counts_on_both_sides(kubectl):
     generated = "resources: [web.yaml]\nsecretGenerator: [{name: keys, envs: [keys.env]}]\n"
     begin({".gitignore": "*.env\n", "kustomization.yaml": generated, "web.yaml": WEB, "keys.env": "A=1\n"})
     assert not diff(["nodes.yaml", "."], base="main").has_effect
+
+
+def stand_ins(review):
+    return [
+        (note.subject, note.reason.split(";")[0]) for note in review.beginning.notes if note.about == ABOUT_STAND_INS
+    ]
+
+
+def test_secrets_that_the_clone_lacks_get_stand_ins(kubectl):
+    overlay = f"{OVERLAY}secretGenerator: [{{name: keys, envs: [keys.env]}}]\ngenerators: [sops.yaml]\n"
+    plugin = "apiVersion: viaduct.ai/v1\nkind: ksops\nmetadata: {name: a}\nfiles: [a.enc.yaml]\n"
+    begin(KUSTOMIZED | {"apps/overlays/prod/kustomization.yaml": overlay, "apps/overlays/prod/sops.yaml": plugin})
+    write({"apps/base/web.yaml": WEB.replace(PROBE, "")})
+    review = diff(["nodes.yaml", "apps"], base="main")
+    assert (review.findings.columns["rule"], review.findings.columns["file"]) == (["probe"], ["apps/base/web.yaml"])
+    assert [subject for subject, _ in stand_ins(review)] == ["file keys.env", "key for the Secrets of sops.yaml"]
+    assert git("status --short") == " M apps/base/web.yaml\n"
+
+
+@pytest.mark.parametrize("action", ['required "give it" .Values.auth.key', '.Values.auth.key | required "give it"'])
+def test_a_required_value_gets_a_stand_in(helm, action):
+    secret = f"apiVersion: v1\nkind: Secret\nmetadata: {{name: a}}\ndata:\n  key: {{{{ {action} | b64enc }}}}\n"
+    values = {"apps/web/values.yaml": "count: 3\n" + "auth: {}\n" * action.startswith("required")}
+    begin(CHART | values | {"apps/web/templates/secret.yaml": secret})
+    result = CliRunner().invoke(app, ["diff", "--base", "main", "-f", "nodes.yaml", "-f", "apps", "-o", "markdown"])
+    assert result.exit_code == 0
+    assert "value auth.key of chart web (not given, taken as stand-in" in result.stdout
+
+
+def test_a_fault_in_a_template_gets_no_stand_in(helm):
+    begin(CHART | {"apps/web/templates/wrong.yaml": "# {{ .Values.auth.key }}"})
+    with pytest.raises(ScenarioError, match="nil pointer"):
+        diff(["nodes.yaml", "apps"], base="main")
+
+
+@pytest.mark.parametrize(
+    "problem",
+    ["- at '/image': missing properties 'tag', 'digest'", "- image: tag is required - image: digest is required"],
+)
+def test_what_a_schema_requires_is_read_from_the_message(problem):
+    assert required_values(f"web: {problem}", [], Path()) == [("image", "tag"), ("image", "digest")]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "taken", "fails"),
+    [("3", "${N}", "3", False), ("${N}", "${N}", "2", False), ("${N:=2}", "${N:=1}", "1", True)],
+)
+def test_a_variable_without_a_value_gets_a_stand_in(kubectl, old, new, taken, fails):
+    for side, text in (("old", old), ("new", new)):
+        web = WEB.replace("replicas: 2", f"replicas: {text}")
+        write({"kustomization.yaml": "namespace: shop\nresources: [web.yaml]\n", "web.yaml": web}, f"{side}/apps")
+        write({"nodes.yaml": NODES}, side)
+    review = diff("old", "new")
+    assert (stand_ins(review)[-1], review.fails) == ((new, f"not given, taken as {taken}"), fails)
+
+
+def test_a_variable_that_is_given_needs_no_stand_in():
+    write({"nodes.yaml": NODES, "old.yaml": WEB, "new.yaml": WEB.replace("replicas: 2", "replicas: ${N:=2}")})
+    review = diff(["nodes.yaml", "old.yaml"], ["nodes.yaml", "new.yaml"], variables={"N": "1"})
+    assert (stand_ins(review), review.fails) == ([], True)
 
 
 def test_two_environments_in_one_folder_are_refused(kubectl):

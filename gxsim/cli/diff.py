@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -46,6 +47,9 @@ def diff(
     code_quality: Annotated[
         Path | None, typer.Option(help="Write the findings as GitLab's code quality report.")
     ] = None,
+    markdown: Annotated[
+        Path | None, typer.Option(help="Append the comment for a pull request to this file, beside any -o.")
+    ] = None,
     *,
     view: View,
 ) -> None:
@@ -59,7 +63,7 @@ def diff(
     from gxsim.gate.bench_suite import is_suite
     from gxsim.gate.review import diff as compare
     from gxsim.report import finding_files
-    from gxsim.whole_files import check_not_input, write_file
+    from gxsim.whole_files import append_to_file, check_not_input, write_file
 
     suites = [*filter(None, [suite]), *filter(is_suite, filename or ())]
     filename = [path for path in filename or () if path not in suites]
@@ -69,7 +73,8 @@ def diff(
         raise typer.BadParameter("name OLD and NEW, or give --base origin/main and the files with -f")
     sides = [[*(filename or ()), side] for side in (old, new) if side] or [filename or []]
     files = [(sarif, finding_files.sarif), (junit, finding_files.junit), (code_quality, finding_files.code_quality)]
-    check_not_input((file for file, _ in files if file), (one for side in sides for one in side), "name another file")
+    outputs = filter(None, (markdown, *(file for file, _ in files)))
+    check_not_input(outputs, (*(one for side in sides for one in side), *(values or ())), "name another file")
     with step(SIMULATE, "the change"):
         review = compare(
             *sides,
@@ -84,10 +89,34 @@ def diff(
         )
     own = review.of_namespaces([view.namespace]) if view.namespace else review
     _print_review(review, own, view)
+    if markdown:
+        append_to_file(markdown, f"{_comment(review, own, view)}\n".encode(errors="backslashreplace"))
     for file, text_of in files:
         if file:
             write_file(file, [text_of(own).encode()])
     raise typer.Exit(1 if own.fails else 0)
+
+
+def _comment(review: Review, own: Review, view: View) -> str:
+    """The comment on a pull request about *review*, of which *own* is what ``-n`` asks for."""
+    from gxsim.loader.stand_ins import ABOUT_STAND_INS
+    from gxsim.report.changes import in_other_namespaces, unready_grid
+    from gxsim.report.drift import drift_lines
+    from gxsim.report.footer import footer, input_lines
+    from gxsim.report.planned import changed_nodes_grid, moves_grids
+    from gxsim.report.review import comment
+
+    assert review.beginning is not None
+    beginning = review.beginning.in_documents()
+    first = drift_lines(review.drift, namespace=view.namespace, full=view.verbose)
+    if review.has_effect or view.verbose:
+        first += in_other_namespaces(review, view.namespace) if view.namespace else ()
+        first += input_lines(beginning, full=view.verbose)
+    else:
+        first += input_lines(replace(beginning, notes=tuple(n for n in beginning.notes if n.about == ABOUT_STAND_INS)))
+    details = [unready_grid(own), changed_nodes_grid(own)] if view.verbose else []
+    grids = [*moves_grids(own), *(grid for grid in details if grid.rows)]
+    return comment(own, grids=grids, first=first, closing=footer(beginning, full=view.verbose, missing=False))
 
 
 def _print_review(review: Review, own: Review, view: View) -> None:
@@ -96,26 +125,23 @@ def _print_review(review: Review, own: Review, view: View) -> None:
     from gxsim.report.answer import Answer
     from gxsim.report.changes import in_other_namespaces, unready_grid
     from gxsim.report.document import tables_document
-    from gxsim.report.footer import footer, input_lines
+    from gxsim.report.drift import drift_lines
     from gxsim.report.planned import changed_nodes_grid, moves_grids
-    from gxsim.report.review import comment, finding_lines, verdict
+    from gxsim.report.review import finding_lines, verdict
 
+    if view.output == Format.markdown and not view.quiet:
+        echo(*_comment(review, own, view).split("\n"))
+        return
     elsewhere = [*in_other_namespaces(review, view.namespace)] if view.namespace else []
     details = [unready_grid(own), changed_nodes_grid(own)]
-    if view.output == Format.markdown and not view.quiet and review.beginning:
-        beginning = review.beginning.in_documents()
-        first = [*elsewhere, *input_lines(beginning, full=view.verbose)] if review.has_effect or view.verbose else []
-        grids = [*moves_grids(own), *(grid for grid in details if grid.rows and view.verbose)]
-        closing = footer(beginning, full=view.verbose, missing=False)
-        echo(*comment(own, grids=grids, first=first, closing=closing).split("\n"))
-        return
+    drift = drift_lines(review.drift, namespace=view.namespace, full=view.verbose or view.is_data)
     shown = Answer(
         sentences=[verdict(own, view.namespace)],
-        lines=[*finding_lines(own, full=view.verbose), *elsewhere],
+        lines=[*finding_lines(own, full=view.verbose), *drift, *elsewhere],
         grids=lambda: moves_grids(review),
         details=lambda: details,
         document=lambda: tables_document(
-            "DiffResult", review.tables.values(), hasEffect=own.has_effect, passed=not own.fails
+            "DiffResult", review.tables.values(), hasEffect=own.has_effect, passed=not own.fails, drift="".join(drift)
         ),
         main_table="moves",
         new_namespaces=review.namespaces,
@@ -124,3 +150,5 @@ def _print_review(review: Review, own: Review, view: View) -> None:
     )
     is_one_line = not (review.has_effect or view.verbose)
     show_answer(shown, view._replace(quiet=True) if is_one_line else view)
+    if drift and (is_one_line or view.quiet) and not view.is_data:
+        echo(*drift, err=True)

@@ -12,6 +12,7 @@ from gxsim.gate.bench_suite import Policy, has_policy, is_suite, read_policy
 from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes
 from gxsim.gate.change import Change, played_change
 from gxsim.gate.cost_rules import cost_findings
+from gxsim.gate.drift import Drift
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
 from gxsim.gate.expectation_rules import EXPECTED, judge_change, with_exceptions
 from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Key, findings_table, key_of, name_of
@@ -47,6 +48,7 @@ class Review(Difference):
     """
 
     findings: Table = field(default_factory=lambda: FINDINGS.table(()))
+    drift: Drift = field(default_factory=Drift)  # of a snapshot from the manifests before the change
     fail_on: str = "error"
     replaced: tuple[str, ...] = ()
     rollout_s: float = 0.0
@@ -101,15 +103,15 @@ def diff(
     """
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
-    load = partial(case_of, node_shapes=node_shapes, variables=variables, scheduler=scheduler, strict=strict)
+    load = partial(case_of, node_shapes=node_shapes, scheduler=scheduler, strict=strict)
     files, policy = [*map(Path, items_of(values))], read_policy(suite) if suite else None
     if not base:
         if new is None:
             raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
-        return _reviewed(named_sides(old, new, load, files), fail_on, policy)
+        return _reviewed(named_sides(old, new, load, files, variables), fail_on, policy)
     if new is not None or isinstance(old, Case):
         raise ScenarioError(Argument("base", base), "takes the old side from git; name only files, and these once")
-    with sides_in_git(base, items_of(old), load, files) as sides:
+    with sides_in_git(base, items_of(old), load, files, variables) as sides:
         return _reviewed(sides, fail_on, policy)
 
 
@@ -142,6 +144,7 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     found = replace(found, beginning=started.in_documents() if sides.is_in_git else started)
     return Review(
         **{one.name: getattr(found, one.name) for one in fields(found)},
+        drift=sides.drift,
         unjudged=tuple(_unjudged(change)),
         findings=findings_table(findings),
         fail_on=fail_on,

@@ -2,11 +2,14 @@
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
+from typing import Protocol
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.gate.drift import Drift, beside_snapshot
 from gxsim.gate.findings import FieldPath
 from gxsim.gate.repository import base_tree, on_each_side, share_ignored
 from gxsim.gate.sources import Sources
@@ -15,11 +18,18 @@ from gxsim.loader.documents import Document
 from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.files import nearest_file, substituted
 from gxsim.loader.inputs import items_of
-from gxsim.loader.rendering import Rendering, check_tools, files_to_render, remove_chance, renderings_of, substitute_of
+from gxsim.loader.rendering import check_tools, files_to_render, remove_chance, renderings_of, substitute_of
+from gxsim.loader.stand_ins import missing_variables, stand_in_note
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.study.case import Input
 
-Load = Callable[[Input], Case]
+Variables = Mapping[str, str] | None
+
+
+class Load(Protocol):
+    """Reads one side."""
+
+    def __call__(self, side: Input, /, *, variables: Variables) -> Case: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,6 +44,7 @@ class Sides:
     new: Case
     file_names: Mapping[str, str]
     notes: tuple[Note, ...] = ()
+    drift: Drift = field(default_factory=Drift)
     is_in_git: bool = False
     sources: Sources = field(default_factory=Sources)
 
@@ -44,7 +55,7 @@ class Sides:
         return self.file_names.get(file, file) if self.is_in_git or Path(file).is_absolute() else file, line
 
 
-def named_sides(old: Input, new: Input, load: Load, values: Sequence[Path] = ()) -> Sides:
+def named_sides(old: Input, new: Input, load: Load, values: Sequence[Path] = (), variables: Variables = None) -> Sides:
     """The sides that the user named; charts get the files of *values*. Raises ScenarioError."""
     old_paths, new_paths = ([] if isinstance(side, Case) else items_of(side) for side in (old, new))
     old_values, new_values = _values_of_sides(values, [Path(path) for path in (*old_paths[-1:], *new_paths[-1:])])
@@ -52,9 +63,12 @@ def named_sides(old: Input, new: Input, load: Load, values: Sequence[Path] = ())
     sources = Sources(renderings_of(old_paths, old_values), renderings_of(new_paths, new_values))
     _check_values(values, sources)
     remove_chance(*sources)
-    before, after = _loaded(old, sources.old, load), _loaded(new, sources.new, load)
+    before, after, notes = _loaded(old, new, sources, load, variables, nullcontext)
+    before, after, drift = (
+        beside_snapshot(before, after) if old_paths[1:] and new_paths[1:] else (before, after, Drift())
+    )
     names = names_in_documents([*before.file_names, *after.file_names, *_files(sources)], [*old_paths, *new_paths])
-    return Sides(old=before, new=after, file_names=names, notes=_release_notes(sources), sources=sources)
+    return Sides(old=before, new=after, file_names=names, notes=notes, drift=drift, sources=sources)
 
 
 def _values_of_sides(values: Sequence[Path], folders: Sequence[Path]) -> tuple[list[Path], list[Path]]:
@@ -77,9 +91,32 @@ def _check_values(values: Sequence[Path], sources: Sources) -> None:
         raise ScenarioError(Argument("values", str(values[0])), "is for charts, and no folder here has a Chart.yaml")
 
 
-def _loaded(side: Input, renderings: Sequence[Rendering], load: Load) -> Case:
-    with substituted(substitute_of(renderings)):
-        return load(side)
+def _loaded(
+    old: Input,
+    new: Input,
+    sources: Sources,
+    load: Load,
+    variables: Variables,
+    naming_old: Callable[[], AbstractContextManager[None]],
+) -> tuple[Case, Case, tuple[Note, ...]]:
+    """Both sides and the notes on how they were read; a variable that an object needs and lacks gets a stand-in."""
+
+    def both(given: Variables) -> tuple[Case, Case]:
+        with substituted(substitute_of(sources.new)):
+            after = load(new, variables=given)
+        with naming_old(), substituted(substitute_of(sources.old)):
+            return load(old, variables=given), after
+
+    before, after = both(variables)
+    missing = dict[str, str]()
+    if not isinstance(old, Case) and not isinstance(new, Case):
+        missing = missing_variables(before.objects, before.notes, after.objects)
+        missing |= missing_variables(after.objects, after.notes, before.objects)
+    if missing:
+        before, after = both({**missing, **(variables or {})})
+    notes = [note for one in (*sources.new, *sources.old) for note in one.notes]
+    notes += [stand_in_note(f"${{{name}}}", text, "--set-var") for name, text in missing.items()]
+    return before, after, (*dict.fromkeys(notes), *_release_notes(sources))
 
 
 def _files(sources: Sources) -> list[str]:
@@ -105,7 +142,9 @@ def _named_by_commit(folder: Path, base: str) -> Iterator[None]:
 
 
 @contextmanager
-def sides_in_git(base: str, paths: Sequence[str | Path], load: Load, values: Sequence[Path] = ()) -> Iterator[Sides]:
+def sides_in_git(
+    base: str, paths: Sequence[str | Path], load: Load, values: Sequence[Path] = (), variables: Variables = None
+) -> Iterator[Sides]:
     """*paths* where HEAD left *base*, and as they are now; the old files are there within. Raises ScenarioError."""
     with base_tree(base, [*map(Path, paths)]) as tree:
         given = on_each_side(tree, values)
@@ -117,9 +156,9 @@ def sides_in_git(base: str, paths: Sequence[str | Path], load: Load, values: Seq
             sources = Sources(renderings_of(tree.old, given.old), renderings_of(tree.new, given.new))
             _check_values(values, sources)
             remove_chance(*sources)
-        after = _loaded(tree.new, sources.new, load)
-        with _named_by_commit(tree.folder, base):
-            before = _loaded(tree.old, sources.old, load)
+        naming_old = partial(_named_by_commit, tree.folder, base)
+        before, after, read = _loaded(tree.old, tree.new, sources, load, variables, naming_old)
+        before, after, drift = beside_snapshot(before, after)
         names = {file: tree.name_of(file) or name for case in (before, after) for file, name in case.file_names.items()}
         names |= {file: tree.name_of(file) or file for file in _files(sources)}
         reason = "git does not know it, so that it counts before and after the change"
@@ -127,8 +166,8 @@ def sides_in_git(base: str, paths: Sequence[str | Path], load: Load, values: Seq
             Note(category=ASSUMED, subject=path.name, reason=reason, first=not _is_snapshot(after, path))
             for path in (*tree.shared, *given.shared, *ignored)
         )
-        said = (*notes, *_release_notes(sources))
-        yield Sides(old=before, new=after, file_names=names, notes=said, is_in_git=True, sources=sources)
+        said = (*notes, *read)
+        yield Sides(old=before, new=after, file_names=names, notes=said, drift=drift, is_in_git=True, sources=sources)
 
 
 def _is_snapshot(case: Case, path: Path) -> bool:

@@ -28,7 +28,7 @@ from gxsim.model.origin import Origin
 
 __all__ = ["STDIN", "SUFFIXES", "Document", "dotted_path", "read", "read_one", "steps", "subject_of"]
 
-_VARIABLE = re.compile(rb"\$\{(\w+)\}")
+VARIABLE = re.compile(rb"\$\{(?P<inner>(?P<name>\w+)(?::?[=-](?P<default>[^{}\n]*))?)\}")  # with a default as in sh
 # What `kubectl cluster-info dump` prints between its objects, and in some versions after them
 # (k8s.io/kubectl/pkg/cmd/clusterinfo/clusterinfo_dump.go).
 _MESSAGE = re.compile(rb"(Warning|error|Error from server)\b.*: |[EW]\d{4} ")  # of kubectl, on standard error
@@ -264,11 +264,17 @@ def read_one(path: str | Path, digests: dict[str, str] | None = None) -> Documen
     return documents[0]
 
 
+def _value_of(variable: re.Match[bytes], variables: Mapping[str, str]) -> bytes:
+    """The value of *variable* by its name, else by all that stands in its braces; else it stays."""
+    names = (variable[part].decode(errors="replace") for part in ("name", "inner"))
+    return next((variables[name].encode() for name in names if name in variables), variable[0])
+
+
 def _documents(text: Text, variables: Mapping[str, str], notes: list[Note], pages: Pages) -> Iterator[Document]:
     """The documents of *text*, which is JSON or YAML, once *variables* are replaced in it; *pages* sees its lists."""
     data = text.data
     if variables:
-        data = _VARIABLE.sub(lambda match: variables.get(match[1].decode(), match[0].decode()).encode(), data)
+        data = VARIABLE.sub(lambda match: _value_of(match, variables), data)
     if b"\n====" in data or b"\nCluster" in data:
         data = _LOGS.sub(lambda match: b"\n" * match[0].count(b"\n"), data)
     if _JSON.match(data):

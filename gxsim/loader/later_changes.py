@@ -47,7 +47,7 @@ def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]
     for documents, objects in files.values():
         for document in documents:
             key = identity_of(document)
-            if key is None or not key[3] or _is_same(document.value, present.get(key)):
+            if key is None or not key[3] or leaves_as_it_is(document.value, present.get(key)):
                 continue
             kind = key[1] if key[1] not in KINDS or kind_of(document.value) else ""  # empty: of another group
             if what := _unfollowed(document.value, kind, present.get(key), case.cluster):
@@ -149,7 +149,7 @@ def _selects_namespaces(cluster: Cluster) -> bool:
     return any(term.namespace_selector is not None and term.namespace_selector.requirements for term in terms)
 
 
-def _is_same(manifest: Object, present: Object | None) -> bool:
+def leaves_as_it_is(manifest: Object, present: Object | None) -> bool:
     """Whether *manifest* leaves the object *present* as it is, as most of a folder does when it is applied again.
 
     A live object keeps what a manifest does not say; another manifest is replaced by it.

@@ -16,6 +16,18 @@ from typing import Any
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import read
 from gxsim.loader.files import SUFFIXES, Substitute, Text
+from gxsim.loader.stand_ins import (
+    DECRYPTING,
+    ValuePath,
+    copy_below,
+    missing_secrets,
+    path_below,
+    required_values,
+    stand_in,
+    stand_in_note,
+    values_text,
+)
+from gxsim.model.notes import Note
 
 KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 CHART = "Chart.yaml"
@@ -44,6 +56,7 @@ class Rendering:
 
     *files* are all that it is made of. *release* is the name that a chart is installed under, empty for a
     kustomization. *number* tells the renderings of one input apart, which may share their sources.
+    *missing_values* of a chart have stand-ins; *notes* name these, and those for files.
     """
 
     given: Path
@@ -53,6 +66,8 @@ class Rendering:
     release: str = ""
     values: Sequence[Path] = ()
     objects: list[Rendered] = field(default_factory=list)
+    missing_values: list[ValuePath] = field(default_factory=list)
+    notes: list[Note] = field(default_factory=list)
 
     def name_of(self, source: Path) -> str:
         """What the text is called that *source* is rendered to; its lines are not those of the file."""
@@ -60,7 +75,7 @@ class Rendering:
 
     def render(self) -> list[Rendered]:
         """The objects as the tool prints them now. Raises ScenarioError."""
-        return [*(_of_chart(self) if self.release else _of_kustomization(self.folder))]
+        return [*(_of_chart(self) if self.release else _of_kustomization(self))]
 
 
 def renderings_of(paths: Sequence[str | Path], values: Sequence[Path] = ()) -> list[Rendering]:
@@ -104,10 +119,19 @@ def substitute_of(renderings: Sequence[Rendering]) -> Substitute:
     texts = dict[Path, list[Text]]()
     for one in renderings:
         texts.setdefault(one.given, []).extend(
-            Text(one.name_of(made.source), json.dumps(made.value, default=str).encode(), named=False)
-            for made in one.objects
+            Text(one.name_of(made.source), _text_of(made.value), named=False) for made in one.objects
         )
     return Substitute(frozenset(path.resolve() for one in renderings for path in (one.folder, *one.files)), texts)
+
+
+def _text_of(value: dict[str, Any]) -> bytes:
+    """*value* as JSON; with a variable as YAML, in which ``${REPLICAS}`` becomes a number once it is replaced."""
+    text = json.dumps(value, default=str)
+    if "${" not in text:
+        return text.encode()
+    import yaml  # start-up time
+
+    return yaml.safe_dump(json.loads(text), sort_keys=False).encode()
 
 
 def _roots(given: Path) -> dict[Path, list[Path]]:
@@ -194,18 +218,19 @@ def _command(folder: Path, values: Sequence[Path] = ()) -> list[str]:
     return command
 
 
-def _of_kustomization(folder: Path) -> Iterator[Rendered]:
-    command = _command(folder)
+def _of_kustomization(one: Rendering) -> Iterator[Rendered]:
+    folder, command = one.folder, _command(one.folder)
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         # A kustomization around the user's asks for the origins, so that no file of theirs is written to.
-        around = Path(temporary).resolve()
-        inner = os.path.relpath(folder.resolve(), around)
-        content = {"resources": [inner], "buildMetadata": ["originAnnotations"]}
+        around = Path(temporary).resolve() / "around"
+        around.mkdir()
+        built = _with_stand_ins(one, around.parent / "copy")
+        content = {"resources": [os.path.relpath(built, around)], "buildMetadata": ["originAnnotations"]}
         (around / KUSTOMIZATIONS[0]).write_text(json.dumps(content))
         try:
             printed = _printed([*command, str(around)], folder)
         except ScenarioError:  # says what is wrong in the user's terms, or works with a version that has no origins
-            printed = _printed([*command, os.path.abspath(folder)], folder)
+            printed = _printed([*command, str(built)], folder)
     for value in _objects(printed, folder):
         metadata = value.get("metadata", {})
         origin = (metadata.get("annotations") or {}).pop(_ORIGIN, "")
@@ -215,13 +240,55 @@ def _of_kustomization(folder: Path) -> Iterator[Rendered]:
         path = named.get("path") or named.get("configuredIn")
         source = _kustomization_in(folder) or folder
         if path and "repo" not in named:
-            source = Path(os.path.normpath(folder / os.path.relpath(around / path, folder.resolve())))
+            source = Path(os.path.normpath(folder / os.path.relpath(around / path, built)))
         yield Rendered(value=value, source=source)
 
 
+def _with_stand_ins(one: Rendering, top: Path) -> Path:
+    """The folder to build: that of *one*, or a copy below *top* that needs neither missing secrets nor a key."""
+    contents = {file: _mapping_in(file) for file in one.files if file.name in KUSTOMIZATIONS}
+    missing = [path for file, content in contents.items() for path in missing_secrets(file, content)]
+    plugins = {
+        file: names
+        for file, content in contents.items()
+        if (names := [name for name in _words(content.get("generators")) if _decrypts(file.parent / name)])
+    }
+    if not missing and not plugins:
+        return one.folder.resolve()
+    copy_below(top, one.files, missing)
+    one.notes += [stand_in_note(f"file {path.name}", "empty") for path in missing]
+    for file, names in plugins.items():
+        others = [name for name in _words(contents[file]["generators"]) if name not in names]
+        path_below(top, file).write_text(json.dumps(contents[file] | {"generators": others}, default=str))
+        one.notes += [stand_in_note(f"key for the Secrets of {name}", "not needed") for name in names]
+    return path_below(top, one.folder)
+
+
+def _decrypts(generator: Path) -> bool:
+    return os.path.isfile(generator) and _mapping_in(generator).get("kind") in DECRYPTING
+
+
+def _chart_text(chart: Rendering) -> str:
+    """What helm prints of *chart*, which gets a stand-in for each value that it requires and lacks."""
+    with TemporaryDirectory(prefix="gxsim-") as temporary:
+        file = Path(temporary) / "values.json"
+        while True:
+            file.write_text(values_text(chart.missing_values))
+            command = _command(chart.folder, [*chart.values, *[file] * bool(chart.missing_values)])
+            try:
+                return _printed([*command, os.path.abspath(chart.folder)], chart.folder)
+            except ScenarioError as error:
+                asked = required_values(str(error), chart.files, chart.folder)
+                path = next((path for path in asked if path not in chart.missing_values), None)
+                if path is None:
+                    raise
+                chart.missing_values.append(path)
+                subject = f"value {'.'.join(path)} of chart {chart.release}"
+                chart.notes.append(stand_in_note(subject, stand_in(path[-1]), "--values"))
+
+
 def _of_chart(chart: Rendering) -> Iterator[Rendered]:
-    printed = _printed([*_command(chart.folder, chart.values), os.path.abspath(chart.folder)], chart.folder)
-    parts = [CHART, *_SOURCE.split(printed)]
+    parts = [CHART, *_SOURCE.split(_chart_text(chart))]
     for name, text in zip(parts[::2], parts[1::2], strict=True):
         source = chart.folder / name if (chart.folder / name).is_file() else chart.folder / CHART  # a packed subchart
         yield from (Rendered(value=value, source=source) for value in _objects(text, chart.folder))

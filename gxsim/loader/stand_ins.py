@@ -1,0 +1,178 @@
+"""Stand-ins for what a repository lacks and only its author knows: values of charts, secrets, variables."""
+
+import json
+import os
+import re
+import shutil
+import tarfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from gxsim.loader.documents import VARIABLE, Document, subject_of
+from gxsim.loader.precedence import identity_of
+from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
+
+ValuePath = tuple[str, ...]
+ABOUT_STAND_INS = "stand-ins"  # on which even the answer rests that a change has no effect
+
+# By the end of the name of a field or value. Two replicas are the fewest on which rules that keep them apart show.
+STAND_INS = {
+    r"replicas|replicacount": "2",
+    r"port|count|available|surge|seconds|threshold": "1",
+    r"cpu": "100m",
+    r"memory": "128Mi",
+    r"storage|size": "1Gi",
+}
+FREE_TEXT = ("annotations", "args", "command", "data", "env", "image", "stringData")  # where a server takes ${NAME}
+DECRYPTING = ("ksops", "SopsSecretGenerator")  # kinds of plugins of kustomize that need a key
+
+# What helm 3 and 4 say of `required`, of a value below one that is missing, and of values.schema.json.
+_FAILED = re.compile(r"execution error at \((?P<file>[^:()]+):(?P<line>\d+):\d+\): (?P<message>.*?)(?: Use --debug|$)")
+_NIL = re.compile(r"(?P<file>[^\s:\"]+):\d+:\d+:? executing \"[^\"]*\" at <\$?\.Values\.(?P<path>[\w.]+)>: nil pointer")
+_NOT_IN_SCHEMA = re.compile(r"- at '([\w/-]*)': missing propert\w+ ((?:'[\w-]+',? ?)+)|- (\S+): ([\w-]+) is required")
+_REQUIRING = re.compile(r"\{\{(?:(?!\}\}).)*?\brequired\b.*?\}\}", re.DOTALL)
+_VALUE = re.compile(r"\"(?:\\.|[^\"\\])*\"|\.Values\.([\w.]+)")
+
+
+def stand_in(field: str, otherwise: str = "stand-in") -> str:
+    """A text that the *field* of this name takes."""
+    return next((text for end, text in STAND_INS.items() if re.search(f"({end})$", field.lower())), otherwise)
+
+
+def stand_in_note(subject: str, taken: str, remedy: str = "") -> Note:
+    """That *subject* is missing, and what is *taken* for it."""
+    reason = f"not given, taken as {taken}" + (f"; {remedy} gives it" if remedy else "")
+    return Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_STAND_INS, first=True)
+
+
+# ---- charts ---------------------------------------------------------------------------------------------------------
+
+
+def required_values(problem: str, files: Sequence[Path], folder: Path) -> list[ValuePath]:
+    """The values that helm's *problem* with the chart of *files* in *folder* asks for; empty for other problems."""
+    if found := _NOT_IN_SCHEMA.findall(problem):
+        return [
+            (*filter(None, re.split(r"[/.]", above or earlier.replace("(root)", ""))), name)
+            for above, names, earlier, one in found
+            for name in re.findall(r"[\w-]+", names or one)
+        ]
+    failed = _FAILED.search(problem) or _NIL.search(problem)
+    if failed is None:
+        return []
+    subcharts = tuple(re.findall(r"/charts/([^/]+)", failed["file"]))  # by their aliases
+    template = "/templates/" + failed["file"].rpartition("/templates/")[2]
+    paths = list[str]()
+    for name, text in _templates(files, folder):
+        for action in _REQUIRING.finditer(text):
+            path = next(filter(None, _VALUE.findall(action[0])), "")
+            if failed.re is _NIL:
+                paths += [path] * (path == failed["path"])
+            elif f'"{failed["message"]}"' in action[0]:
+                paths.insert(0, path)
+            elif name.endswith(template) and text.count("\n", 0, action.start()) + 1 == int(failed["line"]):
+                paths.append(path)
+    steps = (tuple(path.split(".")) for path in paths if path)
+    return [path if path[0] == "global" else (*subcharts, *path) for path in steps]
+
+
+def _templates(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str]]:
+    """Name and text of each template, also in packed subcharts."""
+    for file in files:
+        if file.suffix == ".tgz":
+            with suppress(tarfile.TarError, OSError, EOFError), tarfile.open(file) as archive:
+                for member in archive:
+                    if "/templates/" in member.name and member.isfile() and (packed := archive.extractfile(member)):
+                        yield member.name, packed.read().decode(errors="replace")
+        elif "templates" in Path(os.path.relpath(file, folder)).parts:
+            yield f"/{Path(os.path.relpath(file, folder)).as_posix()}", file.read_text("utf-8", "replace")
+
+
+def values_text(paths: Sequence[ValuePath]) -> str:
+    """A file of values with a stand-in at each of *paths*."""
+    values = dict[str, Any]()
+    for *above, name in paths:
+        inner = values
+        for step in above:
+            if not isinstance(inner.get(step), dict):
+                inner[step] = {}
+            inner = inner[step]
+        text = stand_in(name)
+        inner.setdefault(name, int(text) if text.isdecimal() else text)
+    return json.dumps(values)
+
+
+# ---- kustomizations -------------------------------------------------------------------------------------------------
+
+
+def missing_secrets(file: Path, content: Mapping[str, Any]) -> list[Path]:
+    """What the generators of the kustomization in *file* read and is not there: files of Secrets, and env files."""
+    names = [
+        name.rpartition("=")[2]
+        for key, fields in (("secretGenerator", ("env", "envs", "files")), ("configMapGenerator", ("env", "envs")))
+        for generator in _listed(content.get(key), dict)
+        for field in fields
+        for name in _listed(generator.get(field), str)
+    ]
+    paths = (Path(os.path.normpath(file.parent / name)) for name in names if name)
+    return [path for path in paths if not os.path.lexists(path)]
+
+
+def _listed(value: Any, kind: type) -> list[Any]:
+    return [item for item in (value if isinstance(value, list) else [value]) if isinstance(item, kind)]
+
+
+def copy_below(top: Path, files: Sequence[Path], empty: Sequence[Path]) -> None:
+    """Copy *files* to their whole paths below *top*, and make those that are to be *empty*."""
+    for file in (*files, *empty):
+        copy = path_below(top, file)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        if file in empty:
+            copy.write_bytes(b"")
+        else:
+            shutil.copyfile(file, copy)
+
+
+def path_below(top: Path, path: Path) -> Path:
+    """Where ``copy_below`` puts *path*."""
+    return top.joinpath(*Path(os.path.abspath(path)).parts[1:])
+
+
+# ---- variables ------------------------------------------------------------------------------------------------------
+
+
+def missing_variables(
+    documents: Sequence[Document], notes: Sequence[Note], other: Sequence[Document]
+) -> dict[str, str]:
+    """A stand-in for each ``${NAME}`` of those *documents* that their *notes* leave out, by what stands in the braces.
+
+    That is the default of ``${NAME:=default}``, else what the field is in the *other* side, else one that it takes.
+    """
+    subjects = {note.subject for note in notes if note.category == LEFT_OUT}
+    found = dict[str, str]()
+    for document in (one for one in documents if subjects and not one.is_live and subject_of(one) in subjects):
+        alike = (one.value for one in other if one.kind == document.kind and identity_of(one) == identity_of(document))
+        for inner, text in _variables("", document.value, [None, *alike][-1]):
+            found.setdefault(inner, text)
+    return found
+
+
+def _variables(field: str, value: Any, other: Any) -> Iterator[tuple[str, str]]:
+    if isinstance(value, dict):
+        for name in (name for name in value if name not in FREE_TEXT):
+            yield from _variables(str(name), value[name], other.get(name) if isinstance(other, dict) else None)
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from _variables(field, item, other[index] if isinstance(other, list) and other[index:] else None)
+    elif isinstance(value, str):
+        for match in VARIABLE.finditer(value.encode()):
+            is_whole = match[0].decode() == value
+            text = match["name"].decode().lower().replace("_", "-").strip("-")
+            if match["default"] is not None:
+                text = match["default"].decode()
+            elif is_whole and isinstance(other, str | int | float) and "${" not in str(other):
+                text = str(other)
+            elif is_whole:
+                text = stand_in(field, text)
+            yield match["inner"].decode(), text

@@ -1,0 +1,136 @@
+"""``gxsim diff`` with a snapshot on both sides: what differed before is said once, and is no finding."""
+
+import copy
+import json
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.gate.drift import Drift
+
+API = ("Deployment shop/api",)
+LINE = "Before this change the manifests differ from the snapshot"
+
+
+def manifest(version, kind, name, **spec):
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": "shop"}, "spec": spec}
+
+
+def deployment(name="api", replicas=3, **container):
+    pod = {"containers": [{"name": "main", "image": "a:1", "resources": {"requests": {"cpu": "100m"}}} | container]}
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod}
+    scale = {"replicas": replicas} if replicas else {}
+    return manifest("apps/v1", "Deployment", name, **scale, selector={"matchLabels": {"app": name}}, template=template)
+
+
+SERVICE = manifest("v1", "Service", "api", selector={"app": "api"}, ports=[{"port": 80}])
+BUDGET = manifest("policy/v1", "PodDisruptionBudget", "api", minAvailable=2, selector={"matchLabels": {"app": "api"}})
+TARGET = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "api"}
+SCALER = manifest(
+    "autoscaling/v2", "HorizontalPodAutoscaler", "api", minReplicas=2, maxReplicas=9, scaleTargetRef=TARGET
+)
+PROBED = deployment(readinessProbe={"tcpSocket": {"port": 80}})
+WEB = deployment("web")
+
+
+def owned(kind, name, owner, **parts):
+    reference = {"apiVersion": "apps/v1", "kind": owner["kind"], "name": owner["metadata"]["name"], "controller": True}
+    labels = owner["spec"]["template"]["metadata"]["labels"] | {"pod-template-hash": "h"}
+    metadata = {"name": name, "namespace": "shop", "labels": labels}
+    metadata["ownerReferences"] = [reference | {"uid": f"{owner['kind']}-{owner['metadata']['name']}"}]
+    return {"apiVersion": "v1" if kind == "Pod" else "apps/v1", "kind": kind, "metadata": metadata, **parts}
+
+
+def running(manifests):
+    """What a server returns of three nodes on which *manifests* run."""
+    ready = {"conditions": [{"type": "Ready", "status": "True"}]}
+    status = {"allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"}, **ready}
+    items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": status} for name in "abc"]
+    for one in copy.deepcopy(manifests):
+        items.append(one)
+        if one["kind"] == "Deployment":
+            name, count = one["metadata"]["name"], one["spec"]["replicas"]
+            one["status"] = {"replicas": count, "updatedReplicas": count}
+            items.append(made := owned("ReplicaSet", f"{name}-h", one, spec=copy.deepcopy(one["spec"])))
+            made["spec"]["template"]["metadata"]["labels"]["pod-template-hash"] = "h"
+            for index in range(count):
+                spec = one["spec"]["template"]["spec"] | {"nodeName": "abc"[index % 3]}
+                items.append(owned("Pod", f"{name}-h-{index}", made, spec=spec, status={"phase": "Running", **ready}))
+    for one in items:
+        uid = f"{one['kind']}-{one['metadata']['name']}"
+        one["metadata"] |= {"uid": uid, "creationTimestamp": "2026-01-01T00:00:00Z"}
+    return items
+
+
+def write(name, items):
+    Path(name).write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}, indent=1))
+    return name
+
+
+def review(live, old, new, kinds=()):
+    snapshot = write("cluster.json", [one for one in running([WEB, *live]) if not kinds or one["kind"] in kinds])
+    return gxsim.diff([snapshot, write("old.json", [WEB, *old])], [snapshot, write("new.json", [WEB, *new])])
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("live", "wanted", "drift"),
+    [
+        ([deployment(), SERVICE], [deployment(resources={"requests": {"cpu": "0.1"}}), SERVICE], Drift()),
+        ([deployment()], [deployment(replicas=1)], Drift(different=API)),
+        ([deployment(image="a:0")], [deployment()], Drift(different=API)),
+        ([deployment()], [deployment(resources={"requests": {"cpu": "9"}})], Drift(different=API)),
+        ([deployment(replicas=6), SCALER], [deployment(replicas=None), SCALER], Drift()),
+        ([deployment(replicas=6), SCALER], [deployment(), SCALER], Drift(different=API)),
+        ([], [deployment(replicas=1)], Drift(only_in_manifests=API)),
+        ([deployment(replicas=1)], [], Drift(only_in_snapshot=API)),
+    ],
+)
+def test_what_differed_before_is_named_and_is_no_finding(live, wanted, drift):
+    found = review(live, wanted, [*wanted, deployment("blog")])
+    assert (found.drift, set(found.findings.columns["object"]), found.fails) == (drift, {"cluster"}, False)
+
+
+def test_a_snapshot_of_nodes_and_pods_shows_drift_by_its_pods():
+    wanted = [deployment(replicas=2), deployment("blog"), SERVICE]
+    found = review([deployment()], wanted, wanted, kinds=("Node", "Pod"))
+    assert (found.drift, found.has_effect) == (Drift(API, ("Deployment shop/blog",)), False)
+
+
+@pytest.mark.parametrize("form", ["table", "markdown"])
+@pytest.mark.parametrize("more", [[], [deployment("blog")]])
+def test_drift_is_said_once(form, more):
+    review([deployment()], [deployment(replicas=2)], [deployment(replicas=2), *more])
+    words = ["diff", "old.json", "new.json", "-f", "cluster.json", *["-o", form] * (form != "table")]
+    text = " ".join(CliRunner().invoke(app, words, catch_exceptions=False).output.split())
+    assert (text.count(LINE), text.count("shop/api")) == (1, 1)
+
+
+@pytest.mark.parametrize(
+    ("live", "old", "new", "rule"),
+    [
+        ([deployment(image="a:0")], [deployment()], [deployment(replicas=1)], "replicas"),
+        ([deployment(), SERVICE], [deployment(), SERVICE], [SERVICE], "removed"),
+        ([deployment(replicas=1), SERVICE], [deployment(), SERVICE], [SERVICE], "removed"),
+        ([deployment(), BUDGET], [deployment(), BUDGET], [deployment()], "budget"),
+        ([PROBED], [PROBED], [deployment()], "probe"),
+    ],
+)
+def test_what_the_change_takes_away_is_a_finding_in_the_manifests(live, old, new, rule):
+    found = review(live, old, new)
+    files = {row["rule"]: row["file"] for row in found.findings.rows()}
+    assert (found.fails, files.get(rule) in ("old.json", "new.json")) == (True, True)
+
+
+def test_more_replicas_than_the_status_counts_get_a_note():
+    items = running([deployment()])
+    items[3]["spec"]["replicas"] = 5
+    notes = gxsim.load(write("cluster.json", items)).notes
+    assert [note.subject for note in notes if "3 pods of its status, not the 5" in note.reason] == [*API]
