@@ -20,7 +20,7 @@ inputs:
     description: The token that writes the comment.
     default: ${{ github.token }}
   suite:
-    description: A BenchSuite file; empty leaves the benchmark out.
+    description: A BenchSuite file, whose expectations and exceptions hold for the change, and whose cases are measured.
     default: ""
   baseline:
     description: The figures to compare with, as `gxsim bench --update` writes them.
@@ -52,6 +52,7 @@ runs:
         PATHS: ${{ inputs.paths }}
         BASE: ${{ inputs.base }}
         VALUES: ${{ inputs.values }}
+        SUITE: ${{ inputs.suite }}
         OLD: ${{ inputs.old }}
         NEW: ${{ inputs.new }}
         FAIL_ON: ${{ inputs.fail-on }}
@@ -59,7 +60,7 @@ runs:
         TOKEN: ${{ inputs.token }}
         PULL_REQUEST: ${{ github.event.pull_request.number }}
       run: |
-        words=(--fail-on "${FAIL_ON:-error}")
+        words=(--fail-on "${FAIL_ON:-error}" ${SUITE:+--suite "$SUITE"})
         while read -r path; do
           if [ -n "$path" ]; then words+=(-f "$path"); fi
         done <<< "$PATHS"
@@ -76,13 +77,11 @@ runs:
         fi
         out=$(mktemp -d "${RUNNER_TEMP:-/tmp}/gxsim.XXXXXX")
         code=0
-        gxsim diff "${words[@]}" -o markdown > "$out/comment.md" 2> "$out/errors" || code=$?
+        gxsim diff "${words[@]}" --markdown "$out/comment.md" -o json > "$out/result.json" 2> "$out/errors" || code=$?
         cat "$out/errors" >&2
-        if [ "$code" -le 1 ] && [ -s "$out/comment.md" ]; then
-          gxsim diff "${words[@]}" -o json > "$out/result.json" 2> /dev/null || true
-        else
+        if [ "$code" -gt 1 ] || [ ! -s "$out/comment.md" ]; then
           { printf '### gxsim: this change could not be judged\n\n'; tail -c 10000 "$out/errors" | sed 's/^/    /'; } > "$out/comment.md"
-          touch "$out/result.json"
+          : > "$out/result.json"
         fi
         { cat "$out/comment.md"; echo; } | tee -a "$GITHUB_STEP_SUMMARY"
         python -P -m gxsim.cli.github "$out/comment.md" "$out/result.json"
@@ -90,5 +89,12 @@ runs:
     - name: Compare the figures
       if: ${{ !cancelled() && inputs.suite != '' }}
       shell: bash
-      env: { SUITE: "${{ inputs.suite }}", BASELINE: "${{ inputs.baseline }}", JUNIT: "${{ inputs.junit }}" }
-      run: gxsim bench "$SUITE" ${BASELINE:+--baseline "$BASELINE"} --junit "$JUNIT" --markdown "$GITHUB_STEP_SUMMARY"
+      env:
+        SUITE: ${{ inputs.suite }}
+        BASELINE: ${{ inputs.baseline }}
+        JUNIT: ${{ inputs.junit }}
+        CHANGE: ${{ inputs.paths }}${{ inputs.old }}
+      run: |
+        # A suite for the change alone has no cases to measure.
+        if [ -n "$CHANGE" ] && [ -z "$BASELINE" ] && [ -f "$SUITE" ] && ! grep -Eq "^[^#]*cases[\"']? *:" "$SUITE"; then exit 0; fi
+        gxsim bench "$SUITE" ${BASELINE:+--baseline "$BASELINE"} --junit "$JUNIT" --markdown "$GITHUB_STEP_SUMMARY"

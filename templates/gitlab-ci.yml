@@ -9,10 +9,13 @@ gxsim:
     - python -m pip install --quiet "${GXSIM_PACKAGE:?name what pip installs gxsim from}"
   script:
     - |
-      words=(--fail-on "${GXSIM_FAIL_ON:-error}")
+      words=(--fail-on "${GXSIM_FAIL_ON:-error}" ${GXSIM_SUITE:+--suite "$GXSIM_SUITE"})
       while read -r path; do
         if [ -n "$path" ]; then words+=(-f "$path"); fi
       done <<< "${GXSIM_PATHS:?name the files and folders, one on each line}"
+      while read -r path; do
+        if [ -n "$path" ]; then words+=(--values "$path"); fi
+      done <<< "${GXSIM_VALUES:-}"
       # A pipeline for merged results holds the newest commit of the target, too.
       base="${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-$CI_MERGE_REQUEST_DIFF_BASE_SHA}"
       set -o pipefail

@@ -361,6 +361,7 @@ def test_the_action_fails_on_a_worse_change_and_writes_its_summary(tmp_path: Pat
     written(tmp_path / "after", api=API.replace('cpu: "1"', 'cpu: "4"'))
     environment = {
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "PYTHONPATH": str(ROOT),
         "OLD": str(tmp_path / "before"),
         "NEW": str(tmp_path / "after"),
         "SUITE": str(tmp_path / "after-suite.yaml"),

@@ -9,6 +9,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
@@ -17,6 +18,7 @@ import pytest
 import yaml
 
 from gxsim.cli import github
+from tests.test_diff_rendered import HELM, write
 
 ROOT = Path(__file__).parent.parent
 PAGE = (ROOT / "docs/ci.md").read_text(encoding="utf-8")
@@ -112,7 +114,9 @@ def documented(name: str) -> Any:
     return yaml.safe_load(PAGE.split(f"```yaml\n# {name}\n")[1].split("```")[0])
 
 
-def run_action(repository: Path, server: GitHub, **inputs: str) -> tuple[int, str, str]:
+def run_action(
+    repository: Path, server: GitHub, name: str = "Compare the placements", /, **inputs: str
+) -> tuple[int, str, str]:
     """Exit code, log and job summary of the documented workflow, with *inputs* beside its own."""
     given = documented(".github/workflows/placement.yaml")["jobs"]["gate"]["steps"][-1]["with"] | inputs
     assert given.keys() <= ACTION["inputs"].keys()
@@ -122,8 +126,9 @@ def run_action(repository: Path, server: GitHub, **inputs: str) -> tuple[int, st
         return re.sub(r"\$\{\{ (\S+) \}\}", lambda found: context[found[1]], text)
 
     context |= {f"inputs.{name}": given.get(name, filled(one["default"])) for name, one in ACTION["inputs"].items()}
-    step = next(one for one in ACTION["runs"]["steps"] if one.get("name") == "Compare the placements")
+    step = next(one for one in ACTION["runs"]["steps"] if one.get("name") == name)
     summary = repository.parent / "summary.md"
+    summary.touch()
     runner = {"GITHUB_STEP_SUMMARY": str(summary), "GITHUB_BASE_REF": "main", "RUNNER_TEMP": str(repository.parent)}
     own = {name: filled(value) for name, value in step["env"].items()}
     done = run(step["run"], repository, **server.environment, **runner, **own)
@@ -136,6 +141,37 @@ def test_the_action_comments_annotates_and_fails(repository: Path, server: GitHu
     assert "**shop/api**: 3 → 1 replicas (`apps/api.yaml:5`)" in summary
     assert server.bodies == [f"<!-- gxsim: placement -->\n{summary.strip()}"]
     assert "\n::error file=apps/api.yaml,line=5,title=gxsim%3A replicas::shop/api: 3 → 1 replicas" in log
+
+
+@pytest.fixture
+def with_chart(repository: Path, tmp_path: Path) -> dict[str, str]:
+    """Makes the change one of values that a suite accepts in part; returns the environment with helm."""
+    if not find_spec("helm_python"):
+        pytest.skip("helm-python-sdk is not installed")
+    exception = {"object": "shop/api", "rule": "replicas", "reason": "One licence", "lastDay": "2999-01-01"}
+    suite = {"apiVersion": "gxsim/v1alpha1", "kind": "BenchSuite", "metadata": {"name": "shop"}}
+    files = {
+        "apps/Chart.yaml": "apiVersion: v2\nname: api\nversion: 1.0.0\n",
+        "apps/templates/api.yaml": API.replace("replicas: 3", "replicas: {{ .Values.count }}"),
+        "the values.yaml": "count: 3\n",
+        "the suite.yaml": yaml.safe_dump(suite | {"spec": {"exceptions": [exception]}}),
+        "../bin/helm": f"#!{sys.executable}{HELM}",
+    }
+    write(files, repository)
+    amend = "git -c user.name=a -c user.email=a@example.org commit -qm chart"
+    script = f"chmod +x ../bin/helm; git rm -qf apps/api.yaml; git add .; {amend}; git branch -f before"
+    run(script, repository).check_returncode()
+    write({"the values.yaml": "count: 1\n"}, repository)
+    return {"PATH": f"{tmp_path / 'bin'}:{SHELL['PATH']}"}
+
+
+def test_the_action_takes_values_and_a_suite(repository: Path, server: GitHub, with_chart: dict[str, str]) -> None:
+    server.environment |= with_chart
+    inputs = {"base": "before", "values": "the values.yaml\n", "suite": "the suite.yaml"}
+    _, log, summary = run_action(repository, server, **inputs)
+    assert "3 → 1 replicas (`the values.yaml:1`). Exception until 2999-01-01: One licence" in summary
+    assert re.findall(r"^::(\w+) .*title=gxsim%3A ([\w-]+)", log, re.MULTILINE) == [("error", "node-loss")]
+    assert run_action(repository, server, "Compare the figures", **inputs)[0] == 0
 
 
 def test_a_fork_gets_the_summary_and_does_not_fail_for_the_comment(repository: Path, server: GitHub) -> None:
@@ -178,19 +214,25 @@ def test_the_page_names_every_input() -> None:
     assert [name for name in ACTION["inputs"] if f"`{name}`" not in PAGE] == []
 
 
-def test_the_gitlab_job_fails_and_leaves_its_files(repository: Path) -> None:
+def test_the_gitlab_job_fails_and_leaves_its_files(repository: Path, with_chart: dict[str, str]) -> None:
     pipeline = documented(".gitlab-ci.yml")
     job = yaml.safe_load((ROOT / pipeline["include"][0]["remote"].split("VERSION/")[1]).read_text())["gxsim"]
     base = run("git rev-parse HEAD", repository).stdout.strip()
-    done = run("\n".join(job["script"]), repository, **pipeline["variables"], CI_MERGE_REQUEST_DIFF_BASE_SHA=base)
+    variables = pipeline["variables"] | {"GXSIM_VALUES": "the values.yaml", "GXSIM_SUITE": "the suite.yaml"}
+    done = run("\n".join(job["script"]), repository, **variables, **with_chart, CI_MERGE_REQUEST_DIFF_BASE_SHA=base)
     assert done.returncode == 1
     assert "3 → 1 replicas" in (repository / job["artifacts"]["paths"][0]).read_text(encoding="utf-8")
     report = json.loads((repository / job["artifacts"]["reports"]["codequality"]).read_text(encoding="utf-8"))
-    assert report[0]["location"]["path"] == "apps/api.yaml"
+    assert [(one["check_name"], one["location"]["path"]) for one in report] == [("node-loss", "the values.yaml")]
 
 
 @pytest.mark.parametrize(
-    ("schema", "file"), [("github-actions", "action.yml"), ("gitlab-ci", "templates/gitlab-ci.yml")]
+    ("schema", "file"),
+    [
+        ("github-actions", "action.yml"),
+        ("gitlab-ci", "templates/gitlab-ci.yml"),
+        ("github-workflows", ".github/workflows/*.yaml"),
+    ],
 )
 def test_the_files_follow_their_schemas(schema: str, file: str) -> None:
     done = run(f"check-jsonschema --builtin-schema vendor.{schema} {file}", ROOT)

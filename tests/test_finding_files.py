@@ -1,14 +1,17 @@
 """The findings of ``gxsim diff`` as SARIF, code quality report and JUnit."""
 
 import json
+import shlex
 import xml.etree.ElementTree as ET
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.report.figure_files import metrics
 from tests.test_findings import BUDGET, NODES, WEB
 
 ONE = WEB.replace("replicas: 2", "replicas: 1").replace(BUDGET, "")
@@ -50,6 +53,24 @@ def test_a_finding_keeps_its_fingerprint_when_its_line_moves():
 
 def test_junit_fails_only_what_fails_the_change():
     assert written(ONE, "--fail-on", "never")[3].get("failures") == "0"
+
+
+def test_an_accepted_finding_is_suppressed_skipped_and_left_out():
+    exception = {"object": "shop/web", "rule": "replicas", "reason": "One licence", "lastDay": "2999-01-01"}
+    head = {"apiVersion": "gxsim/v1alpha1", "kind": "BenchSuite", "metadata": {"name": "shop"}}
+    Path("suite.json").write_text(json.dumps(head | {"spec": {"exceptions": [exception]}}))
+    rows, results, issues, suite = written(ONE, "--suite", "suite.json")
+    suppressed = {one["ruleId"]: (one["level"], one["suppressions"]) for one in results if one["suppressions"]}
+    why = {"kind": "external", "status": "accepted", "justification": "Exception until 2999-01-01: One licence"}
+    assert suppressed == {"replicas": ("note", [why])}
+    assert [case.get("name") for case in suite.findall("testcase[skipped]")] == ["replicas"]
+    assert {issue["check_name"] for issue in issues} == {row["rule"] for row in rows} - {"replicas"}
+
+
+def test_gitlab_reads_each_metric_whatever_its_case_is_called():
+    case = SimpleNamespace(name='without "node" #3', all_figures={"pending": 2})
+    line = metrics([case]).splitlines()[1]
+    assert shlex.split(line.partition("#")[0])[1:] == ["2"]  # as GitLab splits it
 
 
 def test_a_change_without_findings_gets_its_files_too():

@@ -1,6 +1,6 @@
 """The part of the GitHub Action that shows what ``gxsim diff`` found: annotations, and one comment that is updated.
 
-``python -m gxsim.cli.github COMMENT RESULT`` reads the files that ``-o markdown`` and ``-o json`` wrote; RESULT is
+``python -m gxsim.cli.github COMMENT RESULT`` reads the files that ``--markdown`` and ``-o json`` wrote; RESULT is
 empty if the change could not be judged. Sources: "Workflow commands" and "REST API endpoints for issue comments" of
 docs.github.com.
 """
@@ -22,9 +22,9 @@ TIMEOUT_S = 30
 
 
 def annotations(findings: Mapping[str, list[Any]]) -> Iterator[str]:
-    """The workflow commands for the worst of *findings*, which are the columns of that table."""
+    """The workflow commands for the worst of *findings*, which are the columns of that table; none if accepted."""
     rows = (dict(zip(findings, row, strict=True)) for row in zip(*findings.values(), strict=True))
-    for row in itertools.islice(rows, MOST_ANNOTATIONS):
+    for row in itertools.islice((row for row in rows if row["severity"] in ("error", "warning")), MOST_ANNOTATIONS):
         place = {"file": row["file"], "line": row["line"]} if row["file"] else {}
         yield _command(row["severity"], f"{row['object']}: {row['message']}", **place, title=f"gxsim: {row['rule']}")
 

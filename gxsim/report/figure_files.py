@@ -9,7 +9,7 @@ from gxsim.gate.bench import QUORUM, Measured, direction_and_title
 def benchmark_json(measured: Sequence[Measured], better: str) -> str:
     """The figures that are *better* lower, or higher, for the tool customSmallerIsBetter or customBiggerIsBetter.
 
-    Source: the README of https://github.com/benchmark-action/github-action-benchmark.
+    Source: extractCustomBenchmarkResult in src/extract.ts of https://github.com/benchmark-action/github-action-benchmark.
     """
     entries = [
         {"name": f"{case.name}: {figure}", "unit": _unit(figure), "value": value, "extra": title}
@@ -38,4 +38,5 @@ def metrics(measured: Sequence[Measured]) -> str:
 
 
 def _quoted(label: str) -> str:
-    return '"' + label.replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n") + '"'
+    """*label* as a value; GitLab ends a line at any # (parse_line of Gitlab::Ci::Parsers::Metrics::Generic)."""
+    return '"' + label.replace("#", "%23").replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n") + '"'

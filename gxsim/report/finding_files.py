@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from gxsim.gate.findings import CLUSTER, ERROR, RULES, WARNING
+from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, RULES, WARNING
 from gxsim.gate.review import FAIL_ON, Review
 from gxsim.report.junit import Check, junit_xml
 from gxsim.version import VERSION
@@ -20,7 +20,9 @@ CODE_QUALITY_SEVERITIES = {ERROR: "critical", WARNING: "minor"}
 def sarif(review: Review) -> str:
     """SARIF 2.1.0 (https://docs.oasis-open.org/sarif/sarif/v2.1.0/), with what GitHub's code scanning requires.
 
-    That is listed in https://docs.github.com/en/code-security/code-scanning, "SARIF support for code scanning".
+    That is listed in https://docs.github.com/en/code-security/code-scanning, "SARIF support for code scanning". It
+    tells results apart by primaryLocationLineHash alone, and ignores suppressions
+    (https://github.com/github/codeql-action/issues/1230), so that an accepted finding also has the lowest level.
     """
     rules = [
         {"id": rule, **{part: {"text": text} for part in ("shortDescription", "fullDescription", "help")}}
@@ -29,7 +31,7 @@ def sarif(review: Review) -> str:
     results = [
         {
             "ruleId": row["rule"],
-            "level": row["severity"],
+            "level": "note" if row["severity"] == ACCEPTED else row["severity"],
             "message": {"text": _sentence(row).replace("{", "{{").replace("}", "}}")},  # section 3.11.5
             "locations": [
                 {
@@ -39,7 +41,10 @@ def sarif(review: Review) -> str:
                     }
                 }
             ],
-            "partialFingerprints": {"finding/v1": row["fingerprint"]},
+            "partialFingerprints": dict.fromkeys(("primaryLocationLineHash", "finding/v1"), row["fingerprint"]),
+            "suppressions": [  # either all results have this list, or none
+                {"kind": "external", "status": "accepted", "justification": text} for text in [_accepted(row)] if text
+            ],
         }
         for row in _rows(review)
     ]
@@ -49,29 +54,30 @@ def sarif(review: Review) -> str:
 
 
 def code_quality(review: Review) -> str:
-    """GitLab's report: https://docs.gitlab.com/ci/testing/code_quality/#code-quality-report-format."""
+    """The report of GitLab, without accepted findings; its schema is app/validators/json_schemas/codeclimate.json."""
     issues = [
         {
             "description": _sentence(row),
             "check_name": row["rule"],
             "fingerprint": row["fingerprint"],
-            "severity": CODE_QUALITY_SEVERITIES.get(row["severity"], "info"),
+            "severity": CODE_QUALITY_SEVERITIES[row["severity"]],
             "location": {"path": Path(row["file"] or NO_FILE).as_posix(), "lines": {"begin": row["line"] or 1}},
         }
         for row in _rows(review)
+        if row["severity"] != ACCEPTED
     ]
     return json.dumps(issues, indent=1) + "\n"
 
 
 def junit(review: Review) -> str:
-    """One test case for each finding, failed if it fails the change; without findings one that passes."""
+    """A test case for each finding, failed if it fails the change, skipped if accepted; else one that passes."""
     checks = [
         Check(
             group=row["object"],
             name=row["name"],
             failure=_sentence(row) if row["severity"] in FAIL_ON[review.fail_on] else "",
             detail=": ".join(filter(None, (_place(row), _sentence(row)))),
-            file=row["file"],
+            skipped=_accepted(row),
         )
         for row in _rows(review)
     ]
@@ -94,6 +100,10 @@ def _rows(review: Review) -> Iterator[dict[str, Any]]:
 
 def _sentence(row: dict[str, Any]) -> str:
     return f"{row['object']}: {row['message']}"
+
+
+def _accepted(row: dict[str, Any]) -> str:
+    return f"Exception until {row['last_day']}: {row['reason']}" if row["severity"] == ACCEPTED else ""
 
 
 def _place(row: dict[str, Any]) -> str:
