@@ -1,7 +1,7 @@
 """A change as the rules see it: the cluster before, after, and after a restart of the same pods without the change."""
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, fields, replace
+from dataclasses import asdict, dataclass, fields, replace
 from functools import cached_property
 from typing import Any
 
@@ -22,6 +22,7 @@ from gxsim.state import NO_OWNER, PENDING, Owner, roots
 
 # Fields of a template that decide neither where its pods run nor how they fare; labels only if something selects them.
 INERT_FIELDS = ("labels", "annotations", "manifest", "written", "saved_needs")
+OF_CONTAINERS = ("containers", "init_containers", "requests", "limits", "scored_requests")
 SETTINGS = ("configMap", "secret", "projected", "downwardAPI")  # kinds of volumes
 
 
@@ -85,6 +86,24 @@ class Change:
         return self.rollout is self.restart
 
     @cached_property
+    def has_other_model(self) -> bool:
+        """Whether the Model differs, as it is written or by the servers that the nodes show."""
+        return _models_differ(self.sides)
+
+    def is_only_restarted(self, key: Key) -> bool:
+        """Whether the new template of the workload *key* differs in nothing that matters."""
+        return self.restarted.workloads[key].workload.template is self.new.workloads[key].workload.template
+
+    def keeps_rules(self, key: Key) -> bool:
+        """Whether the workload *key* has as many pods or more, and these differ in nothing but their containers."""
+        if not (key in self.old.workloads and key in self.new.workloads):
+            return False
+        before, after = (side.workloads[key].workload.template for side in (self.old, self.new))
+        old, new = (_essence(one, {*before.labels, *after.labels}) for one in (before, after))
+        is_same = all(old[name] == new[name] for name in old if name not in OF_CONTAINERS)
+        return is_same and len(self.new.pods[key]) >= len(self.old.pods[key])
+
+    @cached_property
     def touched(self) -> list[Key]:
         """The workloads after the change that an edit may concern: those of its namespace, or all."""
         if self.is_restart:
@@ -103,7 +122,8 @@ def played_change(sides: Sides) -> Change:
         rollout = replace(effects(before, None, rollout.placed), is_given=True)
     templates = {} if rollout.is_given else dict(_restarted_templates(old, new))
     is_inert = {key for key, template in templates.items() if template is new.workloads[key].workload.template}
-    if edits and all(key in is_inert and _same_but_for_template(old, new, key) for key in edits) and not refused:
+    is_alike = edits and all(key in is_inert and _same_but_for_template(old, new, key) for key in edits)
+    if is_alike and not refused and not _models_differ(sides):
         restart = rollout
     elif templates:
         workloads = (
@@ -124,6 +144,12 @@ def played_change(sides: Sides) -> Change:
         new=new,
         restarted=restarted,
     )
+
+
+def _models_differ(sides: Sides) -> bool:
+    models = (side.model for side in (sides.old, sides.new))
+    old, new = ((replace(one, needs=()), [asdict(need) | {"at": ""} for need in one.needs]) for one in models)
+    return old != new
 
 
 def _same_but_for_template(old: Side, new: Side, key: Key) -> bool:

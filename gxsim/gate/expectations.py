@@ -9,7 +9,8 @@ from typing import NamedTuple
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import SERVICE, Graph, service_vertex
 from gxsim.gate.findings import CLUSTER, Key
-from gxsim.gate.loss_rules import FEWEST_LOSSES, NODE, POD_RUNS, SMALL_PODS, Area, Losses
+from gxsim.gate.loss_areas import NODE, Area
+from gxsim.gate.loss_rules import FEWEST_LOSSES, POD_RUNS, SMALL_PODS, Losses
 from gxsim.loader.fields import unknown_name
 from gxsim.model.expectation import Expectation
 from gxsim.model.notes import ASSUMED, Note
@@ -118,7 +119,7 @@ class Observer:
         return tuple(self._graph.backends.get(service_vertex(service), ()))
 
     def _nodes_to_lose(self, services: list[str]) -> list[Area]:
-        """Those with at least half of the pods of a workload that *services* need; in a small cluster, all."""
+        """Those with all pods, or half of the voters, of a workload that *services* need; in a small cluster, all."""
         needed = {vertex for name in services for vertex in self._graph.below(service_vertex(name))}
         shares, own = self.losses.shares(needed), self.losses.shares(needed.intersection(self.first))
         areas = self.losses.areas if self.pods <= SMALL_PODS and services else shares

@@ -17,7 +17,7 @@ RULES = {
     "refused": "The API server refuses the change of an object",
     "no-endpoint": "A Service has no ready endpoint after the change, or for a time during its rollout",
     "not-ready": "New pods stay Pending, are refused or do not get ready",
-    "node-loss": "The loss of one node stops a Service, a workload or a quorum, or does so for longer",
+    "node-loss": "The loss of one node stops a Service, a workload, a quorum or the control plane, or for longer",
     "zone-loss": "The same for the loss of one zone",
     "expectation": "What the suite expects does not hold any more, or is further from holding",
     "drain": "A node cannot be drained any more, or the drain of one that goes does not end",
@@ -44,7 +44,9 @@ FINDINGS = TableSchema(
     "findings",
     "What the change makes worse, the worst first",
     (
-        Column("object", str, "Namespace and name of the workload or Service, a node, or cluster", "Object"),
+        Column(
+            "object", str, "Namespace and name of a workload or Service; a node, control plane or cluster", "Object"
+        ),
         Column("rule", str, "What is the matter, such as replicas or node-loss", "Rule"),
         Column("severity", str, "error, warning, or accepted by an exception of the suite", "Severity"),
         Column("file", str, "The file that causes it, or that caused it and is gone; empty: unknown", "File"),

@@ -1,7 +1,6 @@
 """Findings of what the loss of one node or zone stops after a change, and did not before, or for less long."""
 
-from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from math import inf
 from typing import NamedTuple
@@ -9,58 +8,53 @@ from typing import NamedTuple
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.gate.change import Change, Side
+from gxsim.gate.control_plane_rules import control_plane_findings, leader_of, servers_of
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, key_of
-from gxsim.loader.targets import LABELS
+from gxsim.gate.loss_areas import NODE, ZONE, Area, Spread, related_workloads
+from gxsim.gate.scarce_room import newly_stranded
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.observe.health import failing_table
 from gxsim.plan.keep_placement import as_running
 from gxsim.plan.loss import BEGIN_S, horizon_s
 from gxsim.plan.outages import CHANCE_S, MAJORITY, Outages, Subject
 from gxsim.progress import SIMULATE, step
-from gxsim.state.selection import selected
+from gxsim.study.beginning import unready_services
 from gxsim.study.play import Loss, Start, node_stop
 from gxsim.units import human_duration
 
-NODE, ZONE = "node", "zone"
-SMALL_PODS = 300  # up to so many, every zone and server is lost, and each loss on both sides; chosen
-POD_RUNS, FEWEST_LOSSES = 20_000, 4  # pods of all losses of a side together; chosen
+SMALL_PODS = 300  # up to so many, every zone and the leader are lost, and each loss on both sides; chosen
+POD_RUNS, FEWEST_LOSSES = 20_000, 4  # pods of all losses of the new side together; chosen
 # The same pod is back later on a node whose lease is renewed at other times, or that leads the control plane.
 OTHER_NODE_S = 90.0
-
-
-class Area(NamedTuple):
-    """What is lost: a node or a zone, by its name."""
-
-    kind: str
-    name: str
+BY_CHANCE = "its pods land there by the scheduler's scores, as no rule forbids it"
+LACKS = {SERVICE: "without an endpoint", MAJORITY: "without a majority"}
 
 
 class Stop(NamedTuple):
-    """The loss of *area* stops a subject for so long, inf for good; *workloads* have its pods."""
+    """The loss of *area* stops a subject for so long, inf for good; *workloads* have its pods.
+
+    One that fails for what it needs says *why*, and *needed* are the workloads that are down then.
+    """
 
     area: Area
     lasts_s: float
     workloads: tuple[Key, ...]
     why: str = ""
+    needed: tuple[Key, ...] = ()
+    stops_control_plane: bool = False
 
 
-class Losses:
-    """What the losses of one *side* stop, played when they are asked for.
+class Losses(Spread):
+    """What the losses of one *side* stop, played when they are asked for; the ``worst`` of each kind for each subject.
 
     A side that *is_as_given* gets the form of the other, which has come of a rollout.
     """
 
     def __init__(self, side: Side, *, is_as_given: bool = False):
-        self.is_as_given = is_as_given
-        self.side, self.areas = side, defaultdict[Area, list[str]](list)
-        self.of_node: list[list[Area]] = []
-        for node in side.state.nodes:
-            zone = next((node.labels[key] for key in LABELS["Zone"] if key in node.labels), "")
-            self.of_node.append([Area(NODE, node.name), *[Area(ZONE, zone)] * bool(zone)])
-            for area in self.of_node[-1]:
-                self.areas[area].append(node.name)
+        super().__init__(side, by_halves=side.state.pod_active.sum() <= SMALL_PODS)
+        self.is_as_given, self.leader = is_as_given, leader_of(side)
+        self.played: dict[Area, dict[Subject, Stop]] = {}
         self.worst: dict[tuple[Subject, str], Stop] = {}
-        self.played = set[Area]()
 
     @classmethod
     def of(cls, change: Change) -> "tuple[Losses, Losses]":
@@ -72,126 +66,212 @@ class Losses:
     def start(self) -> Start:
         return Start(as_running(self.side.placed) if self.is_as_given else self.side.placed.case)
 
-    def shares(self, workloads: Collection[Key]) -> dict[Area, float]:
-        """The largest share that each area has of the pods of one of *workloads*, where that is at least half."""
-        shares = dict[Area, float]()
-        for pods in (self.side.pods.get(key, ()) for key in workloads if key[0] != "DaemonSet"):
-            counts = Counter(area for node in self.side.state.pod_node[list(pods)] for area in self.of_node[node])
-            in_one_node = any(area.kind == NODE and count == len(pods) for area, count in counts.items())
-            for area, count in counts.items():
-                if 2 * count >= len(pods) and not (in_one_node and area.kind == ZONE):
-                    shares[area] = max(shares.get(area, 0.0), count / len(pods))
-        return shares
+    def play(self, area: Area) -> dict[Subject, Stop]:
+        """What the loss of *area* for good stops; nothing where this side has no such area."""
+        if area in self.areas and area not in self.played:
+            self.played[area] = self._stops(area)
+            for subject, stop in self.played[area].items():
+                if (known := self.worst.get((subject, area.kind))) is None or stop.lasts_s > known.lasts_s:
+                    self.worst[subject, area.kind] = stop
+        return self.played.get(area, {})
 
-    def play(self, area: Area) -> None:
-        """Lose *area* for good, and keep what that stops for longer than the others of its kind."""
-        if area in self.played:
-            return
-        self.played.add(area)
+    def _stops(self, area: Area) -> dict[Subject, Stop]:
         loss = Loss(faults=(node_stop(self.areas[area], BEGIN_S, None),), horizon_s=horizon_s(BEGIN_S, None))
         outages = Outages.played(self.start, loss, BEGIN_S)
+        stop = Stop(area, 0.0, (), stops_control_plane=outages.without_controllers_s == inf)
         found = {
-            subject: Stop(area, lasts_s, tuple(outages.workloads(subject)))
+            subject: stop._replace(lasts_s=lasts_s, workloads=tuple(outages.workloads(subject)))
             for subject, lasts_s in outages.lasting_s.items()
             if outages.worked_before(subject) and not (subject.kind == MAJORITY and outages.is_implied(subject))
         }
+        down = [key for subject in outages.lasting_s for key in outages.workloads(subject)]
         for row in failing_table(outages.health, BEGIN_S).rows() if found else ():
             subject, lasts_s = Subject(SERVICE, row["object"]), inf if row["to_s"] is None else row["failing_s"]
             if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS]) and subject not in found:
-                found[subject] = Stop(area, lasts_s, tuple(outages.workloads(subject)), row["why"])
-        for subject, stop in found.items():
-            if (known := self.worst.get((subject, area.kind))) is None or stop.lasts_s > known.lasts_s:
-                self.worst[subject, area.kind] = stop
+                workloads, needed = tuple(outages.workloads(subject)), tuple(dict.fromkeys(down))
+                found[subject] = stop._replace(lasts_s=lasts_s, workloads=workloads, why=row["why"], needed=needed)
+        groups = self.side.placed.case.model.consensus_groups
+        etcd = [Subject(MAJORITY, group.name) for group in groups if group.control_plane]  # which has its own rule
+        return {subject: stop for subject, stop in found.items() if subject not in etcd}
 
 
 def loss_findings(
-    change: Change, losses: tuple[Losses, Losses], concerned: Collection[Key], crowded: Collection[str]
+    change: Change,
+    losses: tuple[Losses, Losses],
+    *,
+    findings: Sequence[Finding],
+    moved: Collection[Key],
+    crowded: Collection[str],
 ) -> tuple[list[Finding], list[Note]]:
     """The findings, and a note if not all losses that may matter were played.
 
-    *concerned* are the workloads that are edited, move or have a finding, *crowded* the nodes whose loss leaves more
-    pods Pending than before.
+    *findings* are those of the rules about workloads, *moved* the workloads with pods that come, go or move, *crowded*
+    the nodes whose loss leaves more pods Pending than before.
     """
-    concerned = {*concerned, *_behind_edited_services(change)}
-    has_other_nodes = any(kind == "Node" for kind, *_ in change.edits)
-    if change.is_restart or not (concerned or crowded or has_other_nodes):
+    if change.is_restart or not (change.edits or change.has_other_model or moved):
         return [], []
-    (old, new), pods = losses, int(change.new.state.pod_active.sum())
-    shares, is_small = (old.shares(concerned), new.shares(concerned)), pods <= SMALL_PODS
-    everywhere = {Area(NODE, name) for name in crowded}
-    if is_small:
-        everywhere |= {area for area in new.areas if area.kind == ZONE or has_other_nodes} | {*shares[0], *shares[1]}
-    areas = sorted({*shares[0], *shares[1], *everywhere}, key=lambda area: (-shares[1].get(area, 0.0), area))
-    if sum(area.kind == ZONE for area in {*old.areas, *new.areas}) < 2:
-        areas = [area for area in areas if area.kind == NODE]
-    most = max(FEWEST_LOSSES, POD_RUNS // max(1, pods))
-    asked = [(new, area) for area in areas[:most] if area in shares[1] or area in everywhere]
-    asked += [(old, area) for area in areas if area in shares[0] or area in everywhere.intersection(areas[:most])][
-        : 2 * most
-    ]
+    comparison = Comparison(change, losses, findings=findings, moved=moved, crowded=crowded)
+    areas, most = comparison.areas(), comparison.most
     with step(SIMULATE, "losses") as progress:
-        for done, (side, area) in enumerate((side, area) for side, area in asked if area in side.areas):
-            progress.advance(done, len(asked))
-            side.play(area)
-    judged = (
-        (subject, stop)
-        for (subject, _), stop in new.worst.items()
-        if stop.area in everywhere or not concerned.isdisjoint(stop.workloads)
-    )
-    cut = f"of {len(areas)} that may differ, the {most} with the largest share of a changed workload are compared"
-    notes = (
-        [Note(category=ASSUMED, subject="Losses of nodes and zones", reason=cut, first=True)] if areas[most:] else []
-    )
-    return list(_worse(change, {(subject, stop.area.kind): stop for subject, stop in judged}, old)), notes
+        for done, area in enumerate(areas[:most]):
+            progress.advance(done, len(areas[:most]))
+            comparison.new.play(area)
+        worse = [*control_plane_findings(change), *comparison.findings()]
+    cut = f"of {len(areas)} that may differ, the {most} most likely to stop something new are compared"
+    note = Note(category=ASSUMED, subject="Losses of nodes and zones", reason=cut, first=True)
+    return worse, [note] if areas[most:] else []
 
 
-def _behind_edited_services(change: Change) -> Iterator[Key]:
-    for side in (change.old, change.new):
-        for service in side.state.cluster.services:
-            if ("Service", service.namespace, service.name) in change.edits:
-                yield from side.workloads_of(selected(side.state, service).nonzero()[0].tolist())
+class Comparison:
+    """The losses of both sides of a *change*; the arguments are those of ``loss_findings``."""
 
+    def __init__(
+        self,
+        change: Change,
+        losses: tuple[Losses, Losses],
+        *,
+        findings: Sequence[Finding],
+        moved: Collection[Key],
+        crowded: Collection[str],
+    ):
+        self.change, self.crowded, pods = change, crowded, int(change.new.state.pod_active.sum())
+        self.is_small, self.most = pods <= SMALL_PODS, max(FEWEST_LOSSES, POD_RUNS // max(1, pods))
+        self.old, self.new = losses
+        self.olds = [self.old] if self.old.side is change.old else [self.old, Losses(change.old, is_as_given=True)]
+        self.weakened = {key for one in findings if one.rule != "requests" for key in one.workloads}
+        edited = {key for one in findings for key in one.workloads} | {key for key in moved if key in change.edits}
+        edited |= {key for key in change.replaced if not change.is_only_restarted(key)}
+        self.related = related_workloads(change, self.old, self.new, edited)
+        self.concerned = self.related | {*moved}
+        self.has_other_nodes = any(kind == "Node" for kind, *_ in change.edits)
+        self.has_other_servers = servers_of(change.old) != servers_of(change.new) or self.old.leader != self.new.leader
+        self.stranded = newly_stranded(change.restarted, change.new, crowded)
 
-def _worse(change: Change, stops: Mapping[tuple[Subject, str], Stop], old: Losses) -> Iterator[Finding]:
-    named = set[Subject]()
-    for (subject, kind), stop in sorted(stops.items(), key=lambda item: item[0][1]):
-        before = max(
-            (one for own in {NODE, kind} if (one := old.worst.get((subject, own)))),
-            key=lambda one: one.lasts_s,
-            default=None,
+    def areas(self) -> list[Area]:
+        """The areas of the new side whose loss may be worse than before, the most likely first."""
+        ranks = dict[Area, tuple[float, ...]]()
+
+        def rank(area: Area, *figures: float) -> None:
+            ranks[area] = max(ranks.get(area, figures), figures)
+
+        for key in (key for key in self.concerned if key[0] != "DaemonSet"):
+            before = self.old.shares_of(key)
+            for area, share in self.new.shares_of(key).items():
+                is_larger = all(share > old for other, old in before.items() if other.kind in (NODE, area.kind))
+                if is_larger or key in self.related or self.is_small:
+                    rank(area, is_larger, key in self.related, share)
+        for name in self.stranded:
+            rank(Area(NODE, name), True, False, 1.0)
+        if self.has_other_servers:
+            rank(Area(NODE, self.new.leader), True, True, 1.0)
+        is_everywhere = self.has_other_nodes or self.change.has_other_model
+        if self.is_small and (self.concerned or self.crowded or is_everywhere):
+            for area in self.new.areas:
+                if is_everywhere or area.kind == ZONE or area.name in (*self.crowded, self.new.leader):
+                    rank(area, False, False, 0.0)
+        has_zones = sum(area.kind == ZONE for area in {*self.old.areas, *self.new.areas}) > 1
+        areas = sorted(area for area in ranks if area in self.new.areas and (has_zones or area.kind == NODE))
+        return sorted(areas, key=ranks.__getitem__, reverse=True)
+
+    def findings(self) -> Iterator[Finding]:
+        """For each subject the longest stop of those played that is worse than before; by a node, else by a zone."""
+        stops = [(subject, stop) for played in self.new.played.values() for subject, stop in played.items()]
+        seen, named = set[tuple[Subject, str]](), set[Subject]()
+        for subject, stop in sorted(stops, key=lambda item: (item[1].area.kind, -item[1].lasts_s)):
+            if subject in named or (subject, stop.area.kind) in seen or not self._may_differ(stop):
+                continue
+            if self._was_down(subject, stop):
+                continue
+            seen.add((subject, stop.area.kind))
+            before = self._worst_before(subject, stop)
+            if self._is_longer(stop, before):
+                named.add(subject)
+                yield self._finding(subject, stop, before)
+
+    def _may_differ(self, stop: Stop) -> bool:
+        """Whether the change may be the cause of *stop*; each node of a large cluster has single pods of others."""
+        if self.is_small or (self.has_other_servers and stop.area.name == self.new.leader):
+            return True
+        if stop.lasts_s == inf and stop.area.name in self.stranded:
+            return True
+        return not self.concerned.isdisjoint((*stop.workloads, *stop.needed))
+
+    def _was_down(self, subject: Subject, stop: Stop) -> bool:
+        """Whether *subject* was there before the change, and did not work even with all nodes."""
+        old = self.change.old
+        if subject.kind == SERVICE:
+            return subject.name in self._unready_before
+        return all(key in old.workloads and not old.pods[key] for key in stop.workloads) and bool(stop.workloads)
+
+    @cached_property
+    def _unready_before(self) -> set[str]:
+        return {*unready_services(self.change.old.state)}
+
+    def _is_longer(self, stop: Stop, before: Stop | None) -> bool:
+        if before is None:
+            return True
+        is_same = before.area == stop.area and self.old.leader == self.new.leader
+        return stop.lasts_s > before.lasts_s + (CHANCE_S if is_same else OTHER_NODE_S)
+
+    def _worst_before(self, subject: Subject, stop: Stop) -> Stop | None:
+        """The longest stop of *subject* without the change, or the first that is as long as *stop*."""
+        worst = None
+        for old in self.olds:
+            for area in self._areas_before(old, stop):
+                before = old.play(area).get(subject)
+                if before and (worst is None or before.lasts_s > worst.lasts_s):
+                    worst = before
+                if not self._is_longer(stop, worst):
+                    return worst
+        return worst
+
+    def _areas_before(self, old: Losses, stop: Stop) -> Iterable[Area]:
+        """The areas whose loss may have done on the side *old* what *stop* says."""
+        is_own = not (stop.why or self.related.isdisjoint(stop.workloads))
+        workloads = (*stop.workloads, *(key for key in stop.needed if key in self.concerned))
+        areas = [stop.area] if self.is_small or not is_own else []
+        areas += [area for key in workloads for area in old.shares_of(key)]
+        if self.is_small and old is self.old:
+            areas += [*self.new.played, *(area for area in old.areas if area not in self.new.areas)]
+        return [area for area in dict.fromkeys(areas) if area.kind in (NODE, stop.area.kind)][: 2 * self.most]
+
+    def _is_by_chance(self, stop: Stop, before: Stop | None) -> bool:
+        """Whether *stop* only comes of where the scheduler's scores put pods that follow the same rules as before.
+
+        They are together, or on a server that the control plane needs, and not for want of room.
+        """
+        workloads = [key for key in stop.needed or stop.workloads if key in self.concerned]
+        if self.has_other_nodes or self.change.has_other_model or not workloads:
+            return False
+        if not all(key not in self.weakened and self.change.keeps_rules(key) for key in workloads):
+            return False
+        is_together = before is None and all(len(self.change.new.pods[key]) > 1 for key in workloads)
+        return stop.stops_control_plane or (is_together and stop.lasts_s < inf)
+
+    def _finding(self, subject: Subject, stop: Stop, before: Stop | None) -> Finding:
+        change = self.change
+        is_new = bool(stop.workloads) and not any(change.restarted.pods.get(key) for key in stop.workloads)
+        is_new = is_new and not (subject.kind == SERVICE and _has_service(change.old, subject.name))
+        is_by_chance = not is_new and self._is_by_chance(stop, before)
+        after, was = _lasting(stop.lasts_s), _lasting(before.lasts_s) if before else "none"
+        lacks = f"failing ({stop.why})" if stop.why else LACKS.get(subject.kind, "without a ready pod")
+        effect = f"{lacks} {after}" if stop.lasts_s == inf else f"{after} {lacks}"
+        message = f"{stop.area.title(self.new.leader)} lost: {effect}, {'it is new' if is_new else f'before: {was}'}"
+        return Finding(
+            object=subject.name,
+            rule=f"{stop.area.kind}-loss",
+            severity=WARNING if is_new or is_by_chance else ERROR,
+            before="" if is_new else was,
+            after=after,
+            message=f"{message}; {BY_CHANCE}" if is_by_chance else message,
+            summary=f"losing {stop.area.title()} stops {subject.name}{' for longer' if before else ''}",
+            cause=key_of(f"Service {subject.name}") if subject.kind == SERVICE else None,
+            workloads=(*stop.workloads, *(key for key in stop.needed if key in self.concerned)),
         )
-        chance_s = 0.0 if before is None else CHANCE_S if before.area == stop.area else OTHER_NODE_S
-        if subject not in named and stop.lasts_s > (before.lasts_s if before else 0.0) + chance_s:
-            named.add(subject)
-            is_new = bool(stop.workloads) and not any(change.restarted.pods.get(key) for key in stop.workloads)
-            is_new = is_new and not (subject.kind == SERVICE and _has_service(change.old, subject.name))
-            yield _finding(subject, stop, before, is_new=is_new)
 
 
 def _has_service(side: Side, name: str) -> bool:
     return any(service.key == name for service in side.state.cluster.services)
-
-
-def _finding(subject: Subject, stop: Stop, before: Stop | None, *, is_new: bool) -> Finding:
-    lost = stop.area.name if stop.area.kind == NODE else f"zone {stop.area.name}"
-    lacks = {SERVICE: "without an endpoint", MAJORITY: "without a majority"}.get(subject.kind, "without a ready pod")
-    after, was = (
-        _lasting(stop.lasts_s),
-        "it is new" if is_new else f"before: {_lasting(before.lasts_s) if before else 'none'}",
-    )
-    lacks = f"failing ({stop.why})" if stop.why else lacks
-    effect = f"{lacks} {after}" if stop.lasts_s == inf else f"{after} {lacks}"
-    return Finding(
-        object=subject.name,
-        rule=f"{stop.area.kind}-loss",
-        severity=WARNING if is_new else ERROR,
-        before="" if is_new else was.removeprefix("before: "),
-        after=after,
-        message=f"{lost} lost: {effect}, {was}",
-        summary=f"losing {lost} stops {subject.name}{' for longer' if before else ''}",
-        cause=key_of(f"Service {subject.name}") if subject.kind == SERVICE else None,
-        workloads=stop.workloads,
-    )
 
 
 def _lasting(seconds: float) -> str:

@@ -122,9 +122,10 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     survival = _survival_beside_restart(change, found.survival)
     findings = [*workload_findings(change), *placement_findings(change), *policy_findings(change)]
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
-    concerned = {*_workloads_in(moves), *(key for finding in findings for key in finding.workloads)}
+    moved = _workloads_in(moves)
+    concerned = moved.union(*(finding.workloads for finding in findings))
     losses = Losses.of(change)
-    stopped, notes = loss_findings(change, losses, concerned, crowded_nodes(survival))
+    stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
     findings += [*rollout_findings(change), *stopped, *capacity_findings(change, survival), *costs]
     notes += prices
