@@ -159,7 +159,8 @@ def test_a_fault_in_a_template_gets_no_stand_in(helm):
     ["- at '/image': missing properties 'tag', 'digest'", "- image: tag is required - image: digest is required"],
 )
 def test_what_a_schema_requires_is_read_from_the_message(problem):
-    assert required_values(f"web: {problem}", [], Path()) == [("image", "tag"), ("image", "digest")]
+    found = required_values(f"chart(s): web: {problem} db: - at '': missing property 'key'", [], Path(), "web")
+    assert found == [("image", "tag"), ("image", "digest"), ("db", "key")]
 
 
 @pytest.mark.parametrize(
@@ -173,6 +174,13 @@ def test_a_variable_without_a_value_gets_a_stand_in(kubectl, old, new, taken, fa
         write({"nodes.yaml": NODES}, side)
     review = diff("old", "new")
     assert (stand_ins(review)[-1], review.fails) == ((new, f"not given, taken as {taken}"), fails)
+
+
+def test_a_side_from_standard_input_gets_stand_ins_too():
+    write({"nodes.yaml": NODES, "old.yaml": WEB})
+    text = WEB.replace("replicas: 2", "replicas: ${N:=1}")
+    result = CliRunner().invoke(app, ["diff", "old.yaml", "-", "-f", "nodes.yaml"], text, catch_exceptions=False)
+    assert "2 → 1 replicas" in result.stdout
 
 
 def test_a_variable_that_is_given_needs_no_stand_in():

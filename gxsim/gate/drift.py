@@ -71,7 +71,7 @@ def _drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Document]
     """Of kinds and namespaces that the snapshot lacks, only workloads are compared, by their pods."""
     cluster, left_out = case.cluster, {note.source for note in case.notes if note.category == LEFT_OUT}
     rolled_out = {key_of(note.subject): note.reason for note in case.notes if _is_of_manifest(note)}
-    different, wanted = list[Key](), list[Key]()
+    different, wanted, kinds = list[Key](), list[Key](), {key[0] for key in live} - {"Job"}  # Jobs end and go
     for key, document in sorted(manifests.items()):
         kind, namespace, _ = key
         if kind_of(in_current_version(document.value)) is None:
@@ -80,9 +80,9 @@ def _drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Document]
             different += [key] * (kind not in SECRET_KINDS and not leaves_as_it_is(document.value, live[key].value))
         elif key in rolled_out:
             (wanted if rolled_out[key].startswith(f"{OF_MANIFEST}adds") else different).append(key)
-        elif kind in cluster.exported_kinds and not cluster.lacks(kind, namespace) and document.source not in left_out:
+        elif kind in kinds and not cluster.lacks(kind, namespace) and document.source not in left_out:
             is_covered = not cluster.exported_namespaces or namespace in ("", *cluster.exported_namespaces)
-            wanted += [key] * (is_covered and kind != "Job" and any(one[0] == kind for one in live))
+            wanted += [key] * is_covered
     namespaces = {namespace for kind, namespace, _ in manifests if kind in WORKLOADS}
     running = (key for key in live if key[0] in WRITTEN_KINDS and key[1] in namespaces and key not in manifests)
     unowned = sorted(key for key in running if not _owners(live[key]))

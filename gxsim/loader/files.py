@@ -16,6 +16,7 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.read_once import results_of
 from gxsim.loader.skipped_files import recorded
 from gxsim.model.notes import NO_EFFECT, Note
 
@@ -146,8 +147,11 @@ def nearest_file(path: Path) -> str:
 def _standard_input() -> bytes:
     if sys.stdin is None:
         raise ScenarioError(STDIN, "standard input is closed")
-    stream = getattr(sys.stdin, "buffer", None)
-    return stream.read() if stream is not None else sys.stdin.read().encode()
+    known, stream = results_of("standard input"), getattr(sys.stdin, "buffer", None)
+    known = {} if known is None else known  # the sides of a change may both ask for it, or one twice
+    if STDIN not in known:
+        known[STDIN] = stream.read() if stream is not None else sys.stdin.read().encode()
+    return bytes(known[STDIN])
 
 
 def _bytes_of(file: Path) -> bytes:

@@ -278,7 +278,8 @@ def _chart_text(chart: Rendering) -> str:
             try:
                 return _printed([*command, os.path.abspath(chart.folder)], chart.folder)
             except ScenarioError as error:
-                asked = required_values(str(error), chart.files, chart.folder)
+                name = str(_mapping_in(chart.folder / CHART).get("name"))
+                asked = required_values(str(error), chart.files, chart.folder, name)
                 path = next((path for path in asked if path not in chart.missing_values), None)
                 if path is None:
                     raise

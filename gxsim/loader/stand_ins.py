@@ -50,14 +50,10 @@ def stand_in_note(subject: str, taken: str, remedy: str = "") -> Note:
 # ---- charts ---------------------------------------------------------------------------------------------------------
 
 
-def required_values(problem: str, files: Sequence[Path], folder: Path) -> list[ValuePath]:
-    """The values that helm's *problem* with the chart of *files* in *folder* asks for; empty for other problems."""
-    if found := _NOT_IN_SCHEMA.findall(problem):
-        return [
-            (*filter(None, re.split(r"[/.]", above or earlier.replace("(root)", ""))), name)
-            for above, names, earlier, one in found
-            for name in re.findall(r"[\w-]+", names or one)
-        ]
+def required_values(problem: str, files: Sequence[Path], folder: Path, chart: str) -> list[ValuePath]:
+    """The values that helm's *problem* with the *chart* of *files* in *folder* asks for; empty for other problems."""
+    if _NOT_IN_SCHEMA.search(problem):
+        return [*_required_by_schemas(problem, chart)]
     failed = _FAILED.search(problem) or _NIL.search(problem)
     if failed is None:
         return []
@@ -75,6 +71,15 @@ def required_values(problem: str, files: Sequence[Path], folder: Path) -> list[V
                 paths.append(path)
     steps = (tuple(path.split(".")) for path in paths if path)
     return [path if path[0] == "global" else (*subcharts, *path) for path in steps]
+
+
+def _required_by_schemas(problem: str, chart: str) -> Iterator[ValuePath]:
+    """The values that *problem* lists below the name of *chart*, or of a subchart."""
+    parts = re.split(r"([\w-]+): (?=- )", problem)
+    for owner, text in zip(parts[1::2], parts[2::2], strict=True):
+        for above, names, earlier, one in _NOT_IN_SCHEMA.findall(text):
+            steps = [*[owner] * (owner != chart), *re.split(r"[/.]", above or earlier.replace("(root)", ""))]
+            yield from ((*filter(None, steps), name) for name in re.findall(r"[\w-]+", names or one))
 
 
 def _templates(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str]]:
