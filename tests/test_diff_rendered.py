@@ -115,6 +115,13 @@ def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(ku
     assert any("does not list it" in note.reason for note in sides.old.notes)
 
 
+def test_the_files_of_an_unused_component_are_not_named_first(kubectl):
+    write({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "forgotten.yaml": NODES}, "apps")
+    write({"kustomization.yaml": "kind: Component\nresources: [a.yaml]\n", "a.yaml": NODES}, "apps/optional")
+    notes = (note for note in named_sides("apps", "apps", case_of).new.notes if "does not list" in note.reason)
+    assert [note.subject for note in notes if note.first] == ["apps/forgotten.yaml"]
+
+
 def test_a_secret_that_git_ignores_counts_on_both_sides(kubectl):
     generated = "resources: [web.yaml]\nsecretGenerator: [{name: keys, envs: [keys.env]}]\n"
     begin({".gitignore": "*.env\n", "kustomization.yaml": generated, "web.yaml": WEB, "keys.env": "A=1\n"})

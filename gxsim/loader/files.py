@@ -20,6 +20,7 @@ from gxsim.loader.read_once import results_of
 from gxsim.loader.skipped_files import recorded
 from gxsim.model.notes import NO_EFFECT, Note
 
+KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 SUFFIXES = (".yaml", ".yml", ".json")
 STDIN = "-"
 LARGE_BYTES = 1 << 20
@@ -178,6 +179,9 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
         if substitute.surrounds(path, folder):
             is_meant = path.is_file() and _is_manifest(path.name) and not _is_hidden(parts)
             reason = "the kustomization does not list it; name it with -f if it belongs to the input" * is_meant
+            if reason and _is_of_unused_kustomization(path, folder, substitute):
+                others.append(replace(skipped(str(path), reason), first=False))
+                continue
         elif path.is_symlink() and not path.is_file():
             reason = _why_not_followed(parts, is_folder=path.is_dir())
         elif not path.is_file():
@@ -201,6 +205,12 @@ def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
             packed_bytes, unpacked_bytes = packed_bytes + len(packed), unpacked_bytes + len(data)
             check_growth(str(folder), packed_bytes, unpacked_bytes)
         yield _in_file(Text(str(file), _utf8(str(file), data), named=False), file, packed)
+
+
+def _is_of_unused_kustomization(path: Path, folder: Path, substitute: Substitute) -> bool:
+    """Whether *path* belongs to a kustomization in *folder* that no other uses, such as an optional component."""
+    files = (folder / part / name for part in path.relative_to(folder).parents for name in KUSTOMIZATIONS)
+    return any(file.is_file() and not substitute.has(file) for file in files)
 
 
 def _in_file(text: Text, file: Path, content: bytes) -> Text:

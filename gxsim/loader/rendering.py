@@ -15,7 +15,7 @@ from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import read
-from gxsim.loader.files import SUFFIXES, Substitute, Text
+from gxsim.loader.files import KUSTOMIZATIONS, SUFFIXES, Substitute, Text
 from gxsim.loader.stand_ins import (
     DECRYPTING,
     ValuePath,
@@ -29,7 +29,6 @@ from gxsim.loader.stand_ins import (
 )
 from gxsim.model.notes import Note
 
-KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 CHART = "Chart.yaml"
 _ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
 _SOURCE = re.compile(r"^---\n# Source: [^/\n]+/(.+)\n", re.MULTILINE)  # helm pkg/action/action.go
