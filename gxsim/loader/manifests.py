@@ -27,6 +27,7 @@ from gxsim.api.versions import in_current_version
 from gxsim.api.violations import FORBIDDEN, UNDECODABLE, Violation
 from gxsim.loader.bounds import check_size
 from gxsim.loader.documents import Document, subject_of
+from gxsim.loader.files import KUSTOMIZATIONS
 from gxsim.loader.flags import flags_of, notes_on_feature_gates, with_tolerations
 from gxsim.loader.flaws import Flaws
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
@@ -56,7 +57,6 @@ STAYS = "the live object stays as it is"
 
 # What defaults other objects: judged first, so that a broken one has no part in it.
 _CONTEXT_KINDS = ("StorageClass", "PriorityClass", "RuntimeClass", "IngressClass", "LimitRange")
-_KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 # Of annotations and labels: helm pkg/action/validate.go, argo-cd common/common.go, fluxcd.io/flux/components/kustomize.
 _TOOLS = ("meta.helm.sh/", "argocd.argoproj.io/", "kustomize.toolkit.fluxcd.io/", "helm.toolkit.fluxcd.io/")
 # Annotations of hooks: helm.sh/docs/topics/charts_hooks, argoproj/argo-cd gitops-engine/pkg/sync/common/types.go.
@@ -374,7 +374,7 @@ def _is_object(document: Document, documents: Sequence[Document], flaws: Flaws) 
         flaws.leave_out(document, (), f"expected a Kubernetes object, got {type(value).__name__}")
         return False
     version, kind = value.get("apiVersion"), value.get("kind")
-    if document.file.endswith(_KUSTOMIZATIONS) or str(version).startswith("kustomize.config.k8s.io/"):
+    if document.file.endswith(KUSTOMIZATIONS) or str(version).startswith("kustomize.config.k8s.io/"):
         _check_kustomization(document, documents)
         return False
     for name in ("apiVersion", "kind"):
