@@ -154,3 +154,12 @@ def test_one_more_node_costs_its_list_price_though_that_of_the_others_is_unknown
 def test_a_price_that_is_no_number_is_refused():
     with pytest.raises(ScenarioError, match="expected a price for an hour"):
         diff(TWO, TWO, "--node-shape", "cpu=4,memory=8Gi,price=cheap")
+
+
+def test_a_note_on_a_file_of_both_sides_in_git_names_it_once():
+    Path("web.yaml").write_text(TWO)
+    suite(expect=[BOUND])
+    subprocess.run("git init -q && git add .", shell=True, check=True)
+    commit_on("2020-03-31")
+    subjects = [note.subject for note in gxsim.diff(".", base="HEAD").notes if "no cluster" in note.reason]
+    assert subjects == ["suite.yaml"]

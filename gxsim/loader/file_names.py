@@ -61,7 +61,8 @@ def note_in_documents(note: Note, names: Mapping[str, str]) -> Note:
     subject, reason = (
         files.sub(lambda match: names.get(match[0], match[0]), text) for text in (note.subject, note.reason)
     )
-    return replace(note, subject=subject, reason=reason, source=source)
+    renamed = tuple(names.get(file, file) for file in note.files)
+    return replace(note, subject=subject, reason=reason, source=source, files=renamed)
 
 
 def _absolute(file: str) -> PurePath:
