@@ -54,6 +54,8 @@ CHANGES = {
     "replicas of a StatefulSet": (STATEFUL, "replicas: 2", "replicas: 1", "replicas", "error"),
     "no replica": (BASE, "replicas: 2", "replicas: 0", "replicas", "error"),
     "least replicas": (BASE + SCALER, "minReplicas: 2", "minReplicas: 1", "replicas", "error"),
+    "most replicas": (BASE + SCALER, "maxReplicas: 5", "maxReplicas: 2", "replicas", "warning"),
+    "claim removed": (MOUNTING + CLAIM, CLAIM, "", "removed", "error"),
     "autoscaler removed": (BASE.replace("  replicas: 2\n", "") + SCALER, SCALER, "", "replicas", "error"),
     "DaemonSet on one node": (DAEMON, POD, ON_NODE_1, "pinned", "error"),
     "StatefulSet on one node": (STATEFUL, POD, ON_NODE_1, "pinned", "error"),
@@ -100,3 +102,11 @@ def test_a_change_is_found_with_its_object_and_severity(diff, change):  # noqa: 
     finding = findings(result)[rule]
     assert (finding["object"], finding["severity"], finding["file"][-5:]) == ("shop/web", severity, ".yaml")
     assert result.exit_code == (severity == "error")
+
+
+def test_a_node_goes_although_a_pod_of_the_input_names_it(diff):  # noqa: F811
+    spec = "{nodeName: node-2, containers: [{name: main, image: tool}]}"
+    pod = f"---\napiVersion: v1\nkind: Pod\nmetadata: {{name: tool}}\nspec: {spec}\n"
+    fewer = "---".join(node for node in NODES.split("---") if "node-2" not in node)
+    result = diff(f"{fewer}\n{pod}", "-o", "rows", old=NODES + pod, nodes=BASE)
+    assert findings(result)["removed"]["object"] == "node-2"

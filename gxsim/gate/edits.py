@@ -37,6 +37,10 @@ class Edits(dict[Key, Edit]):
         """The first of *keys* that is edited."""
         return next((key for key in keys if key in self), None)
 
+    def removes(self, key: Key) -> bool:
+        """Whether the change takes the object with *key* away."""
+        return key in self and self[key].new is None
+
     def located(self, findings: Sequence[Finding]) -> list[Finding]:
         """*findings* with their causes, files and lines; one without a cause takes that of another about its pods."""
         known = [finding for finding in findings if finding.cause in self]

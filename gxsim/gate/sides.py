@@ -1,7 +1,7 @@
 """The two sides of a change as Cases, and where a field of one of their objects stands in the user's files."""
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from functools import partial
@@ -29,7 +29,7 @@ Variables = Mapping[str, str] | None
 class Load(Protocol):
     """Reads one side."""
 
-    def __call__(self, side: Input, /, *, variables: Variables) -> Case: ...
+    def __call__(self, side: Input, /, *, variables: Variables, former_nodes: Collection[str] = ()) -> Case: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,11 +101,24 @@ def _loaded(
 ) -> tuple[Case, Case, tuple[Note, ...]]:
     """Both sides and the notes on how they were read; a variable that an object needs and lacks gets a stand-in."""
 
-    def both(given: Variables) -> tuple[Case, Case]:
-        with substituted(substitute_of(sources.new)):
-            after = load(new, variables=given)
+    def old_case(given: Variables) -> Case:
         with naming_old(), substituted(substitute_of(sources.old)):
-            return load(old, variables=given), after
+            return load(old, variables=given)
+
+    def new_case(given: Variables, former_nodes: Collection[str] = ()) -> Case:
+        with substituted(substitute_of(sources.new)):
+            return load(new, variables=given, former_nodes=former_nodes)
+
+    def both(given: Variables) -> tuple[Case, Case]:
+        try:
+            after = new_case(given)
+        except ScenarioError as error:  # such as of a Placement or a static pod that names a node which goes
+            try:
+                before = old_case(given)
+            except ScenarioError:
+                raise error from None
+            return before, new_case(given, [node.name for node in before.cluster.nodes])
+        return old_case(given), after
 
     before, after = both(variables)
     missing = dict[str, str]()

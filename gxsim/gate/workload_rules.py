@@ -1,4 +1,4 @@
-"""Findings in the fields of one workload: replicas, strategy, requests, priority, probes, tolerations."""
+"""Findings in the fields of one workload: replicas, strategy, requests, priority, probes, tolerations, claims."""
 
 from collections.abc import Iterator, Mapping
 from math import ceil, floor, inf
@@ -60,9 +60,9 @@ def pairs(change: Change) -> Iterator[Pair]:
 def workload_findings(change: Change) -> Iterator[Finding]:
     """What gets weaker in the workloads themselves, and which of them go."""
     for pair in pairs(change):
-        for rule in (_replicas, _strategy, _requests, _priority, _probes, _toleration):
+        for rule in (_replicas, _strategy, _requests, _priority, _probes, _toleration, _claims):
             yield from rule(pair)
-    for key in (key for key, edit in change.edits.items() if edit.new is None):
+    for key in filter(change.edits.removes, change.edits):
         if key in change.old.workloads and key not in change.new.workloads:
             pods = counted(len(change.old.pods[key]), "pod")
             yield _removed(key, pods, f"the {key[0]} is removed, with {pods}")
@@ -102,6 +102,10 @@ def _replicas(pair: Pair) -> Iterator[Finding]:
         yield pair.finding(
             "replicas", ERROR if new < 2 else WARNING, (str(old), str(new)), text, path=path, cause=cause
         )
+    elif scalers[0] and scalers[1] and (most := scalers[1].most) < scalers[0].most:
+        states, cause = (str(scalers[0].most), str(most)), (AUTOSCALER, pair.key[1], scalers[1].name)
+        text, path = f"{states[0]} → {most} replicas at most", ("spec", "maxReplicas")
+        yield pair.finding("replicas", WARNING, states, text, path=path, cause=cause)
 
 
 def _size(side: Side, key: Key) -> int:
@@ -164,7 +168,7 @@ def _amount(name: str, amount: int) -> str:
 def _priority(pair: Pair) -> Iterator[Finding]:
     old, new = pair.templates
     own = ("PriorityClass", "", new.priority_class_name)
-    if (edit := pair.change.edits.get(own)) and edit.new is None:
+    if pair.change.edits.removes(own):
         # Source: admitPod in plugin/pkg/admission/priority/admission.go.
         text = f"its new pods are refused (PriorityClass {own[2]} is removed)"
         yield pair.finding("priority", ERROR, (own[2], "none"), text, path=(), cause=own)
@@ -212,3 +216,11 @@ def _toleration(pair: Pair) -> Iterator[Finding]:
         times = human_duration(old), "ever" if new == inf else human_duration(new)
         text = f"its pods stay on a lost node for {times[1]} (before: {times[0]})"
         yield pair.finding("toleration", WARNING, times, text, path=pair.in_pod("tolerations"))
+
+
+def _claims(pair: Pair) -> Iterator[Finding]:
+    """A claim that is being deleted keeps new pods from any node (PreFilter of the scheduler's VolumeBinding)."""
+    for key in (("PersistentVolumeClaim", pair.key[1], name) for name in pair.templates[1].lasting_claims):
+        if pair.change.edits.removes(key):
+            text = f"its new pods stay Pending ({key[0]} {key[2]} is removed)"
+            yield pair.finding("removed", ERROR, (key[2], "none"), text, path=(), cause=key)

@@ -150,19 +150,23 @@ def case_of(
     scheduler: Input | None = None,
     *,
     strict: bool = False,
+    former_nodes: Collection[str] = (),
 ) -> Case:
     """The Case that *inputs* describe, with the nodes of *node_shapes* added.
 
     *inputs* are files, folders, archives, ``-`` or names of bundled scenarios, in any mix of manifests, snapshots,
     Scenario, Model, Placement and KubeSchedulerConfiguration, which differ by their kind. *variables* replace
     ``${NAME}`` in them. *scheduler* is a KubeSchedulerConfiguration file, in place of any other. *strict* makes the
-    first object that is left out an error. Raises ScenarioError.
+    first object that is left out an error. *former_nodes* are those before a change: the pods on one that the input
+    lacks have gone with it, and a Placement that names it no longer holds. Raises ScenarioError.
     """
     paths = items_of(inputs)
     contents = Inputs(variables or {})
     contents.add(paths)
     document = contents.chosen("Scenario")
-    return _case(contents, document, tuple(map(str, paths)), node_shapes, scheduler, strict=strict)
+    return _case(
+        contents, document, tuple(map(str, paths)), node_shapes, scheduler, strict=strict, former_nodes=former_nodes
+    )
 
 
 def _case(
@@ -173,6 +177,7 @@ def _case(
     scheduler: Input | None = None,
     *,
     strict: bool = False,
+    former_nodes: Collection[str] = (),
 ) -> Case:
     """The Case of what was read, and of everything that the scenario in *document* names.
 
@@ -202,6 +207,8 @@ def _case(
     inputs.objects, node_shapes = with_twins(inputs.objects, node_shapes)
     manifests = [manifest for manifest in inputs.objects if id(manifest) not in last]
     cluster = replace(cluster_of(manifests, overlays=overlays, strict=strict), partial_kinds=partial)
+    if gone := set(former_nodes if cluster.nodes else ()).difference(node.name for node in cluster.nodes):
+        cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod.node_name not in gone))
     cluster, notes = _with_nodes(cluster, node_shapes)
     documents = manifests_last(inputs.objects)
     notes += notes_on_lacking_pods(cluster, documents)
@@ -213,7 +220,7 @@ def _case(
     limits = unmodelled_disk_limits(cluster, model, scenario.faults)
     cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *limits))
     places = _chosen(inputs, "Placement", document, scenario.placement)
-    placement = _placement(places, cluster) if places else None
+    placement = _placement(places, cluster, gone) if places else None
     inputs.notes += notes_on_repeated_entries(placement, places) if placement and places else ()
     configuration = _chosen(inputs, SCHEDULER, document, scenario.scheduler)
     profile = DEFAULT_PROFILE
@@ -381,12 +388,13 @@ def _model(inputs: Inputs, document: Document | None, question: Question) -> tup
     return model, (*others, *assumed, *servers)
 
 
-def _placement(document: Document, cluster: Cluster) -> Placement:
-    """The Placement in *document*; raises ScenarioError for a node that *cluster* does not have."""
+def _placement(document: Document, cluster: Cluster, gone: Collection[str]) -> Placement | None:
+    """The Placement in *document*, None if it names a node that is *gone*; raises ScenarioError for an unknown one."""
     placement: Placement = read_kind(document, "Placement")
-    for wrong in wrong_names(placement, names_in(cluster, Model())):
+    missing = [*wrong_names(placement, names_in(cluster, Model()))]
+    for wrong in (wrong for wrong in missing if wrong.name not in gone):
         raise document.error(("spec", *wrong.path), wrong.problem)
-    return placement
+    return None if missing else placement
 
 
 # ---- what a snapshot lacks -----------------------------------------------------------------------------------------

@@ -1,6 +1,6 @@
 """The Case that every command works with: what its input says, once the manifests in it are rolled out."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -22,6 +22,7 @@ def case_of(
     scheduler: str | Path | None = None,
     *,
     strict: bool = False,
+    former_nodes: Collection[str] = (),
 ) -> Case:
     """The Case of *inputs* as ``gxsim.loader.case`` reads it, with what its manifests change of a snapshot done.
 
@@ -32,7 +33,7 @@ def case_of(
             raise ScenarioError("case", "is complete already; give its nodes, variables and scheduler to gxsim.load")
         return inputs
     with step(LOAD):
-        case = reading.case_of(inputs, node_shapes, variables, scheduler, strict=strict)
+        case = reading.case_of(inputs, node_shapes, variables, scheduler, strict=strict, former_nodes=former_nodes)
         return _rolled_out(_with_notes_on_faults(with_later_manifests(case, variables or {}, strict=strict)))
 
 
