@@ -58,6 +58,9 @@ REALISTIC = {
     "`run` of a node loss, with page": "run run.yaml --out out --no-advise",
     "`survive`, all losses": "survive -f cluster.yaml",
 }
+CHANGES = {"comment": "a comment", "image": "an image tag", "replicas": "3 → 1 replicas", "requests": "requests × 2"}
+DIFF = "diff --base HEAD -o markdown"
+DIFF_NODES = 1_000
 MOST_NODES = {"`whatif` without a node": 1_000, "`survive`, all losses": 100}  # larger sizes would take minutes each
 GOALS: dict[tuple[str, int], dict] = {
     ("`place`", 1_000): {"most_s": 2},
@@ -91,7 +94,18 @@ def works(sizes: list[int]) -> Iterator[Work]:
         for nodes in sizes:
             if nodes <= MOST_NODES.get(name, nodes):
                 yield Work(name, command, nodes, **GOALS.get((name, nodes), {}))
+    yield from (work for work in _diffs() if work.nodes in (0, *sizes))
     yield from (work for work in OTHERS if work.nodes in (0, *sizes))
+
+
+def _diffs() -> Iterator[Work]:
+    """The pull requests of `changes.py`."""
+    for beside, file in (("", "rest.yaml"), (", snapshot", "snapshot.json")):
+        for change, name in CHANGES.items():
+            yield Work(f"`diff`{beside}: {name}", f"{DIFF} -f {file} -f {change}", DIFF_NODES, most_s=10)
+    yield Work("`diff OLD NEW`: requests × 2", "diff cluster.yaml changed.yaml -o markdown", DIFF_NODES, most_s=10)
+    for change, name in CHANGES.items():
+        yield Work(f"`diff` of `gx`: {name}", f"{DIFF} -f {change}/gx.yaml", most_s=3)
 
 
 def measure(command: str, folder: Path) -> dict[str, float]:
@@ -195,8 +209,11 @@ def main() -> None:
         for work in chosen:
             folder = Path(temporary, str(work.nodes))
             folder.mkdir(exist_ok=True)
-            if work.name in REALISTIC and not (folder / "cluster.yaml").exists():
+            is_diff = work.command.startswith("diff")
+            if (work.name in REALISTIC or (is_diff and work.nodes)) and not (folder / "cluster.yaml").exists():
                 measure(f"part inputs . {work.nodes}", folder)
+            if is_diff and not (folder / ".git").exists():
+                measure(f"part changes . {'' if work.nodes else 'gx'}", folder)
             figures = typical(work.command, folder)
             rates.append(figures["simpy_per_s"])
             print(line(cells(work, figures, smaller)), flush=True)

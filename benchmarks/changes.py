@@ -1,0 +1,49 @@
+"""Pull requests that touch one workload, as folders of a git repository, for ``gxsim diff --base HEAD``."""
+
+import re
+import shutil
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+from gxsim.loader.own_kinds import bundled
+
+CHANGES: dict[str, Callable[[str], str]] = {
+    "comment": lambda text: f"# a comment\n{text}",
+    "image": lambda text: re.sub(r"image: \S+", r"\g<0>-2", text, count=1),
+    "replicas": lambda text: text.replace("replicas: 3", "replicas: 1", 1),
+    "requests": lambda text: re.sub(r"cpu: (\d+)m", lambda cpu: f"cpu: {2 * int(cpu[1])}m", text, count=1),
+}
+
+
+def write_changes(folder: Path) -> None:
+    """Split ``cluster.yaml`` into ``rest.yaml`` and a Deployment of three pods, which ``CHANGE/app.yaml`` changes.
+
+    ``changed.yaml`` is the whole cluster with other requests.
+    """
+    documents = (folder / "cluster.yaml").read_text().split("---\n")
+    app = next(text for text in documents if "kind: Deployment\n" in text and "replicas: 3\n" in text)
+    (folder / "rest.yaml").write_text("---\n".join(text for text in documents if text is not app))
+    changed = (CHANGES["requests"](text) if text is app else text for text in documents)
+    (folder / "changed.yaml").write_text("---\n".join(changed))
+    for name in CHANGES:
+        (folder / name).mkdir()
+        (folder / name / "app.yaml").write_text(app)
+    _commit_and_change(folder, "app.yaml", "rest.yaml")
+
+
+def write_documented(folder: Path) -> None:
+    """Copy the documented cluster to a folder for each change, which is made to its API gateway."""
+    for name in CHANGES:
+        shutil.copytree(bundled() / "gx", folder / name / "gx")
+        shutil.copy(bundled() / "gx.yaml", folder / name)
+    _commit_and_change(folder, "gx/backend/api-gateway.yaml")
+
+
+def _commit_and_change(folder: Path, file: str, *others: str) -> None:
+    settings = ("-c", "user.name=gxsim", "-c", "user.email=gxsim@example.com", "-c", "commit.gpgsign=false")
+    for command in (["init", "-q"], ["add", *CHANGES, *others], ["commit", "-qm", "Before the change"]):
+        subprocess.run(["git", *settings, *command], cwd=folder, check=True)
+    for name, change in CHANGES.items():
+        path = folder / name / file
+        path.write_text(change(path.read_text()))
