@@ -3,6 +3,7 @@
 import gc
 import os
 import signal
+import sys
 
 # New objects after which Python searches for garbage. Modules and a small cluster are fewer than the first number.
 FIRST_COLLECTION, LATER_COLLECTIONS = 400_000, 100_000
@@ -15,6 +16,8 @@ def main() -> None:
         signal.signal(signal.SIGINT, _stop)
     gc.set_threshold(FIRST_COLLECTION, 20, 20)
     gc.callbacks.append(lambda *_: gc.set_threshold(LATER_COLLECTIONS))
+    if sys.argv[1:2] == ["diff"]:
+        gc.disable()  # it pauses the collector anyway, whose next search would only delay the answer
     from gxsim import cli  # start-up time: the handler stands before it
 
     signal.signal(signal.SIGINT, handler)

@@ -10,7 +10,7 @@ from gxsim.plan.increments import OnePod
 from gxsim.plan.requested_increment import median_pod
 from gxsim.plan.resource_measures import REQUESTS
 from gxsim.state import CPU, MEMORY
-from gxsim.study.node_loss_headroom import lose, losses
+from gxsim.study.node_loss_headroom import losses
 from gxsim.units import counted, human_bytes, human_cpu, listed
 
 
@@ -20,12 +20,10 @@ def crowded_nodes(survival: Table) -> list[str]:
 
 
 def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
-    """More requests, more pods that stay Pending after the loss of a node, and less headroom."""
+    """More requests, and more pods that stay Pending after the loss of a node."""
     if change.is_restart:
         return
-    totals = [side.state.requested.sum(axis=0) for side in (change.restarted, change.new)]
-    amounts = ((CPU, "CPU", human_cpu), (MEMORY, "memory", human_bytes))
-    more = [f"+{text(totals[1][i] - totals[0][i])} {name}" for i, name, text in amounts if totals[1][i] > totals[0][i]]
+    more = _more_requested(change)
     old, new = (max(filter(None, survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
     parts = [f"{listed(more)} requested"] if more else []
     if new > old:
@@ -43,7 +41,20 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
             message=text,
             summary=parts[0],
         )
-    if more or any(kind == "Node" for kind, *_ in change.edits) or _pods(change.new) > _pods(change.restarted):
+
+
+def _more_requested(change: Change) -> list[str]:
+    totals = [side.state.requested.sum(axis=0) for side in (change.restarted, change.new)]
+    amounts = ((CPU, "CPU", human_cpu), (MEMORY, "memory", human_bytes))
+    return [f"+{text(totals[1][i] - totals[0][i])} {name}" for i, name, text in amounts if totals[1][i] > totals[0][i]]
+
+
+def headroom_findings(change: Change) -> Iterator[Finding]:
+    """Less headroom, where more is requested or nodes change."""
+    if change.is_restart:
+        return
+    has_other_nodes = any(kind == "Node" for kind, *_ in change.edits)
+    if _more_requested(change) or has_other_nodes or _pods(change.new) > _pods(change.restarted):
         yield from _less_headroom(change)
 
 
@@ -72,5 +83,5 @@ def _headroom(side: Side, pod: OnePod) -> tuple[int, int]:
     """How many of *pod* fit now, and after the worst loss of one node."""
     state, search = side.state, Search(profile=side.placed.framework.profile)
     now, rooms = room(state, pod, REQUESTS, search).fits, RoomsAfterLosses(state, pod, [REQUESTS], search)
-    after = (rooms.after(lose(state, lost, search.profile))[0].fits for lost in losses(state, 1))
+    after = (rooms.after(side.lose(lost))[0].fits for lost in losses(state, 1))
     return now, min(now, min(after, default=0))

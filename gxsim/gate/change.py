@@ -19,6 +19,8 @@ from gxsim.plan.keep_placement import place_sides, rolled_out_from
 from gxsim.plan.place import Placed
 from gxsim.plan.rollouts import RolledOut, effects
 from gxsim.state import NO_OWNER, PENDING, Owner, roots
+from gxsim.study.each_loss import Nodes
+from gxsim.study.node_loss_headroom import Loss, lose
 
 # Fields of a template that decide neither where its pods run nor how they fare; labels only if something selects them.
 INERT_FIELDS = ("labels", "annotations", "manifest", "written", "saved_needs")
@@ -27,12 +29,19 @@ SETTINGS = ("configMap", "secret", "projected", "downwardAPI")  # kinds of volum
 
 
 class Side:
-    """One placed cluster with its workloads by their keys."""
+    """One placed cluster with its workloads by their keys; ``pending`` counts the pods that losses have left so."""
 
     def __init__(self, placed: Placed):
         self.placed, self.state = placed, placed.state
         tops = (owner for owner in self.state.owners if owner.parent == NO_OWNER and not owner.deleted)
         self.workloads: dict[Key, Owner] = {owner.full_key: owner for owner in tops}
+        self.pending: dict[Nodes, int] = {}
+
+    def lose(self, nodes: Nodes) -> Loss:
+        """What the scheduler makes of the loss of *nodes*."""
+        loss = lose(self.state, nodes, self.placed.framework.profile)
+        self.pending[nodes] = len(loss.pending)
+        return loss
 
     @cached_property
     def pods(self) -> dict[Key, list[int]]:

@@ -9,7 +9,7 @@ from typing import Any
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.gate.bench_suite import Policy, has_policy, is_suite, read_policy
-from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes
+from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes, headroom_findings
 from gxsim.gate.change import Change, played_change
 from gxsim.gate.cost_rules import cost_findings
 from gxsim.gate.drift import Drift
@@ -118,7 +118,9 @@ def diff(
 def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     change = played_change(sides)
     before, after = change.old.placed, change.new.placed
-    found = difference(before, after, [change.rollout], [*change.refused.values()])
+    headroom = [*headroom_findings(change)]  # first, as its losses of nodes are those of the table survival
+    known = change.old.pending, change.new.pending
+    found = difference(before, after, [change.rollout], [*change.refused.values()], pending=known)
     survival = _survival_beside_restart(change, found.survival)
     findings = [*workload_findings(change), *placement_findings(change), *policy_findings(change)]
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
@@ -127,7 +129,7 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     losses = Losses.of(change)
     stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
-    findings += [*rollout_findings(change), *stopped, *capacity_findings(change, survival), *costs]
+    findings += [*rollout_findings(change), *stopped, *capacity_findings(change, survival), *headroom, *costs]
     notes += prices
     has_effect, of_suite = bool(findings or len(moves)), dict[str, Any]()
     if policy:
@@ -177,7 +179,8 @@ def _survival_beside_restart(change: Change, survival: Table) -> Table:
     if change.restarted is change.old or not any(survival.columns["new_pending"]):
         return survival
     after = {row["node_lost"]: row["new_pending"] for row in survival.rows() if row["new_pending"] is not None}
-    return survival_table(after if change.is_restart else pending_by_node(change.restarted.placed, {}), after)
+    side = change.restarted
+    return survival_table(after if change.is_restart else pending_by_node(side.placed, side.pending), after)
 
 
 def _workloads_in(moves: Table) -> set[Key]:

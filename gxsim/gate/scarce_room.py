@@ -12,7 +12,7 @@ from gxsim.gate.findings import Key
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler.plugins.taint_toleration import tolerates
 from gxsim.state import NO_OWNER, PODS, ClusterState, root_of
-from gxsim.study.node_loss_headroom import MOST_LOSSES, lose
+from gxsim.study.node_loss_headroom import MOST_LOSSES
 
 
 def newly_stranded(old: Side, new: Side, crowded: Collection[str]) -> dict[str, set[Key]]:
@@ -30,7 +30,7 @@ def newly_stranded(old: Side, new: Side, crowded: Collection[str]) -> dict[str, 
 def _stranded(side: Side, node: str) -> set[Key]:
     if node not in side.state.node_index:
         return set()
-    loss = lose(side.state, [side.state.node_index[node]], side.placed.framework.profile)
+    loss = side.lose((side.state.node_index[node],))
     rows = (root_of(loss.state, decision.pod) for decision in loss.pending)
     pending = Counter(loss.state.owners[row].full_key for row in rows if row != NO_OWNER)
     return {key for key, pods in pending.items() if 2 * pods >= len(side.pods.get(key, ()))}
