@@ -163,3 +163,13 @@ def test_a_note_on_a_file_of_both_sides_in_git_names_it_once():
     commit_on("2020-03-31")
     subjects = [note.subject for note in gxsim.diff(".", base="HEAD").notes if "no cluster" in note.reason]
     assert subjects == ["suite.yaml"]
+
+
+def test_bench_writes_what_fails_for_code_scanning():
+    Path("web.yaml").write_text(ONE)
+    file = suite(cases=[{"name": "all", "files": ["nodes.yaml", "web.yaml"]}], expect=[BOUND])
+    result = CliRunner().invoke(app, ["bench", file, "--no-speed", "--sarif", "s.json", "--code-quality", "q.json"])
+    (issue,) = json.loads(Path("q.json").read_text())
+    (finding,) = json.loads(Path("s.json").read_text())["runs"][0]["results"]
+    assert (result.exit_code, finding["ruleId"], issue["location"]["path"]) == (1, "expectation", file)
+    assert issue["description"].startswith(f"all: {BOUND} does not hold (default/web: 5m")

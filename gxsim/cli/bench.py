@@ -33,6 +33,8 @@ def bench(
     ] = None,
     benchmark_bigger: Annotated[Path | None, typer.Option(help="The same for those that are better bigger.")] = None,
     metrics: Annotated[Path | None, typer.Option(help="Write the figures as GitLab's metrics report.")] = None,
+    sarif: Annotated[Path | None, typer.Option(help="Write what fails as SARIF, for code scanning.")] = None,
+    code_quality: Annotated[Path | None, typer.Option(help="Write what fails as GitLab's code quality report.")] = None,
     *,
     view: View,
 ) -> None:
@@ -47,11 +49,11 @@ def bench(
     from gxsim.gate.bench_suite import read_suite
     from gxsim.gate.history import by_commit, commit_and_date, entry_of, read_history, write_history
     from gxsim.plan.quality import HIGHER, LOWER
-    from gxsim.report import figure_files, history_plot
+    from gxsim.report import figure_files, finding_files, history_plot
     from gxsim.report.answer import Answer
     from gxsim.report.document import plain, tables_document
     from gxsim.report.footer import footer, footer_document
-    from gxsim.report.gate import gate_grids, sentence
+    from gxsim.report.gate import failures_table, gate_grids, sentence
     from gxsim.report.gate import junit as as_junit
     from gxsim.report.markdown import escaped
     from gxsim.report.markdown import markdown as as_markdown
@@ -65,7 +67,7 @@ def bench(
         check_replaceable(baseline)
     if commit and history is None:
         raise ScenarioError("--commit", "needs --history FILE")
-    outputs = (junit, markdown, plot, benchmark_smaller, benchmark_bigger, metrics)
+    outputs = (junit, markdown, plot, benchmark_smaller, benchmark_bigger, metrics, sarif, code_quality)
     check_not_input(filter(None, outputs), filter(None, (suite, baseline, history)), "name another file")
     earlier = read_history(history, read_suite(suite).name) if history else []
     commit, date = commit_and_date(suite.parent, commit) if history else ("now", None)
@@ -99,6 +101,9 @@ def bench(
             write_file(file, [figure_files.benchmark_json(answer.measured, better).encode()])
     if metrics is not None:
         write_file(metrics, [figure_files.metrics(answer.measured).encode()])
+    for file, text_of in ((sarif, finding_files.sarif), (code_quality, finding_files.code_quality)):
+        if file is not None:
+            write_file(file, [text_of(failures_table(answer.findings or (), suite)).encode()])
     if plot and baseline and not (history or update):
         earlier = [entry_of(answer.suite.name, [*read_baseline(baseline).values()], "baseline")]
     entries = by_commit([*earlier, entry_of(answer.suite.name, answer.measured, commit, date=date)])

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -14,6 +16,7 @@ from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
     from gxsim.gate.review import Review
+    from gxsim.observe.table import Table
 
 Side = Annotated[
     Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")
@@ -72,7 +75,11 @@ def diff(
     if bool(base) == bool(old) or bool(old) != bool(new) or (base and not filename):
         raise typer.BadParameter("name OLD and NEW, or give --base origin/main and the files with -f")
     sides = [[*(filename or ()), side] for side in (old, new) if side] or [filename or []]
-    files = [(sarif, finding_files.sarif), (junit, finding_files.junit), (code_quality, finding_files.code_quality)]
+    files: list[tuple[Path | None, Callable[[Table], str]]] = [
+        (sarif, finding_files.sarif),
+        (junit, partial(finding_files.junit, fail_on=fail_on)),
+        (code_quality, finding_files.code_quality),
+    ]
     outputs = filter(None, (markdown, *(file for file, _ in files)))
     check_not_input(outputs, (*(one for side in sides for one in side), *(values or ())), "name another file")
     with step(SIMULATE, "the change"):
@@ -93,7 +100,7 @@ def diff(
         append_to_file(markdown, f"{_comment(review, own, view)}\n".encode(errors="backslashreplace"))
     for file, text_of in files:
         if file:
-            write_file(file, [text_of(own).encode()])
+            write_file(file, [text_of(own.findings).encode()])
     raise typer.Exit(1 if own.fails else 0)
 
 

@@ -39,6 +39,7 @@ RULES = {
     "capacity": "More is requested, or more pods stay Pending with one node less",
     "headroom": "Fewer pods of the median size still fit, now or with one node less",
     "cost": "The nodes cost more, or requests take more of what they cost",
+    "baseline": "A figure of gxsim bench is worse than in the baseline, or a case is gone",
 }
 FINDINGS = TableSchema(
     "findings",

@@ -1,4 +1,4 @@
-"""The findings of a change in the forms that code hosts read: SARIF, GitLab's code quality report, JUnit."""
+"""The table ``findings`` in the forms that code hosts read: SARIF, GitLab's code quality report, JUnit."""
 
 import hashlib
 import json
@@ -9,7 +9,8 @@ from typing import Any
 from urllib.parse import quote
 
 from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, RULES, WARNING
-from gxsim.gate.review import FAIL_ON, Review
+from gxsim.gate.review import FAIL_ON
+from gxsim.observe.table import Table
 from gxsim.report.junit import Check, junit_xml
 from gxsim.version import VERSION
 
@@ -17,7 +18,7 @@ NO_FILE = "."  # GitHub and GitLab take no finding without a place
 CODE_QUALITY_SEVERITIES = {ERROR: "critical", WARNING: "minor"}
 
 
-def sarif(review: Review) -> str:
+def sarif(findings: Table) -> str:
     """SARIF 2.1.0 (https://docs.oasis-open.org/sarif/sarif/v2.1.0/), with what GitHub's code scanning requires.
 
     That is listed in https://docs.github.com/en/code-security/code-scanning, "SARIF support for code scanning". It
@@ -46,14 +47,14 @@ def sarif(review: Review) -> str:
                 {"kind": "external", "status": "accepted", "justification": text} for text in [_accepted(row)] if text
             ],
         }
-        for row in _rows(review)
+        for row in _rows(findings)
     ]
     run = {"tool": {"driver": {"name": "gxsim", "version": VERSION, "rules": rules}}, "results": results}
     log = {"$schema": "https://json.schemastore.org/sarif-2.1.0.json", "version": "2.1.0", "runs": [run]}
     return json.dumps(log, indent=1) + "\n"
 
 
-def code_quality(review: Review) -> str:
+def code_quality(findings: Table) -> str:
     """The report of GitLab, without accepted findings; its schema is app/validators/json_schemas/codeclimate.json."""
     issues = [
         {
@@ -63,34 +64,34 @@ def code_quality(review: Review) -> str:
             "severity": CODE_QUALITY_SEVERITIES[row["severity"]],
             "location": {"path": Path(row["file"] or NO_FILE).as_posix(), "lines": {"begin": row["line"] or 1}},
         }
-        for row in _rows(review)
+        for row in _rows(findings)
         if row["severity"] != ACCEPTED
     ]
     return json.dumps(issues, indent=1) + "\n"
 
 
-def junit(review: Review) -> str:
+def junit(findings: Table, fail_on: str) -> str:
     """A test case for each finding, failed if it fails the change, skipped if accepted; else one that passes."""
     checks = [
         Check(
             group=row["object"],
             name=row["name"],
-            failure=_sentence(row) if row["severity"] in FAIL_ON[review.fail_on] else "",
+            failure=_sentence(row) if row["severity"] in FAIL_ON[fail_on] else "",
             detail=": ".join(filter(None, (_place(row), _sentence(row)))),
             skipped=_accepted(row),
         )
-        for row in _rows(review)
+        for row in _rows(findings)
     ]
     return junit_xml("gxsim diff", checks or [Check(CLUSTER, "nothing gets worse")])
 
 
-def _rows(review: Review) -> Iterator[dict[str, Any]]:
+def _rows(findings: Table) -> Iterator[dict[str, Any]]:
     """The findings, each with a ``name`` that is unique for its object and a ``fingerprint`` that no line changes.
 
     GitLab shows only the first of those that have the same.
     """
     seen: Counter[tuple[str, str]] = Counter()
-    for row in review.findings.rows():
+    for row in findings.rows():
         seen[row["object"], row["rule"]] += 1
         count = seen[row["object"], row["rule"]]
         name = row["rule"] if count == 1 else f"{row['rule']} ({count})"

@@ -2,8 +2,14 @@
 
 from collections import Counter
 from collections.abc import Sequence
+from pathlib import Path
 
 from gxsim.gate.bench import Finding, Measured, Verdict, direction_and_title, failed
+from gxsim.gate.bench_suite import read_policy
+from gxsim.gate.expectations import RULE
+from gxsim.gate.findings import ERROR, findings_table
+from gxsim.gate.findings import Finding as ChangeFinding
+from gxsim.observe.table import Table
 from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
 from gxsim.report.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.junit import Check, junit_xml
@@ -92,6 +98,27 @@ def _number(value: float | None, *, signed: bool = False) -> str:
         return "–"
     text = f"{value:+.2f}" if signed else f"{value:.2f}"
     return text.rstrip("0").rstrip(".")
+
+
+def failures_table(findings: Sequence[Finding], suite: Path) -> Table:
+    """What fails the gate, like the findings of a change; each at the line of its case in *suite*."""
+    read, document = read_policy(suite)
+    lines = {case.name: int(document.at(("spec", "cases", i)).rpartition(":")[2]) for i, case in enumerate(read.cases)}
+    return findings_table(
+        ChangeFinding(
+            object=finding.case,
+            rule=RULE if finding.verdict == "broken" else "baseline",
+            severity=ERROR,
+            before=_number(finding.before),
+            after=_number(finding.now),
+            message=_failure(finding),
+            summary=_failure(finding),
+            file=str(suite),
+            line=lines.get(finding.case),
+        )
+        for finding in findings
+        if failed([finding])
+    )
 
 
 def junit(suite: str, findings: Sequence[Finding]) -> str:
