@@ -263,3 +263,26 @@ def test_a_pod_that_is_made_anew_between_two_snapshots_is_no_refused_update(tmp_
         (tmp_path / name).write_text(NODES + pod)
     review = gxsim.diff(tmp_path / "old.yaml", tmp_path / "new.yaml")
     assert (review.fails, review.moves.columns["new"]) == (False, ["node-2"])
+
+
+NEEDED = {
+    "Namespace": "metadata: {name: shop}",
+    "ServiceAccount": "metadata: {name: own, namespace: shop}",
+    "ConfigMap": "metadata: {name: own, namespace: shop}, data: {mode: fast}",
+    "Secret": "metadata: {name: own, namespace: shop}",
+}
+NEEDS = """\
+        env: [{name: MODE, valueFrom: {configMapKeyRef: {name: own, key: mode}}}]
+        envFrom: [{secretRef: {name: own}}]
+      serviceAccountName: own
+"""
+
+
+@pytest.mark.parametrize("gone", [*NEEDED, "key"])
+def test_what_pods_need_may_not_be_removed(diff, gone):
+    parts = {kind: f"---\n{{apiVersion: v1, kind: {kind}, {fields}}}\n" for kind, fields in NEEDED.items()}
+    old = WEB.replace(PROBE, NEEDS) + "".join(parts.values())
+    new = old.replace("mode: fast", "speed: fast") if gone == "key" else old.replace(parts[gone], "")
+    finding = findings(diff(new, "-o", "rows", old=old))["removed"]
+    assert finding["severity"] == ("warning" if gone == "Secret" else "error")
+    assert (finding["object"], gone in finding["message"]) == ("shop" if gone == "Namespace" else "shop/web", True)

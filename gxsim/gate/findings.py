@@ -35,7 +35,7 @@ RULES = {
     "selector": "A Service, a budget or a rule selects no pod",
     "preempted": "Pods are deleted to make room",
     "held": "A rollout is paused, or waits for pods to be deleted",
-    "removed": "A workload, a Service, a node or a claim in use is gone",
+    "removed": "A workload, a Service, a node, a namespace or what pods need is gone",
     "capacity": "More is requested, or more pods stay Pending with one node less",
     "headroom": "Fewer pods of the median size still fit, now or with one node less",
     "cost": "The nodes cost more, or requests take more of what they cost",

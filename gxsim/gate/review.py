@@ -19,6 +19,7 @@ from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Key, findings_table, k
 from gxsim.gate.loss_rules import Losses, loss_findings
 from gxsim.gate.placement_rules import placement_findings
 from gxsim.gate.policy_rules import policy_findings
+from gxsim.gate.removal_rules import removal_findings
 from gxsim.gate.rollout_rules import rollout_findings
 from gxsim.gate.sides import Sides, named_sides, sides_in_git
 from gxsim.gate.workload_rules import workload_findings
@@ -122,7 +123,12 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     known = change.old.pending, change.new.pending
     found = difference(before, after, [change.rollout], [*change.refused.values()], pending=known)
     survival = _survival_beside_restart(change, found.survival)
-    findings = [*workload_findings(change), *placement_findings(change), *policy_findings(change)]
+    findings = [
+        *workload_findings(change),
+        *removal_findings(change),
+        *placement_findings(change),
+        *policy_findings(change),
+    ]
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
     moved = _workloads_in(moves)
     concerned = moved.union(*(finding.workloads for finding in findings))

@@ -12,7 +12,7 @@ from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.model.autoscaler import Autoscaler
 from gxsim.model.pod import Container, Probe
 from gxsim.plan.contention import UNREACHABLE
-from gxsim.units import counted, human_bytes, human_cpu, human_duration, listed
+from gxsim.units import human_bytes, human_cpu, human_duration, listed
 
 SIZED = ("Deployment", "StatefulSet", "ReplicaSet")  # kinds with replicas
 PROBES = {"readiness_probe": "readinessProbe", "liveness_probe": "livenessProbe", "startup_probe": "startupProbe"}
@@ -58,29 +58,10 @@ def pairs(change: Change) -> Iterator[Pair]:
 
 
 def workload_findings(change: Change) -> Iterator[Finding]:
-    """What gets weaker in the workloads themselves, and which of them go."""
+    """What gets weaker in the workloads themselves."""
     for pair in pairs(change):
-        for rule in (_replicas, _strategy, _requests, _priority, _probes, _toleration, _claims):
+        for rule in (_replicas, _strategy, _requests, _priority, _probes, _toleration):
             yield from rule(pair)
-    for key in filter(change.edits.removes, change.edits):
-        if key in change.old.workloads and key not in change.new.workloads:
-            pods = counted(len(change.old.pods[key]), "pod")
-            yield _removed(key, pods, f"the {key[0]} is removed, with {pods}")
-        elif key[0] == "Service" and all(one.key != name_of(key) for one in change.new.state.cluster.services):
-            yield _removed(key, "a Service", "the Service is removed")
-
-
-def _removed(key: Key, before: str, text: str) -> Finding:
-    return Finding(
-        object=name_of(key),
-        rule="removed",
-        severity=WARNING,
-        before=before,
-        after="none",
-        message=text,
-        summary=f"{name_of(key)} is removed",
-        cause=key,
-    )
 
 
 def _autoscaler(side: Side, key: Key) -> Autoscaler | None:
@@ -216,11 +197,3 @@ def _toleration(pair: Pair) -> Iterator[Finding]:
         times = human_duration(old), "ever" if new == inf else human_duration(new)
         text = f"its pods stay on a lost node for {times[1]} (before: {times[0]})"
         yield pair.finding("toleration", WARNING, times, text, path=pair.in_pod("tolerations"))
-
-
-def _claims(pair: Pair) -> Iterator[Finding]:
-    """A claim that is being deleted keeps new pods from any node (PreFilter of the scheduler's VolumeBinding)."""
-    for key in (("PersistentVolumeClaim", pair.key[1], name) for name in pair.templates[1].lasting_claims):
-        if pair.change.edits.removes(key):
-            text = f"its new pods stay Pending ({key[0]} {key[2]} is removed)"
-            yield pair.finding("removed", ERROR, (key[2], "none"), text, path=(), cause=key)

@@ -75,12 +75,12 @@ def with_required_objects(
     workloads = [one for one in cluster.workloads if one.full_key in edited or _has_new_template(one)]
     pods = [pod for pod in cluster.pods if not pod.node_name and not pod.uid and pod.owner is None]
     users: list[Workload | Pod] = [*workloads, *pods]
-    needs = {user.template: [*_lacking(cluster, user.template)] for user in users}
+    needs = {user.template: [*lacking_objects(cluster, user.template)] for user in users}
     namespaces = {template.namespace for template, lacking in needs.items() if lacking}
     old = {one.template for one in before} | {one.live.template for one in workloads if one.live}
     old |= {pod.template for pod in cluster.pods if namespaces and pod.node_name and pod.ready}
     known = [template for template in old if template.namespace in namespaces and not _is_marked(template)]
-    used = {required for template in known for required in _lacking(cluster, template)}
+    used = {required for template in known for required in lacking_objects(cluster, template)}
     notes, changed = dict[Required, Note](), _repaired(cluster)
     for user in users:
         for required in (required for required in needs[user.template] if required not in used):
@@ -111,7 +111,7 @@ def _repaired(cluster: Cluster) -> dict[PodTemplate, PodTemplate]:
     return {
         template: replace(template, unconfigured="", refusal=template.refusal if template.unconfigured else "")
         for template in marked
-        if not any((one.kind, one.namespace) in cluster.whole_lists for one in _lacking(cluster, template))
+        if not any((one.kind, one.namespace) in cluster.whole_lists for one in lacking_objects(cluster, template))
     }
 
 
@@ -144,7 +144,7 @@ def _left_out(pod: Pod) -> Note:
     return Note(category=LEFT_OUT, subject=subject, reason=reason, source=pod.source, first=True)
 
 
-def _lacking(cluster: Cluster, template: PodTemplate) -> Iterator[Required]:
+def lacking_objects(cluster: Cluster, template: PodTemplate) -> Iterator[Required]:
     """What the pods of *template* need and *cluster* does not have; the ServiceAccount first."""
     spec, namespace = template.manifest.get("spec") or {}, template.namespace
     account = spec.get("serviceAccountName") or spec.get("serviceAccount") or IN_EACH_NAMESPACE[ACCOUNT]
