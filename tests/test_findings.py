@@ -286,3 +286,19 @@ def test_what_pods_need_may_not_be_removed(diff, gone):
     finding = findings(diff(new, "-o", "rows", old=old))["removed"]
     assert finding["severity"] == ("warning" if gone == "Secret" else "error")
     assert (finding["object"], gone in finding["message"]) == ("shop" if gone == "Namespace" else "shop/web", True)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "rule", "severity"),
+    [
+        ("readinessProbe: {tcpSocket: {port: 80", "readinessProbe: {tcpSocket: {port: htp", "not-ready", "error"),
+        ("livenessProbe: {tcpSocket: {port: 80", "livenessProbe: {tcpSocket: {port: htp", "probe", "error"),
+        ("image: web:1", "image: Web:1", "not-ready", "error"),
+        ("key: mode", "key: speed", "not-ready", "error"),
+        ("name: own, key", "name: other, key", "not-ready", "warning"),
+    ],
+)
+def test_a_template_that_cannot_work_is_no_mere_restart(diff, old, new, rule, severity):
+    objects = "".join(f"---\n{{apiVersion: v1, kind: {kind}, {fields}}}\n" for kind, fields in NEEDED.items())
+    before = WEB.replace(PROBE, PROBE + PROBE.replace("readiness", "liveness") + NEEDS) + objects
+    assert findings(diff(before.replace(old, new), "-o", "rows", old=before))[rule]["severity"] == severity

@@ -72,10 +72,10 @@ def test_what_fails_as_before_is_named_and_no_error():
     assert (result.exit_code, f"As before, {BOUND} does not hold" in result.stdout) == (0, True)
 
 
-@pytest.mark.parametrize(("least", "verdict"), [(2, "holds"), (3, "broken"), (9, "broken")])
+@pytest.mark.parametrize(("least", "verdict"), [(4, "holds"), (5, "broken"), (9, "broken")])
 def test_a_figure_may_not_fall_below_its_bound_nor_further(least, verdict):
     (row,) = tables(TWO, LARGER, "-f", "nodes.yaml", "--suite", suite(expect=[f"headroom_n1 >= {least}"]))["expected"]
-    assert (row["verdict"], row["observed"]) == (verdict, "2")
+    assert (row["verdict"], row["observed"]) == (verdict, "4")
 
 
 @pytest.mark.parametrize(("day", "code", "state"), [("2020-03-31", 0, "used"), ("2020-04-01", 1, "expired")])
@@ -173,3 +173,23 @@ def test_bench_writes_what_fails_for_code_scanning():
     (finding,) = json.loads(Path("s.json").read_text())["runs"][0]["results"]
     assert (result.exit_code, finding["ruleId"], issue["location"]["path"]) == (1, "expectation", file)
     assert issue["description"].startswith(f"all: {BOUND} does not hold (default/web: 5m")
+
+
+def test_a_change_of_the_median_pod_breaks_no_bound_on_headroom():
+    small = WEB.replace("web", "small").replace('cpu: "1", memory: 1Gi', "cpu: 10m")
+    old, new = (f"{LARGER}\n---{small.replace('replicas: 3', f'replicas: {count}')}" for count in (3, 1))
+    (row,) = tables(old, new, "-f", "nodes.yaml", "--suite", suite(expect=["headroom_n1 >= 3"]))["expected"]
+    assert row["verdict"] == "holds"
+
+
+def test_a_folder_may_get_its_first_manifest_and_lose_its_last():
+    Path("apps").mkdir()
+    Path("apps/.gitkeep").touch()
+    subprocess.run("git init -q && git add .", shell=True, check=True)
+    commit_on("2020-03-31")
+    Path("apps/web.yaml").write_text(TWO)
+    assert sum(gxsim.diff(["nodes.yaml", "apps"], base="HEAD").moves.columns["pods"]) == 2
+    subprocess.run(["git", "add", "."], check=True)
+    commit_on("2020-04-01")
+    Path("apps/web.yaml").unlink()
+    assert set(gxsim.diff(["nodes.yaml", "apps"], base="HEAD").findings.columns["rule"]) == {"removed"}

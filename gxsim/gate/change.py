@@ -12,8 +12,10 @@ from gxsim.gate.edits import Edits
 from gxsim.gate.findings import Key
 from gxsim.gate.sides import Sides
 from gxsim.loader.objects import WORKLOADS
+from gxsim.loader.required_objects import lacking_objects
 from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates
 from gxsim.model.cluster import Cluster
+from gxsim.model.never_ready import idle_liveness_probes, why_never_ready
 from gxsim.model.pod import PodAffinityTerm, PodTemplate, TopologySpreadConstraint
 from gxsim.plan.keep_placement import place_sides, rolled_out_from
 from gxsim.plan.place import Placed
@@ -182,10 +184,18 @@ def _restarted_templates(old: Side, new: Side) -> Iterator[tuple[Key, PodTemplat
     pairs = {key: (before, after) for key, (before, after) in pairs.items() if not before.is_written_like(after)}
     selected = _selected_labels(old.state.cluster) | _selected_labels(new.state.cluster) if pairs else set()
     for key, (before, after) in pairs.items():
-        if _essence(before, selected) == _essence(after, selected):
+        is_as_sound = _defects(before, old.state.cluster) == _defects(after, new.state.cluster)
+        if is_as_sound and _essence(before, selected) == _essence(after, selected):
             yield key, after
         else:
             yield key, replace(before, annotations={**before.annotations, RESTARTED_AT: "now"})
+
+
+def _defects(template: PodTemplate, cluster: Cluster) -> tuple[object, ...]:
+    """What is wrong with *template* in fields that only its manifest has; Secrets are seldom in a repository."""
+    spec = template.manifest.get("spec") or {}
+    lacking = {one for one in lacking_objects(cluster, template) if one.key or one.kind != "Secret"}
+    return why_never_ready(spec), idle_liveness_probes(spec), lacking
 
 
 def _selected_labels(cluster: Cluster) -> set[str]:

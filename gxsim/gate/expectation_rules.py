@@ -12,6 +12,7 @@ from gxsim.gate.loss_rules import OTHER_NODE_S, Losses
 from gxsim.model.expectation import Expectation
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.requested_increment import median_pod
 
 HOLDS, BROKEN, AS_BEFORE = "holds", "broken", "as before"
 EXPECTED = TableSchema(
@@ -39,7 +40,8 @@ def judge_change(
     policy: Policy, losses: tuple[Losses, Losses], concerned: Collection[Key], *, has_effect: bool
 ) -> Judged:
     """The expectations of *policy* on the sides of *losses*; raises ScenarioError for one that is about nothing."""
-    old, new = (Observer(side, first=concerned) for side in losses)
+    typical = median_pod(*(one.side.state for one in losses))  # one size for both sides
+    old, new = (Observer(side, first=concerned, typical=typical) for side in losses)
     judged = Judged([], EXPECTED.table(()), [])
     for position, expectation in enumerate(policy.suite.expectations):
         if not (new.objects(expectation) or old.objects(expectation)):

@@ -14,6 +14,7 @@ from gxsim.gate.loss_rules import FEWEST_LOSSES, POD_RUNS, SMALL_PODS, Losses
 from gxsim.loader.fields import unknown_name
 from gxsim.model.expectation import Expectation
 from gxsim.model.notes import ASSUMED, Note
+from gxsim.plan.increments import OnePod
 from gxsim.plan.outages import Subject
 from gxsim.plan.quality import FIGURES, Quality, quality, quorum_tolerance
 from gxsim.progress import SIMULATE, step
@@ -53,16 +54,23 @@ def badness(expectation: Expectation, value: float) -> float:
 class Observer:
     """Measures the side of *losses*, each thing once; ``notes`` say where not all losses were played.
 
-    Of too many losses, those with pods of the workloads in *first* are played. *known* are its figures, if any.
+    Of too many losses, those with pods of the workloads in *first* are played. *known* are its figures, if any;
+    else headroom is counted in *typical* pods.
     """
 
     def __init__(
-        self, losses: Losses, *, first: Collection[Key] = (), known: Quality | None = None, most: int | None = None
+        self,
+        losses: Losses,
+        *,
+        first: Collection[Key] = (),
+        known: Quality | None = None,
+        typical: OnePod | None = None,
+        most: int | None = None,
     ):
         self.losses, self.state, self.model = losses, losses.side.state, losses.side.placed.case.model
         self.first, self.known, self.pods = first, known, int(self.state.pod_active.sum())
         self.most = max(FEWEST_LOSSES, POD_RUNS // max(1, self.pods)) if most is None else max(1, most)
-        self.notes: list[Note] = []
+        self.typical, self.notes = typical, list[Note]()
 
     def objects(self, expectation: Expectation) -> list[str]:
         """The names of the objects that *expectation* is about."""
@@ -80,7 +88,7 @@ class Observer:
             return dict(self._outages(names, expectation))
         if expectation.measure == TOLERATES:
             return {name: Observed(self._tolerances[name], str(self._tolerances[name])) for name in names}
-        self.known = self.known or quality(self.losses.side.placed, most_losses=MOST_LOSSES)
+        self.known = self.known or quality(self.losses.side.placed, self.typical, most_losses=MOST_LOSSES)
         value = self.known.figures[expectation.measure]
         return {CLUSTER: Observed(value, f"{value:.1f}%" if "percent" in expectation.measure else f"{value:g}")}
 

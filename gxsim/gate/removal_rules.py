@@ -1,4 +1,4 @@
-"""Findings of what a change removes: workloads, Services, namespaces, and what pods need to start."""
+"""Findings of what a change removes, and of objects that pods need to start and no longer find."""
 
 from collections.abc import Iterator
 
@@ -13,7 +13,8 @@ def removal_findings(change: Change) -> Iterator[Finding]:
     """What goes, and which of the workloads that stay miss it."""
     for pair in pairs(change):
         yield from _claims(pair)
-        yield from _required(pair)
+    for key in change.touched:
+        yield from _required(change, key)
     for key in filter(change.edits.removes, change.edits):
         if key in change.old.workloads and key not in change.new.workloads:
             pods = counted(len(change.old.pods[key]), "pod")
@@ -33,7 +34,7 @@ def _removed(key: Key, before: str, text: str, severity: str = WARNING) -> Findi
         before=before,
         after="none",
         message=text,
-        summary=f"{'Namespace ' * (key[0] == 'Namespace')}{name_of(key)} is removed",
+        summary=f"{key[0]} {name_of(key)} is removed",
         cause=key,
     )
 
@@ -46,15 +47,34 @@ def _claims(pair: Pair) -> Iterator[Finding]:
             yield pair.finding("removed", ERROR, (key[2], "none"), text, path=(), cause=key)
 
 
-def _required(pair: Pair) -> Iterator[Finding]:
-    """ServiceAccounts, ConfigMaps, Secrets and their keys that go. A Secret may come from elsewhere from now on."""
-    change, template = pair.change, pair.templates[1]
-    for required in dict.fromkeys(lacking_objects(change.new.state.cluster, template)):
-        key = required[:3]
-        was_there = key in change.edits and change.edits[key].old
-        if was_there and required not in lacking_objects(change.old.state.cluster, template):
-            what = f"{f'key {required.key} of ' if required.key else ''}{required.kind} {required.name}"
-            fate = "are refused" if required.kind == ACCOUNT else "do not start"
-            is_secret = required.kind == "Secret"
-            text = f"its new pods {fate}{', unless something else makes it' * is_secret} ({what} is removed)"
-            yield pair.finding("removed", WARNING if is_secret else ERROR, (what, "none"), text, path=(), cause=key)
+def _required(change: Change, key: Key) -> Iterator[Finding]:
+    """ServiceAccounts, ConfigMaps, Secrets and keys of these that the pods of a workload newly lack.
+
+    An object that the input never had may exist, and a Secret may come from elsewhere from now on.
+    """
+    template, old = change.new.workloads[key].workload.template, change.old.workloads.get(key)
+    lacking = dict.fromkeys(lacking_objects(change.new.state.cluster, template))
+    known = {*lacking_objects(change.old.state.cluster, old.workload.template)} if old and lacking else set()
+    for required in (required for required in lacking if required not in known):
+        source, is_secret = required[:3], required.kind == "Secret"
+        is_removed = source in change.edits and required not in lacking_objects(change.old.state.cluster, template)
+        is_sure = bool(required.key) or is_removed
+        if is_secret and not is_sure:
+            continue
+        what = f"{f'key {required.key} of ' if required.key else ''}{required.kind} {required.name}"
+        is_error = is_sure and not is_secret
+        fate = ("are refused" if required.kind == ACCOUNT else "do not start") + (
+            "" if is_error else ", unless it comes from elsewhere"
+        )
+        text = f"its new pods {fate} ({what} is {'removed' if is_removed else 'not in the input'})"
+        yield Finding(
+            object=name_of(key),
+            rule="removed" if is_removed else "not-ready",
+            severity=ERROR if is_error else WARNING,
+            before="",
+            after=f"no {what}",
+            message=text,
+            summary=f"{name_of(key)} lacks {what}",
+            cause=source if is_removed else key,
+            workloads=(key,),
+        )

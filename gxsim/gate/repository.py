@@ -12,6 +12,7 @@ from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.files import has_manifests
 
 NOTHING = '{"apiVersion": "v1", "kind": "List", "items": []}'
 
@@ -99,6 +100,10 @@ def _add(tree: BaseTree, path: Path) -> None:
     name = "." if path.resolve() == tree.top else tree.name_of(str(path))
     was_there = name is not None and (tree.folder / name).exists()
     is_tracked = name is not None and bool(_git("-C", str(tree.top), "ls-files", "--", f":(literal){name}").stdout)
+    if name is not None and was_there and has_manifests(path) != has_manifests(tree.folder / name):
+        side, own = (tree.new, path) if has_manifests(path) else (tree.old, tree.folder / name)
+        side.append(own)
+        return
     if name is not None and was_there:
         tree.old.append(tree.folder / name)
     elif not is_tracked:

@@ -10,6 +10,7 @@ from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.model.autoscaler import Autoscaler
+from gxsim.model.never_ready import idle_liveness_probes
 from gxsim.model.pod import Container, Probe
 from gxsim.plan.contention import UNREACHABLE
 from gxsim.units import human_bytes, human_cpu, human_duration, listed
@@ -179,6 +180,10 @@ def _same_containers(pair: Pair) -> Iterator[tuple[FieldPath, Container, Contain
 
 def _probes(pair: Pair) -> Iterator[Finding]:
     containers = [*_same_containers(pair)]
+    was_idle, is_idle = (idle_liveness_probes(one.manifest.get("spec") or {}) for one in pair.templates)
+    for why in (why for why in is_idle if why not in was_idle):
+        text = f"a container that hangs is no longer restarted ({why})"
+        yield pair.finding("probe", ERROR, ("livenessProbe", "without effect"), text, path=pair.in_pod("containers"))
     for place, before, container in containers:
         for field, name in PROBES.items():
             old, new = getattr(before, field), getattr(container, field)

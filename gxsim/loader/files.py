@@ -167,6 +167,12 @@ def skipped(name: str, reason: str) -> Note:
     return recorded(Note(category=NO_EFFECT, subject=name, reason=reason, files=(name,), first=True))
 
 
+def has_manifests(path: Path) -> bool:
+    """Whether *path* is a file, or a folder with a file that is named like a manifest."""
+    inner = (one.relative_to(path) for one in path.rglob("*") if one.is_file())
+    return path.is_file() or any(_is_manifest(one.name) and not _is_hidden(one.parts) for one in inner)
+
+
 def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
     """The texts of the manifests in *folder*, in name order."""
     chosen, others = list[Path](), list[Note]()

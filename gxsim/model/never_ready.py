@@ -21,13 +21,22 @@ def _reasons(spec: Object) -> Iterator[str]:
             yield "runAsUser 0 breaks runAsNonRoot"
         if _is_malformed(image := str(container.get("image") or "")):
             yield f"InvalidImageName: {image}"
-        # ResolveContainerPort in pkg/probe/util.go; a liveness probe that cannot be run ends nothing
-        names = {port.get("name") for port in container.get("ports") or ()}
-        for kind in ("startupProbe", "readinessProbe"):
-            probe = container.get(kind) or {}
-            port = (probe.get("httpGet") or probe.get("tcpSocket") or {}).get("port")
-            if isinstance(port, str) and not port.isdecimal() and port not in names:
-                yield f"its {kind} asks the port {port}, which container {container.get('name')} does not have"
+        yield from _probes_without_port(container, "startupProbe", "readinessProbe")
+
+
+def idle_liveness_probes(spec: Object) -> list[str]:
+    """Which liveness probes of *spec* cannot be run; such a one ends nothing."""
+    return [why for one in spec.get("containers") or () for why in _probes_without_port(one, "livenessProbe")]
+
+
+def _probes_without_port(container: Object, *kinds: str) -> Iterator[str]:
+    """Source: ResolveContainerPort in kubernetes pkg/probe/util.go."""
+    names = {port.get("name") for port in container.get("ports") or ()}
+    for kind in kinds:
+        probe = container.get(kind) or {}
+        port = (probe.get("httpGet") or probe.get("tcpSocket") or {}).get("port")
+        if isinstance(port, str) and not port.isdecimal() and port not in names:
+            yield f"its {kind} asks the port {port}, which container {container.get('name')} does not have"
 
 
 def _is_malformed(image: str) -> bool:
