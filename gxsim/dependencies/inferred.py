@@ -1,7 +1,9 @@
 """Dependencies that the manifests hint at: nearly all are true, and many are missing."""
 
-from collections.abc import Iterable, Iterator
-from fnmatch import fnmatchcase
+import re
+from collections.abc import Iterator
+from fnmatch import translate
+from functools import cache
 
 from gxsim.dependencies.cluster_names import host_vertex
 from gxsim.dependencies.graph import INFERRED, SERVICE, Dependency, Vertex
@@ -58,5 +60,10 @@ def is_self_contained(template: PodTemplate) -> bool:
     return len(others) < len(images) and all(_is_among(image, COMPANIONS) for image in others)
 
 
-def _is_among(image: str, patterns: Iterable[str]) -> bool:
-    return any(fnmatchcase(image, pattern) for pattern in patterns)
+def _is_among(image: str, patterns: tuple[str, ...]) -> bool:
+    return _any_of(patterns).match(image) is not None
+
+
+@cache
+def _any_of(patterns: tuple[str, ...]) -> re.Pattern[str]:
+    return re.compile("|".join(map(translate, patterns)))

@@ -64,7 +64,8 @@ class Losses(Spread):
 
     @cached_property
     def start(self) -> Start:
-        return Start(as_running(self.side.placed) if self.is_as_given else self.side.placed.case)
+        placed = self.side.placed
+        return Start(as_running(placed)) if self.is_as_given else Start(placed.case, state=placed.state)
 
     def play(self, area: Area) -> dict[Subject, Stop]:
         """What the loss of *area* for good stops; nothing where this side has no such area."""

@@ -29,12 +29,14 @@ Variables = Mapping[str, str] | None
 class Load(Protocol):
     """Reads one side."""
 
-    def __call__(self, side: Input, /, *, variables: Variables, former_nodes: Collection[str] = ()) -> Case: ...
+    def __call__(
+        self, side: Input, /, *, variables: Variables, former_nodes: Collection[str] = (), rolls_out: bool = True
+    ) -> Case: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sides:
-    """The cluster before and after a change.
+    """The cluster before and after a change; manifests beside a snapshot are rolled out on the *old* side only.
 
     *file_names* are what stored documents call the files of both, *notes* what to know of how they were read.
     Sides that are in git name their files from the top of the repository.
@@ -107,7 +109,7 @@ def _loaded(
 
     def new_case(given: Variables, former_nodes: Collection[str] = ()) -> Case:
         with substituted(substitute_of(sources.new)):
-            return load(new, variables=given, former_nodes=former_nodes)
+            return load(new, variables=given, former_nodes=former_nodes, rolls_out=False)
 
     def both(given: Variables) -> tuple[Case, Case]:
         try:

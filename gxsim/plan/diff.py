@@ -23,6 +23,7 @@ from gxsim.plan.rollouts import (
     RolledOut,
     still_waiting,
 )
+from gxsim.state import PENDING, kind_of, workload_of
 from gxsim.study.beginning import Beginning
 from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.node_loss_headroom import lose, single_losses
@@ -181,21 +182,21 @@ def moves_between(old: Placed, new: Placed) -> Table:
     """The table ``moves`` of a change from *old* to *new*."""
     before, after = _places(old), _places(new)
     rows = []
-    for workload, kind, pod in sorted({*before, *after}):
-        was, now = (side.get((workload, kind, pod), Counter()) for side in (before, after))
+    for workload, kind, pod in sorted(key for key in {*before, *after} if before.get(key) != after.get(key)):
+        was, now = (Counter(side.get((workload, kind, pod), ())) for side in (before, after))
         for (source, target), pods in sorted(Counter(_pair_nodes(was, now)).items()):
             rows.append({"workload": workload, "kind": kind, "pod": pod, "old": source, "new": target, "pods": pods})
     return MOVES.table(rows)
 
 
-def _places(placed: Placed) -> dict[tuple[str, str, str], Counter]:
+def _places(placed: Placed) -> dict[tuple[str, str, str], list[str]]:
     """Nodes by workload, kind and pod; pods that are interchangeable share the empty name."""
-    places: dict[tuple[str, str, str], Counter] = defaultdict(Counter)
-    for row in placed.pods().rows():
-        if row["terminating"]:
-            continue
-        name = row["pod"] if row["kind"] in ("StatefulSet", "Pod") else ""
-        places[row["workload"], row["kind"], name][row["node"] or NOWHERE] += 1
+    state, places = placed.state, defaultdict[tuple[str, str, str], list[str]](list)
+    pods = state.pod_active.nonzero()[0]
+    for pod, node in zip(pods.tolist(), state.pod_node[pods].tolist(), strict=True):
+        kind = kind_of(state, pod)
+        name = state.pod_key(pod) if kind in ("StatefulSet", "Pod") else ""
+        places[workload_of(state, pod), kind, name].append(NOWHERE if node == PENDING else state.nodes[node].name)
     return places
 
 

@@ -21,7 +21,7 @@ from gxsim.plan.edits import nodes_as_documents
 from gxsim.plan.place import Placed, place_case
 from gxsim.plan.rollouts import RolledOut, effects, with_drain
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Owner, roots
-from gxsim.study.rollout import with_rollout
+from gxsim.study.rollout import rolled_out, with_rollout
 
 Key = tuple[str, str, str]  # kind, namespace, name
 Kept = TypeVar("Kept")
@@ -103,8 +103,12 @@ def place_sides(old: Case, new: Case, refused: Container[Key] = ()) -> tuple[Pla
     """Both cases placed; the second as what the first becomes once its controllers have made the change.
 
     A side that says itself where its pods are, as a snapshot or with a Placement, starts as it says. Nodes that only
-    one side has are those of both. Raises ScenarioError where neither has any.
+    one side has are those of both. Manifests beside a snapshot need not be rolled out in *new*. Raises ScenarioError
+    where neither has a node.
     """
+    is_applied = new.cluster.changes_snapshot and bool(new.cluster.nodes)
+    shares_snapshot = bool(old.ran_before or new.ran_before or is_applied) and _live_pods(old) == _live_pods(new)
+    new = new if shares_snapshot else rolled_out(new)
     nodes = old.cluster.nodes or new.cluster.nodes
     if not nodes:
         raise ScenarioError("diff", "neither side has a node; add them, for example ", EXAMPLE)
@@ -113,14 +117,26 @@ def place_sides(old: Case, new: Case, refused: Container[Key] = ()) -> tuple[Pla
     )
     before = place_case(old)
     cluster = new.cluster
-    if any(side.ran_before for side in (old, new)) and _live_pods(old) == _live_pods(new):
+    if shares_snapshot:
         cluster = _changed_manifests(before, new)
     elif _bound(new.cluster) - _bound(old.cluster) or new.placement not in (None, old.placement):
         return before, RolledOut(placed=place_case(new), is_given=True)
     after = rolled_out_from(before, cluster, refused)
+    if shares_snapshot and is_applied:
+        new = _with_notes_of_rollout(new, old, after.placed.case)
     notes = (*new.notes, *_notes_on_smaller_nodes(before.state, cluster))
     case = replace(new, cluster=after.placed.case.cluster, placement=None, notes=notes)
     return before, replace(after, placed=replace(after.placed, case=case))
+
+
+def _with_notes_of_rollout(new: Case, before: Case, after: Case) -> Case:
+    """*new* with what the rollout from *before* to *after* has noted, and with what ran until then."""
+    return replace(
+        new,
+        notes=(*new.notes, *after.notes[len(before.notes) :]),
+        served_before=before.served_before or after.served_before,
+        ran_before=before.ran_before or after.ran_before,
+    )
 
 
 def _live_pods(case: Case) -> list[object]:

@@ -14,7 +14,7 @@ from gxsim.plan.drain import drain
 from gxsim.plan.drain_obstacles import OUT_OF_MEMORY
 from gxsim.plan.place import Placed
 from gxsim.state import PENDING, kind_of, top_owner, workload_of
-from gxsim.study.beginning import unready_services
+from gxsim.study.beginning import pending_pods, unready_services
 from gxsim.study.rollout import APPLIED_S, Rollout
 
 Rows = tuple[dict[str, Any], ...]
@@ -135,7 +135,8 @@ def effects(before: Placed, run: Rollout | None, placed: Placed) -> RolledOut:
     """What happens on the way from *before* to *placed*; *run* is the rollout, where there is one."""
     gaps = {row["service"]: row for row in (_gaps(run) if run else ())}
     had = {service.key for service in before.state.cluster.services}
-    for name in had.difference(unready_services(before.state)).intersection(unready_services(placed.state)):
+    down = had.intersection(unready_services(placed.state))
+    for name in down.difference(unready_services(before.state) if down else ()):
         gaps[name] = {"service": name, "none_s": gaps[name]["none_s"] if name in gaps else None, "for_good": True}
     interrupted = tuple(gaps[name] for name in sorted(gaps))
     had_lacked, lacks = _lacking(before), _lacking(placed)
@@ -178,14 +179,15 @@ def still_waiting(before: Placed, after: Placed) -> Iterator[dict[str, Any]]:
 def _lacking(placed: Placed) -> dict[str, Lack]:
     """The pods that are Pending or refused, by kind, namespace and name of their workload."""
     state, lacks = placed.state, dict[str, Lack]()
-    reasons = {row["workload"]: row["diagnosis"] for row in placed.beginning.pending.rows()}
+    reasons = {row["workload"]: row["diagnosis"] for row in pending_pods(state, placed.case.profile).rows()}
     found = [
         (f"{kind_of(state, pod)} {workload_of(state, pod)}", 1, reasons.get(workload_of(state, pod), ""), False)
         for pod in np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
     ]
-    tops = {f"{o.kind} {o.namespace}/{o.name}": state.owners[top_owner(state, i)] for i, o in enumerate(state.owners)}
-    for row in placed.refused().rows():
-        top = tops[f"{row['kind']} {row['workload']}"]
+    refused = placed.refused()
+    owners = {f"{o.kind} {o.namespace}/{o.name}": i for i, o in enumerate(state.owners if len(refused) else ())}
+    for row in refused.rows():
+        top = state.owners[top_owner(state, owners[f"{row['kind']} {row['workload']}"])]
         found.append((f"{top.kind} {top.namespace}/{top.name}", row["missing"], row["why"], True))
     for name, pods, why, is_refused in found:
         lacks[name] = Lack(lacks.get(name, NOTHING).pods + pods, why, is_refused)
@@ -220,7 +222,7 @@ def in_the_end(changes: Sequence[RolledOut]) -> list[RolledOut]:
 
 def _gaps(run: Rollout) -> Iterator[dict[str, Any]]:
     """The Services that answer before *run* and do not all the time."""
-    series = [since(service, APPLIED_S) for service in service_series(run.timeline)]
+    series = [since(service, APPLIED_S) for service in service_series(run.timeline) if not service.answering.all()]
     for row in service_table([one for one in series if one.answering_at_start], run.end_s).rows():
         if row["none_s"]:
             yield {"service": row["service"], "none_s": row["none_s"], "for_good": row["none_to_s"] is None}

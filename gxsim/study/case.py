@@ -23,10 +23,12 @@ def case_of(
     *,
     strict: bool = False,
     former_nodes: Collection[str] = (),
+    rolls_out: bool = True,
 ) -> Case:
     """The Case of *inputs* as ``gxsim.loader.case`` reads it, with what its manifests change of a snapshot done.
 
-    A Case is returned as it is; ``gxsim.load`` takes everything that adds to one.
+    A Case is returned as it is; ``gxsim.load`` takes everything that adds to one. Without *rolls_out* the changes
+    of a snapshot are left to the caller.
     """
     if isinstance(inputs, Case):
         if node_shapes or variables or scheduler or strict:
@@ -34,7 +36,8 @@ def case_of(
         return inputs
     with step(LOAD):
         case = reading.case_of(inputs, node_shapes, variables, scheduler, strict=strict, former_nodes=former_nodes)
-        return _rolled_out(_with_notes_on_faults(with_later_manifests(case, variables or {}, strict=strict)))
+        case = _with_notes_on_faults(with_later_manifests(case, variables or {}, strict=strict))
+        return _rolled_out(case) if rolls_out else case
 
 
 def load(

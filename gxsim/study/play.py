@@ -58,15 +58,17 @@ def node_stop(nodes: Sequence[str], at_s: float, duration_s: float | None) -> Fa
 class Start:
     """A case at t = 0; ``play`` takes it in place of the case, so that several calls share one start.
 
-    ``state`` is never changed: every future has a copy.
+    ``state`` is never changed: every future has a copy. Who has started the case already gives its *state*.
     """
 
-    def __init__(self, case: Case, seed: int | None = None, *, absent: Sequence[int] = ()):
+    def __init__(
+        self, case: Case, seed: int | None = None, *, absent: Sequence[int] = (), state: ClusterState | None = None
+    ):
         case.check_names()
         self.case = case
         self.seed = case.scenario.seed if seed is None else seed
         self._ties = tie_breaker(case, Streams(self.seed))
-        self.state, _ = started(case, case.placement, self._ties, absent=absent)
+        self.state = started(case, case.placement, self._ties, absent=absent)[0] if state is None else state
 
     def framework(self, state: ClusterState) -> Framework:
         """The scheduler that goes on with a copy of the state, with the same draws in every future."""
