@@ -17,7 +17,7 @@ from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_update
 from gxsim.model.cluster import Cluster
 from gxsim.model.never_ready import idle_liveness_probes, why_never_ready
 from gxsim.model.pod import PodAffinityTerm, PodTemplate, TopologySpreadConstraint
-from gxsim.plan.keep_placement import place_sides, rolled_out_from
+from gxsim.plan.keep_placement import place_sides, restarted_from
 from gxsim.plan.place import Placed
 from gxsim.plan.rollouts import RolledOut, effects
 from gxsim.state import NO_OWNER, PENDING, Owner, roots
@@ -137,10 +137,8 @@ def played_change(sides: Sides) -> Change:
     if is_alike and not refused and not _models_differ(sides):
         restart = rollout
     elif templates:
-        workloads = (
-            replace(one, template=templates.get(one.full_key, one.template)) for one in old.state.cluster.workloads
-        )
-        restart = rolled_out_from(before, replace(old.state.cluster, workloads=tuple(workloads)))
+        edits_no_other = edits.keys() == templates.keys() and not refused
+        restart = restarted_from(before, templates, rollout.start if edits_no_other else None)
     else:
         restart = RolledOut(placed=before)
     restarted = next((side for side in (old, new) if side.placed is restart.placed), None) or Side(restart.placed)

@@ -1,6 +1,6 @@
 """A cluster that has changed, with every pod that the change does not concern where it was."""
 
-from collections.abc import Callable, Container, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -15,12 +15,13 @@ from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.node_shape import EXAMPLE
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.model.notes import ASSUMED, Note
-from gxsim.model.pod import OwnerReference, Pod
+from gxsim.model.pod import OwnerReference, Pod, PodTemplate
 from gxsim.plan.edited import as_edit_of, edited_cluster
 from gxsim.plan.edits import nodes_as_documents
 from gxsim.plan.place import Placed, place_case
 from gxsim.plan.rollouts import RolledOut, effects, with_drain
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Owner, roots
+from gxsim.study.play import Start
 from gxsim.study.rollout import rolled_out, with_rollout
 
 Key = tuple[str, str, str]  # kind, namespace, name
@@ -42,6 +43,21 @@ def rolled_out_from(before: Placed, cluster: Cluster, refused: Container[Key] = 
         with_all = _going_on(state, replace(state.cluster, nodes=tuple((new | old).values())))
         return with_drain(change, replace(before.case, cluster=with_all, placement=None), gone)
     return change
+
+
+def restarted_from(before: Placed, templates: Mapping[Key, PodTemplate], start: Start | None = None) -> RolledOut:
+    """*before* once its workloads have got these *templates*; *start* is that of another rollout of just these."""
+    cluster = before.state.cluster
+    if start is None:
+        workloads = (replace(one, template=templates.get(one.full_key, one.template)) for one in cluster.workloads)
+        return rolled_out_from(before, replace(cluster, workloads=tuple(workloads)))
+    workloads = (
+        replace(one, template=templates[one.full_key], live=one) if one.full_key in templates else one
+        for one in start.case.cluster.workloads
+    )
+    cluster = replace(start.case.cluster, workloads=tuple(workloads), later_manifests=cluster.later_manifests)
+    case, run = with_rollout(replace(start.case, cluster=cluster), start)
+    return effects(before, run, place_case(case))
 
 
 def as_running(placed: Placed) -> Case:

@@ -15,6 +15,7 @@ from gxsim.plan.drain_obstacles import OUT_OF_MEMORY
 from gxsim.plan.place import Placed
 from gxsim.state import PENDING, kind_of, top_owner, workload_of
 from gxsim.study.beginning import pending_pods, unready_services
+from gxsim.study.play import Start
 from gxsim.study.rollout import APPLIED_S, Rollout
 
 Rows = tuple[dict[str, Any], ...]
@@ -116,10 +117,11 @@ NOTHING = Lack(0, "")
 class RolledOut:
     """A cluster after a change, and rows of the tables above on the way to it, which took ``took_s``.
 
-    Where the cluster ``is_given`` with its pods, nothing is known of the way.
+    Where the cluster ``is_given`` with its pods, nothing is known of the way. ``start`` is where a rollout began.
     """
 
     placed: Placed
+    start: Start | None = None
     is_given: bool = False
     took_s: float = 0.0
     rolled_out: bool = False
@@ -156,6 +158,7 @@ def effects(before: Placed, run: Rollout | None, placed: Placed) -> RolledOut:
     preempted = run.preempted() if run else {}
     return RolledOut(
         placed=placed,
+        start=run.start if run else None,
         rolled_out=run is not None,
         took_s=run.took_s if run else 0.0,
         unready=tuple(unready),

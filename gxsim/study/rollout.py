@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gxsim.controllers.names import CONTROLLER_LABELS, HASH_LABEL, REVISION_LABEL, revision_name
 from gxsim.controllers.stateful_set import revision_label
 from gxsim.controllers.taint_eviction import toleration_s
+from gxsim.dependencies.build import graph_of
 from gxsim.loader.case import Case
 from gxsim.model.cluster import Claim, Cluster, Service, Volume, Workload
 from gxsim.model.node import Taint
@@ -53,11 +54,12 @@ def rolled_out(case: Case) -> Case:
     return with_rollout(case)[0]
 
 
-def with_rollout(case: Case) -> "tuple[Case, Rollout | None]":
+def with_rollout(case: Case, start: Start | None = None) -> "tuple[Case, Rollout | None]":
     """*case* with the cluster as it is when the rollouts of its manifests are over, or are stuck, and that run.
 
     Only the workloads that change, and those whose pods make room for them or are evicted by a new taint, are taken
     from the run. All others are as the snapshot has them, at its time. Without changes or nodes there is no run.
+    *start* is that of another run, whose changes were made to the same snapshot.
     """
     cluster = case.cluster
     if not cluster.changes_snapshot:
@@ -66,7 +68,8 @@ def with_rollout(case: Case) -> "tuple[Case, Rollout | None]":
     if not cluster.nodes:
         workloads = tuple(replace(workload, live=None, added=False) for workload in cluster.workloads)
         return replace(case, cluster=replace(cluster, workloads=workloads, services=services)), None
-    before = Start(replace(case, cluster=_before(cluster)))
+    before = start or Start(replace(case, cluster=_before(cluster)))
+    graph_of(before.state, case.model)  # once for all runs from here
     run = Rollout(case, before)
     case = run.result()
     cluster = replace(case.cluster, services=services, new_taints={}, shown_namespaces=shown_namespaces(cluster))
@@ -173,7 +176,7 @@ class Rollout:
     """One run from the *start* that is the snapshot, in which all manifests are applied at once."""
 
     def __init__(self, case: Case, start: Start):
-        self.case, self.cluster = case, case.cluster
+        self.case, self.cluster, self.start = case, case.cluster, start
         self.storage_before = start.state.storage
         self.state = start.state.copy()
         manifests = {id(workload.live): workload for workload in self.cluster.workloads if workload.live}
