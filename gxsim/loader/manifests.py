@@ -12,7 +12,7 @@ from dataclasses import replace
 from difflib import get_close_matches
 from itertools import count, filterfalse
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from gxsim.api.apply import applied as applied_to
 from gxsim.api.apply import refused_changes
@@ -77,12 +77,20 @@ def cluster_of(
     What an API server would refuse is left out and noted; *strict* raises it as a ScenarioError with file, line and
     path, as does everywhere a Node that cannot be read.
     """
-    flaws = Flaws(strict=strict)
+    documents, overlays, known = list(documents), list(overlays), results_of("cluster")
+    if known is None:
+        return _new_cluster(documents, overlays, Flaws(strict=strict))
+    key = tuple(manifests_last(documents)), tuple(overlays), strict
+    if key not in known:
+        known[key] = _new_cluster(documents, overlays, Flaws(strict=strict))
+    return cast(Cluster, known[key])
+
+
+def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Flaws) -> Cluster:
     replaced: Applied = {}
-    documents = list(documents)
     metrics = list(filter(is_metrics, documents))
     documents = list(filterfalse(is_metrics, documents)) if metrics else documents
-    documents, overlays = manifests_last(documents, flaws.notes), list(overlays)
+    documents = manifests_last(documents, flaws.notes)
     applied = _applied(documents, overlays, flaws, replaced)
     autoscalers = tuple(autoscalers_of([*documents, *overlays]))
     scaled = {autoscaler.target for autoscaler in autoscalers}

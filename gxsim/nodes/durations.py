@@ -34,6 +34,9 @@ class StartUps:
 
     of_owner: dict[int, StartUp] = field(default_factory=dict)
 
+    def copy(self) -> "StartUps":
+        return StartUps(self.of_owner.copy())
+
     def usual_s(self, owner: int) -> float:
         """What is known of the time from a binding to Ready."""
         start_up = self.of_owner.get(owner, StartUp())
