@@ -100,6 +100,20 @@ def test_a_finding_names_the_edited_line_of_the_overlay(kubectl, given):
     assert cause("-f", given) == ("apps/overlays/prod/kustomization.yaml", 4)
 
 
+@pytest.mark.parametrize(
+    ("block", "line"),
+    [
+        ("replicas:\n- name: web\n  count: 1\n", 2),
+        ("patches:\n- target: {kind: Deployment}\n  patch: |\n    - op: remove\n      path: /spec/replicas\n", 6),
+    ],
+)
+def test_a_finding_names_a_line_of_a_new_block(kubectl, block, line):
+    file, bare = "apps/overlays/prod/kustomization.yaml", "resources: [../../base]\n"
+    begin(KUSTOMIZED | {file: bare})
+    write({file: bare + block})
+    assert cause("-f", "apps") == (file, line)
+
+
 def test_a_finding_names_the_edited_line_of_the_base(kubectl):
     files = KUSTOMIZED | {"apps/overlays/prod/kustomization.yaml": "resources: [../../base]\n", "nodes.yaml": NODES}
     write(files, "old")

@@ -302,3 +302,98 @@ def test_a_template_that_cannot_work_is_no_mere_restart(diff, old, new, rule, se
     objects = "".join(f"---\n{{apiVersion: v1, kind: {kind}, {fields}}}\n" for kind, fields in NEEDED.items())
     before = WEB.replace(PROBE, PROBE + PROBE.replace("readiness", "liveness") + NEEDS) + objects
     assert findings(diff(before.replace(old, new), "-o", "rows", old=before))[rule]["severity"] == severity
+
+
+CLUSTER = f"{NODES}---\n"
+
+
+def found_between(tmp_path, old, new):
+    (tmp_path / "old.yaml").write_text(old)
+    (tmp_path / "new.yaml").write_text(new)
+    review = gxsim.diff(tmp_path / "old.yaml", tmp_path / "new.yaml")
+    return review, [(row["object"], row["rule"], row["severity"]) for row in review.findings.rows()]
+
+
+THREE = WEB.replace("replicas: 2", "replicas: 3")
+IN_PLACE = THREE.replace("{type: RollingUpdate}", "{rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}")
+BY_REVISION = THREE.replace("hostname, label", "hostname, matchLabelKeys: [pod-template-hash], label")
+FILLER = """\
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: filler, namespace: other}
+spec:
+  selector: {matchLabels: {app: filler}}
+  template:
+    metadata: {labels: {app: filler}}
+    spec: {priorityClassName: high, containers: [{name: c, image: x, resources: {requests: {cpu: 1200m}}}]}
+"""
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "severity"),
+    [
+        (CLUSTER + WEB, CLUSTER + THREE, "error"),
+        (CLUSTER + IN_PLACE, CLUSTER + THREE, "error"),
+        (node(3, "a", cpu="2") + CLUSTER + THREE, CLUSTER + THREE, "error"),
+        (CLUSTER + BY_REVISION, CLUSTER + BY_REVISION + FILLER, "warning"),
+        (CLUSTER + THREE, CLUSTER + THREE + FILLER, None),
+        (CLUSTER + IN_PLACE, CLUSTER + IN_PLACE + FILLER, None),
+    ],
+    ids=["replicas", "strategy", "nodes", "others", "as before", "no surge"],
+)
+def test_a_next_rollout_without_a_node_for_its_surge_is_named(tmp_path, old, new, severity):
+    found = found_between(tmp_path, old, new)[1]
+    assert [one for one in found if one[1] == "strategy"] == [("shop/web", "strategy", severity)] * bool(severity)
+
+
+def cron_job(schedule="0 3 * * *", cpu="1", more=""):
+    pod = f"{{restartPolicy: Never, containers: [{{name: c, image: x, resources: {{requests: {{cpu: {cpu}}}}}}}]}}"
+    spec = f"{{{more}schedule: '{schedule}', jobTemplate: {{spec: {{template: {{spec: {pod}}}}}}}}}"
+    return f"---\n{{apiVersion: batch/v1, kind: CronJob, metadata: {{name: j, namespace: shop}}, spec: {spec}}}\n"
+
+
+@pytest.mark.parametrize("schedule", ["0 3 * * *", "*/5 * * * *"])
+@pytest.mark.parametrize("is_new", [True, False])
+def test_a_cron_job_that_no_node_takes_is_one_error_whatever_its_schedule(tmp_path, schedule, is_new):
+    old = CLUSTER + WEB + ("" if is_new else cron_job(schedule))
+    review, found = found_between(tmp_path, old, CLUSTER + WEB + cron_job(schedule, "64"))
+    assert found == [("shop/j", "pinned", "error")] + [("shop/j", "requests", "warning")] * (not is_new)
+    assert not len(review.moves)
+
+
+@pytest.mark.parametrize("schedule", ["0 3 * * *", "* * * * *"])
+def test_a_new_cron_job_is_named_if_its_pods_are_refused(tmp_path, schedule):
+    old = CLUSTER + WEB.replace('pods: "10"', 'requests.cpu: "2"')
+    assert found_between(tmp_path, old, old + cron_job(schedule, "1500m"))[1] == [("shop/j", "quota", "error")]
+    assert found_between(tmp_path, CLUSTER + WEB, CLUSTER + WEB + cron_job(schedule, "10m"))[1] == []
+
+
+def test_the_surge_pod_of_a_stuck_rollout_is_no_growth(tmp_path):
+    old = CLUSTER + WEB.replace(PROBE, f"        ports: [{{name: http, containerPort: 80}}]\n{PROBE}")
+    old = old.replace("{port: 80}, period", "{port: http}, period")
+    rules = {rule for _, rule, _ in found_between(tmp_path, old, old.replace("name: http", "name: web"))[1]}
+    assert rules & {"not-ready", "capacity", "headroom", "cost"} == {"not-ready"}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "name", "rule"),
+    [
+        (POD, f"      schedulerName: own\n{POD}", "shop/web", "not-ready"),
+        ("  replicas: 2\n", "  replicas: 2\n  paused: true\n", "shop/web", "held"),
+        ("{schedule", "{suspend: true, schedule", "shop/j", "held"),
+    ],
+)
+def test_what_may_stop_new_pods_is_a_warning(tmp_path, old, new, name, rule):
+    before = CLUSTER + WEB + cron_job()
+    assert found_between(tmp_path, before, before.replace(old, new))[1] == [(name, rule, "warning")]
+
+
+@pytest.mark.parametrize("is_selected", [False, True])
+def test_a_label_of_nodes_counts_only_if_something_selects_it(tmp_path, monkeypatch, is_selected):
+    seen = []
+    monkeypatch.setattr("gxsim.gate.review.cost_findings", lambda change: (seen.append(change) or [], []))
+    pods = WEB.replace("topologyKey: topology.kubernetes.io/zone", "topologyKey: rack") if is_selected else WEB
+    nodes = CLUSTER.replace("labels: {", "labels: {rack: one, ")
+    found_between(tmp_path, nodes + pods, nodes.replace("rack: one", "rack: two") + pods)
+    assert seen[0].has_other_nodes == is_selected

@@ -26,7 +26,7 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
     more = _more_requested(change)
     old, new = (max(filter(None, survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
     parts = [f"{listed(more)} requested"] if more else []
-    if new > old:
+    if new > old + max(0, len(change.new.surplus) - len(change.restarted.surplus)):
         parts.append(
             f"with one node less {counted(new, 'pod')} {'stays' if new == 1 else 'stay'} Pending, before: {old}"
         )
@@ -44,7 +44,7 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
 
 
 def _more_requested(change: Change) -> list[str]:
-    totals = [side.state.requested.sum(axis=0) for side in (change.restarted, change.new)]
+    totals = [side.requested for side in (change.restarted, change.new)]
     amounts = ((CPU, "CPU", human_cpu), (MEMORY, "memory", human_bytes))
     return [f"+{text(totals[1][i] - totals[0][i])} {name}" for i, name, text in amounts if totals[1][i] > totals[0][i]]
 
@@ -53,13 +53,12 @@ def headroom_findings(change: Change) -> Iterator[Finding]:
     """Less headroom, where more is requested or nodes change."""
     if change.is_restart:
         return
-    has_other_nodes = any(kind == "Node" for kind, *_ in change.edits)
-    if _more_requested(change) or has_other_nodes or _pods(change.new) > _pods(change.restarted):
+    if _more_requested(change) or change.has_other_nodes or _pods(change.new) > _pods(change.restarted):
         yield from _less_headroom(change)
 
 
 def _pods(side: Side) -> int:
-    return int(side.state.pod_active.sum())
+    return int(side.state.pod_active.sum()) - len(side.surplus)
 
 
 def _less_headroom(change: Change) -> Iterator[Finding]:

@@ -27,6 +27,20 @@ from gxsim.study.node_loss_headroom import Loss, lose
 # Fields of a template that decide neither where its pods run nor how they fare; labels only if something selects them.
 INERT_FIELDS = ("labels", "annotations", "manifest", "written", "saved_needs")
 OF_CONTAINERS = ("containers", "init_containers", "requests", "limits", "scored_requests")
+OF_NODES = (
+    "node_selector",
+    "node_affinity",
+    "preferred_node_terms",
+    "pod_affinity",
+    "pod_anti_affinity",
+    "topology_spread_constraints",
+)
+READ_LABELS = (
+    "kubernetes.io",
+    "k8s.io",
+    "k3s.io",
+    "gxsim",
+)  # domains of labels of nodes that mean something by themselves
 SETTINGS = ("configMap", "secret", "projected", "downwardAPI")  # kinds of volumes
 
 
@@ -54,6 +68,18 @@ class Side:
             if root != NO_OWNER:
                 pods.setdefault(state.owners[root].full_key, []).append(pod)
         return pods
+
+    @cached_property
+    def surplus(self) -> list[int]:
+        """The pods on nodes that Deployments have beyond their replicas, as a rollout is stuck."""
+        deployments = (item for item in self.workloads.items() if item[0][0] == "Deployment")
+        return [pod for key, owner in deployments for pod in self.pods[key][owner.replicas :]]
+
+    @cached_property
+    def requested(self) -> np.ndarray:
+        """(resources,) what the pods on nodes request, without the surplus."""
+        templates = (self.state.templates[row] for row in self.state.pod_template[self.surplus].tolist())
+        return self.state.requested.sum(axis=0) - sum(self.state.requests_of(one, one.requests) for one in templates)
 
     @cached_property
     def in_namespace(self) -> dict[str, list[Owner]]:
@@ -100,6 +126,18 @@ class Change:
     def has_other_model(self) -> bool:
         """Whether the Model differs, as it is written or by the servers that the nodes show."""
         return _models_differ(self.sides)
+
+    @cached_property
+    def has_other_nodes(self) -> bool:
+        """Whether nodes come, go or differ in more than labels that nothing selects."""
+        labels = set[str]()
+        for old, new in (edit for key, edit in self.edits.items() if key[0] == "Node"):
+            if not (old and new) or _without_labels(old.value) != _without_labels(new.value):
+                return True
+            before, after = (one.value["metadata"].get("labels") or {} for one in (old, new))
+            labels |= {key for key in {*before, *after} if before.get(key) != after.get(key)}
+        rules = _node_rules(self.old) + _node_rules(self.new) if labels else ""
+        return any(key.partition("/")[0].endswith(READ_LABELS) or key in rules for key in labels)
 
     def is_only_restarted(self, key: Key) -> bool:
         """Whether the new template of the workload *key* differs in nothing that matters."""
@@ -153,6 +191,19 @@ def played_change(sides: Sides) -> Change:
         new=new,
         restarted=restarted,
     )
+
+
+def _without_labels(manifest: Any) -> Any:
+    return {**manifest, "metadata": {**manifest["metadata"], "labels": None}}
+
+
+def _node_rules(side: Side) -> str:
+    """All that may name the label of a node, as text."""
+    state, case = side.state, side.placed.case
+    templates = {*state.templates, *(owner.template for owner in side.workloads.values())}
+    of_pods = {repr([getattr(template, name) for name in OF_NODES]) for template in templates}
+    of_volumes = {volume.node_affinity for volume in state.storage.volumes.values()}
+    return repr((of_pods, of_volumes, state.cluster.storage_classes, case.profile, case.model))
 
 
 def _models_differ(sides: Sides) -> bool:

@@ -75,8 +75,7 @@ def _dearer_requests(change: Change, prices: Iterable[Price | None]) -> Iterator
         return
     offered = change.new.state.allocatable[:, [CPU, MEMORY]].sum(axis=0).clip(1)
     old, new = (
-        total * float((side.state.requested[:, [CPU, MEMORY]].sum(axis=0) / offered).mean())
-        for side in (change.restarted, change.new)
+        total * float((side.requested[[CPU, MEMORY]] / offered).mean()) for side in (change.restarted, change.new)
     )
     if new - old >= LEAST_PER_MONTH:
         text = f"the requests take {_money(new - old, prices)} more a month of what the nodes cost"

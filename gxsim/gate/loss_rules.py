@@ -144,7 +144,7 @@ class Comparison:
         edited |= {key for key in change.replaced if not change.is_only_restarted(key)}
         self.related = related_workloads(change, self.old, self.new, edited)
         self.concerned = self.related | {*moved}
-        self.has_other_nodes = any(kind == "Node" for kind, *_ in change.edits)
+        self.has_other_nodes = change.has_other_nodes
         self.has_other_servers = servers_of(change.old) != servers_of(change.new) or self.old.leader != self.new.leader
         self.stranded = newly_stranded(change.restarted, change.new, crowded)
 

@@ -8,7 +8,7 @@ import numpy as np
 from gxsim.controllers.named_node import allowed_nodes
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, key_of
-from gxsim.gate.workload_rules import Pair, pairs
+from gxsim.gate.workload_rules import Pair, new_jobs, pairs
 from gxsim.loader.targets import LABELS
 from gxsim.loader.twin_nodes import CORDON
 from gxsim.model.node import Taint
@@ -100,7 +100,12 @@ def pinning_findings(change: Change) -> Iterator[Finding]:
         if pair.key[0] == "DaemonSet":
             yield from _uncovered(pair, old, new)
         elif pair.key[0] != "Job":
-            yield from _pinned(pair, old, new, is_unready=pair.key in unready)
+            yield from _pinned(pair, old, new, is_unready=pair.key in unready and pair.key[0] != "CronJob")
+    for pair in new_jobs(change):
+        causes = new.of_template(pair.templates[1])
+        if not _left(causes).any():
+            why = min(causes, key=lambda cause: causes[cause].sum())
+            yield pair.finding("pinned", ERROR, ("", "none"), f"no node takes its pods ({why})", path=())
 
 
 def _left(causes: dict[str, np.ndarray]) -> np.ndarray:

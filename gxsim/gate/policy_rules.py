@@ -11,7 +11,7 @@ from gxsim.controllers.admission import Admission, Refused
 from gxsim.controllers.disruption import budget_status, selecting
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
-from gxsim.gate.workload_rules import SIZED, Pair, pairs, rollout_bounds
+from gxsim.gate.workload_rules import SIZED, Pair, new_jobs, pairs, rollout_bounds
 from gxsim.model.cluster import PodDisruptionBudget
 from gxsim.model.denial import Denial
 from gxsim.plan.refusals import who_refuses
@@ -57,6 +57,11 @@ def policy_findings(change: Change) -> Iterator[Finding]:
         new, denial = _admitted(change.new, admission(change.new.state), pair.key, whole_surge=whole)
         if denial and new > _admitted(change.old, admission(change.old.state), pair.key, whole_surge=whole)[0]:
             yield _refused(pair, new, denial, own)
+    for pair in new_jobs(change):
+        state = change.new.state
+        if denial := _denial(state, admission(state), state.owners.index(pair.new)):
+            text = f"its pods are refused ({who_refuses(denial)})"
+            yield pair.finding("quota", ERROR, ("", "refused"), text, path=())
     if not change.is_restart:
         yield from _idle_selectors(change)
 

@@ -135,7 +135,7 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     losses = Losses.of(change)
     stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
-    findings += [*rollout_findings(change), *stopped, *capacity_findings(change, survival), *headroom, *costs]
+    findings += [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *headroom, *costs]
     notes += prices
     has_effect, of_suite = bool(findings or len(moves)), dict[str, Any]()
     if policy:

@@ -1,7 +1,7 @@
 """Findings on the way to the changed cluster, as far as a restart of the same pods would have gone better."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 from math import inf
 from operator import itemgetter
@@ -9,6 +9,9 @@ from typing import Any
 
 from gxsim.gate.change import Change
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, key_of, name_of
+from gxsim.gate.surge_rules import surge_findings
+from gxsim.gate.workload_rules import Pair
+from gxsim.plan.refusals import FARGATE_SCHEDULER
 from gxsim.state import PENDING, workload_of
 from gxsim.state.selection import selected
 from gxsim.units import counted, human_duration
@@ -16,10 +19,23 @@ from gxsim.units import counted, human_duration
 CHANCE_S = 5.0  # by so much the gap of a rollout differs between two runs in which nothing else does; chosen
 
 
-def rollout_findings(change: Change) -> Iterator[Finding]:
-    """What is refused, gets stuck or has no endpoint while the change is rolled out."""
-    for rule in (_refused, _unready, _interrupted, _lesser, _drains):
-        yield from rule(change) if not change.is_restart else ()
+def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[Finding]:
+    """What is refused, gets stuck or has no endpoint while the change is rolled out, or the next one is.
+
+    That the pods of a CronJob do not get ready is left out where a *known* finding says why.
+    """
+    if change.is_restart:
+        return
+    said = {
+        key
+        for one in known
+        if one.rule in ("pinned", "quota") and one.after in ("none", "refused")
+        for key in one.workloads
+    }
+    yield from _refused(change)
+    yield from (one for one in _unready(change) if one.workloads[0][0] != "CronJob" or one.workloads[0] not in said)
+    for rule in (_interrupted, _lesser, _drains, _stopped, _other_schedulers, surge_findings):
+        yield from rule(change)
 
 
 def _finding(key: Key, rule: str, severity: str, states: tuple[str, str], text: str, summary: str) -> Finding:
@@ -119,6 +135,40 @@ def _lesser(change: Change) -> Iterator[Finding]:
     for row in (row for row in change.rollout.held if row["workload"] not in held):
         key, text = key_of(row["workload"]), f"not all pods get the new template ({row['why']})"
         yield _finding(key, "held", WARNING, ("", "held"), text, f"{name_of(key)} does not roll out to all pods")
+
+
+def _edited(change: Change) -> Iterator[Pair]:
+    return (Pair(change, key) for key in change.edits if key in change.new.workloads)
+
+
+def _stopped(change: Change) -> Iterator[Finding]:
+    """Workloads that are paused or suspended now."""
+    held = {key_of(row["workload"]) for row in change.rollout.held}
+    for pair in _edited(change):
+        old, new = pair.old.workload, pair.new.workload
+        if new.paused and not old.paused and pair.key not in held:
+            text = "it is paused (no change of its template is rolled out)"
+            yield pair.finding("held", WARNING, ("", "paused"), text, path=("spec", "paused"))
+        elif (new.cron or new).suspend and not (old.cron or old).suspend:
+            text = f"it is suspended (it {'starts no Job' if new.cron else 'runs no pod'})"
+            yield pair.finding("held", WARNING, ("", "suspended"), text, path=("spec", "suspend"))
+
+
+def _other_schedulers(change: Change) -> Iterator[Finding]:
+    """Pods that name a scheduler of which the input shows nothing."""
+    profile = change.sides.new.profile
+    known = {profile.scheduler_name, *profile.other_names, FARGATE_SCHEDULER}
+    for pair in _edited(change):
+        old, new = (template.scheduler_name for template in pair.templates)
+        if (new != old or pair.is_new) and new not in known and not _has_placed(change, new):
+            text = f"its new pods stay Pending unless the scheduler {new} runs"
+            states = "" if pair.is_new else old, new
+            yield pair.finding("not-ready", WARNING, states, text, path=pair.in_pod("schedulerName"))
+
+
+def _has_placed(change: Change, scheduler: str) -> bool:
+    """Whether the input shows a pod of that *scheduler* on a node."""
+    return any(pod.node_name and pod.template.scheduler_name == scheduler for pod in change.sides.old.cluster.pods)
 
 
 def _drains(change: Change) -> Iterator[Finding]:

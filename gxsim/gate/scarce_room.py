@@ -38,7 +38,7 @@ def _stranded(side: Side, node: str) -> set[Key]:
 
 def _tight_nodes(old: Side, new: Side) -> list[str]:
     """Nodes with half of a workload that has fewer places elsewhere than before, and than the node has pods."""
-    state, before, after = new.state, _Places(old.state), _Places(new.state)
+    state, before, after = new.state, Places(old.state), Places(new.state)
     fewest, pods_on = defaultdict[int, float](lambda: np.inf), state.requested[:, PODS].tolist()
     most_pods = max(pods_on, default=0)
     for key, pods in new.pods.items():
@@ -54,7 +54,7 @@ def _tight_nodes(old: Side, new: Side) -> list[str]:
     return [state.nodes[node].name for node in sorted(fewest, key=lambda node: (fewest[node], node))]
 
 
-class _Places:
+class Places:
     """How many more pods of a template fit on the nodes of *state*, by requests, node selectors and taints alone."""
 
     def __init__(self, state: ClusterState):

@@ -30,7 +30,8 @@ class Sources(NamedTuple):
         """File and line of the edit behind the field at *path*; None for a *document* that is not rendered.
 
         That is the edited line of its source, of a patch or of values that has the field's name and value. Where
-        several fit equally there is no line, and where they are in several files, the file is the source.
+        several fit equally there is no line, unless they are in one block of edited lines; where they are in several
+        files, the file is the source.
         """
         for one in (*self.new, *self.old):
             source = next((made.source for made in one.objects if one.name_of(made.source) == document.file), None)
@@ -38,11 +39,11 @@ class Sources(NamedTuple):
                 continue
             edited = [*self._edited(one, source)] if path and one in self.new else []
             words = _words_of(document.value, path)
-            fits = [len(words & set(re.findall(r"[\w.%-]+", line.text))) for line in edited]
+            fits = [len(words & _words_in(line)) for line in edited]
             best = [line for line, fit in zip(edited, fits, strict=True) if fit == max(fits)]
             if len({line.file for line in best}) != 1:
                 return str(source), None
-            return str(best[0].file), best[0].line if len(best) == 1 else None
+            return str(best[0].file), _line_in_block(best, edited, path)
         return None
 
     def _edited(self, new: Rendering, source: Path) -> Iterator[EditedLine]:
@@ -56,6 +57,18 @@ class Sources(NamedTuple):
         for file in dict.fromkeys(new.files):
             if file == source or file not in others:
                 yield from _edited_lines(values.get(file, old.folder / os.path.relpath(file, new.folder)), file)
+
+
+def _words_in(line: EditedLine) -> set[str]:
+    return set(re.findall(r"[\w.%-]+", line.text))
+
+
+def _line_in_block(best: Sequence[EditedLine], edited: Sequence[EditedLine], path: FieldPath) -> int | None:
+    """The first of the *best* lines that names most of *path*; None unless all lines between them are *edited*."""
+    block = {line.line for line in edited if line.file == best[0].file}
+    if not block.issuperset(range(best[0].line, best[-1].line)):
+        return None
+    return max(best, key=lambda line: len(_words_in(line).intersection(path))).line
 
 
 def _place(rendering: Rendering) -> tuple[Path, str]:

@@ -21,11 +21,12 @@ RESOURCES = {"cpu": ("CPU", human_cpu), "memory": ("memory", human_bytes)}
 
 
 class Pair:
-    """One workload before and after a *change*."""
+    """One workload before and after a *change*; one that ``is_new`` is the same on both sides."""
 
     def __init__(self, change: Change, key: Key):
         self.change, self.key, self.name = change, key, name_of(key)
-        self.old, self.new = change.old.workloads[key], change.new.workloads[key]
+        self.new, self.is_new = change.new.workloads[key], key not in change.old.workloads
+        self.old = change.old.workloads.get(key, self.new)
         template, cluster = self.new.workload.template, change.new.state.cluster
         if cluster.has_new_defaults:  # of LimitRanges and classes, which the next pods get
             template = with_defaults(template, template, defaults_of(cluster))
@@ -56,6 +57,12 @@ class Pair:
 def pairs(change: Change) -> Iterator[Pair]:
     """The workloads that both sides have and that the change may concern."""
     return (Pair(change, key) for key in change.touched if key in change.old.workloads)
+
+
+def new_jobs(change: Change) -> Iterator[Pair]:
+    """The new CronJobs and suspended Jobs, whose pods no rollout need show."""
+    added = (Pair(change, key) for key in change.touched if key not in change.old.workloads)
+    return (pair for pair in added if pair.key[0] == "CronJob" or pair.new.workload.suspend)
 
 
 def workload_findings(change: Change) -> Iterator[Finding]:

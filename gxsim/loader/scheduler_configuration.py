@@ -45,7 +45,8 @@ class SchedulerConfiguration:
         """The profile that pods with this ``schedulerName`` are placed by."""
         for profile in self.profiles:
             if profile.scheduler_name == scheduler_name:
-                return profile
+                others = tuple(other.scheduler_name for other in self.profiles if other is not profile)
+                return replace(profile, other_names=others)
         names = [profile.scheduler_name for profile in self.profiles]
         raise ScenarioError(
             "profiles", f"no profile is called {scheduler_name!r}; {unknown_name(scheduler_name, names)}"

@@ -36,6 +36,7 @@ class Profile:
     """
 
     scheduler_name: str = "default-scheduler"
+    other_names: tuple[str, ...] = ()  # of the other profiles of its configuration
     filters: tuple[str, ...] | None = None
     scores: Mapping[str, int] | None = None
     scheduling_gates: bool = True

@@ -114,7 +114,8 @@ def _with_place(sentence: str, place: str) -> str:
 def rollout_sentence(review: Review) -> str:
     """That the rollout does no harm; empty where it does, or where there is none."""
     has_trouble = any(row["rule"] in OF_ROLLOUT for row in review.findings.rows()) or len(review.drain_obstacles)
-    if has_trouble or not review.rolled_out or not review.has_effect:
+    is_of_jobs = any(name.startswith("CronJob ") for name in review.unready_rollouts.columns["workload"])
+    if has_trouble or is_of_jobs or not review.rolled_out or not review.has_effect:
         return ""
     if len(review.unready_rollouts) or len(review.interrupted_services):
         return f"The rollout goes no worse than a restart{_restarts(review)}"

@@ -46,6 +46,7 @@ Stored = TypeVar("Stored")  # Claim or Volume
 APPLIED_S = 1.0
 PROGRESS_DEADLINE_S = 600.0  # progressDeadlineSeconds of a Deployment (pkg/apis/apps/v1/defaults.go)
 SIZED = ("ReplicaSet", "StatefulSet")  # kinds with a number of pods of their own
+JOB_START_S = 120.0  # a younger pod of a CronJob may just be starting when a rollout ends; chosen
 LONGEST_S = 86_400.0  # after which a rollout that still goes on is taken as it is
 
 
@@ -242,12 +243,17 @@ class Rollout:
 
     def _is_still(self, now: float) -> bool:
         """Whether no pod of the changed workloads has come, gone or changed its readiness within their deadlines."""
-        pods = np.isin(roots(self.state), [*self.changed, *self.lacking, *self.evicted])
+        watched = (*self.changed, *self.lacking, *self.evicted)
+        pods = np.isin(roots(self.state), [row for row in watched if not self._is_cron_job(row)])
         shown = np.flatnonzero(pods & self.state.pod_exists), np.flatnonzero(pods & self.state.pod_ready)
         seen = b"/".join(rows.tobytes() for rows in shown)
         if seen != self._last[0]:
             self._last = seen, now
         return now > self._last[1] + self.longest_s
+
+    def _is_cron_job(self, row: int) -> bool:
+        """Whether the pods of that owner come by a schedule: a rollout does not wait for them, nor leave any."""
+        return row != NO_OWNER and self.state.owners[row].kind == "CronJob"
 
     # ---- the cluster afterwards ---------------------------------------------------------------------------------
 
@@ -265,6 +271,7 @@ class Rollout:
             if there[row] or not (moved[row] or row in self.leaving or self._is_preempted(row))
         ]
         made = [row for row in range(len(old), len(there)) if (moved[row] or row in self._first_daemons) and there[row]]
+        made = [row for row in made if not self._is_cron_job(int(root[row]))]
         gone = [row for row in range(len(old)) if moved[row] and not there[row]]
         claims, volumes = self._storage()
         cluster = replace(
@@ -447,10 +454,13 @@ class Rollout:
         waiting[:first_new], root = False, roots(self.state)
         for row, workload in (self.changed | {row: self.state.owners[row].workload for row in self._completed}).items():
             refusal, pods = self._refused.get(row, ""), np.flatnonzero(waiting & (root == row)).tolist()
+            if is_cron_job := self._is_cron_job(row):
+                pods = [pod for pod in pods if self.state.pod_created_s[pod] < self.end_s - JOB_START_S]
             if pods or refusal:
                 why = refusal or workload.template.why_never_ready
                 why = why or self._unattached(pods) or self._out_of_memory(row, root)
-                yield self.state.owners[row], len(pods), _is_update(workload), why
+                why = why or (self._unscheduled(pods) if is_cron_job else "")
+                yield self.state.owners[row], len(pods), _is_update(workload) and not is_cron_job, why
 
     def held_back(self) -> Iterator[tuple[Owner, str]]:
         """Workloads with a changed template whose controllers replace no pod, or not all, and why."""
@@ -512,6 +522,12 @@ class Rollout:
         if any(event.reason == "FailedAttachVolume" and event.name in waiting for event in self.state.events):
             return "its volume is attached to another node"
         return next((e.message for e in self.state.events if e.reason == "FailedMount" and e.name in waiting), "")
+
+    def _unscheduled(self, pods: Sequence[int]) -> str:
+        """Why the scheduler last found no node for one of *pods*."""
+        pending = {self.state.pod_key(pod) for pod in pods if self.state.pod_node[pod] == PENDING}
+        events = reversed(self.state.events)
+        return next((e.message for e in events if e.reason == "FailedScheduling" and e.name in pending), "")
 
     def _out_of_memory(self, row: int, root: NDArray[np.int64]) -> str:
         """How a lack of memory last ended a new pod of the workload in *row*; empty where it ended none."""
