@@ -416,3 +416,8 @@ def test_a_node_that_is_removed_takes_its_running_pods_along(tmp_path: Path) -> 
     assert sorted(placed["node"]) == ["b", "c"]
     with pytest.raises(ScenarioError, match=r"^without z: removeNodes: there is no 'node/z'"):
         load_case(BenchCase(name="without z", files=("cluster.yaml",), remove_nodes=("z",)), tmp_path)
+
+
+def test_a_cut_to_one_replica_is_worse_and_in_nothing_better(tmp_path: Path) -> None:
+    shut, verdicts = gate(tmp_path, web=WEB.replace("replicas: 3", "replicas: 1"))
+    assert (shut, verdicts["on_one_node"], "better" in verdicts.values()) == (True, "worse", False)

@@ -7,7 +7,7 @@ import os
 import zlib
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Annotated, Literal
@@ -351,6 +351,11 @@ def _compare_case(
         elif figure in before.figures:
             value, why = before.figures[figure], "no longer measured"
             findings.append(Finding(case=now.name, figure=figure, before=value, verdict="gone", detail=why))
+    if now.figures.get("pods", 0) < before.figures.get("pods", 0):  # what pods no longer take is no gain
+        findings = [
+            replace(one, verdict="changed", detail="with fewer pods") if one.verdict == "better" else one
+            for one in findings
+        ]
     for group in dict.fromkeys((*before.quorum, *now.quorum)):
         pair = (before.quorum.get(group, -1), now.quorum.get(group, -1))
         findings.append(
