@@ -91,3 +91,23 @@ def test_an_error_in_the_old_files_names_the_branch():
     commit(apps=WEB)
     with pytest.raises(ScenarioError, match=r"^main:apps/all\.yaml"):
         findings("-f", "cluster", "-f", "apps/all.yaml")
+
+
+def test_a_submodule_is_compared_with_its_old_commit(tmp_path, monkeypatch):
+    (tmp_path / "shop").mkdir()
+    with monkeypatch.context() as inside:
+        inside.chdir(tmp_path / "shop")
+        git("init -b main")
+        commit(web=WEB)
+    git("-c protocol.file.allow=always submodule add ../shop vendor")
+    commit()
+    with monkeypatch.context() as inside:
+        inside.chdir("vendor")
+        commit(web=ONE)
+    commit()
+    finding = findings("-f", "cluster", "-f", "vendor", base="HEAD~")["replicas"]
+    assert (finding["file"], finding["line"]) == ("vendor/web/all.yaml", 5)
+    assert not findings("-f", "cluster", "-f", "vendor/web", base="HEAD")
+    git("submodule deinit vendor")
+    with pytest.raises(ScenarioError, match="submodule vendor; bring it with: git submodule update --init"):
+        findings("-f", "cluster", "-f", "vendor", base="HEAD~")

@@ -136,6 +136,13 @@ def test_the_files_of_an_unused_component_are_not_named_first(kubectl):
     assert [note.subject for note in notes if note.first] == ["apps/forgotten.yaml"]
 
 
+def test_a_component_counts_once_a_kustomization_uses_it(kubectl):
+    component = "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nreplicas: [{name: web, count: 1}]\n"
+    begin({**KUSTOMIZED, "apps/small/kustomization.yaml": component})
+    write({"apps/overlays/prod/kustomization.yaml": "resources: [../../base]\ncomponents: [../../small]\n"})
+    assert findings("-f", "nodes.yaml", "-f", "apps")["replicas"]["after"] == "1"
+
+
 def test_a_secret_that_git_ignores_counts_on_both_sides(kubectl):
     generated = "resources: [web.yaml]\nsecretGenerator: [{name: keys, envs: [keys.env]}]\n"
     begin({".gitignore": "*.env\n", "kustomization.yaml": generated, "web.yaml": WEB, "keys.env": "A=1\n"})

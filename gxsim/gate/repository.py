@@ -15,6 +15,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files import has_manifests
 
 NOTHING = '{"apiVersion": "v1", "kind": "List", "items": []}'
+SUBMODULE = "160000 "  # the mode of its entry in the index (git's gitformat-index)
 
 
 class Commit(NamedTuple):
@@ -59,15 +60,40 @@ def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
     top, commit = Path(found.stdout.removesuffix("\n")).resolve(), _merge_base(base)
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         folder, index = Path(temporary).resolve() / "base", Path(temporary) / "index"
-        # Not git archive, which leaves out what .gitattributes marks export-ignore.
-        for words in (("read-tree", commit), ("checkout-index", "--all", f"--prefix={folder}/")):
-            if (done := _git("-C", str(top), *words, index=index)).returncode:
-                raise ScenarioError(where, f"git {words[0]} failed: {done.stderr.strip()}")
+        _check_out(top, commit, folder, index=index, inputs=[path.resolve() for path in paths], where=where)
         tree, empty = BaseTree(top, folder, [], [], []), Path(temporary) / "nothing.json"
         empty.write_text(NOTHING)
         for path in paths:
             _add(tree, path)
         yield tree._replace(old=tree.old or [empty], new=tree.new or [empty])
+
+
+def _check_out(top: Path, commit: str, folder: Path, *, index: Path, inputs: Sequence[Path], where: Argument) -> None:
+    """Write *commit* of the repository at *top* into *folder*, with its submodules as far as the clone has them."""
+    index.unlink(missing_ok=True)
+    # Not git archive, which leaves out what .gitattributes marks export-ignore.
+    for words in (("read-tree", commit), ("checkout-index", "--all", f"--prefix={folder}/")):
+        if (done := _git("-C", str(top), *words, index=index)).returncode:
+            raise ScenarioError(where, f"git {words[0]} failed: {done.stderr.strip()}")
+    if not (folder / ".gitmodules").is_file():
+        return
+    now = _submodules(top)
+    for name, old in _submodules(top, index).items():
+        own = top / name
+        is_cloned = (own / ".git").exists()
+        if is_cloned and not _git("-C", str(own), "cat-file", "-e", f"{old}^{{commit}}").returncode:
+            _check_out(own, old, folder / name, index=index, inputs=inputs, where=where)
+        elif now.get(name, old) != old and any(own.is_relative_to(one) or one.is_relative_to(own) for one in inputs):
+            command = ["-C", str(own), "fetch", "origin", old] if is_cloned else ["submodule", "update", "--init"]
+            bring = f"bring it with: {shlex.join(['git', *command])}"
+            raise ScenarioError(where, f"this clone lacks the old commit of the submodule {name}; {bring}")
+
+
+def _submodules(top: Path, index: Path | None = None) -> dict[str, str]:
+    """The commit of each submodule in *index*, or in the user's own, by its path."""
+    entries = _git("-C", str(top), "ls-files", "--stage", "-z", index=index).stdout.split("\0")
+    links = (entry.partition("\t") for entry in entries if entry.startswith(SUBMODULE))
+    return {name: fields.split()[1] for fields, _, name in links}
 
 
 def on_each_side(tree: BaseTree, paths: Sequence[Path]) -> BaseTree:

@@ -27,7 +27,7 @@ from gxsim.loader.stand_ins import (
     stand_in_note,
     values_text,
 )
-from gxsim.model.notes import Note
+from gxsim.model.notes import NO_EFFECT, Note
 
 CHART = "Chart.yaml"
 _ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
@@ -92,6 +92,11 @@ def renderings_of(paths: Sequence[str | Path], values: Sequence[Path] = ()) -> l
                 if _mapping_in(folder / CHART).get("type") == "library":
                     found.append(one)
                     continue
+            elif _is_component(folder) and folder != given:
+                file, reason = str(files[0]), "a Component that no kustomization uses"
+                one.notes.append(Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,)))
+                found.append(one)
+                continue
             one.objects = one.render()
             for made in one.objects:
                 other = makers.setdefault(made.identity, folder)
@@ -140,16 +145,19 @@ def _roots(given: Path) -> dict[Path, list[Path]]:
         folder = Path(name)
         below[:] = sorted(one for one in below if not one.startswith("."))
         if file := _kustomization_in(folder):
-            if _mapping_in(file).get("kind") != "Component" or folder == given:
-                found[folder] = _files_of(file, [])
+            found[folder] = _files_of(file, [])
             below.clear()
         elif (folder / CHART).is_file():
             found[folder] = sorted(path for path in folder.rglob("*") if path.is_file())
             below.clear()
     parts = {path.resolve() for files in found.values() for path in files[1:]}
-    return {
-        folder: files for folder, files in found.items() if files[0].resolve() not in parts and not _is_plain(folder)
-    }
+    roots = {folder: files for folder, files in found.items() if files[0].resolve() not in parts}
+    return {folder: files for folder, files in roots.items() if _is_component(folder) or not _is_plain(folder)}
+
+
+def _is_component(folder: Path) -> bool:
+    file = _kustomization_in(folder)
+    return file is not None and _mapping_in(file).get("kind") == "Component"
 
 
 def _kustomization_in(folder: Path) -> Path | None:
