@@ -9,7 +9,10 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.gate import change
 from gxsim.gate.drift import Drift
+from gxsim.plan.keep_placement import restarted_from
+from gxsim.study import rollout
 
 API = ("Deployment shop/api",)
 LINE = "Before this change the manifests differ from the snapshot"
@@ -135,3 +138,31 @@ def test_more_replicas_than_the_status_counts_get_a_note():
     items[3]["spec"]["replicas"] = 5
     notes = gxsim.load(write("cluster.json", items)).notes
     assert [note.subject for note in notes if "3 pods of its status, not the 5" in note.reason] == [*API]
+
+
+LARGER = deployment(resources={"requests": {"cpu": "200m"}})
+
+
+def test_a_change_and_its_restart_are_the_only_rollouts_and_share_their_start(monkeypatch):
+    starts, played = [], rollout.Rollout
+    monkeypatch.setattr(rollout, "Rollout", lambda case, start: starts.append(start) or played(case, start))
+    review([deployment()], [deployment()], [LARGER])
+    assert len(starts) == 2
+    assert starts[0] is starts[1]
+
+
+def test_a_restart_ends_the_same_from_a_start_of_its_own(monkeypatch):
+    def both(before, templates, start):
+        shared, own = restarted_from(before, templates, start), restarted_from(before, templates)
+        ends.extend((one.took_s, [*one.placed.pods().rows()]) for one in (shared, own))
+        return shared
+
+    ends = []
+    monkeypatch.setattr(change, "restarted_from", both)
+    review([deployment()], [deployment()], [LARGER])
+    assert ends[0] == ends[1]
+
+
+def test_the_note_on_a_rollout_counts_from_what_the_old_manifests_made_of_the_snapshot():
+    notes = review([deployment()], [deployment(replicas=2)], [deployment(replicas=1)]).beginning.notes
+    assert [note.reason for note in notes if note.subject in API] == ["a manifest scales it from 2 pods to 1"]
