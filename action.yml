@@ -10,6 +10,9 @@ inputs:
   values:
     description: Files with values for the Helm charts among the paths, one on each line.
     default: ""
+  releases:
+    description: What the Helm charts are installed as, one [CHART=]NAMESPACE[/NAME] on each line.
+    default: ""
   fail-on:
     description: The least severe finding that fails the job (error, warning or never).
     default: error
@@ -52,6 +55,7 @@ runs:
         PATHS: ${{ inputs.paths }}
         BASE: ${{ inputs.base }}
         VALUES: ${{ inputs.values }}
+        RELEASES: ${{ inputs.releases }}
         SUITE: ${{ inputs.suite }}
         OLD: ${{ inputs.old }}
         NEW: ${{ inputs.new }}
@@ -67,6 +71,9 @@ runs:
         while read -r path; do
           if [ -n "$path" ]; then words+=(--values "$path"); fi
         done <<< "$VALUES"
+        while read -r release; do
+          if [ -n "$release" ]; then words+=(--release "$release"); fi
+        done <<< "$RELEASES"
         if [ -n "$OLD$NEW" ]; then
           words+=("$OLD" "$NEW" -v)
         elif [ -n "$BASE$GITHUB_BASE_REF" ]; then
@@ -80,7 +87,7 @@ runs:
         gxsim diff "${words[@]}" --markdown "$out/comment.md" -o json > "$out/result.json" 2> "$out/errors" || code=$?
         cat "$out/errors" >&2
         if [ "$code" -gt 1 ] || [ ! -s "$out/comment.md" ]; then
-          { printf '### gxsim: this change could not be judged\n\n'; tail -c 10000 "$out/errors" | sed 's/^/    /'; } > "$out/comment.md"
+          { printf '### gxsim: this change could not be judged\n\n'; sed '/^progress: /d' "$out/errors" | tail -c 10000 | sed 's/^/    /'; } > "$out/comment.md"
           : > "$out/result.json"
         fi
         { cat "$out/comment.md"; echo; } | tee -a "$GITHUB_STEP_SUMMARY"

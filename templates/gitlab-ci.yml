@@ -16,6 +16,9 @@ gxsim:
       while read -r path; do
         if [ -n "$path" ]; then words+=(--values "$path"); fi
       done <<< "${GXSIM_VALUES:-}"
+      while read -r release; do
+        if [ -n "$release" ]; then words+=(--release "$release"); fi
+      done <<< "${GXSIM_RELEASES:-}"
       # A pipeline for merged results holds the newest commit of the target, too.
       base="${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-$CI_MERGE_REQUEST_DIFF_BASE_SHA}"
       set -o pipefail

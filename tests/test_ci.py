@@ -167,7 +167,7 @@ def with_chart(repository: Path, tmp_path: Path) -> dict[str, str]:
 
 def test_the_action_takes_values_and_a_suite(repository: Path, server: GitHub, with_chart: dict[str, str]) -> None:
     server.environment |= with_chart
-    inputs = {"base": "before", "values": "the values.yaml\n", "suite": "the suite.yaml"}
+    inputs = {"base": "before", "values": "the values.yaml\n", "releases": "api=shop/api\n", "suite": "the suite.yaml"}
     _, log, summary = run_action(repository, server, **inputs)
     assert "3 → 1 replicas (`the values.yaml:1`). Exception until 2999-01-01: One licence" in summary
     assert re.findall(r"^::(\w+) .*title=gxsim%3A ([\w-]+)", log, re.MULTILINE) == [("error", "node-loss")]
@@ -210,6 +210,14 @@ def test_ten_annotations_have_one_line_each() -> None:
     assert list(found) == ["::warning file=a%2Cb,title=gxsim%3A r::a: 5%25%0Amore"] * 10
 
 
+def test_the_comment_on_an_error_has_no_progress(repository: Path, server: GitHub, tmp_path: Path) -> None:
+    write({"bin/gxsim": '#!/bin/sh\nprintf "progress: reading\\nwrong: $*\\n" >&2; exit 2\n'}, tmp_path)
+    (tmp_path / "bin/gxsim").chmod(0o755)
+    server.environment["PATH"] = f"{tmp_path / 'bin'}:{SHELL['PATH']}"
+    summary = run_action(repository, server, releases="shop/api")[2]
+    assert ("progress:" in summary, "--release shop/api" in summary) == (False, True)
+
+
 def test_the_page_names_every_input() -> None:
     assert [name for name in ACTION["inputs"] if f"`{name}`" not in PAGE] == []
 
@@ -219,6 +227,7 @@ def test_the_gitlab_job_fails_and_leaves_its_files(repository: Path, with_chart:
     job = yaml.safe_load((ROOT / pipeline["include"][0]["remote"].split("VERSION/")[1]).read_text())["gxsim"]
     base = run("git rev-parse HEAD", repository).stdout.strip()
     variables = pipeline["variables"] | {"GXSIM_VALUES": "the values.yaml", "GXSIM_SUITE": "the suite.yaml"}
+    variables["GXSIM_RELEASES"] = "shop/api"
     done = run("\n".join(job["script"]), repository, **variables, **with_chart, CI_MERGE_REQUEST_DIFF_BASE_SHA=base)
     assert done.returncode == 1
     assert "3 → 1 replicas" in (repository / job["artifacts"]["paths"][0]).read_text(encoding="utf-8")

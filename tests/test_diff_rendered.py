@@ -1,5 +1,6 @@
 """``gxsim diff`` on kustomizations and charts."""
 
+import json
 import os
 import shutil
 import sys
@@ -23,9 +24,11 @@ pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not inst
 HELM = """
 import sys, helm_python, yaml
 *options, name, folder = sys.argv[2:]
-values = {key: value for file in options[1::2] for key, value in yaml.safe_load(open(file)).items()}
+pairs = [*zip(options[::2], options[1::2])]
+files, namespace = [file for option, file in pairs if option == "--values"], dict(pairs).get("--namespace")
+values = {key: value for file in files for key, value in yaml.safe_load(open(file)).items()}
 try:
-    texts = helm_python.Chart.load(folder).render(values, name=name)
+    texts = helm_python.Chart.load(folder).render(values, name=name, namespace=namespace)
 except Exception as error:
     sys.exit(f"Error: {error}")
 for source, text in sorted(texts.items()):
@@ -177,8 +180,8 @@ def test_a_required_value_gets_a_stand_in(helm, action):
 
 
 def test_a_fault_in_a_template_gets_no_stand_in(helm):
-    begin(CHART | {"apps/web/templates/wrong.yaml": "# {{ .Values.auth.key }}"})
-    with pytest.raises(ScenarioError, match="nil pointer"):
+    begin(CHART | {"apps/web/templates/wrong.yaml": "# {{ .Values.image.tag }}"})
+    with pytest.raises(ScenarioError, match=r"nil pointer.*give that with values"):
         diff(["nodes.yaml", "apps"], base="main")
 
 
@@ -250,3 +253,99 @@ def test_values_without_a_chart_are_refused():
     write({"nodes.yaml": NODES, "prod.yaml": "count: 1\n"})
     with pytest.raises(ScenarioError, match="is for charts"):
         diff("nodes.yaml", "nodes.yaml", values="prod.yaml")
+
+
+def workload(kind, version="a", **metadata):
+    labels = {"app": version}
+    spec = {"containers": [{"name": "a", "image": version}], "restartPolicy": "Never" if kind == "Job" else "Always"}
+    spec = {"template": {"metadata": {"labels": labels}, "spec": spec}}
+    spec |= {} if kind == "Job" else {"selector": {"matchLabels": labels}}
+    group = "batch" if kind == "Job" else "apps"
+    return json.dumps(
+        {"apiVersion": f"{group}/v1", "kind": kind, "metadata": {"name": "web", **metadata}, "spec": spec}
+    )
+
+
+FORCED = {"kustomize.toolkit.fluxcd.io/force": "enabled"}
+
+
+@pytest.mark.parametrize("uid", ["", "1"])
+@pytest.mark.parametrize(
+    ("annotations", "fails"),
+    [
+        ({"helm.sh/hook": "pre-upgrade"}, False),
+        ({"argocd.argoproj.io/hook": "PreSync"}, False),
+        ({"argocd.argoproj.io/sync-options": "Force=true, Replace=true"}, False),
+        ({"argocd.argoproj.io/sync-options": "Replace=true"}, True),
+        (FORCED, False),
+    ],
+)
+def test_a_job_that_is_made_anew_may_change(annotations, fails, uid):
+    old, new = (workload("Job", version, annotations=annotations) for version in "ab")
+    write({"nodes.yaml": NODES, "old.json": old, "new.json": new, "live.json": workload("Job", uid="1")})
+    shared = ["nodes.yaml", *["live.json"] * bool(uid)]
+    assert diff([*shared, "old.json"], [*shared, "new.json"]).fails == fails
+
+
+def test_a_deployment_that_is_made_anew_is_named_first():
+    write({f"{version}.json": workload("Deployment", version, annotations=FORCED) for version in "ab"})
+    write({"nodes.yaml": NODES})
+    assert "all its pods stop at once" in stand_ins(diff(["nodes.yaml", "a.json"], ["nodes.yaml", "b.json"]))[0][1]
+
+
+OF_HELM = {"meta.helm.sh/release-name": "prod", "meta.helm.sh/release-namespace": "shop"}
+
+
+@pytest.mark.parametrize(
+    ("live", "words", "name"),
+    [
+        ({}, ["--release", "web=shop/prod"], "shop/prod"),
+        ({}, ["-n", "shop"], "shop/web"),
+        ({"namespace": "shop"}, [], "shop/web"),
+        (
+            {"namespace": "shop", "name": "prod", "annotations": OF_HELM, "labels": {"helm.sh/chart": "web-0.9.0"}},
+            [],
+            "shop/prod",
+        ),
+    ],
+)
+def test_a_chart_is_rendered_as_its_release(helm, live, words, name):
+    template = workload("Deployment", name="{{ .Release.Name }}").replace(
+        '"selector"', '"replicas": {{ .Values.count }}, "selector"'
+    )
+    running = workload("Deployment", uid="1", **live) if live else NODES
+    begin(CHART | {"apps/web/templates/web.yaml": template, "live.yaml": running})
+    write({"apps/web/values.yaml": "count: 1\n"})
+    assert findings("-f", "nodes.yaml", "-f", "live.yaml", "-f", "apps", *words)["replicas"]["object"].endswith(name)
+
+
+@pytest.mark.parametrize(("release", "problem"), [("a/b/c", "expected .CHART"), ("db=shop", "of the charts web")])
+def test_a_release_of_no_chart_is_refused(helm, release, problem):
+    write(CHART)
+    with pytest.raises(ScenarioError, match=problem):
+        diff("apps", "apps", release=release)
+
+
+def test_a_manifest_without_the_namespace_of_the_snapshot_is_named_first():
+    live = workload("Deployment", uid="1", namespace="shop")
+    write({"nodes.yaml": NODES, "live.json": live, "web.json": workload("Deployment")})
+    side = ["nodes.yaml", "live.json", "web.json"]
+    assert "again in shop" in dict(stand_ins(diff(side, side)))["Deployment web"]
+
+
+@pytest.mark.parametrize("values", ["", "auth:\n  user: a\n  password:\n"])
+def test_a_secret_that_is_left_empty_gets_a_stand_in(helm, values):
+    data = "{a: {{ .Values.count }}{{ .Values.auth.password | b64enc }}}"
+    secret = f"apiVersion: v1\nkind: Secret\nmetadata: {{name: a}}\nstringData: {data}\n"
+    begin(CHART | {"apps/web/values.yaml": f"count: 3\n{values}", "apps/web/templates/secret.yaml": secret})
+    assert [*dict(stand_ins(diff(["nodes.yaml", "apps"], base="main")))] == ["value auth.password of chart web"]
+
+
+@pytest.mark.parametrize("file", ["apps/web/values-prod.yaml", "prod.yaml"])
+def test_changed_values_that_are_not_used_are_named(helm, file):
+    begin(CHART | {"apps/web/values-test.yaml": "count: 2\n"})
+    write({file: "count: 1\n"})
+    result = CliRunner().invoke(app, ["diff", "--base", "main", "-f", "nodes.yaml", "-f", "apps"])
+    assert f": {file} (changed, and no chart is rendered with it; name it with --values" in " ".join(
+        result.output.split()
+    )

@@ -34,6 +34,10 @@ def diff(
     values: Annotated[
         list[Path] | None, typer.Option(metavar="FILE", help="Values for charts; each side takes its own. Repeatable.")
     ] = None,
+    release: Annotated[
+        list[str] | None,
+        typer.Option(metavar="[CHART=]NAMESPACE[/NAME]", help="What a chart is installed as. Repeatable."),
+    ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -87,6 +91,8 @@ def diff(
             *sides,
             base=base,
             values=values or (),
+            release=release or (),
+            release_namespace=view.namespace,
             node_shapes=node_shape or (),
             scheduler=scheduler_config,
             variables=variables_of(set_var),
@@ -106,7 +112,6 @@ def diff(
 
 def _comment(review: Review, own: Review, view: View) -> str:
     """The comment on a pull request about *review*, of which *own* is what ``-n`` asks for."""
-    from gxsim.loader.stand_ins import ABOUT_STAND_INS
     from gxsim.report.changes import in_other_namespaces, unready_grid
     from gxsim.report.drift import drift_lines
     from gxsim.report.footer import footer, input_lines
@@ -120,10 +125,20 @@ def _comment(review: Review, own: Review, view: View) -> str:
         first += in_other_namespaces(review, view.namespace) if view.namespace else ()
         first += input_lines(beginning, full=view.verbose)
     else:
-        first += input_lines(replace(beginning, notes=tuple(n for n in beginning.notes if n.about == ABOUT_STAND_INS)))
+        first += _doubts(review)
     details = [unready_grid(own), changed_nodes_grid(own)] if view.verbose else []
     grids = [*moves_grids(own), *(grid for grid in details if grid.rows)]
     return comment(own, grids=grids, first=first, closing=footer(beginning, full=view.verbose, missing=False))
+
+
+def _doubts(review: Review) -> list[str]:
+    """The lines on what even the answer rests on that a change has no effect."""
+    from gxsim.loader.stand_ins import ABOUT_STAND_INS
+    from gxsim.report.footer import input_lines
+
+    assert review.beginning is not None
+    beginning = review.beginning.in_documents()
+    return input_lines(replace(beginning, notes=tuple(n for n in beginning.notes if n.about == ABOUT_STAND_INS)))
 
 
 def _print_review(review: Review, own: Review, view: View) -> None:
@@ -157,5 +172,5 @@ def _print_review(review: Review, own: Review, view: View) -> None:
     )
     is_one_line = not (review.has_effect or view.verbose)
     show_answer(shown, view._replace(quiet=True) if is_one_line else view)
-    if drift and (is_one_line or view.quiet) and not view.is_data:
-        echo(*drift, err=True)
+    if (is_one_line or view.quiet) and not view.is_data and (lines := [*_doubts(review), *drift]):
+        echo(*lines, err=True)

@@ -11,6 +11,7 @@ from gxsim.garbage import collector_paused
 from gxsim.gate.bench_suite import Policy, has_policy, is_suite, read_policy
 from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes, headroom_findings
 from gxsim.gate.change import Change, played_change
+from gxsim.gate.chart_releases import Releases, chart_release
 from gxsim.gate.cost_rules import cost_findings
 from gxsim.gate.drift import Drift
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
@@ -87,6 +88,8 @@ def diff(
     *,
     base: str = "",
     values: str | Path | Sequence[str | Path] = (),
+    release: str | Sequence[str] = (),
+    release_namespace: str = "",
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -98,6 +101,7 @@ def diff(
 
     With *base*, such as ``origin/main``, *old* are files of a git repository, which are compared with what they were
     where HEAD left that branch. Kustomizations and charts in folders are rendered, charts with the files of *values*.
+    *release* installs them as ``[CHART=]NAMESPACE[/NAME]``; else a snapshot tells, or they go to *release_namespace*.
     Pods that the change does not touch stay where they are. Where only one side has nodes, they are those of both.
     *fail_on* is error, warning or never. *suite* is a BenchSuite with expectations and exceptions. The other arguments
     are as for ``place``, and hold for both sides. Raises ScenarioError.
@@ -106,13 +110,14 @@ def diff(
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
     load = partial(case_of, node_shapes=node_shapes, scheduler=scheduler, strict=strict)
     files, policy = [*map(Path, items_of(values))], read_policy(suite) if suite else None
+    releases = Releases([chart_release(str(text)) for text in items_of(release)], release_namespace)
     if not base:
         if new is None:
             raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
-        return _reviewed(named_sides(old, new, load, files, variables), fail_on, policy)
+        return _reviewed(named_sides(old, new, load, files, variables, releases), fail_on, policy)
     if new is not None or isinstance(old, Case):
         raise ScenarioError(Argument("base", base), "takes the old side from git; name only files, and these once")
-    with sides_in_git(base, items_of(old), load, files, variables) as sides:
+    with sides_in_git(base, items_of(old), load, files, variables, releases) as sides:
         return _reviewed(sides, fail_on, policy)
 
 

@@ -2,28 +2,32 @@
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Protocol
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.gate.chart_releases import Releases, check_releases, notes_on_namespaces, settle_releases
 from gxsim.gate.drift import Drift, beside_snapshot
 from gxsim.gate.findings import FieldPath
 from gxsim.gate.repository import base_tree, on_each_side, share_ignored
 from gxsim.gate.sources import Sources
+from gxsim.gate.unused_values import notes_on_unused_values
 from gxsim.loader.case import Case
-from gxsim.loader.documents import Document
+from gxsim.loader.documents import Document, read
 from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.files import nearest_file, substituted
 from gxsim.loader.inputs import items_of
 from gxsim.loader.rendering import check_tools, files_to_render, remove_chance, renderings_of, substitute_of
 from gxsim.loader.stand_ins import missing_variables, stand_in_note
+from gxsim.loader.updates import notes_on_remade
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.study.case import Input
 
 Variables = Mapping[str, str] | None
+NO_RELEASES = Releases()
 
 
 class Load(Protocol):
@@ -57,20 +61,29 @@ class Sides:
         return self.file_names.get(file, file) if self.is_in_git or Path(file).is_absolute() else file, line
 
 
-def named_sides(old: Input, new: Input, load: Load, values: Sequence[Path] = (), variables: Variables = None) -> Sides:
+def named_sides(
+    old: Input,
+    new: Input,
+    load: Load,
+    values: Sequence[Path] = (),
+    variables: Variables = None,
+    releases: Releases = NO_RELEASES,
+) -> Sides:
     """The sides that the user named; charts get the files of *values*. Raises ScenarioError."""
     old_paths, new_paths = ([] if isinstance(side, Case) else items_of(side) for side in (old, new))
     old_values, new_values = _values_of_sides(values, [Path(path) for path in (*old_paths[-1:], *new_paths[-1:])])
     check_tools(new_paths, new_values)
-    sources = Sources(renderings_of(old_paths, old_values), renderings_of(new_paths, new_values))
+    sources = Sources(
+        renderings_of(old_paths, old_values, releases.given), renderings_of(new_paths, new_values, releases.given)
+    )
     _check_values(values, sources)
-    remove_chance(*sources)
+    of_charts = (*notes_on_unused_values(sources), *_settled(sources, old_paths, releases, variables))
     before, after, notes = _loaded(old, new, sources, load, variables, nullcontext)
     before, after, drift = (
         beside_snapshot(before, after) if old_paths[1:] and new_paths[1:] else (before, after, Drift())
     )
     names = names_in_documents([*before.file_names, *after.file_names, *_files(sources)], [*old_paths, *new_paths])
-    return Sides(old=before, new=after, file_names=names, notes=notes, drift=drift, sources=sources)
+    return Sides(old=before, new=after, file_names=names, notes=(*of_charts, *notes), drift=drift, sources=sources)
 
 
 def _values_of_sides(values: Sequence[Path], folders: Sequence[Path]) -> tuple[list[Path], list[Path]]:
@@ -131,7 +144,8 @@ def _loaded(
         before, after = both({**missing, **(variables or {})})
     notes = [note for one in (*sources.new, *sources.old) for note in one.notes]
     notes += [stand_in_note(f"${{{name}}}", text, "--set-var") for name, text in missing.items()]
-    return before, after, (*dict.fromkeys(notes), *_release_notes(sources))
+    notes += [*notes_on_namespaces(after.objects), *notes_on_remade(before.objects, after.objects)]
+    return before, after, tuple(dict.fromkeys(notes))
 
 
 def _files(sources: Sources) -> list[str]:
@@ -139,10 +153,16 @@ def _files(sources: Sources) -> list[str]:
     return [str(file) for one in renderings for file in (*one.files, *(made.source for made in one.objects))]
 
 
-def _release_notes(sources: Sources) -> tuple[Note, ...]:
-    reason = "rendered as a release of the same name"
-    charts = (one.release for one in sources.new if one.release and one.objects)
-    return tuple(Note(category=ASSUMED, subject=f"chart {name}", reason=reason) for name in charts)
+def _settled(sources: Sources, old: Sequence[str | Path], releases: Releases, variables: Variables) -> list[Note]:
+    """Give the charts their releases, also by a snapshot among the *old* paths, and take chance out; says how."""
+    check_releases(releases.given, sources)
+    live = list[Document]()
+    if any(one.chart for side in sources for one in side):
+        with suppress(ScenarioError), substituted(substitute_of(sources.old)):  # raised where the side is loaded
+            live = [one for one in read(old, variables=variables, notes=[]) if one.is_live and one.kind != "Node"]
+    notes = settle_releases(sources, live, releases.namespace)
+    remove_chance(*sources)
+    return notes
 
 
 @contextmanager
@@ -158,7 +178,12 @@ def _named_by_commit(folder: Path, base: str) -> Iterator[None]:
 
 @contextmanager
 def sides_in_git(
-    base: str, paths: Sequence[str | Path], load: Load, values: Sequence[Path] = (), variables: Variables = None
+    base: str,
+    paths: Sequence[str | Path],
+    load: Load,
+    values: Sequence[Path] = (),
+    variables: Variables = None,
+    releases: Releases = NO_RELEASES,
 ) -> Iterator[Sides]:
     """*paths* where HEAD left *base*, and as they are now; the old files are there within. Raises ScenarioError."""
     with base_tree(base, [*map(Path, paths)]) as tree:
@@ -168,11 +193,14 @@ def sides_in_git(
         check_tools(tree.new, given.new)
         ignored = [file for one in files_to_render(tree.new).items() for file in share_ignored(tree, *one)]
         with _named_by_commit(tree.folder, base):
-            sources = Sources(renderings_of(tree.old, given.old), renderings_of(tree.new, given.new))
+            sources = Sources(
+                renderings_of(tree.old, given.old, releases.given), renderings_of(tree.new, given.new, releases.given)
+            )
             _check_values(values, sources)
-            remove_chance(*sources)
+            of_charts = _settled(sources, tree.old, releases, variables)
+        unused = [*notes_on_unused_values(sources, [(tree.folder, tree.top)])]
         naming_old = partial(_named_by_commit, tree.folder, base)
-        before, after, read = _loaded(tree.old, tree.new, sources, load, variables, naming_old)
+        before, after, of_reading = _loaded(tree.old, tree.new, sources, load, variables, naming_old)
         before, after, drift = beside_snapshot(before, after)
         names = {file: tree.name_of(file) or name for case in (before, after) for file, name in case.file_names.items()}
         names |= {file: tree.name_of(file) or file for file in _files(sources)}
@@ -181,7 +209,7 @@ def sides_in_git(
             Note(category=ASSUMED, subject=path.name, reason=reason, first=not _is_snapshot(after, path))
             for path in (*tree.shared, *given.shared, *ignored)
         )
-        said = (*notes, *read)
+        said = (*unused, *notes, *of_charts, *of_reading)
         yield Sides(old=before, new=after, file_names=names, notes=said, drift=drift, is_in_git=True, sources=sources)
 
 

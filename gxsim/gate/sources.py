@@ -48,7 +48,7 @@ class Sources(NamedTuple):
 
     def _edited(self, new: Rendering, source: Path) -> Iterator[EditedLine]:
         """The edited lines of *source*, and of those files of *new* that are not the source of another object."""
-        alike = [one for one in self.old if _place(one) == _place(new)]
+        alike = [one for one in self.old if one.place == new.place]
         if not alike:
             return
         old = max(alike, key=lambda one: one.number == new.number)
@@ -69,10 +69,6 @@ def _line_in_block(best: Sequence[EditedLine], edited: Sequence[EditedLine], pat
     if not block.issuperset(range(best[0].line, best[-1].line)):
         return None
     return max(best, key=lambda line: len(_words_in(line).intersection(path))).line
-
-
-def _place(rendering: Rendering) -> tuple[Path, str]:
-    return rendering.folder.relative_to(rendering.given), rendering.release
 
 
 def _edited_lines(old: Path, new: Path) -> Iterator[EditedLine]:

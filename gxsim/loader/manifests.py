@@ -30,6 +30,7 @@ from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.files import KUSTOMIZATIONS
 from gxsim.loader.flags import flags_of, notes_on_feature_gates, with_tolerations
 from gxsim.loader.flaws import Flaws
+from gxsim.loader.hooks import HOOKS, remaking_tool
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.loader.horizontal_autoscalers import autoscalers_of
 from gxsim.loader.horizontal_autoscalers import refusal as autoscaler_refusal
@@ -59,8 +60,6 @@ STAYS = "the live object stays as it is"
 _CONTEXT_KINDS = ("StorageClass", "PriorityClass", "RuntimeClass", "IngressClass", "LimitRange")
 # Of annotations and labels: helm pkg/action/validate.go, argo-cd common/common.go, fluxcd.io/flux/components/kustomize.
 _TOOLS = ("meta.helm.sh/", "argocd.argoproj.io/", "kustomize.toolkit.fluxcd.io/", "helm.toolkit.fluxcd.io/")
-# Annotations of hooks: helm.sh/docs/topics/charts_hooks, argoproj/argo-cd gitops-engine/pkg/sync/common/types.go.
-_HOOKS = {"helm.sh/hook": "Helm", "argocd.argoproj.io/hook": "Argo CD"}
 # The letters that an API server appends to a generateName (k8s.io/apimachinery/pkg/util/rand).
 _SUFFIX_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
 
@@ -279,7 +278,10 @@ def _changed(
         alone = before["kind"] in WORKLOADS and last_applied(before) is None and _is_managed(before)
         if problems and alone and not _admitted(manifest, AdmissionContext())[1]:
             problems, after = [], {**after, "spec": default_fields(manifest)["spec"]}
-        problems = problems or refused_changes(before, after)
+        if not remaking_tool(manifest):
+            problems = problems or refused_changes(before, after)
+        elif problems and not _admitted(manifest, AdmissionContext())[1]:
+            problems, after = [], {**after, **default_fields(manifest), "metadata": after["metadata"]}
     if problems:
         hint = "; ".join(text for text in (problems[0].hint, STAYS) if text)
         flaws.refuse(document, [replace(problems[0], hint=hint), *problems[1:]], needed=before["kind"] == "Node")
@@ -430,7 +432,7 @@ def _hook(obj: Object) -> str:
     annotations = obj["metadata"].get("annotations")
     if not isinstance(annotations, dict):
         return ""
-    hooks = ((tool, annotations[name]) for name, tool in _HOOKS.items() if name in annotations)
+    hooks = ((tool, annotations[name]) for name, tool in HOOKS.items() if name in annotations)
     return next((f"a hook: {tool} runs it at {event} only" for tool, event in hooks), "")
 
 

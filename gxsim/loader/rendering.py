@@ -11,9 +11,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, NamedTuple
 
-from gxsim.errors import ScenarioError
+from gxsim.api.kinds import kind_of
+from gxsim.api.versions import in_current_version
+from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.documents import read
 from gxsim.loader.files import KUSTOMIZATIONS, SUFFIXES, Substitute, Text
 from gxsim.loader.stand_ins import (
@@ -29,9 +31,20 @@ from gxsim.loader.stand_ins import (
 )
 from gxsim.model.notes import NO_EFFECT, Note
 
-CHART = "Chart.yaml"
+CHART, VALUES = "Chart.yaml", "values.yaml"
 _ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
 _SOURCE = re.compile(r"^---\n# Source: [^/\n]+/(.+)\n", re.MULTILINE)  # helm pkg/action/action.go
+
+
+class ChartRelease(NamedTuple):
+    """The *namespace* and *name* that a *chart* is installed under; without a chart, each that has no other."""
+
+    chart: str = ""
+    namespace: str = ""
+    name: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.chart}=" * bool(self.chart) + self.namespace + f"/{self.name}" * bool(self.name)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -53,8 +66,9 @@ class Rendered:
 class Rendering:
     """The *objects* of the kustomization or chart in *folder*, which lies in the folder that was *given*.
 
-    *files* are all that it is made of. *release* is the name that a chart is installed under, empty for a
-    kustomization. *number* tells the renderings of one input apart, which may share their sources.
+    *files* are all that it is made of. A *chart* is installed as *release* in *namespace*, which its user may have
+    *named*; all are empty for a kustomization.
+    *number* tells the renderings of one input apart, which may share their sources.
     *missing_values* of a chart have stand-ins; *notes* name these, and those for files.
     """
 
@@ -62,11 +76,19 @@ class Rendering:
     folder: Path
     files: list[Path]
     number: int
+    chart: str = ""
     release: str = ""
+    namespace: str = ""
+    named: ChartRelease | None = None
     values: Sequence[Path] = ()
     objects: list[Rendered] = field(default_factory=list)
     missing_values: list[ValuePath] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
+
+    @property
+    def place(self) -> tuple[Path, str]:
+        """What it has in common with its counterpart on the other side of a change."""
+        return self.folder.relative_to(self.given), self.chart
 
     def name_of(self, source: Path) -> str:
         """What the text is called that *source* is rendered to; its lines are not those of the file."""
@@ -77,7 +99,9 @@ class Rendering:
         return [*(_of_chart(self) if self.release else _of_kustomization(self))]
 
 
-def renderings_of(paths: Sequence[str | Path], values: Sequence[Path] = ()) -> list[Rendering]:
+def renderings_of(
+    paths: Sequence[str | Path], values: Sequence[Path] = (), releases: Sequence[ChartRelease] = ()
+) -> list[Rendering]:
     """The kustomizations and charts in *paths*, rendered; charts get the files of *values*. Raises ScenarioError."""
     found = list[Rendering]()
     for given in (Path(path) for path in paths if Path(path).is_dir()):
@@ -87,7 +111,10 @@ def renderings_of(paths: Sequence[str | Path], values: Sequence[Path] = ()) -> l
                 continue
             one = Rendering(given=given, folder=folder, files=files, number=len(found) + 1)
             if not _kustomization_in(folder):
-                one.release, one.values = _release(folder), values
+                one.chart, one.values = str(_mapping_in(folder / CHART).get("name") or folder.name), values
+                one.named = _release_among(releases, one)
+                _, one.namespace, name = one.named or ChartRelease()
+                one.release = name or _release(folder)
                 one.files += values
                 if _mapping_in(folder / CHART).get("type") == "library":
                     found.append(one)
@@ -212,13 +239,22 @@ def _release(folder: Path) -> str:
     return name if re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,51}[a-z0-9])?", name) else "release-name"
 
 
-def _command(folder: Path, values: Sequence[Path] = ()) -> list[str]:
+def _release_among(releases: Sequence[ChartRelease], chart: Rendering) -> ChartRelease | None:
+    """The one of *releases* that names the folder of *chart*, else its name, else no chart."""
+    folder = chart.folder.resolve()
+    fitting = [one for one in releases if Path(one.chart).parts and folder.match(one.chart)]
+    fitting += [one for name in (chart.chart, "") for one in releases if one.chart == name]
+    return next(iter(fitting), None)
+
+
+def _command(folder: Path, values: Sequence[Path] = (), release: str = "", namespace: str = "") -> list[str]:
     """The command that renders *folder*, up to its path. Raises ScenarioError."""
     if _kustomization_in(folder):
         tool, command = "kustomize or kubectl", _kustomize() or ["kubectl", "kustomize"]
     else:
-        options = (word for file in values for word in ("--values", str(file)))
-        tool, command = "helm", ["helm", "template", *options, _release(folder)]
+        options = [word for file in values for word in ("--values", str(file))]
+        options += ["--namespace", namespace] * bool(namespace)
+        tool, command = "helm", ["helm", "template", *options, release or _release(folder)]
     if not shutil.which(command[0]):
         instead = f"render both sides and compare the two files: {shlex.join([*command, str(folder)])} > new.yaml"
         raise ScenarioError(str(folder), f"needs {tool}, which is not on the PATH; install it, or {instead}")
@@ -281,25 +317,49 @@ def _chart_text(chart: Rendering) -> str:
         file = Path(temporary) / "values.json"
         while True:
             file.write_text(values_text(chart.missing_values))
-            command = _command(chart.folder, [*chart.values, *[file] * bool(chart.missing_values)])
+            values = [*chart.values, *[file] * bool(chart.missing_values)]
+            command = _command(chart.folder, values, chart.release, chart.namespace)
             try:
                 return _printed([*command, os.path.abspath(chart.folder)], chart.folder)
             except ScenarioError as error:
-                name = str(_mapping_in(chart.folder / CHART).get("name"))
-                asked = required_values(str(error), chart.files, chart.folder, name)
-                path = next((path for path in asked if path not in chart.missing_values), None)
+                asked = required_values(str(error), chart.files, chart.folder, chart.chart)
+                path = next((path for path in asked if path not in chart.missing_values and _lacks(chart, path)), None)
                 if path is None:
-                    raise
+                    remedy = "; if it lacks a value, give that with ", Argument("values", "FILE")
+                    raise ScenarioError(*error.args, *remedy) from None
                 chart.missing_values.append(path)
-                subject = f"value {'.'.join(path)} of chart {chart.release}"
+                subject = f"value {'.'.join(path)} of chart {chart.chart}"
                 chart.notes.append(stand_in_note(subject, stand_in(path[-1]), "--values"))
+
+
+def _lacks(chart: Rendering, path: ValuePath) -> bool:
+    """Whether the last file of values of *chart* that has *path* leaves it empty, or none has it."""
+    for file in (*reversed(chart.values), chart.folder / VALUES):
+        above: Any = _mapping_in(file) if file.is_file() and file.read_bytes().strip() else None
+        for step in path[:-1]:
+            above = above.get(step) if isinstance(above, dict) else None
+        if isinstance(above, dict) and path[-1] in above:
+            return above[path[-1]] in (None, "")
+    return True
+
+
+def _in_namespace(value: dict[str, Any], namespace: str) -> dict[str, Any]:
+    """*value* as Helm installs it in *namespace*; of unknown kinds only the name tells that they belong to none."""
+    metadata = value.get("metadata")
+    is_object = isinstance(metadata, dict) and all(isinstance(value.get(key), str) for key in ("apiVersion", "kind"))
+    if not namespace or not is_object or value["metadata"].get("namespace"):
+        return value
+    kind = kind_of(in_current_version(value))
+    is_namespaced = kind.namespaced if kind else not value["kind"].startswith(("Cluster", "CustomResource"))
+    return value | {"metadata": value["metadata"] | {"namespace": namespace}} if is_namespaced else value
 
 
 def _of_chart(chart: Rendering) -> Iterator[Rendered]:
     parts = [CHART, *_SOURCE.split(_chart_text(chart))]
     for name, text in zip(parts[::2], parts[1::2], strict=True):
         source = chart.folder / name if (chart.folder / name).is_file() else chart.folder / CHART  # a packed subchart
-        yield from (Rendered(value=value, source=source) for value in _objects(text, chart.folder))
+        for value in _objects(text, chart.folder):
+            yield Rendered(value=_in_namespace(value, chart.namespace), source=source)
 
 
 def _printed(command: Sequence[str], folder: Path) -> str:
@@ -329,7 +389,7 @@ def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
     *old* has to be rendered first: a time that differs from that of *new* then differs in a further rendering, too.
     """
     for before, after in ((one, other) for one in old for other in new if one.objects and one.release):
-        if before.release != after.release:
+        if (before.chart, before.release) != (after.chart, after.release):
             continue
         again, by_place = _by_place(before.render(), before), _by_place(after.objects, after)
         by_identity = {made.identity: made for made in after.objects}

@@ -31,6 +31,11 @@ DECRYPTING = ("ksops", "SopsSecretGenerator")  # kinds of plugins of kustomize t
 # What helm 3 and 4 say of `required`, of a value below one that is missing, and of values.schema.json.
 _FAILED = re.compile(r"execution error at \((?P<file>[^:()]+):(?P<line>\d+):\d+\): (?P<message>.*?)(?: Use --debug|$)")
 _NIL = re.compile(r"(?P<file>[^\s:\"]+):\d+:\d+:? executing \"[^\"]*\" at <\$?\.Values\.(?P<path>[\w.]+)>: nil pointer")
+_EMPTY = re.compile(
+    r"(?P<file>[^\s:\"]+):(?P<line>\d+):\d+:? executing \"[^\"]*\" at <[^>]*>: "
+    r"(?:invalid value; expected string|wrong type for value; expected string; got interface|nil pointer)"
+)
+_SECRET = re.compile(r"passw|secret|token|credential|key\b|b64enc", re.IGNORECASE)
 _NOT_IN_SCHEMA = re.compile(r"- at '([\w/-]*)': missing propert\w+ ((?:'[\w-]+',? ?)+)|- (\S+): ([\w-]+) is required")
 _REQUIRING = re.compile(r"\{\{(?:(?!\}\}).)*?\brequired\b.*?\}\}", re.DOTALL)
 _VALUE = re.compile(r"\"(?:\\.|[^\"\\])*\"|\.Values\.([\w.]+)")
@@ -54,14 +59,16 @@ def required_values(problem: str, files: Sequence[Path], folder: Path, chart: st
     """The values that helm's *problem* with the *chart* of *files* in *folder* asks for; empty for other problems."""
     if _NOT_IN_SCHEMA.search(problem):
         return [*_required_by_schemas(problem, chart)]
-    failed = _FAILED.search(problem) or _NIL.search(problem)
+    failed = _FAILED.search(problem) or _NIL.search(problem) or _EMPTY.search(problem)
     if failed is None:
         return []
     subcharts = tuple(re.findall(r"/charts/([^/]+)", failed["file"]))  # by their aliases
     template = "/templates/" + failed["file"].rpartition("/templates/")[2]
     paths = list[str]()
     for name, text in _templates(files, folder):
-        for action in _REQUIRING.finditer(text):
+        if name.endswith(template) and (empty := _EMPTY.search(problem)):
+            paths += _secrets_in(text, int(empty["line"]), failed["path"] if failed.re is _NIL else "")
+        for action in _REQUIRING.finditer(text) if failed.re is not _EMPTY else ():
             path = next(filter(None, _VALUE.findall(action[0])), "")
             if failed.re is _NIL:
                 paths += [path] * (path == failed["path"])
@@ -71,6 +78,14 @@ def required_values(problem: str, files: Sequence[Path], folder: Path, chart: st
                 paths.append(path)
     steps = (tuple(path.split(".")) for path in paths if path)
     return [path if path[0] == "global" else (*subcharts, *path) for path in steps]
+
+
+def _secrets_in(template: str, line: int, path: str) -> list[str]:
+    """The values in a *line* of *template*, or that at *path*, if the line is about a secret."""
+    text = "".join(template.split("\n")[line - 1 : line])
+    if not _SECRET.search(text) and not re.search(r"^kind: *Secret\b", template, re.MULTILINE):
+        return []
+    return [path] if path else re.findall(r"\.Values\.([\w.]+)", text)
 
 
 def _required_by_schemas(problem: str, chart: str) -> Iterator[ValuePath]:

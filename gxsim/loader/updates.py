@@ -17,10 +17,13 @@ from gxsim.api.versions import in_current_version
 from gxsim.api.violations import Violation
 from gxsim.loader.cluster_files import value_at
 from gxsim.loader.documents import Document, subject_of
+from gxsim.loader.hooks import remaking_tool
 from gxsim.loader.manifests import STAYS
 from gxsim.loader.objects import READ_ERRORS
 from gxsim.loader.precedence import Identity, identity, is_live
-from gxsim.model.notes import LEFT_OUT, Note
+from gxsim.loader.stand_ins import ABOUT_STAND_INS
+from gxsim.model.cluster import REPLACING_PODS
+from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
 
 Object = dict[str, Any]
 Key = tuple[str, str, str]  # kind, namespace, name
@@ -38,7 +41,19 @@ class RefusedUpdate(NamedTuple):
 
 def refused_updates(before: Sequence[Document], after: Sequence[Document]) -> dict[Key, RefusedUpdate]:
     """The objects that exist *before* and may not become what *after* says."""
-    return dict(_refused(before, after))
+    return {key: update for key, update in _refused(before, after) if not remaking_tool(update.document.value)}
+
+
+def notes_on_remade(before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:
+    """What is lost where a tool deletes a workload or claim to make a change that a server refuses."""
+    kinds = (*REPLACING_PODS, CLAIM)
+    if not any(one.kind in kinds and not one.is_live and remaking_tool(one.value) for one in after):
+        return
+    for key, update in _refused(before, after):
+        if key[0] in kinds and (tool := remaking_tool(update.document.value)):
+            loss = "its data may be lost" if key[0] == CLAIM else "all its pods stop at once"
+            reason = f"{tool} deletes it and makes it anew, so that {loss}; judged as an update"
+            yield Note(category=ASSUMED, subject=update.subject, reason=reason, about=ABOUT_STAND_INS, first=True)
 
 
 def left_out_objects(
