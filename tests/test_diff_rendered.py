@@ -287,10 +287,11 @@ def test_a_job_that_is_made_anew_may_change(annotations, fails, uid):
     assert diff([*shared, "old.json"], [*shared, "new.json"]).fails == fails
 
 
-def test_a_deployment_that_is_made_anew_is_named_first():
+def test_a_deployment_that_is_made_anew_is_an_error():
     write({f"{version}.json": workload("Deployment", version, annotations=FORCED) for version in "ab"})
     write({"nodes.yaml": NODES})
-    assert "all its pods stop at once" in stand_ins(diff(["nodes.yaml", "a.json"], ["nodes.yaml", "b.json"]))[0][1]
+    review = diff(["nodes.yaml", "a.json"], ["nodes.yaml", "b.json"])
+    assert (review.fails, "all its pods stop at once" in review.findings.columns["message"][0]) == (True, True)
 
 
 OF_HELM = {"meta.helm.sh/release-name": "prod", "meta.helm.sh/release-namespace": "shop"}

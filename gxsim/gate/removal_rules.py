@@ -1,12 +1,16 @@
 """Findings of what a change removes, and of objects that pods need to start and no longer find."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from gxsim.gate.change import Change
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, name_of
 from gxsim.gate.workload_rules import Pair, pairs
 from gxsim.loader.required_objects import ACCOUNT, lacking_objects
+from gxsim.loader.updates import CLAIM, remade_objects
 from gxsim.units import counted, listed
+
+MADE_ANEW = "made anew"
 
 
 def removal_findings(change: Change) -> Iterator[Finding]:
@@ -24,6 +28,12 @@ def removal_findings(change: Change) -> Iterator[Finding]:
         elif key[0] == "Namespace" and (names := sorted(one.name for one in change.new.in_namespace.get(key[2], ()))):
             text = f"the Namespace is removed, and a tool that prunes deletes all in it: {listed(names, 3)}"
             yield _removed(key, counted(len(names), "workload"), text, ERROR)
+    for key, tool in remade_objects(change.sides.old.objects, change.sides.new.objects):
+        loss = "its data may be lost" if key[0] == CLAIM else "all its pods stop at once"
+        text = f"{tool} deletes the {key[0]} to make this change, so that {loss}"
+        yield replace(
+            _removed(key, "", text, ERROR), after=MADE_ANEW, summary=f"{tool} deletes {key[0]} {name_of(key)}"
+        )
 
 
 def _removed(key: Key, before: str, text: str, severity: str = WARNING) -> Finding:

@@ -22,7 +22,6 @@ from gxsim.loader.files import nearest_file, substituted
 from gxsim.loader.inputs import items_of
 from gxsim.loader.rendering import check_tools, files_to_render, remove_chance, renderings_of, substitute_of
 from gxsim.loader.stand_ins import missing_variables, stand_in_note
-from gxsim.loader.updates import notes_on_remade
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.study.case import Input
 
@@ -144,7 +143,7 @@ def _loaded(
         before, after = both({**missing, **(variables or {})})
     notes = [note for one in (*sources.new, *sources.old) for note in one.notes]
     notes += [stand_in_note(f"${{{name}}}", text, "--set-var") for name, text in missing.items()]
-    notes += [*notes_on_namespaces(after.objects), *notes_on_remade(before.objects, after.objects)]
+    notes += notes_on_namespaces(after.objects)
     return before, after, tuple(dict.fromkeys(notes))
 
 

@@ -21,9 +21,8 @@ from gxsim.loader.hooks import remaking_tool
 from gxsim.loader.manifests import STAYS
 from gxsim.loader.objects import READ_ERRORS
 from gxsim.loader.precedence import Identity, identity, is_live
-from gxsim.loader.stand_ins import ABOUT_STAND_INS
 from gxsim.model.cluster import REPLACING_PODS
-from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
+from gxsim.model.notes import LEFT_OUT, Note
 
 Object = dict[str, Any]
 Key = tuple[str, str, str]  # kind, namespace, name
@@ -44,16 +43,14 @@ def refused_updates(before: Sequence[Document], after: Sequence[Document]) -> di
     return {key: update for key, update in _refused(before, after) if not remaking_tool(update.document.value)}
 
 
-def notes_on_remade(before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:
-    """What is lost where a tool deletes a workload or claim to make a change that a server refuses."""
+def remade_objects(before: Sequence[Document], after: Sequence[Document]) -> Iterator[tuple[Key, str]]:
+    """The workloads and claims that a tool deletes to make a change that a server refuses, each with that tool."""
     kinds = (*REPLACING_PODS, CLAIM)
     if not any(one.kind in kinds and not one.is_live and remaking_tool(one.value) for one in after):
         return
     for key, update in _refused(before, after):
         if key[0] in kinds and (tool := remaking_tool(update.document.value)):
-            loss = "its data may be lost" if key[0] == CLAIM else "all its pods stop at once"
-            reason = f"{tool} deletes it and makes it anew, so that {loss}; judged as an update"
-            yield Note(category=ASSUMED, subject=update.subject, reason=reason, about=ABOUT_STAND_INS, first=True)
+            yield key, tool
 
 
 def left_out_objects(

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from gxsim.gate.exceptions import EXPIRED, UNUSED
 from gxsim.gate.expectation_rules import AS_BEFORE, HOLDS
 from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, RULES, WARNING
+from gxsim.gate.removal_rules import MADE_ANEW
 from gxsim.gate.review import Review
 from gxsim.observe.table import Table
 from gxsim.report.changes import moves_phrase
@@ -115,6 +116,7 @@ def rollout_sentence(review: Review) -> str:
     """That the rollout does no harm; empty where it does, or where there is none."""
     has_trouble = any(row["rule"] in OF_ROLLOUT for row in review.findings.rows()) or len(review.drain_obstacles)
     is_of_jobs = any(name.startswith("CronJob ") for name in review.unready_rollouts.columns["workload"])
+    has_trouble = has_trouble or MADE_ANEW in review.findings.columns["after"]
     if has_trouble or is_of_jobs or not review.rolled_out or not review.has_effect:
         return ""
     if len(review.unready_rollouts) or len(review.interrupted_services):
