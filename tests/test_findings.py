@@ -397,3 +397,25 @@ def test_a_label_of_nodes_counts_only_if_something_selects_it(tmp_path, monkeypa
     nodes = CLUSTER.replace("labels: {", "labels: {rack: one, ")
     found_between(tmp_path, nodes + pods, nodes.replace("rack: one", "rack: two") + pods)
     assert seen[0].has_other_nodes == is_selected
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "rule", "line"),
+    [
+        (APART, "", "anti-affinity", "priorityClassName"),
+        (BUDGET, "", "budget", "apiVersion: policy/v1"),
+        (PROBE, "", "probe", "- name: main"),
+        ("replicas: 2", "replicas: 1", "replicas", "replicas: 1"),
+        ("replicas: 2", "replicas: 1", "node-loss", "replicas: 1"),
+        ("", "", "", ""),
+    ],
+)
+def test_a_workload_with_another_name_is_compared_with_its_predecessor(diff, old, new, rule, line):
+    text = WEB.replace("{name: web, namespace", "{name: site, namespace", 1).replace(old, new)
+    found = findings(diff(text, "-o", "rows"))
+    assert (found["removed"]["object"], found["removed"]["severity"]) == ("shop/site", "warning")
+    if rule:
+        lines = (WEB if rule == "budget" else text).splitlines()
+        assert (found[rule]["severity"], line in lines[found[rule]["line"] - 1]) == ("error", True)
+    else:
+        assert set(found) == {"removed"}

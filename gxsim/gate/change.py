@@ -7,8 +7,9 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.engine.fault_operations import RESTARTED_AT
-from gxsim.gate.edits import Edits
+from gxsim.gate.edits import Edit, Edits
 from gxsim.gate.findings import Key
 from gxsim.gate.sides import Sides
 from gxsim.loader.objects import WORKLOADS
@@ -116,6 +117,11 @@ class Change:
     old: Side
     new: Side
     restarted: Side
+    predecessors: dict[Key, Key]
+
+    def old_key(self, key: Key) -> Key:
+        """What the workload *key* was before the change, if it has another name or kind now."""
+        return self.predecessors.get(key, key)
 
     @property
     def is_restart(self) -> bool:
@@ -180,7 +186,10 @@ def played_change(sides: Sides) -> Change:
     else:
         restart = RolledOut(placed=before)
     restarted = next((side for side in (old, new) if side.placed is restart.placed), None) or Side(restart.placed)
+    predecessors = dict(_predecessors(old, new, edits))
+    edits |= {key: Edit(edits[before].old, edits[key].new) for key, before in predecessors.items()}
     return Change(
+        predecessors=predecessors,
         sides=sides,
         edits=edits,
         refused=refused,
@@ -191,6 +200,28 @@ def played_change(sides: Sides) -> Change:
         new=new,
         restarted=restarted,
     )
+
+
+def _predecessors(old: Side, new: Side, edits: Edits) -> Iterator[tuple[Key, Key]]:
+    """Each added workload that takes the place of a removed one: by its name, its pods' labels or their Service."""
+    gone = [key for key in edits if key in old.workloads and key not in new.workloads]
+    for key in (key for key in edits if gone and key in new.workloads and key not in old.workloads):
+        alike = (one for one in gone if one[1] == key[1] and (one[0] in TO_AN_END) == (key[0] in TO_AN_END))
+        fits = {one: _likeness(old, one, new, key) for one in alike}
+        if fits and any(fits[best := max(fits, key=fits.__getitem__)]):
+            gone.remove(best)
+            yield key, best
+
+
+def _likeness(old: Side, before: Key, new: Side, key: Key) -> tuple[bool, bool, bool]:
+    selector, labels = old.workloads[before].workload.selector, new.workloads[key].workload.template.labels
+    has_service = not _services_of(old, before).isdisjoint(_services_of(new, key))
+    return before[2] == key[2], selector is not None and selector.matches(labels), has_service
+
+
+def _services_of(side: Side, key: Key) -> set[str]:
+    labels, own = side.workloads[key].workload.template.labels, side.state.cluster.services
+    return {one.name for one in own if one.namespace == key[1] and one.selector and one.selector.matches(labels)}
 
 
 def _without_labels(manifest: Any) -> Any:

@@ -113,7 +113,7 @@ def _left(causes: dict[str, np.ndarray]) -> np.ndarray:
 
 
 def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator[Finding]:
-    before, after = old.of_pods(pair.key, pair.templates[0]), new.of_pods(pair.key, pair.templates[1])
+    before, after = old.of_pods(pair.old_key, pair.templates[0]), new.of_pods(pair.key, pair.templates[1])
     had, has = [nodes for nodes in map(_left, before) if nodes.any()], [*map(_left, after)]
     stranded = [causes for causes, nodes in zip(after, has, strict=True) if not nodes.any()]
     if had and len(stranded) > len(before) - len(had):
@@ -154,7 +154,7 @@ def _cause(pair: Pair, before: Sequence[dict[str, np.ndarray]], after: dict[str,
 
 def _uncovered(pair: Pair, old: Nodes, new: Nodes) -> Iterator[Finding]:
     """A DaemonSet that leaves nodes which stay."""
-    had, has = (set(side.areas["node"][side.state.pod_node[side.side.pods[pair.key]]].tolist()) for side in (old, new))
+    had, has = ({side.state.nodes[row].name for row in side.state.pod_node[side.pods[key]]} for side, key in pair.sides)
     causes = new.of_template(pair.templates[1])
     wanted = new.names("node", causes[SELECTOR] & (causes[TAINTS] | np.isin(new.areas["node"], [*has])))
     if any(name in new.state.node_index and name not in wanted for name in had):

@@ -68,11 +68,12 @@ def _spreads(owner: Owner) -> list[Apart]:
 
 
 def _kept_apart(pair: Pair) -> Iterator[Finding]:
-    change = pair.change
+    change, successors = pair.change, {old: new for new, old in pair.change.predecessors.items()}
     now = [*_anti_affinities(change.new, pair.new), *_spreads(pair.new)]
 
     def lost(rules: Sequence[Apart]) -> list[Apart]:
-        left = (rule for rule in rules if rule.other in change.new.workloads)
+        renamed = (rule._replace(other=successors.get(rule.other, rule.other)) for rule in rules)
+        left = (rule for rule in renamed if rule.other in change.new.workloads)
         weaker = (rule for rule in left if not any(new.implies(rule) or _replaces(pair, new, rule) for new in now))
         return sorted(weaker, key=lambda rule: (not rule.is_hard, rule.other != pair.key))
 
@@ -93,7 +94,16 @@ def _weaker(pair: Pair, rule: str, lost: Sequence[Apart], now: Sequence[Apart]) 
     left = next((new for new in now if new.other == first.other and bool(new.max_skew) == is_spread), None)
     field = "topology_spread_constraints" if is_spread else "pod_anti_affinity"
     is_same = getattr(pair.templates[0], field) == getattr(pair.templates[1], field)
-    what = f"is now {_words(left, beside=first)}" if left else "no longer selects them" if is_same else "removed"
+    is_other_key = left is not None and _words(left) == kind
+    what = (
+        f"now goes by {AREAS.get(left.key, left.key)}"
+        if left and is_other_key
+        else f"is now {_words(left, beside=first)}"
+        if left
+        else "no longer selects them"
+        if is_same
+        else "removed"
+    )
     if is_spread:
         text = f"replicas may now be spread less evenly over {area}s ({kind} {what})"
     elif first.other == pair.key:
@@ -122,9 +132,8 @@ def _idle_rules(change: Change, key: Key) -> Iterator[Finding]:
     """Rules of an edited workload that select no pod, and did or were not there."""
 
     def idle(side: Side) -> list[str]:
-        if key not in side.workloads:
+        if (owner := side.workloads.get(key) or side.workloads.get(change.old_key(key))) is None:
             return []
-        owner = side.workloads[key]
         template = owner.workload.template
         kinds = {"podAffinity": template.pod_affinity, "podAntiAffinity": template.pod_anti_affinity}
         terms = ((name, term) for name, one in kinds.items() for term in (*one.required, *one.preferred))

@@ -55,7 +55,7 @@ def policy_findings(change: Change) -> Iterator[Finding]:
         own = [key for key in policies if key[1] == pair.key[1]]
         whole = bool(own) or pair.key in change.edits
         new, denial = _admitted(change.new, admission(change.new.state), pair.key, whole_surge=whole)
-        if denial and new > _admitted(change.old, admission(change.old.state), pair.key, whole_surge=whole)[0]:
+        if denial and new > _admitted(change.old, admission(change.old.state), pair.old_key, whole_surge=whole)[0]:
             yield _refused(pair, new, denial, own)
     for pair in new_jobs(change):
         state = change.new.state
@@ -81,7 +81,7 @@ def _guard(side: Side, key: Key) -> Guard:
 
 
 def _budgets(change: Change, key: Key) -> Iterator[Finding]:
-    old, new, name = _guard(change.old, key), _guard(change.new, key), name_of(key)
+    old, new, name = _guard(change.old, change.old_key(key)), _guard(change.new, key), name_of(key)
     if not change.new.pods[key] or not (old.budgets or new.budgets):
         return
     cause, names = (

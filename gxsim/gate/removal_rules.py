@@ -19,8 +19,11 @@ def removal_findings(change: Change) -> Iterator[Finding]:
         yield from _claims(pair)
     for key in change.touched:
         yield from _required(change, key)
+    successors = {old: new for new, old in change.predecessors.items()}
     for key in filter(change.edits.removes, change.edits):
-        if key in change.old.workloads and key not in change.new.workloads:
+        if key in successors:
+            yield _replaced(change, key, successors[key])
+        elif key in change.old.workloads and key not in change.new.workloads:
             pods = counted(len(change.old.pods[key]), "pod")
             yield _removed(key, pods, f"the {key[0]} is removed, with {pods}")
         elif key[0] == "Service" and all(one.key != name_of(key) for one in change.new.state.cluster.services):
@@ -49,6 +52,15 @@ def _removed(key: Key, before: str, text: str, severity: str = WARNING) -> Findi
     )
 
 
+def _replaced(change: Change, key: Key, successor: Key) -> Finding:
+    """The claims of a StatefulSet have its name in theirs."""
+    loses_data = bool(change.old.workloads[key].workload.claim_templates)
+    summary = f"{successor[0]} {name_of(successor)} replaces {key[0]} {name_of(key)}"
+    text = f"it replaces the {key[0]} {key[2]}{', whose volumes its pods do not get' * loses_data}"
+    finding = _removed(successor, f"{key[0]} {key[2]}", text, ERROR if loses_data else WARNING)
+    return replace(finding, after=f"{successor[0]} {successor[2]}", summary=summary, path=("metadata", "name"))
+
+
 def _claims(pair: Pair) -> Iterator[Finding]:
     """A claim that is being deleted keeps new pods from any node (PreFilter of the scheduler's VolumeBinding)."""
     for key in (("PersistentVolumeClaim", pair.key[1], name) for name in pair.templates[1].lasting_claims):
@@ -62,7 +74,7 @@ def _required(change: Change, key: Key) -> Iterator[Finding]:
 
     An object that the input never had may exist, and a Secret may come from elsewhere from now on.
     """
-    template, old = change.new.workloads[key].workload.template, change.old.workloads.get(key)
+    template, old = change.new.workloads[key].workload.template, change.old.workloads.get(change.old_key(key))
     lacking = dict.fromkeys(lacking_objects(change.new.state.cluster, template))
     known = {*lacking_objects(change.old.state.cluster, old.workload.template)} if old and lacking else set()
     for required in (required for required in lacking if required not in known):

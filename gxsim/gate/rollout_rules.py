@@ -11,6 +11,7 @@ from gxsim.gate.change import Change
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, key_of, name_of
 from gxsim.gate.surge_rules import surge_findings
 from gxsim.gate.workload_rules import Pair
+from gxsim.loader.documents import steps
 from gxsim.plan.refusals import FARGATE_SCHEDULER
 from gxsim.state import PENDING, workload_of
 from gxsim.state.selection import selected
@@ -54,7 +55,7 @@ def _finding(key: Key, rule: str, severity: str, states: tuple[str, str], text: 
 def _refused(change: Change) -> Iterator[Finding]:
     for key, update in change.refused.items():
         verb = "change" if update.exists else "create"
-        field: FieldPath = tuple(update.why.partition(":")[0].split(".")) if update.why.startswith("spec.") else ()
+        field: FieldPath = tuple(steps(update.why.partition(":")[0])) if update.why.startswith("spec.") else ()
         yield Finding(
             object=name_of(key),
             rule="refused",

@@ -25,8 +25,10 @@ class Pair:
 
     def __init__(self, change: Change, key: Key):
         self.change, self.key, self.name = change, key, name_of(key)
-        self.new, self.is_new = change.new.workloads[key], key not in change.old.workloads
-        self.old = change.old.workloads.get(key, self.new)
+        self.old_key = change.old_key(key)
+        self.new, self.is_new = change.new.workloads[key], self.old_key not in change.old.workloads
+        self.old = change.old.workloads.get(self.old_key, self.new)
+        self.sides = (change.old, self.old_key), (change.new, key)
         template, cluster = self.new.workload.template, change.new.state.cluster
         if cluster.has_new_defaults:  # of LimitRanges and classes, which the next pods get
             template = with_defaults(template, template, defaults_of(cluster))
@@ -56,12 +58,12 @@ class Pair:
 
 def pairs(change: Change) -> Iterator[Pair]:
     """The workloads that both sides have and that the change may concern."""
-    return (Pair(change, key) for key in change.touched if key in change.old.workloads)
+    return (Pair(change, key) for key in change.touched if change.old_key(key) in change.old.workloads)
 
 
 def new_jobs(change: Change) -> Iterator[Pair]:
     """The new CronJobs and suspended Jobs, whose pods no rollout need show."""
-    added = (Pair(change, key) for key in change.touched if key not in change.old.workloads)
+    added = (Pair(change, key) for key in change.touched if change.old_key(key) not in change.old.workloads)
     return (pair for pair in added if pair.key[0] == "CronJob" or pair.new.workload.suspend)
 
 
@@ -77,9 +79,9 @@ def _autoscaler(side: Side, key: Key) -> Autoscaler | None:
 
 
 def _replicas(pair: Pair) -> Iterator[Finding]:
-    if pair.key[0] not in SIZED:
+    if pair.key[0] not in SIZED or pair.old_key[0] not in SIZED:
         return
-    scalers = [_autoscaler(side, pair.key) for side in (pair.change.old, pair.change.new)]
+    scalers = [_autoscaler(*side) for side in pair.sides]
     old, new = (
         min(one.least, owner.replicas) if one else owner.replicas
         for one, owner in zip(scalers, (pair.old, pair.new), strict=True)
@@ -117,8 +119,8 @@ def rollout_bounds(side: Side, key: Key, size: int | None = None) -> tuple[int, 
 
 def _strategy(pair: Pair) -> Iterator[Finding]:
     replicas = _size(pair.change.new, pair.key)
-    old, new = (rollout_bounds(side, pair.key, replicas)[1] for side in (pair.change.old, pair.change.new))
-    if new > old:
+    old, new = (rollout_bounds(*side, replicas)[1] for side in pair.sides)
+    if new > old and (pair.old_key[0] == pair.key[0] or new >= replicas):
         workload, is_all = pair.new.workload, new >= replicas
         why = "Recreate" if workload.update_strategy == "Recreate" else f"maxUnavailable {workload.max_unavailable}"
         pods = "its only pod" if replicas == 1 else f"all {replicas} pods" if is_all else f"{new} of {replicas} pods"
