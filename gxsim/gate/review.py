@@ -16,7 +16,7 @@ from gxsim.gate.cost_rules import cost_findings
 from gxsim.gate.drift import Drift
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
 from gxsim.gate.expectation_rules import EXPECTED, judge_change, with_exceptions
-from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Key, findings_table, key_of, name_of
+from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Finding, Key, findings_table, key_of, name_of
 from gxsim.gate.loss_rules import Losses, loss_findings
 from gxsim.gate.placement_rules import placement_findings
 from gxsim.gate.policy_rules import policy_findings
@@ -33,7 +33,7 @@ from gxsim.model.names import namespace_in
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.observe.table import Table
 from gxsim.plan.diff import Difference, difference, moves_between, pending_by_node, survival_table
-from gxsim.study.beginning import notes_of
+from gxsim.study.beginning import Beginning, notes_of
 from gxsim.study.case import Input, case_of
 from gxsim.study.new_volumes import notes_on_new_volumes
 
@@ -123,50 +123,57 @@ def diff(
 
 def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     change = played_change(sides)
-    before, after = change.old.placed, change.new.placed
+    before, after, losses = change.old.placed, change.new.placed, Losses.of(change)
     headroom = [*headroom_findings(change)]  # first, as its losses of nodes are those of the table survival
     known = change.old.pending, change.new.pending
     found = difference(before, after, [change.rollout], [*change.refused.values()], pending=known)
-    survival = _survival_beside_restart(change, found.survival)
-    findings = [
-        *workload_findings(change),
-        *removal_findings(change),
-        *placement_findings(change),
-        *policy_findings(change),
-    ]
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
     moved = _workloads_in(moves)
-    concerned = moved.union(*(finding.workloads for finding in findings))
-    losses = Losses.of(change)
-    stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
-    costs, prices = cost_findings(change)
-    findings += [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *headroom, *costs]
-    notes += prices
-    has_effect, of_suite = bool(findings or len(moves)), dict[str, Any]()
+    findings, notes = _findings(change, losses, moved, _survival_beside_restart(change, found.survival))
+    findings += headroom
+    has_effect, of_suite = bool(findings or moved), dict[str, Any]()
     if policy:
+        concerned = moved.union(*(finding.workloads for finding in findings))
         judged = judge_change(policy, losses, concerned, has_effect=has_effect)
         exceptions = Exceptions(policy.suite.exceptions, Path(policy.document.file).parent)
         findings = [with_exceptions(finding, exceptions) for finding in (*findings, *judged.findings)]
         notes += [*judged.notes, *exceptions.notes]
         of_suite = {"expected": judged.expected, "exceptions": exceptions.table()}
-    findings = change.edits.located(findings)
-    notes += [*_unused_suites(sides.new, policy), *sides.notes, *said_once(notes_of(after.case), change.refused)]
-    notes += notes_on_new_volumes(before.case.cluster, after.state)
-    said = {(note.subject, note.reason) for note in before.beginning.notes}  # of the old side's copy of a file
-    notes = [note for note in notes if (note.subject, note.reason) not in said]
-    started = replace(before.beginning.with_notes(notes), file_names=sides.file_names)
-    found = replace(found, beginning=started.in_documents() if sides.is_in_git else started)
+    found = replace(found, beginning=_beginning(change, [*notes, *_unused_suites(sides.new, policy)]))
     return Review(
         **{one.name: getattr(found, one.name) for one in fields(found)},
         drift=sides.drift,
         unjudged=tuple(_unjudged(change)),
-        findings=findings_table(findings),
+        findings=findings_table(change.edits.located(findings)),
         fail_on=fail_on,
         replaced=tuple(map(name_of, change.replaced)),
         rollout_s=change.rollout.took_s,
         has_effect=has_effect,
         **of_suite,
     )
+
+
+def _findings(
+    change: Change, losses: tuple[Losses, Losses], moved: set[Key], survival: Table
+) -> tuple[list[Finding], list[Note]]:
+    """What the rules find: first in the objects, then by the losses and the rollout that these findings point to."""
+    rules = (workload_findings, removal_findings, placement_findings, policy_findings)
+    findings = [finding for rule in rules for finding in rule(change)]
+    stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
+    costs, prices = cost_findings(change)
+    others = [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *costs]
+    return findings + others, notes + prices
+
+
+def _beginning(change: Change, notes: list[Note]) -> Beginning:
+    """That of the old side, with *notes* and what else there is to know of the new one."""
+    sides, before, after = change.sides, change.old.placed, change.new.placed
+    notes = [*notes, *sides.notes, *said_once(notes_of(after.case), change.refused)]
+    notes += notes_on_new_volumes(before.case.cluster, after.state)
+    said = {(note.subject, note.reason) for note in before.beginning.notes}  # of the old side's copy of a file
+    started = before.beginning.with_notes(note for note in notes if (note.subject, note.reason) not in said)
+    started = replace(started, file_names=sides.file_names)
+    return started.in_documents() if sides.is_in_git else started
 
 
 def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
