@@ -419,3 +419,24 @@ def test_a_workload_with_another_name_is_compared_with_its_predecessor(diff, old
         assert (found[rule]["severity"], line in lines[found[rule]["line"] - 1]) == ("error", True)
     else:
         assert set(found) == {"removed"}
+
+
+OTHER = "---\n{apiVersion: v1, kind: Service, metadata: {name: other, namespace: shop}, spec: {ports: [{port: 80}]}}\n"
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+def test_a_quota_refuses_the_new_object_wherever_it_stands(diff, is_first):
+    old = QUOTA.replace('pods: "10"', 'services: "1"') + "---\n" + WEB.replace(QUOTA, "")
+    found = findings(diff(OTHER + old if is_first else old + OTHER, "-o", "rows", old=old))
+    assert {rule: row["object"] for rule, row in found.items()} == {"refused": "shop/other"}
+
+
+def test_a_quota_that_shrinks_takes_no_object_away(diff):
+    old = QUOTA.replace('pods: "10"', 'services: "2"') + OTHER + "---\n" + WEB.replace(QUOTA, "")
+    assert "Left out" not in diff(old.replace('services: "2"', 'services: "1"'), "-v", old=old).stdout
+
+
+def test_pod_security_that_is_turned_on_is_named_as_not_judged(diff):
+    old = WEB + "---\n{apiVersion: v1, kind: Namespace, metadata: {name: shop, labels: {}}}\n"
+    new = old.replace("labels: {}", "labels: {pod-security.kubernetes.io/enforce: restricted}")
+    assert "not judged: Namespace shop (Pod Security restricted)" in " ".join(diff(new, old=old).stdout.split())

@@ -185,11 +185,14 @@ def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
 
 
 def _unjudged(change: Change) -> Iterator[str]:
-    parts = (part for case in (change.sides.old, change.sides.new) for part in case.cluster.unmodelled)
-    unmodelled = {(part.kind, part.name) for part in parts if part.reason == KIND_NOT_MODELLED}
+    """The edited objects that are not modelled, or get a part that is not, with what that is."""
+    sides = change.sides.old, change.sides.new
+    old, new = ({(part.kind, part.name, part.reason) for part in case.cluster.unmodelled} for case in sides)
+    parts = {one[:2]: f" ({one[2].partition(':')[0]})" for one in sorted(new - old) if one[2]}
+    parts |= {one[:2]: "" for one in old | new if one[2] == KIND_NOT_MODELLED}
     for key in change.edits:
-        if not unmodelled.isdisjoint(((key[0], name_of(key)), (key[0], key[2]))):
-            yield f"{key[0]} {name_of(key)}"
+        if (part := parts.get((key[0], name_of(key)), parts.get((key[0], key[2])))) is not None:
+            yield f"{key[0]} {name_of(key)}{part}"
 
 
 def _survival_beside_restart(change: Change, survival: Table) -> Table:

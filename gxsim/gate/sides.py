@@ -17,6 +17,7 @@ from gxsim.gate.sources import Sources
 from gxsim.gate.unused_values import notes_on_unused_values
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, read
+from gxsim.loader.existing import applied_after
 from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.files import nearest_file, substituted
 from gxsim.loader.inputs import items_of
@@ -125,14 +126,15 @@ def _loaded(
 
     def both(given: Variables) -> tuple[Case, Case]:
         try:
-            after = new_case(given)
-        except ScenarioError as error:  # such as of a Placement or a static pod that names a node which goes
+            before = old_case(given)
+        except ScenarioError:
+            new_case(given)  # a fault that both have is named where it can be repaired
+            raise
+        with applied_after(before.objects, before.notes):
             try:
-                before = old_case(given)
-            except ScenarioError:
-                raise error from None
-            return before, new_case(given, [node.name for node in before.cluster.nodes])
-        return old_case(given), after
+                return before, new_case(given)
+            except ScenarioError:  # such as of a Placement or a static pod that names a node which goes
+                return before, new_case(given, [node.name for node in before.cluster.nodes])
 
     before, after = both(variables)
     missing = dict[str, str]()

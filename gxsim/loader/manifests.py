@@ -27,6 +27,7 @@ from gxsim.api.versions import in_current_version
 from gxsim.api.violations import FORBIDDEN, UNDECODABLE, Violation
 from gxsim.loader.bounds import check_size
 from gxsim.loader.documents import Document, subject_of
+from gxsim.loader.existing import existing_objects
 from gxsim.loader.files import KUSTOMIZATIONS
 from gxsim.loader.flags import flags_of, notes_on_feature_gates, with_tolerations
 from gxsim.loader.flaws import Flaws
@@ -91,6 +92,8 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
     documents = list(filterfalse(is_metrics, documents)) if metrics else documents
     documents = manifests_last(documents, flaws.notes)
     applied = _applied(documents, overlays, flaws, replaced)
+    if existing := existing_objects():
+        applied = dict(sorted(applied.items(), key=lambda item: item[0] not in existing))
     autoscalers = tuple(autoscalers_of([*documents, *overlays]))
     scaled = {autoscaler.target for autoscaler in autoscalers}
     for key, live in tuple(replaced.items()):
@@ -324,7 +327,8 @@ def _is_accepted(document: Document, obj: Object, namespace: str, namespaces: Co
 
 def _refuse_over_quota(applied: Applied, replaced: Applied, stored: dict[Identity, Object], flaws: Flaws) -> None:
     """Leave out of *stored* the objects of manifests that a quota refuses."""
-    new = {key: obj for key, obj in stored.items() if key not in replaced and not is_live(applied[key][1])}
+    there = existing_objects().union(replaced)
+    new = {key: obj for key, obj in stored.items() if key not in there and not is_live(applied[key][1])}
     live = {key: obj for key, obj in stored.items() if key not in new}
     for key, reason in over_quota(live, new).items():
         flaws.refuse(applied[key][0], [Violation("", reason, FORBIDDEN)])
