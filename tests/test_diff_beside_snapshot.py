@@ -166,3 +166,12 @@ def test_a_restart_ends_the_same_from_a_start_of_its_own(monkeypatch):
 def test_the_note_on_a_rollout_counts_from_what_the_old_manifests_made_of_the_snapshot():
     notes = review([deployment()], [deployment(replicas=2)], [deployment(replicas=1)]).beginning.notes
     assert [note.reason for note in notes if note.subject in API] == ["a manifest scales it from 2 pods to 1"]
+
+
+def test_an_object_of_a_snapshot_is_live_also_without_what_a_server_adds():
+    snapshot = write("cluster.json", [*running([deployment()]), BUDGET])
+    sides = (
+        [snapshot, write(name, items)]
+        for name, items in (("a.json", [deployment(), BUDGET]), ("b.json", [deployment()]))
+    )
+    assert gxsim.diff(*sides).findings.columns["rule"] == ["budget"]

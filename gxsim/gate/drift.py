@@ -14,7 +14,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.documents import Document
 from gxsim.loader.later_changes import leaves_as_it_is
 from gxsim.loader.objects import READ_ERRORS, WORKLOADS
-from gxsim.loader.precedence import identity_of
+from gxsim.loader.precedence import identity_of, snapshot_files
 from gxsim.model.cluster import REPLACING_PODS
 from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
 from gxsim.plan.edited import edited_cluster
@@ -42,10 +42,13 @@ def beside_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
     snapshots = [{document.file for document in side.objects if document.is_live} for side in (old, new)]
     if not snapshots[0] or snapshots[0] != snapshots[1]:
         return old, new, Drift()
-    before, after = (_by_key(one for one in side.objects if not one.is_live) for side in (old, new))
+    files = snapshot_files(old.objects)  # whose other objects are live, too, if a tool has cleaned them
+    before, after = (
+        _by_key(one for one in side.objects if not (one.is_live or one.file in files)) for side in (old, new)
+    )
     if not before:
         return old, new, Drift()
-    live = _by_key(document for document in new.objects if document.is_live)
+    live = _by_key(document for document in new.objects if document.is_live or document.file in files)
     drift = _drift(old, before, live)
     said = {*drift.different, *drift.only_in_manifests}
     old, new = (
