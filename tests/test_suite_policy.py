@@ -126,6 +126,7 @@ def test_bench_judges_expectations_without_a_baseline(manifests, exceptions, ver
     cases = [{"name": "all", "files": ["nodes.yaml", "web.yaml"]}]
     answer = gxsim.bench(suite(cases=cases, expect=[BOUND], exceptions=exceptions), speed=False)
     assert (answer.tables["gate"].columns["verdict"], answer.passed) == ([verdict], verdict != "broken")
+    assert any("today's date" in note.reason for note in answer.notes) == bool(exceptions)
     assert answer.measured[0].figures["on_one_node"] == (manifests == ONE)
 
 

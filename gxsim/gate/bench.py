@@ -182,6 +182,9 @@ def bench(
     exceptions = Exceptions([one for one in read.exceptions if fnmatchcase(RULE, one.rule)], Path(suite).parent)
     if verdicts := [verdict for case in measured for verdict in _verdicts(case, exceptions)]:
         findings = _worst_first([*verdicts, *(findings or ())])
+    measured = [
+        replace(one, beginning=one.beginning and one.beginning.with_notes(exceptions.notes)) for one in measured
+    ]
     return BenchAnswer(
         suite=read, measured=measured, findings=findings, left_out=left_out(read, suite), exceptions=exceptions.table()
     )

@@ -22,7 +22,7 @@ from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.node_loss_headroom import MOST_LOSSES, lose, losses
 
 LOWER, HIGHER, NEITHER = "lower", "higher", "neither"
-WITH_REPLICAS = ("Deployment", "StatefulSet", "ReplicaSet")
+WITH_REPLICAS = ("Deployment", "StatefulSet", "ReplicaSet")  # kinds whose lost pods are made anew elsewhere
 
 # Which way each figure is better, what it is in words, and its unit.
 FIGURES: Mapping[str, tuple[str, str]] = {

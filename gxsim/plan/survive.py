@@ -49,7 +49,7 @@ from gxsim.plan.damage import (
 )
 from gxsim.plan.majorities import without_majority_at_end
 from gxsim.plan.owner_labels import owners_by_label
-from gxsim.plan.quality import quorum_tolerance
+from gxsim.plan.quality import WITH_REPLICAS, quorum_tolerance
 from gxsim.plan.roles import back_earlier
 from gxsim.state import ClusterState
 from gxsim.state.names import is_in_namespace
@@ -108,7 +108,6 @@ FAILING_BY_LOSS = replace(
     columns=(SURVIVAL["lost"], *FAILING.columns, OWNER),
     given_by=("gxsim survive",),
 )
-KEPT_UP = ("Deployment", "ReplicaSet", "StatefulSet")  # whose lost pods are to be made anew elsewhere
 REGION, ZONE_LABELS = LABELS["Region"][0], LABELS["Zone"]
 POD_RUNS = 1_000_000  # pods of all losses of one size together that are played unless asked for
 FULL_PERCENT = 100.0
@@ -511,7 +510,10 @@ def _pod_figures(run: RunTables, namespace: str) -> dict[str, Any]:
         "pods_short": sum(
             at_start - at_end
             for owner, at_start, at_end in workloads
-            if at_start > at_end and owner.kind in KEPT_UP and not owner.deleted and namespace in ("", owner.namespace)
+            if at_start > at_end
+            and owner.kind in WITH_REPLICAS
+            and not owner.deleted
+            and namespace in ("", owner.namespace)
         ),
         "pods_pending": lasting["nothing fits"],
         "pods_waiting": lasting["volume"] + lasting["volume zone"],
@@ -523,7 +525,7 @@ def _by_cause(missing: Table) -> Counter[str]:
     """Pods that the loss took for good, by what holds them; a DaemonSet's stay with their node."""
     lasting: Counter[str] = Counter()
     for row in missing.rows():
-        if row["kind"] in KEPT_UP and row["since_s"] >= AT_S:  # what was Pending before is no effect of the loss
+        if row["kind"] in WITH_REPLICAS and row["since_s"] >= AT_S:  # what was Pending before is no effect of the loss
             lasting[row["cause"]] += row["pods"]
     return lasting
 
