@@ -384,12 +384,13 @@ def test_spread_whose_rollout_gets_stuck_is_no_advice(lose):
     assert "spread over nodes (not all its pods get ready)" in row["tried"]
 
 
-def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_says_so(lose):
+def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_comes_with_a_node(lose):
     cluster = (
         "".join(node(number, "a", cpu="150m") for number in range(3)) + deployment("a", [0]) + deployment("b", [1])
     )
     (row,) = rows(lose(cluster, "node-0", "-o", "rows"))
-    assert row["caveat"] == "it takes the room that shop/b would need if node-1 were lost"
+    assert row["options"] == "--with node=node-1 --with replica=shop/a"
+    assert "a second replica (it takes the room that shop/b would need if node-1 were lost)" in row["tried"]
 
 
 @pytest.mark.parametrize("target", ["node-0", "node-1", "node-2"])

@@ -178,7 +178,8 @@ class Trials:
         """What the table says of the first change that avoids the outage of *subject*, else of the best one."""
         before_s, row, tried = self.before.lasting_s[subject], {"change": ""}, dict[str, str]()
         best_s, gain = max(before_s - CHANCE_S, before_s / 2), dict[str, float]()
-        for changes in self._candidates(subject, target):
+        candidates = [*self._candidates(subject, target)]
+        for changes in candidates:  # which grow by those that need one more node
             words = self._words(changes)
             try:
                 after = self.play(changes)
@@ -187,14 +188,17 @@ class Trials:
                 continue
             after_s = after.lasting_s.get(subject, 0.0)
             tried[words] = self._objection(after, subject, target, changes) or ("" if after_s < best_s else "no gain")
+            if not tried[words] and (taken := self._room_taken(changes, target)):
+                node, names = taken
+                tried[words] = f"it takes the room that {listed(names, 2)} would need if {node} were lost"
+                if all(change.name != NODE for change in changes):
+                    candidates.append((Change(NODE, Target(kind="Node", name=node)), *changes))
             if not tried[words]:
                 best_s, gain = after_s, {"none_with_change_s": after_s}
                 row = {
                     "change": words,
                     "options": " ".join(f"--with {written(change, self.case.cluster)}" for change in changes),
-                    "caveat": "; ".join(
-                        [*_caveats(after, subject, self.workloads[target], changes), *self._room_taken(changes, target)]
-                    ),
+                    "caveat": "; ".join(_caveats(after, subject, self.workloads[target], changes)),
                 }
             if best_s == 0:
                 break
@@ -209,14 +213,14 @@ class Trials:
         workload = self.workloads[target]
         return workload.replicas - 1 if is_one and workload.kind == "StatefulSet" else 0
 
-    def _room_taken(self, changes: Changes, target: Target) -> Iterator[str]:
-        """Whose pods find no node after the loss of another node, and did without *changes*."""
+    def _room_taken(self, changes: Changes, target: Target) -> tuple[str, list[str]] | None:
+        """A node after whose loss the pods of other workloads find no node, and did without *changes*; and these."""
         if any(change.name not in (BUDGET, TOLERATION) for change in changes):
             own, before = f"{target.namespace}/{target.name}", self._without_room(())
             for node, workloads in self._without_room(changes).items():
                 if node in before and (names := sorted(workloads - before[node] - {own, f"{own}-standby"})):
-                    yield f"it takes the room that {listed(names, 2)} would need if {node} were lost"
-                    return
+                    return node, names
+        return None
 
     def _without_room(self, changes: Changes) -> dict[str, set[str]]:
         """The workloads with pods that stay Pending after the loss of a node, by its name."""

@@ -105,7 +105,7 @@ def _owners(member: Member) -> str:
 def _stops(member: Member) -> Cell:
     survival, before = member.survival, member.row["failing_before"]
     played = survival.asked.get(ONE_NODE, 0)
-    failing = [*survival.down_before, *[counted(len(before), "Service")] * bool(before)]
+    failing = [*survival.down_before, *before]
     parts = [f"{listed(failing, 3)} failing before"] if failing else []
     if survival.runs_nothing:
         parts.append("no pod runs")

@@ -13,6 +13,7 @@ from gxsim.dependencies.endpoints import ServiceSeries
 from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.kernels.intervals import durations, runs
+from gxsim.model.names import namespace_in
 from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
 from gxsim.observe.event_harms import memory_events
@@ -242,20 +243,20 @@ def _with_yes_or_no(result: Result, named: Named, asked: list[str]) -> list[str]
             *asked,
         ]
     question, names = result.case.scenario.question, {row["service"] for row in named.services}
-    is_of_services = not (
-        named.workloads
-        or named.jobs
-        or named.groups
-        or named.absent
-        or named.without_pods
-        or named_namespaces(result, named)
-    )
-    is_plain = is_of_services and subjects(question) == ["outage"] and (names or is_about_all(question))
+    namespaces = named_namespaces(result, named)
+    is_of_services = not (named.workloads or named.jobs or named.groups or named.absent or named.without_pods)
+    is_plain = is_of_services and subjects(question) == ["outage"] and (names or namespaces or is_about_all(question))
     if not (asked and asks_if_it_survives(question) and is_plain and is_about_the_faults(result)) or result.runs > 1:
         return asked
-    states = {row["state"] for row in result.tables["failing"].rows() if not names or row["object"] in names}
+    states = {
+        row["state"]
+        for row in result.tables["failing"].rows()
+        if not (names or namespaces) or row["object"] in names or namespace_in(row["object"]) in namespaces
+    }
     if STATES[FAILS] in states:
         return [f"No: {asked[0]}", *asked[1:]]
+    if namespaces:  # whose workloads without a Service have no row
+        return asked
     unready = result.beginning.unready_services if result.beginning and not names else ()
     is_sure = not (states or unready or never_serving(result)) and (
         names
