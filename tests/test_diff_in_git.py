@@ -11,6 +11,8 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.gate.review import diff
+from gxsim.loader.stand_ins import ABOUT_STAND_INS
 from tests.test_findings import BUDGET, NODES, PROBE, WEB
 
 pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
@@ -84,13 +86,43 @@ def test_a_shallow_clone_gets_the_command_that_brings_the_base(tmp_path, monkeyp
     assert "replicas" in findings("-f", ".", base="origin/main")
 
 
-def test_an_error_in_the_old_files_names_the_branch():
+def doubts(*paths):
+    review = diff(["cluster", *paths], base="main")
+    notes = {note.subject: note.reason for note in review.beginning.notes if note.about == ABOUT_STAND_INS}
+    return review.findings.columns["rule"], notes
+
+
+def test_an_old_file_that_cannot_be_read_is_taken_as_it_is_now_and_the_others_are_judged():
     git("checkout main")
-    commit(apps="a: [")
+    commit(blog="a: [")
     git("checkout -b repair")
-    commit(apps=WEB)
-    with pytest.raises(ScenarioError, match=r"^main:apps/all\.yaml"):
-        findings("-f", "cluster", "-f", "apps/all.yaml")
+    commit(apps=ONE, blog=WEB.replace("web", "blog"))
+    rules, notes = doubts("apps", "blog")
+    assert ("replicas" in rules, [*notes]) == (True, ["blog/all.yaml"])
+    assert "cannot be read (blog/all.yaml:" in notes["blog/all.yaml"]
+
+
+@pytest.mark.parametrize(("path", "is_staged"), [("deploy", True), ("deploy/all.yaml", False)])
+def test_a_moved_path_is_compared_with_where_it_came_from(path, is_staged):
+    Path("apps").rename("deploy")
+    Path("deploy/all.yaml").write_text(ONE)
+    git("add -A" if is_staged else "status")
+    rules, notes = doubts(path)
+    assert "replicas" in rules
+    assert notes[path].startswith(f"taken as moved from {path.replace('deploy', 'apps')},")
+
+
+def test_a_link_leads_where_it_did_on_each_side():
+    Path("current").symlink_to("apps")
+    commit(next=ONE)
+    Path("current").unlink()
+    Path("current").symlink_to("next")
+    assert "replicas" in findings("-f", "cluster", "-f", "current", base="HEAD")
+
+
+def test_workloads_that_git_does_not_know_are_named_also_without_effect():
+    Path("rendered.yaml").write_text(ONE)
+    assert [*doubts("rendered.yaml")[1]] == ["rendered.yaml"]
 
 
 def test_a_submodule_is_compared_with_its_old_commit(tmp_path, monkeypatch):

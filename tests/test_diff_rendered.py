@@ -222,7 +222,7 @@ def test_a_variable_that_is_given_needs_no_stand_in():
 
 def test_two_environments_in_one_folder_are_refused(kubectl):
     begin(KUSTOMIZED | {"apps/overlays/test/kustomization.yaml": OVERLAY})
-    with pytest.raises(ScenarioError, match="prod and main:apps/overlays/test both make Deployment web"):
+    with pytest.raises(ScenarioError, match="prod and apps/overlays/test both make Deployment web"):
         diff(".", base="main")
 
 

@@ -12,6 +12,7 @@ from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.gate.moved_paths import origins_of
 from gxsim.loader.files import has_manifests
 
 NOTHING = '{"apiVersion": "v1", "kind": "List", "items": []}'
@@ -36,6 +37,7 @@ class BaseTree(NamedTuple):
     """The tree of the merge base in *folder*, beside the *top* of the working tree.
 
     *old* and *new* are the inputs of the two sides; the *shared* ones among them are unknown to git.
+    *moved* are the old names of inputs, or of parts of them, each with its new one; *added* inputs have no old side.
     """
 
     top: Path
@@ -43,11 +45,30 @@ class BaseTree(NamedTuple):
     old: list[Path]
     new: list[Path]
     shared: list[Path]
+    commit: str
+    moved: dict[Path, Path]
+    added: list[Path]
 
     def name_of(self, file: str) -> str | None:
         """The path of *file* of either side from the top of the repository; None for one outside."""
         path = Path(file).resolve()
         return next((path.relative_to(top).as_posix() for top in (self.folder, self.top) if top in path.parents), None)
+
+    def old_path(self, path: Path) -> Path | None:
+        """Where *path* of the working tree is, or would be, in the old one; None for one outside."""
+        if not path.resolve().is_relative_to(self.top):
+            return None
+        name = path.resolve().relative_to(self.top)
+        origins = (old / name.relative_to(new) for old, new in self.moved.items() if name.is_relative_to(new))
+        return self.folder / next(origins, name)
+
+    def write(self, file: Path, content: bytes | None) -> None:
+        """Give *file* of the old tree this *content*, or remove it; no link is followed out of that tree."""
+        if file.parent.resolve().is_relative_to(self.folder) and not file.is_dir():
+            file.unlink(missing_ok=True)
+            if content is not None:
+                file.parent.mkdir(parents=True, exist_ok=True)
+                file.write_bytes(content)
 
 
 @contextmanager
@@ -61,10 +82,10 @@ def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         folder, index = Path(temporary).resolve() / "base", Path(temporary) / "index"
         _check_out(top, commit, folder, index=index, inputs=[path.resolve() for path in paths], where=where)
-        tree, empty = BaseTree(top, folder, [], [], []), Path(temporary) / "nothing.json"
+        tree, empty = BaseTree(top, folder, [], [], [], commit, {}, []), Path(temporary) / "nothing.json"
         empty.write_text(NOTHING)
         for path in paths:
-            _add(tree, path)
+            _add(tree, path, paths)
         yield tree._replace(old=tree.old or [empty], new=tree.new or [empty])
 
 
@@ -98,45 +119,81 @@ def _submodules(top: Path, index: Path | None = None) -> dict[str, str]:
 
 def on_each_side(tree: BaseTree, paths: Sequence[Path]) -> BaseTree:
     """*tree* with other *paths* as the inputs of its sides."""
-    other = tree._replace(old=[], new=[], shared=[])
+    other = tree._replace(old=[], new=[], shared=[], moved={}, added=[])
     for path in paths:
-        _add(other, path)
+        _add(other, path, paths)
     return other
 
 
 def share_ignored(tree: BaseTree, folder: Path, files: Sequence[Path]) -> list[Path]:
     """Copy those *files* of *folder* that git ignores into the old tree, if it has that folder, and return them."""
-    inner = "." if folder.resolve() == tree.top else tree.name_of(str(folder))
-    if inner is None or not (tree.folder / inner).is_dir():
+    old = tree.old_path(folder)
+    if old is None or not old.is_dir():
         return []
     shared = []
     for file in files:
-        name = tree.name_of(str(file))
-        if not name or os.path.lexists(copy := tree.folder / name) or tree.folder not in copy.resolve().parents:
+        name, copy = tree.name_of(str(file)), tree.old_path(file)
+        if not name or not copy or os.path.lexists(copy) or tree.folder not in copy.resolve().parents:
             continue
-        if not _git("-C", str(tree.top), "check-ignore", "--quiet", "--", name).returncode:
+        if _is_ignored(tree, name):
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(file, copy)
             shared.append(file)
     return shared
 
 
-def _add(tree: BaseTree, path: Path) -> None:
-    """Let *path* be an input of the sides that have it; one that git does not know is one of both."""
+def _is_ignored(tree: BaseTree, name: str) -> bool:
+    return not _git("-C", str(tree.top), "check-ignore", "--quiet", "--", name).returncode
+
+
+def _add(tree: BaseTree, path: Path, inputs: Sequence[Path]) -> None:
+    """Let *path*, one of *inputs*, be an input of the sides that have it; one that git does not know is one of both."""
     name = "." if path.resolve() == tree.top else tree.name_of(str(path))
-    was_there = name is not None and (tree.folder / name).exists()
-    is_tracked = name is not None and bool(_git("-C", str(tree.top), "ls-files", "--", f":(literal){name}").stdout)
-    if name is not None and was_there and has_manifests(path) != has_manifests(tree.folder / name):
-        side, own = (tree.new, path) if has_manifests(path) else (tree.old, tree.folder / name)
+    old = _as_it_was(tree, path)
+    is_new = has_manifests(path) and not (old and has_manifests(old))
+    if name is not None and is_new and (origins := _origins(tree, name)):
+        others = [other for one in inputs if (other := _as_it_was(tree, one))]
+        for origin, part in origins.items():
+            if not any((tree.folder / origin).is_relative_to(other) for other in (*others, *tree.old) if other != old):
+                tree.old.append(tree.folder / origin)
+                tree.moved[origin] = part
+        tree.new.append(path)
+        return
+    if old and has_manifests(path) != has_manifests(old):
+        side, own = (tree.new, path) if is_new else (tree.old, old)
         side.append(own)
         return
-    if name is not None and was_there:
-        tree.old.append(tree.folder / name)
-    elif not is_tracked:
+    if old:
+        tree.old.append(old)
+    elif name is not None and _git("-C", str(tree.top), "ls-files", "--", f":(literal){name}").stdout:
+        tree.added.append(path)
+    else:
         tree.old.append(path)
         tree.shared.append(path)
-    if path.exists() or not was_there:
+    if path.exists() or not old:
         tree.new.append(path)
+
+
+def _as_it_was(tree: BaseTree, path: Path) -> Path | None:
+    """What *path* meant in the old tree, where a link on its way may have led elsewhere; None if nothing."""
+    for whole in (path.absolute(), path.resolve()):
+        if whole.is_relative_to(tree.top):
+            old = Path(os.path.realpath(tree.folder / whole.relative_to(tree.top)))
+            if old.exists() and old.is_relative_to(tree.folder):
+                return old
+    return None
+
+
+def _origins(tree: BaseTree, name: str) -> dict[Path, Path]:
+    """The old paths that were moved to *name*, by commits or in the working tree, each with its new one."""
+    words = ("diff", "--name-status", "-z", "--find-renames", "--diff-filter=DR", tree.commit, "--")
+    fields, gone = iter(_git("-C", str(tree.top), *words).stdout.split("\0")[:-1]), dict[Path, Path | None]()
+    for status in fields:
+        file = Path(next(fields))
+        gone[file] = Path(next(fields)) if status.startswith("R") else None
+    if not gone or _is_ignored(tree, name):
+        return {}
+    return origins_of(Path(name), old=tree.folder, new=tree.top, gone=gone)
 
 
 def _merge_base(base: str) -> str:

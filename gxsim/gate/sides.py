@@ -11,18 +11,31 @@ from typing import Protocol
 from gxsim.errors import Argument, ScenarioError
 from gxsim.gate.chart_releases import Releases, check_releases, notes_on_namespaces, settle_releases
 from gxsim.gate.drift import Drift, beside_snapshot
+from gxsim.gate.fetched_charts import settle_dependencies
 from gxsim.gate.findings import FieldPath
-from gxsim.gate.repository import base_tree, on_each_side, share_ignored
+from gxsim.gate.repository import BaseTree, base_tree, on_each_side, share_ignored
 from gxsim.gate.sources import Sources
+from gxsim.gate.unreadable_base import repair_base
 from gxsim.gate.unused_values import notes_on_unused_values
+from gxsim.loader.capabilities import kube_version_of
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, read
 from gxsim.loader.existing import applied_after
 from gxsim.loader.file_names import names_in_documents
-from gxsim.loader.files import nearest_file, substituted
+from gxsim.loader.files import KUSTOMIZATIONS, Substitute, nearest_file, substituted
 from gxsim.loader.inputs import items_of
-from gxsim.loader.rendering import check_tools, files_to_render, remove_chance, renderings_of, substitute_of
-from gxsim.loader.stand_ins import missing_variables, stand_in_note
+from gxsim.loader.rendering import (
+    Rendering,
+    check_tools,
+    files_to_render,
+    folder_meant,
+    remove_chance,
+    renderings_of,
+    substitute_of,
+)
+from gxsim.loader.stand_ins import ABOUT_STAND_INS, doubt, missing_variables, stand_in_note
+from gxsim.loader.subcharts import CHART, entries_in
+from gxsim.model.cluster import REPLACING_PODS
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.study.case import Input
 
@@ -70,11 +83,14 @@ def named_sides(
     releases: Releases = NO_RELEASES,
 ) -> Sides:
     """The sides that the user named; charts get the files of *values*. Raises ScenarioError."""
+    old, new = (side if isinstance(side, Case) else [*map(folder_meant, items_of(side))] for side in (old, new))
     old_paths, new_paths = ([] if isinstance(side, Case) else items_of(side) for side in (old, new))
     old_values, new_values = _values_of_sides(values, [Path(path) for path in (*old_paths[-1:], *new_paths[-1:])])
     check_tools(new_paths, new_values)
+    versions = _kube_version(old_paths, variables), _kube_version(new_paths, variables)
     sources = Sources(
-        renderings_of(old_paths, old_values, releases.given), renderings_of(new_paths, new_values, releases.given)
+        renderings_of(old_paths, old_values, releases.given, versions[0] or versions[1]),
+        renderings_of(new_paths, new_values, releases.given, versions[1] or versions[0]),
     )
     _check_values(values, sources)
     of_charts = (*notes_on_unused_values(sources), *_settled(sources, old_paths, releases, variables))
@@ -99,6 +115,20 @@ def _values_of_sides(values: Sequence[Path], folders: Sequence[Path]) -> tuple[l
         for side, path in zip((old, new), own, strict=True):
             side += [path] if path.is_file() else []
     return old, new
+
+
+def _kube_version(paths: Sequence[str | Path], variables: Variables) -> str:
+    """The version of Kubernetes by what needs no rendering among *paths*; empty without one, or without a chart."""
+    with suppress(ScenarioError):  # raised where the side is loaded
+        found = files_to_render(paths)
+        files = [file for own in found.values() for file in own]
+        if any(
+            file.name == CHART or (file.name in KUSTOMIZATIONS and entries_in(file, "helmCharts")) for file in files
+        ):
+            unread = frozenset(path.resolve() for path in (*found, *files))
+            with substituted(Substitute(unread, {Path(path): () for path in paths})):
+                return kube_version_of(read(paths, variables=variables, notes=[]))
+    return ""
 
 
 def _check_values(values: Sequence[Path], sources: Sources) -> None:
@@ -185,33 +215,102 @@ def sides_in_git(
     values: Sequence[Path] = (),
     variables: Variables = None,
     releases: Releases = NO_RELEASES,
+    *,
+    scheduler: str | Path | None = None,
 ) -> Iterator[Sides]:
     """*paths* where HEAD left *base*, and as they are now; the old files are there within. Raises ScenarioError."""
-    with base_tree(base, [*map(Path, paths)]) as tree:
+    with base_tree(base, [*dict.fromkeys(Path(folder_meant(path)) for path in paths)]) as tree:
         given = on_each_side(tree, values)
         if missing := next((file for file in given.new if not file.is_file()), None):
             raise ScenarioError(Argument("values", str(missing)), "no such file" + nearest_file(missing))
         check_tools(tree.new, given.new)
-        ignored = [file for one in files_to_render(tree.new).items() for file in share_ignored(tree, *one)]
-        with _named_by_commit(tree.folder, base):
-            sources = Sources(
-                renderings_of(tree.old, given.old, releases.given), renderings_of(tree.new, given.new, releases.given)
-            )
-            _check_values(values, sources)
-            of_charts = _settled(sources, tree.old, releases, variables)
-        unused = [*notes_on_unused_values(sources, [(tree.folder, tree.top)])]
+        to_render = files_to_render(tree.new)
+        files = [file for own in to_render.values() for file in own]
+        ignored = [file for one in to_render.items() for file in share_ignored(tree, *one)]
+        of_files = [*_notes_on_paths(tree, given), *settle_dependencies(tree, files, ignored)]
+        of_files += _notes_on_scheduler(tree, Path(scheduler)) if scheduler else ()
         naming_old = partial(_named_by_commit, tree.folder, base)
-        before, after, of_reading = _loaded(tree.old, tree.new, sources, load, variables, naming_old)
+        version = _kube_version(tree.new, variables)
+        new_renderings = partial(renderings_of, tree.new, given.new, releases.given)
+
+        def old_renderings() -> list[Rendering]:
+            return renderings_of(tree.old, given.old, releases.given, _kube_version(tree.old, variables) or version)
+
+        def read_side(inputs: Sequence[Path], rendered: Callable[[], list[Rendering]], *, rolls_out: bool) -> None:
+            with substituted(substitute_of(rendered())):
+                load(inputs, variables=variables, rolls_out=rolls_out)
+
+        def read_both() -> tuple[Sources, list[Note], tuple[Case, Case, tuple[Note, ...]]]:
+            with naming_old():
+                sources = Sources(old_renderings(), new_renderings(version or _kube_version(tree.old, variables)))
+                _check_values(values, sources)
+                of_charts = _settled(sources, tree.old, releases, variables)
+            return sources, of_charts, _loaded(tree.old, tree.new, sources, load, variables, naming_old)
+
+        try:
+            sources, of_charts, (before, after, of_reading) = read_both()
+        except ScenarioError:
+            read_side(tree.new, partial(new_renderings, version), rolls_out=False)  # a fault of the new side stands
+            read_old = partial(read_side, tree.old, old_renderings, rolls_out=True)
+            if not (repairs := repair_base(tree, _old_and_new_files(tree, given, files), read_old)):
+                raise
+            of_files += repairs
+            sources, of_charts, (before, after, of_reading) = read_both()
+        unused = [*notes_on_unused_values(sources, [(tree.folder, tree.top)])]
         before, after, drift = beside_snapshot(before, after)
         names = {file: tree.name_of(file) or name for case in (before, after) for file, name in case.file_names.items()}
         names |= {file: tree.name_of(file) or file for file in _files(sources)}
         reason = "git does not know it, so that it counts before and after the change"
         notes = (
-            Note(category=ASSUMED, subject=path.name, reason=reason, first=not _is_snapshot(after, path))
+            Note(
+                category=ASSUMED,
+                subject=path.name,
+                reason=reason,
+                about=ABOUT_STAND_INS * (path in tree.shared and _has_workloads(after, path, to_render)),
+                first=not _is_snapshot(after, path),
+            )
             for path in (*tree.shared, *given.shared, *ignored)
         )
-        said = (*unused, *notes, *of_charts, *of_reading)
+        said = (*of_files, *unused, *notes, *of_charts, *of_reading)
         yield Sides(old=before, new=after, file_names=names, notes=said, drift=drift, is_in_git=True, sources=sources)
+
+
+def _notes_on_paths(tree: BaseTree, values: BaseTree) -> Iterator[Note]:
+    """Which inputs and files of *values* have moved, and which of the latter are new."""
+    for old, new in (tree.moved | values.moved).items():
+        yield doubt(new.as_posix(), f"taken as moved from {old.as_posix()}, and compared with that")
+    for file in values.added:
+        yield doubt(tree.name_of(str(file)) or file.name, "new, so that the old side is rendered without these values")
+
+
+def _notes_on_scheduler(tree: BaseTree, file: Path) -> Iterator[Note]:
+    """That the change edits or adds the configuration of the scheduler in *file*, which both sides are read with."""
+    own = on_each_side(tree, [file])
+    if file.is_file() and not own.shared and [old.read_bytes() for old in own.old] != [file.read_bytes()]:
+        yield doubt(
+            tree.name_of(str(file)) or file.name, "its change is not judged: it counts as it is now on both sides"
+        )
+
+
+def _old_and_new_files(tree: BaseTree, values: BaseTree, to_render: Sequence[Path]) -> dict[Path, Path]:
+    """The files of the inputs in the old tree, each with its new one; either may be missing."""
+
+    def files_in(paths: Sequence[Path]) -> list[Path]:
+        return [
+            file for path in paths for file in (path, *path.rglob("*")) if file.is_file() and ".git" not in file.parts
+        ]
+
+    both = tree._replace(moved=tree.moved | values.moved)
+    own = [file for file in files_in([*tree.old, *values.old]) if file.is_relative_to(tree.folder)]
+    pairs = {file: tree.top / file.relative_to(tree.folder) for file in own}
+    new = files_in([path for path in (*tree.new, *values.new) if path not in (*tree.shared, *values.shared)])
+    return pairs | {old: file for file in (*new, *to_render) if (old := both.old_path(file))}
+
+
+def _has_workloads(case: Case, path: Path, rendered: Collection[Path]) -> bool:
+    """Whether *path* has manifests of workloads, or a folder that is *rendered*."""
+    files = {one.file for one in case.objects if not one.is_live and one.kind in REPLACING_PODS}
+    return any(file.is_relative_to(path) for file in (*map(Path, files), *rendered))
 
 
 def _is_snapshot(case: Case, path: Path) -> bool:

@@ -54,6 +54,8 @@ class Sources(NamedTuple):
         old = max(alike, key=lambda one: one.number == new.number)
         others = {made.source for made in new.objects if not made.source.name.lower().startswith("kustomization")}
         values = {file: other for file in new.values for other in old.values if file.name == other.name}
+        if len(new.values) == len(old.values):
+            values = dict(zip(new.values, old.values, strict=True))
         for file in dict.fromkeys(new.files):
             if file == source or file not in others:
                 yield from _edited_lines(values.get(file, old.folder / os.path.relpath(file, new.folder)), file)

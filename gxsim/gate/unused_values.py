@@ -8,8 +8,8 @@ from pathlib import Path
 from gxsim.errors import ScenarioError
 from gxsim.gate.sources import Sources
 from gxsim.loader.documents import read
-from gxsim.loader.rendering import CHART, VALUES
 from gxsim.loader.stand_ins import ABOUT_STAND_INS
+from gxsim.loader.subcharts import CHART, VALUES
 from gxsim.model.notes import NO_EFFECT, Note
 
 _OF_HELM = {"templates", "crds", "charts"}  # folders of a chart

@@ -16,22 +16,37 @@ from typing import Any, NamedTuple
 from gxsim.api.kinds import kind_of
 from gxsim.api.versions import in_current_version
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.documents import read
+from gxsim.loader.capabilities import refusing_constraint, served_kinds, versions_near
 from gxsim.loader.files import KUSTOMIZATIONS, SUFFIXES, Substitute, Text
 from gxsim.loader.stand_ins import (
     DECRYPTING,
     ValuePath,
     copy_below,
+    doubt,
     missing_secrets,
     path_below,
     required_values,
     stand_in,
     stand_in_note,
+    templates_of,
     values_text,
 )
-from gxsim.model.notes import NO_EFFECT, Note
+from gxsim.loader.subcharts import (
+    CHART,
+    SUBCHARTS,
+    VALUES,
+    chart_files,
+    entries_in,
+    mapping_in,
+    template_file,
+    with_dependencies,
+)
+from gxsim.model.notes import ASSUMED, NO_EFFECT, Note
+from gxsim.model.release import LATEST_PATCH
 
-CHART, VALUES = "Chart.yaml", "values.yaml"
+MISSING_TOOL = "which is not on the PATH"
+_OUTSIDE = "is not in or below"  # kustomize api/internal/loader/loadrestrictions.go
+_PLUGINS = ("generators", "transformers", "validators")  # fields of a kustomization whose files name further files
 _ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
 _SOURCE = re.compile(r"^---\n# Source: [^/\n]+/(.+)\n", re.MULTILINE)  # helm pkg/action/action.go
 
@@ -70,6 +85,7 @@ class Rendering:
     *named*; all are empty for a kustomization.
     *number* tells the renderings of one input apart, which may share their sources.
     *missing_values* of a chart have stand-ins; *notes* name these, and those for files.
+    Charts are rendered for *kube_version*, else for Helm's default.
     """
 
     given: Path
@@ -81,6 +97,7 @@ class Rendering:
     namespace: str = ""
     named: ChartRelease | None = None
     values: Sequence[Path] = ()
+    kube_version: str = ""
     objects: list[Rendered] = field(default_factory=list)
     missing_values: list[ValuePath] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
@@ -90,17 +107,45 @@ class Rendering:
         """What it has in common with its counterpart on the other side of a change."""
         return self.folder.relative_to(self.given), self.chart
 
+    @property
+    def runs_helm(self) -> bool:
+        """Whether it is a chart, or a kustomization with charts."""
+        return bool(self.release) or any(_charts_in(file) for file in self.files if file.name in KUSTOMIZATIONS)
+
     def name_of(self, source: Path) -> str:
         """What the text is called that *source* is rendered to; its lines are not those of the file."""
         return f"{source} (rendered{f' {self.number}' if self.number > 1 else ''})"
 
     def render(self) -> list[Rendered]:
         """The objects as the tool prints them now. Raises ScenarioError."""
-        return [*(_of_chart(self) if self.release else _of_kustomization(self))]
+        objects_of, known = _of_chart if self.release else _of_kustomization, self.kube_version
+        try:
+            return [*objects_of(self)]
+        except ScenarioError as error:
+            refusal, constraint = error, refusing_constraint(str(error))
+        for self.kube_version in versions_near(constraint):
+            try:
+                objects = [*objects_of(self)]
+            except ScenarioError as error:
+                if refusing_constraint(str(error)):
+                    continue
+                raise
+            subject = f"version of Kubernetes for {f'chart {self.chart}' if self.chart else 'helmCharts'}"
+            reason = f"taken as {self.kube_version}, which kubeVersion {constraint} allows"
+            if known:
+                own = known.removesuffix(f".{LATEST_PATCH}")
+                self.notes.append(doubt(subject, f"{reason}; Helm refuses the chart on this cluster, which runs {own}"))
+            else:
+                self.notes.append(Note(category=ASSUMED, subject=subject, reason=reason))
+            return objects
+        raise refusal
 
 
 def renderings_of(
-    paths: Sequence[str | Path], values: Sequence[Path] = (), releases: Sequence[ChartRelease] = ()
+    paths: Sequence[str | Path],
+    values: Sequence[Path] = (),
+    releases: Sequence[ChartRelease] = (),
+    kube_version: str = "",
 ) -> list[Rendering]:
     """The kustomizations and charts in *paths*, rendered; charts get the files of *values*. Raises ScenarioError."""
     found = list[Rendering]()
@@ -109,14 +154,14 @@ def renderings_of(
         for folder, files in _roots(given).items():
             if any(folder.resolve() == other.folder.resolve() for other in found):
                 continue
-            one = Rendering(given=given, folder=folder, files=files, number=len(found) + 1)
+            one = Rendering(given=given, folder=folder, files=files, number=len(found) + 1, kube_version=kube_version)
             if not _kustomization_in(folder):
-                one.chart, one.values = str(_mapping_in(folder / CHART).get("name") or folder.name), values
+                one.chart, one.values = str(mapping_in(folder / CHART).get("name") or folder.name), values
                 one.named = _release_among(releases, one)
                 _, one.namespace, name = one.named or ChartRelease()
                 one.release = name or _release(folder)
                 one.files += values
-                if _mapping_in(folder / CHART).get("type") == "library":
+                if mapping_in(folder / CHART).get("type") == "library":
                     found.append(one)
                     continue
             elif _is_component(folder) and folder != given:
@@ -132,6 +177,11 @@ def renderings_of(
                     raise ScenarioError(str(given), f"{what}; name the one that is meant for this cluster")
             found.append(one)
     return found
+
+
+def folder_meant(path: str | Path) -> str | Path:
+    """The folder of a kustomization or chart that *path* names by its first file; else *path*."""
+    return Path(path).parent if Path(path).name in (*KUSTOMIZATIONS, CHART) and Path(path).is_file() else path
 
 
 def files_to_render(paths: Sequence[str | Path]) -> dict[Path, list[Path]]:
@@ -175,7 +225,7 @@ def _roots(given: Path) -> dict[Path, list[Path]]:
             found[folder] = _files_of(file, [])
             below.clear()
         elif (folder / CHART).is_file():
-            found[folder] = sorted(path for path in folder.rglob("*") if path.is_file())
+            found[folder] = chart_files(folder)
             below.clear()
     parts = {path.resolve() for files in found.values() for path in files[1:]}
     roots = {folder: files for folder, files in found.items() if files[0].resolve() not in parts}
@@ -184,30 +234,47 @@ def _roots(given: Path) -> dict[Path, list[Path]]:
 
 def _is_component(folder: Path) -> bool:
     file = _kustomization_in(folder)
-    return file is not None and _mapping_in(file).get("kind") == "Component"
+    return file is not None and mapping_in(file).get("kind") == "Component"
 
 
 def _kustomization_in(folder: Path) -> Path | None:
     return next((folder / name for name in KUSTOMIZATIONS if os.path.isfile(folder / name)), None)
 
 
-def _mapping_in(file: Path) -> dict[str, Any]:
-    return next((document.value for document in read([file]) if isinstance(document.value, dict)), {})
-
-
 def _files_of(kustomization: Path, files: list[Path]) -> list[Path]:
     """*files* with a *kustomization* and every file that it names, also through other kustomizations."""
     files.append(kustomization)
-    content = _mapping_in(kustomization)
+    content = mapping_in(kustomization)
     for key, value in content.items():
         for word in _words(value):
             path = Path(os.path.normpath(kustomization.parent / word.rpartition("=")[2]))
-            inner = _kustomization_in(path) if key in ("resources", "bases", "components") else None
+            inner = _kustomization_in(path) if key in ("resources", "bases", "components", *_PLUGINS) else None
             if inner and inner.resolve() not in map(Path.resolve, files):
                 _files_of(inner, files)
             elif os.path.isfile(path) and path not in files:
                 files.append(path)
+                named = (
+                    kustomization.parent / one.rpartition("=")[2]
+                    for one in _words(key in _PLUGINS and mapping_in(path))
+                )
+                files += [Path(os.path.normpath(one)) for one in named if os.path.isfile(one)]
+    for chart in _charts_in(kustomization):
+        files += [file for file in chart_files(chart) if file not in files]
     return files
+
+
+def _charts_in(kustomization: Path) -> list[Path]:
+    """The folders in which *kustomization* looks for its ``helmCharts``, and into which it pulls those that it lacks.
+
+    Source: absChartHome in kustomize api/internal/builtins/HelmChartInflationGenerator.go.
+    """
+    settings = mapping_in(kustomization).get("helmGlobals")
+    home = kustomization.parent / str((isinstance(settings, dict) and settings.get("chartHome")) or SUBCHARTS)
+    folders = []
+    for chart in entries_in(kustomization, "helmCharts"):
+        pulled = f"{chart.get('name')}-{chart['version']}" if chart.get("repo") and chart.get("version") else ""
+        folders.append(Path(os.path.normpath(home / pulled / str(chart.get("name")))))
+    return folders
 
 
 def _words(value: Any) -> Iterator[str]:
@@ -221,7 +288,7 @@ def _words(value: Any) -> Iterator[str]:
 def _is_plain(folder: Path) -> bool:
     """Whether a kustomization only lists the manifests of its *folder*, so that it needs no tool."""
     file = _kustomization_in(folder)
-    if file is None or (content := _mapping_in(file)).keys() - {"apiVersion", "kind", "metadata", "resources"}:
+    if file is None or (content := mapping_in(file)).keys() - {"apiVersion", "kind", "metadata", "resources"}:
         return False
     there = {path for path in folder.rglob("*") if path.suffix in SUFFIXES} - {file}
     listed = {folder / name for name in _words(content.get("resources"))}
@@ -235,7 +302,7 @@ def _kustomize() -> list[str]:
 
 def _release(folder: Path) -> str:
     """The chart's name; without one that can be a release's, the default of ``helm template``."""
-    name = str(_mapping_in(folder / CHART).get("name") or "").lower()
+    name = str(mapping_in(folder / CHART).get("name") or "").lower()
     return name if re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,51}[a-z0-9])?", name) else "release-name"
 
 
@@ -257,12 +324,14 @@ def _command(folder: Path, values: Sequence[Path] = (), release: str = "", names
         tool, command = "helm", ["helm", "template", *options, release or _release(folder)]
     if not shutil.which(command[0]):
         instead = f"render both sides and compare the two files: {shlex.join([*command, str(folder)])} > new.yaml"
-        raise ScenarioError(str(folder), f"needs {tool}, which is not on the PATH; install it, or {instead}")
+        raise ScenarioError(str(folder), f"needs {tool}, {MISSING_TOOL}; install it, or {instead}")
     return command
 
 
 def _of_kustomization(one: Rendering) -> Iterator[Rendered]:
-    folder, command = one.folder, _command(one.folder)
+    folder, command = one.folder, _command(one.folder) + ["--enable-helm"] * one.runs_helm
+    if one.runs_helm and not shutil.which("helm"):
+        raise ScenarioError(str(folder), f"its helmCharts need helm, {MISSING_TOOL}; install it")
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         # A kustomization around the user's asks for the origins, so that no file of theirs is written to.
         around = Path(temporary).resolve() / "around"
@@ -270,10 +339,7 @@ def _of_kustomization(one: Rendering) -> Iterator[Rendered]:
         built = _with_stand_ins(one, around.parent / "copy")
         content = {"resources": [os.path.relpath(built, around)], "buildMetadata": ["originAnnotations"]}
         (around / KUSTOMIZATIONS[0]).write_text(json.dumps(content))
-        try:
-            printed = _printed([*command, str(around)], folder)
-        except ScenarioError:  # says what is wrong in the user's terms, or works with a version that has no origins
-            printed = _printed([*command, str(built)], folder)
+        printed = _built(one, command, around, built)
     for value in _objects(printed, folder):
         metadata = value.get("metadata", {})
         origin = (metadata.get("annotations") or {}).pop(_ORIGIN, "")
@@ -287,19 +353,42 @@ def _of_kustomization(one: Rendering) -> Iterator[Rendered]:
         yield Rendered(value=value, source=source)
 
 
+def _built(one: Rendering, command: Sequence[str], around: Path, folder: Path) -> str:
+    """What *command* prints of the kustomization *around* that in *folder*, else of this one."""
+    try:
+        return _printed([*command, str(around)], one.folder)
+    except ScenarioError as error:
+        if _OUTSIDE in str(error) and "--load-restrictor" not in command:
+            reason = "reads files outside its folder, so built with --load-restrictor LoadRestrictionsNone"
+            one.notes.append(Note(category=ASSUMED, subject="a kustomization", reason=reason))
+            return _built(one, [*command, "--load-restrictor", "LoadRestrictionsNone"], around, folder)
+    # Says what is wrong in the user's terms, or works with a version that has no origins.
+    return _printed([*command, str(folder)], one.folder)
+
+
 def _with_stand_ins(one: Rendering, top: Path) -> Path:
-    """The folder to build: that of *one*, or a copy below *top* that needs neither missing secrets nor a key."""
-    contents = {file: _mapping_in(file) for file in one.files if file.name in KUSTOMIZATIONS}
+    """The folder to build: that of *one*, or a copy below *top* that needs neither missing secrets nor a key.
+
+    One with charts is always copied, as kustomize pulls them into its folder.
+    """
+    contents = {file: mapping_in(file) for file in one.files if file.name in KUSTOMIZATIONS}
     missing = [path for file, content in contents.items() for path in missing_secrets(file, content)]
     plugins = {
         file: names
         for file, content in contents.items()
         if (names := [name for name in _words(content.get("generators")) if _decrypts(file.parent / name)])
     }
-    if not missing and not plugins:
+    if not missing and not plugins and not one.runs_helm:
         return one.folder.resolve()
     copy_below(top, one.files, missing)
     one.notes += [stand_in_note(f"file {path.name}", "empty") for path in missing]
+    for file in (file for file in contents if _charts_in(file)):
+        for chart in (chart for chart in _charts_in(file) if (chart / CHART).is_file()):
+            with_dependencies(chart, path_below(top, chart))
+        if one.kube_version:
+            charts = [{"kubeVersion": one.kube_version} | chart for chart in entries_in(file, "helmCharts")]
+            contents[file] = contents[file] | {"helmCharts": charts}
+            path_below(top, file).write_text(json.dumps(contents[file], default=str))
     for file, names in plugins.items():
         others = [name for name in _words(contents[file]["generators"]) if name not in names]
         path_below(top, file).write_text(json.dumps(contents[file] | {"generators": others}, default=str))
@@ -308,20 +397,30 @@ def _with_stand_ins(one: Rendering, top: Path) -> Path:
 
 
 def _decrypts(generator: Path) -> bool:
-    return os.path.isfile(generator) and _mapping_in(generator).get("kind") in DECRYPTING
+    return os.path.isfile(generator) and mapping_in(generator).get("kind") in DECRYPTING
 
 
 def _chart_text(chart: Rendering) -> str:
     """What helm prints of *chart*, which gets a stand-in for each value that it requires and lacks."""
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         file = Path(temporary) / "values.json"
+        folder = os.path.abspath(with_dependencies(chart.folder, Path(temporary) / "chart"))
+        kinds = served_kinds(text for _, text in templates_of(chart.files, chart.folder))
+        cluster = ["--kube-version", chart.kube_version] * bool(chart.kube_version)
+        cluster += [word for kind in kinds for word in ("--api-versions", kind)]
         while True:
             file.write_text(values_text(chart.missing_values))
             values = [*chart.values, *[file] * bool(chart.missing_values)]
-            command = _command(chart.folder, values, chart.release, chart.namespace)
+            *command, release = _command(chart.folder, values, chart.release, chart.namespace)
             try:
-                return _printed([*command, os.path.abspath(chart.folder)], chart.folder)
+                return _printed([*command, *cluster, release, folder], chart.folder)
             except ScenarioError as error:
+                if (
+                    refusing_constraint(str(error))
+                    or "helm dependency" in str(error)
+                    or "missing in charts/" in str(error)
+                ):
+                    raise
                 asked = required_values(str(error), chart.files, chart.folder, chart.chart)
                 path = next((path for path in asked if path not in chart.missing_values and _lacks(chart, path)), None)
                 if path is None:
@@ -335,7 +434,7 @@ def _chart_text(chart: Rendering) -> str:
 def _lacks(chart: Rendering, path: ValuePath) -> bool:
     """Whether the last file of values of *chart* that has *path* leaves it empty, or none has it."""
     for file in (*reversed(chart.values), chart.folder / VALUES):
-        above: Any = _mapping_in(file) if file.is_file() and file.read_bytes().strip() else None
+        above: Any = mapping_in(file) if file.is_file() and file.read_bytes().strip() else None
         for step in path[:-1]:
             above = above.get(step) if isinstance(above, dict) else None
         if isinstance(above, dict) and path[-1] in above:
@@ -357,7 +456,7 @@ def _in_namespace(value: dict[str, Any], namespace: str) -> dict[str, Any]:
 def _of_chart(chart: Rendering) -> Iterator[Rendered]:
     parts = [CHART, *_SOURCE.split(_chart_text(chart))]
     for name, text in zip(parts[::2], parts[1::2], strict=True):
-        source = chart.folder / name if (chart.folder / name).is_file() else chart.folder / CHART  # a packed subchart
+        source = template_file(chart.folder, name)
         for value in _objects(text, chart.folder):
             yield Rendered(value=_in_namespace(value, chart.namespace), source=source)
 
@@ -388,8 +487,10 @@ def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
 
     *old* has to be rendered first: a time that differs from that of *new* then differs in a further rendering, too.
     """
-    for before, after in ((one, other) for one in old for other in new if one.objects and one.release):
-        if (before.chart, before.release) != (after.chart, after.release):
+    for before, after in ((one, other) for one in old for other in new if one.objects and one.runs_helm):
+        if (before.chart, before.release) != (after.chart, after.release) or not (
+            before.chart or before.place == after.place
+        ):
             continue
         again, by_place = _by_place(before.render(), before), _by_place(after.objects, after)
         by_identity = {made.identity: made for made in after.objects}
@@ -404,7 +505,7 @@ def _by_place(objects: Sequence[Rendered], chart: Rendering) -> dict[tuple[Path,
     """*objects* by template, kind and number: their names may depend on chance."""
     counts, found = Counter[tuple[Path, str]](), {}
     for made in objects:
-        key = (made.source.relative_to(chart.folder), made.identity[0])
+        key = (Path(os.path.relpath(made.source, chart.folder)), made.identity[0])
         counts[key] += 1
         found[(*key, counts[key])] = made
     return found

@@ -49,6 +49,11 @@ def stand_in(field: str, otherwise: str = "stand-in") -> str:
 def stand_in_note(subject: str, taken: str, remedy: str = "") -> Note:
     """That *subject* is missing, and what is *taken* for it."""
     reason = f"not given, taken as {taken}" + (f"; {remedy} gives it" if remedy else "")
+    return doubt(subject, reason)
+
+
+def doubt(subject: str, reason: str) -> Note:
+    """An assumption that is said first, also where a change has no effect."""
     return Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_STAND_INS, first=True)
 
 
@@ -65,7 +70,7 @@ def required_values(problem: str, files: Sequence[Path], folder: Path, chart: st
     subcharts = tuple(re.findall(r"/charts/([^/]+)", failed["file"]))  # by their aliases
     template = "/templates/" + failed["file"].rpartition("/templates/")[2]
     paths = list[str]()
-    for name, text in _templates(files, folder):
+    for name, text in templates_of(files, folder):
         if name.endswith(template) and (empty := _EMPTY.search(problem)):
             paths += _secrets_in(text, int(empty["line"]), failed["path"] if failed.re is _NIL else "")
         for action in _REQUIRING.finditer(text) if failed.re is not _EMPTY else ():
@@ -97,7 +102,7 @@ def _required_by_schemas(problem: str, chart: str) -> Iterator[ValuePath]:
             yield from ((*filter(None, steps), name) for name in re.findall(r"[\w-]+", names or one))
 
 
-def _templates(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str]]:
+def templates_of(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str]]:
     """Name and text of each template, also in packed subcharts."""
     for file in files:
         if file.suffix == ".tgz":
