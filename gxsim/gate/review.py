@@ -117,7 +117,7 @@ def diff(
         return _reviewed(named_sides(old, new, load, files, variables, releases), fail_on, policy)
     if new is not None or isinstance(old, Case):
         raise ScenarioError(Argument("base", base), "takes the old side from git; name only files, and these once")
-    with sides_in_git(base, items_of(old), load, files, variables, releases) as sides:
+    with sides_in_git(base, items_of(old), load, files, variables, releases, scheduler=scheduler) as sides:
         return _reviewed(sides, fail_on, policy)
 
 
