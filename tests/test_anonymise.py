@@ -274,7 +274,8 @@ def test_the_answers_are_the_same(file, tmp_path):
     (tmp_path / "cluster.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": kept}))
     original, replaced = case_of([RECORDED / f"{file}.json.gz"]), case_of([tmp_path / "cluster.json"])
     for node in original.cluster.nodes:
-        before, after = lose(original, [node.name]), lose(replaced, [names[node.name]])
+        before = lose(original, [node.name], advise=False)
+        after = lose(replaced, [names[node.name]], advise=False)
         assert set(before.tables) == set(after.tables)
         for name, table in before.tables.items():
             skipped = {"successor", "why"} if "needs" in table.columns else {"successor"}  # a reason names a variable

@@ -83,6 +83,7 @@ def test_a_field_that_shares_its_name_is_read_itself() -> None:
     options = Options()
     parse_config_file(options, lambda: None, str(SOURCE.parent / "pyproject.toml"))
     options.incremental, options.export_types = False, True
+    options.python_executable, options.ignore_missing_imports = None, True  # the types of libraries tell nothing here
     types = build(create_source_list([str(SOURCE)], options), options).types
     read = set(BY_VARIABLE)
     for expression in types:

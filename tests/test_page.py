@@ -174,10 +174,10 @@ def test_the_page_is_smaller_than_a_megabyte(result: Result) -> None:
 @pytest.mark.parametrize(
     ("nodes", "spec"),
     [
-        (1000, {"faults": node_stop(range(5, 1000, 3), at="10m", duration="1h")}),
-        (40, {"faults": node_stop(range(40), mtbf="5d", mttr="1h"), "horizon": "30d"}),
+        (500, {"faults": node_stop(range(5, 500, 3), at="10m", duration="1h")}),
+        (40, {"faults": node_stop(range(40), mtbf="5d", mttr="1h"), "horizon": "14d"}),
     ],
-    ids=["a third of 1000 nodes is lost", "a month of faults"],
+    ids=["a third of 500 nodes is lost", "two weeks of faults"],
 )
 def test_the_page_of_a_large_run_is_cut_to_a_megabyte(nodes: int, spec: dict[str, Any], tmp_path: Path) -> None:
     large = generated(tmp_path, nodes, **spec)

@@ -98,7 +98,7 @@ def test_a_snapshot_gives_the_answers_of_the_recording(serve: Serve, tmp_path: P
     assert not any(obj["kind"] in ("Secret", "ConfigMap") for obj in objects)
     path = tmp_path / "cluster.json.gz"
     write_file(objects, replace(origin, time=""), path)  # which is not that of the recording
-    expected, answer = (gxsim.lose(file, node, duration_s=900) for file in (RECORDING, path))
+    expected, answer = (gxsim.lose(file, node, duration_s=900, advise=False) for file in (RECORDING, path))
     assert {name: table.columns for name, table in answer.tables.items()} == {
         name: table.columns for name, table in expected.tables.items()
     }
