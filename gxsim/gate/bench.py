@@ -29,7 +29,7 @@ from gxsim.gate.bench_suite import (
 )
 from gxsim.gate.change import Side
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
-from gxsim.gate.expectations import RULE, Observed, Observer, badness, read_expectation
+from gxsim.gate.expectations import RULE, Observed, Observer, ranked, read_expectation
 from gxsim.gate.loss_rules import Losses
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, read_one
@@ -319,9 +319,8 @@ def _worst_first(findings: Sequence[Finding]) -> list[Finding]:
 def _verdicts(case: Measured, exceptions: Exceptions) -> Iterator[Finding]:
     """For each expectation that it holds, or each object with which it does not."""
     for expectation, observed in case.observed.items():
-        ranked = sorted(observed.items(), key=lambda item: -badness(expectation, item[1].value))
-        failing = [(name, one) for name, one in ranked if not expectation.holds(one.value)]
-        for name, one in failing or ranked[:1]:
+        ordered, failing = ranked(expectation, observed)
+        for name, one in failing or ordered[:1]:
             exception = exceptions.accepting(name, RULE) if failing else None
             until = f"; exception until {exception.last_day}: {exception.reason}" if exception else ""
             yield Finding(

@@ -39,6 +39,7 @@ from gxsim.study.case import case_of
 
 FORMER_NAMES: dict[str, str] = {}  # of figures that got a better name, with that name: files keep the former one
 
+QUOTED_OR_COMMENT = re.compile(r"""(?<!\w)("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|(?<!\S)#.*""")
 KIND = "BenchSuite"
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
@@ -108,7 +109,8 @@ def has_kind(path: Path, kind: str) -> bool:
     """Whether the text of the file *path* names *kind* as its own, also where it cannot be read as a document."""
     content = path.read_bytes()
     text = content.decode(json.detect_encoding(content), "ignore")
-    return bool(re.search(rf"""kind["']?\s*:\s*["']?{kind}\b""", text))
+    text = QUOTED_OR_COMMENT.sub(lambda match: match[1] or "", text)
+    return bool(re.search(rf"""\bkind["']?\s*:\s*["']?{kind}\b""", text))
 
 
 def read_policy(path: str | Path) -> Policy:

@@ -9,10 +9,11 @@ import numpy as np
 
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.engine.fault_operations import RESTARTED_AT
-from gxsim.gate.edits import Edit, Edits
+from gxsim.gate.edits import Edit, Edits, at_path
 from gxsim.gate.findings import Key
 from gxsim.gate.sides import Sides
 from gxsim.loader.objects import WORKLOADS
+from gxsim.loader.precedence import identity_of
 from gxsim.loader.required_objects import lacking_objects
 from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates
 from gxsim.model.cluster import Cluster
@@ -118,6 +119,7 @@ class Change:
     new: Side
     restarted: Side
     predecessors: dict[Key, Key]
+    expired: tuple[Key, ...] = ()  # edited Jobs that are taken to be gone, so that they are created anew
 
     def old_key(self, key: Key) -> Key:
         """What the workload *key* was before the change, if it has another name or kind now."""
@@ -170,7 +172,9 @@ class Change:
 def played_change(sides: Sides) -> Change:
     """The change between *sides*, rolled out. Raises ScenarioError where neither has a node."""
     objects, edits = (sides.old.objects, sides.new.objects), Edits(sides)
-    refused = left_out_objects(*objects, sides.new.cluster.notes) | refused_updates(*objects)
+    left_out, updates = left_out_objects(*objects, sides.new.cluster.notes), refused_updates(*objects)
+    expired = tuple(key for key in updates if _has_expired(key, edits))
+    refused = left_out | {key: update for key, update in updates.items() if key not in expired}
     before, rollout = place_sides(sides.old, sides.new, refused)
     old, new = Side(before), Side(rollout.placed)
     if rollout.is_given:
@@ -190,6 +194,7 @@ def played_change(sides: Sides) -> Change:
     edits |= {key: Edit(edits[before].old, edits[key].new) for key, before in predecessors.items()}
     return Change(
         predecessors=predecessors,
+        expired=expired,
         sides=sides,
         edits=edits,
         refused=refused,
@@ -202,8 +207,20 @@ def played_change(sides: Sides) -> Change:
     )
 
 
+def _has_expired(key: Key, edits: Edits) -> bool:
+    """Whether *key* is a Job that is deleted some time after its end, and that no snapshot shows."""
+    old = edits[key].old if key[0] == "Job" and key in edits else None
+    if old is None or at_path(old.value, ("spec", "ttlSecondsAfterFinished")) is None:
+        return False
+    live = (identity_of(one) for one in edits.sides.old.objects if one.kind == "Job" and one.is_live)
+    return not at_path(old.value, ("spec", "suspend")) and all(one and one[1:] != key for one in live)
+
+
 def _predecessors(old: Side, new: Side, edits: Edits) -> Iterator[tuple[Key, Key]]:
-    """Each added workload that takes the place of a removed one: by its name, its pods' labels or their Service."""
+    """Each added workload that takes the place of a removed one: by its name, its pods' labels or their Service.
+
+    A Job also does so by the names of its images, as a Job with a version in its name has nothing else in common.
+    """
     gone = [key for key in edits if key in old.workloads and key not in new.workloads]
     for key in (key for key in edits if gone and key in new.workloads and key not in old.workloads):
         alike = (one for one in gone if one[1] == key[1] and (one[0] in TO_AN_END) == (key[0] in TO_AN_END))
@@ -213,10 +230,22 @@ def _predecessors(old: Side, new: Side, edits: Edits) -> Iterator[tuple[Key, Key
             yield key, best
 
 
-def _likeness(old: Side, before: Key, new: Side, key: Key) -> tuple[bool, bool, bool]:
+def _likeness(old: Side, before: Key, new: Side, key: Key) -> tuple[bool, ...]:
     selector, labels = old.workloads[before].workload.selector, new.workloads[key].workload.template.labels
     has_service = not _services_of(old, before).isdisjoint(_services_of(new, key))
-    return before[2] == key[2], selector is not None and selector.matches(labels), has_service
+    is_same_job = before[0] == key[0] == "Job" and _images_of(old, before) == _images_of(new, key)
+    has_same_stem = is_same_job and _stem(before[2]) == _stem(key[2])
+    is_selected = selector is not None and selector.matches(labels)
+    return before[2] == key[2], has_same_stem, is_selected, has_service, is_same_job
+
+
+def _images_of(side: Side, key: Key) -> list[tuple[str, str]]:
+    return [(one.name, one.image_name) for one in side.workloads[key].workload.template.containers]
+
+
+def _stem(name: str) -> list[str]:
+    """The parts of *name* without a digit: no version, revision or hash."""
+    return [part for part in name.split("-") if part.isalpha()]
 
 
 def _services_of(side: Side, key: Key) -> set[str]:

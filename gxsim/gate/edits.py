@@ -63,7 +63,7 @@ class Edits(dict[Key, Edit]):
             return replace(finding, cause=None)
         old, new = self[cause]
         if old and new:
-            path = (*path, *differing_path(_at(old.value, path), _at(new.value, path)))
+            path = (*path, *differing_path(at_path(old.value, path), at_path(new.value, path)))
         document = new or old
         assert document is not None
         file, line = self.sides.locate(document, path if old and new else ())
@@ -74,7 +74,15 @@ def _by_key(documents: Iterable[Document]) -> dict[Key, Document]:
     return {identity[1:]: document for document in documents if (identity := identity_of(document))}
 
 
-def _at(value: Any, path: FieldPath) -> Any:
+def pod_spec_path(kind: str) -> FieldPath:
+    """Where an object of *kind* has the spec of its pods; empty if it has none."""
+    if kind not in WORKLOADS:
+        return ("spec",) if kind == "Pod" else ()
+    return ("spec", *(("jobTemplate", "spec") if kind == "CronJob" else ()), "template", "spec")
+
+
+def at_path(value: Any, path: FieldPath) -> Any:
+    """The field of *value* at *path*; None where it is absent."""
     for step in path:
         is_there = step in value if isinstance(value, dict) else isinstance(value, list) and step in range(len(value))
         value = value[step] if is_there else None
@@ -88,5 +96,5 @@ def differing_path(old: Any, new: Any) -> FieldPath:
         steps = [name for name in {**new, **old} if old.get(name) != new.get(name)]
     elif isinstance(old, list) and isinstance(new, list):
         steps = [index for index, (one, other) in enumerate(zip(old, new, strict=False)) if one != other]
-    paths = [(step, *differing_path(_at(old, (step,)), _at(new, (step,)))) for step in steps]
+    paths = [(step, *differing_path(at_path(old, (step,)), at_path(new, (step,)))) for step in steps]
     return min(paths, key=lambda path: any(step in LESSER_FIELDS for step in path), default=())

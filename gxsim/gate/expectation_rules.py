@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from gxsim.gate.bench_suite import Policy
 from gxsim.gate.exceptions import Exceptions
-from gxsim.gate.expectations import RULE, UNAVAILABLE, Observed, Observer, badness
+from gxsim.gate.expectations import RULE, UNAVAILABLE, Observed, Observer, badness, ranked
 from gxsim.gate.findings import ACCEPTED, ERROR, Finding, Key, key_of
 from gxsim.gate.loss_rules import OTHER_NODE_S, Losses
 from gxsim.model.expectation import Expectation
@@ -50,10 +50,9 @@ def judge_change(
         return judged
     rows = []
     for expectation in policy.suite.expectations:
-        now = sorted(new.observe(expectation).items(), key=lambda item: -badness(expectation, item[1].value))
-        failing = {name: one for name, one in now if not expectation.holds(one.value)}
-        findings = [*_broken(expectation, failing, old.observe(expectation))] if failing else []
-        name, observed = next(iter(failing.items() or now), ("", Observed(0.0, "nothing matches any more")))
+        now, failing = ranked(expectation, new.observe(expectation))
+        findings = [*_broken(expectation, dict(failing), old.observe(expectation))] if failing else []
+        name, observed = next(iter(failing or now), ("", Observed(0.0, "nothing matches any more")))
         verdict = BROKEN if findings else AS_BEFORE if failing else HOLDS
         rows.append({"expectation": expectation.text, "verdict": verdict, "object": name, "observed": observed.text})
         judged.findings.extend(findings)

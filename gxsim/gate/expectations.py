@@ -1,6 +1,6 @@
 """What ``expect:`` of a suite measures on a placed cluster: outages by the worst loss of one node, and figures."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from fnmatch import fnmatchcase
 from functools import cached_property
 from math import inf
@@ -39,6 +39,9 @@ class Observed(NamedTuple):
     workloads: tuple[Key, ...] = ()
 
 
+Named = tuple[str, Observed]
+
+
 def read_expectation(text: str) -> Expectation:
     """An entry of ``expect``; raises ValueError."""
     return Expectation.parse(text, MEASURES)
@@ -49,6 +52,12 @@ def badness(expectation: Expectation, value: float) -> float:
     if expectation.comparison in ("==", "!="):
         return abs(value - float(expectation.value)) * (1 if expectation.comparison == "==" else -1)
     return value if "<" in expectation.comparison else -value
+
+
+def ranked(expectation: Expectation, observed: Mapping[str, Observed]) -> tuple[list[Named], list[Named]]:
+    """The *observed* objects, the worst for *expectation* first, and those of them with which it does not hold."""
+    ordered = sorted(observed.items(), key=lambda item: -badness(expectation, item[1].value))
+    return ordered, [(name, one) for name, one in ordered if not expectation.holds(one.value)]
 
 
 class Observer:

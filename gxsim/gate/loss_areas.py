@@ -10,6 +10,7 @@ from gxsim.dependencies.graph import GROUP, Graph, Vertex
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import Key
 from gxsim.loader.targets import LABELS
+from gxsim.model.node import Node
 from gxsim.state.selection import selected
 
 NODE, ZONE = "node", "zone"
@@ -28,11 +29,16 @@ class Area(NamedTuple):
         return f"{self.name} (leader of the control plane)" if self.name == leader else self.name
 
 
+def zone_of(node: Node) -> str:
+    """The zone of *node*; empty without one."""
+    return next((node.labels[key] for key in LABELS["Zone"] if key in node.labels), "")
+
+
 def areas_of(side: Side) -> dict[Area, list[str]]:
     """The names of the nodes of each area."""
     nodes, zones = side.state.nodes, defaultdict[Area, list[str]](list)
     for node in nodes:
-        if zone := next((node.labels[key] for key in LABELS["Zone"] if key in node.labels), ""):
+        if zone := zone_of(node):
             zones[Area(ZONE, zone)].append(node.name)
     return {Area(NODE, node.name): [node.name] for node in nodes} | zones
 

@@ -8,8 +8,8 @@ import numpy as np
 from gxsim.controllers.named_node import allowed_nodes
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, key_of
+from gxsim.gate.loss_areas import zone_of
 from gxsim.gate.workload_rules import Pair, new_jobs, pairs
-from gxsim.loader.targets import LABELS
 from gxsim.loader.twin_nodes import CORDON
 from gxsim.model.node import Taint
 from gxsim.model.pod import NODE_CONDITIONS, PodTemplate, Toleration
@@ -34,7 +34,7 @@ class Nodes:
     def areas(self) -> dict[str, np.ndarray]:
         """The name of each node and of its zone, empty without one."""
         nodes = self.state.nodes
-        zones = [next((node.labels[key] for key in LABELS["Zone"] if key in node.labels), "") for node in nodes]
+        zones = [zone_of(node) for node in nodes]
         return {"node": np.array([node.name for node in nodes]), "zone": np.array(zones)}
 
     def names(self, area: str, nodes: np.ndarray) -> set[str]:

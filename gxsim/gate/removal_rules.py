@@ -22,7 +22,8 @@ def removal_findings(change: Change) -> Iterator[Finding]:
     successors = {old: new for new, old in change.predecessors.items()}
     for key in filter(change.edits.removes, change.edits):
         if key in successors:
-            yield _replaced(change, key, successors[key])
+            if not key[0] == successors[key][0] == "Job":  # each run of a Job needs another name
+                yield _replaced(change, key, successors[key])
         elif key in change.old.workloads and key not in change.new.workloads:
             pods = counted(len(change.old.pods[key]), "pod")
             yield _removed(key, pods, f"the {key[0]} is removed, with {pods}")

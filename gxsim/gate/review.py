@@ -20,9 +20,12 @@ from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Finding, Key, findings
 from gxsim.gate.loss_rules import Losses, loss_findings
 from gxsim.gate.placement_rules import placement_findings
 from gxsim.gate.policy_rules import policy_findings
+from gxsim.gate.reference_rules import PRIORITY, References
 from gxsim.gate.removal_rules import removal_findings
 from gxsim.gate.rollout_rules import rollout_findings
+from gxsim.gate.schema_rules import schema_findings
 from gxsim.gate.sides import Sides, named_sides, sides_in_git
+from gxsim.gate.unread_fields import edited_unread_fields
 from gxsim.gate.workload_rules import workload_findings
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
@@ -46,7 +49,8 @@ class Review(Difference):
 
     ``replaced`` are the workloads whose pods get another template, which is over after ``rollout_s``. Without
     ``has_effect`` the cluster ends as a restart of these would leave it. ``unjudged`` are edited objects of
-    kinds that gxsim does not model. ``expected`` and ``exceptions`` are those of a suite.
+    kinds, or with fields, that gxsim does not model; ``lacking`` is what an edit depends on and the input does not
+    have. ``expected`` and ``exceptions`` are those of a suite.
     """
 
     findings: Table = field(default_factory=lambda: FINDINGS.table(()))
@@ -56,6 +60,7 @@ class Review(Difference):
     rollout_s: float = 0.0
     has_effect: bool = True
     unjudged: tuple[str, ...] = ()
+    lacking: tuple[str, ...] = ()
     expected: Table = field(default_factory=lambda: EXPECTED.table(()))
     exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
 
@@ -130,7 +135,8 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
     moved = _workloads_in(moves)
     findings, notes = _findings(change, losses, moved, _survival_beside_restart(change, found.survival))
-    findings += headroom
+    references = References(change)
+    findings += [*headroom, *references.findings(findings), *schema_findings(change)]
     has_effect, of_suite = bool(findings or moved), dict[str, Any]()
     if policy:
         concerned = moved.union(*(finding.workloads for finding in findings))
@@ -140,11 +146,13 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
         notes += [*judged.notes, *exceptions.notes]
         of_suite = {"expected": judged.expected, "exceptions": exceptions.table()}
     found = replace(found, beginning=_beginning(change, [*notes, *_unused_suites(sides.new, policy)]))
+    located = change.edits.located(findings)
     return Review(
         **{one.name: getattr(found, one.name) for one in fields(found)},
         drift=sides.drift,
-        unjudged=tuple(_unjudged(change)),
-        findings=findings_table(change.edits.located(findings)),
+        unjudged=tuple(_unjudged(change, {one.cause for one in located})),
+        lacking=tuple(dict.fromkeys(_lacking(change, [*references.lacking(findings)]))),
+        findings=findings_table(located),
         fail_on=fail_on,
         replaced=tuple(map(name_of, change.replaced)),
         rollout_s=change.rollout.took_s,
@@ -184,15 +192,31 @@ def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
             yield Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,), first=True)
 
 
-def _unjudged(change: Change) -> Iterator[str]:
-    """The edited objects that are not modelled, or get a part that is not, with what that is."""
+def _unjudged(change: Change, causes: Collection[Key | None]) -> Iterator[str]:
+    """The edited objects that are not modelled, or get a part that is not, with what that is.
+
+    Of those that are no *causes* of findings, parts that go and fields that are not read are named, too.
+    """
     sides = change.sides.old, change.sides.new
     old, new = ({(part.kind, part.name, part.reason) for part in case.cluster.unmodelled} for case in sides)
     parts = {one[:2]: f" ({one[2].partition(':')[0]})" for one in sorted(new - old) if one[2]}
     parts |= {one[:2]: "" for one in old | new if one[2] == KIND_NOT_MODELLED}
-    for key in change.edits:
+    gone = {one[:2]: one[2].partition(":")[0] for one in sorted(old - new)}
+    for key, edit in change.edits.items():
         if (part := parts.get((key[0], name_of(key)), parts.get((key[0], key[2])))) is not None:
             yield f"{key[0]} {name_of(key)}{part}"
+        elif edit.new and key not in causes:
+            what = ", ".join(edited_unread_fields(edit)) or gone.get((key[0], name_of(key)))
+            yield from [f"{key[0]} {name_of(key)} ({what})"] if what else ()
+
+
+def _lacking(change: Change, named: Sequence[str]) -> Iterator[str]:
+    """What edits depend on and the input lacks: *named* objects, what only the new side misses, the state of Jobs."""
+    yield from named
+    old, new = ([note for note in notes_of(side.placed.case) if note.missing] for side in (change.old, change.new))
+    said = {kind for note in old for kind in note.missing} | {name.partition(" ")[0] for name in named}
+    yield from (note.subject for note in new if said.isdisjoint(note.missing) and PRIORITY not in note.missing)
+    yield from (f"whether Job {name_of(key)} is gone by its ttlSecondsAfterFinished" for key in change.expired)
 
 
 def _survival_beside_restart(change: Change, survival: Table) -> Table:

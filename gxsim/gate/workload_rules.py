@@ -3,10 +3,12 @@
 from collections.abc import Iterator, Mapping
 from math import ceil, floor, inf
 
+from gxsim.api.context import SYSTEM_PRIORITIES
 from gxsim.controllers.deployment import bounds, resolve
 from gxsim.controllers.new_defaults import defaults_of, with_defaults
 from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.gate.change import Change, Side
+from gxsim.gate.edits import pod_spec_path
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.model.autoscaler import Autoscaler
@@ -36,7 +38,7 @@ class Pair:
 
     def in_pod(self, *path: str | int) -> FieldPath:
         """The path of a field of its pods' spec."""
-        return ("spec", *(("jobTemplate", "spec") if self.key[0] == "CronJob" else ()), "template", "spec", *path)
+        return (*pod_spec_path(self.key[0]), *path)
 
     def finding(
         self, rule: str, severity: str, states: tuple[str, str], text: str, *, path: FieldPath, cause: Key | None = None
@@ -156,6 +158,18 @@ def _amount(name: str, amount: int) -> str:
     return f"{written(amount) if amount else 'no'} {title}"
 
 
+def _is_renamed(pair: Pair) -> bool:
+    """Whether the PriorityClass that the pods name is replaced or removed."""
+    old, new = (template.priority_class_name for template in pair.templates)
+    return old not in ("", new)
+
+
+def _has_unknown_priority(pair: Pair) -> bool:
+    """Whether the input lacks the class of one side; that is for ``reference_rules``."""
+    known = {one.name for side, _ in pair.sides for one in side.state.cluster.priority_classes}
+    return any(one.priority_class_name not in ("", *known, *SYSTEM_PRIORITIES) for one in pair.templates)
+
+
 def _priority(pair: Pair) -> Iterator[Finding]:
     old, new = pair.templates
     own = ("PriorityClass", "", new.priority_class_name)
@@ -163,7 +177,7 @@ def _priority(pair: Pair) -> Iterator[Finding]:
         # Source: admitPod in plugin/pkg/admission/priority/admission.go.
         text = f"its new pods are refused (PriorityClass {own[2]} is removed)"
         yield pair.finding("priority", ERROR, (own[2], "none"), text, path=(), cause=own)
-    elif new.priority < old.priority:
+    elif new.priority < old.priority and not (_is_renamed(pair) and _has_unknown_priority(pair)):
         classes = [("PriorityClass", "", one.priority_class_name) for one in (new, old)]
         is_own = pair.key in pair.change.edits and classes[0] != classes[1]
         cause = None if is_own else pair.change.edits.first(classes)

@@ -60,7 +60,8 @@ def _is_named_first(finding: Row) -> bool:
 
 
 def _unjudged(review: Review) -> str:
-    return f"Not modelled, so not judged: {listed(review.unjudged, MOST_NAMED)}" if review.unjudged else ""
+    groups = {"Not modelled": review.unjudged, "Not in the input": review.lacking}
+    return ". ".join(f"{why}, so not judged: {listed(names, MOST_NAMED)}" for why, names in groups.items() if names)
 
 
 def _without_effect(review: Review) -> str:
