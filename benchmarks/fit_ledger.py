@@ -154,13 +154,18 @@ def _minimise(residuals_at: Callable[[NDArray], NDArray], weights: NDArray, coun
     return point
 
 
+def usable(measurements: Sequence[Measurement]) -> list[Measurement]:
+    """The rows with a rate that are neither kept away nor left out."""
+    return [one for one in measurements if one.row.achieved_tps and not (one.is_kept_away or why_left_out(one.row))]
+
+
 def fit_all(measurements: Sequence[Measurement]) -> tuple[Fitted, Setup]:
     """The constants to three digits, from the rows with a rate that are not kept away; raises ValueError.
 
     ``near_spread`` is a quantile of the errors in capacity. ``far_spread`` is the same quantile for a source that is
     left out of the fit; there are few sources, so the worst one counts.
     """
-    used = [one for one in measurements if one.row.achieved_tps and not (one.is_kept_away or why_left_out(one.row))]
+    used = usable(measurements)
     capacities = [one for one in used if one.row.is_at_capacity and one.row.phase == ALL]
     sources = sorted({one.source for one in capacities})
     if len(sources) < 2:

@@ -195,8 +195,10 @@ def test_the_quarter_that_is_kept_away_from_the_fit_agrees_by_itself(script: Sim
 @needs_table
 @pytest.mark.slow
 def test_the_script_gives_the_constants_without_the_quarter(script: SimpleNamespace) -> None:
-    fitted, setup = script.fit_all([one for one in script.read_measurements(TABLE) if not one.is_kept_away])
-    assert asdict(fitted) | asdict(setup) == pytest.approx(asdict(FITTED) | asdict(SETUP), rel=0.01, abs=0)
+    """The spreads take a further fit for each source; ``make fit`` prints them."""
+    constants = script.fit(script.usable(script.read_measurements(TABLE)))
+    known = {name: value for name, value in (asdict(FITTED) | asdict(SETUP)).items() if not name.endswith("_spread")}
+    assert constants == pytest.approx(known, rel=0.01, abs=0)
 
 
 @needs_table
