@@ -634,3 +634,12 @@ def test_the_taint_is_played_on_the_nodes_that_its_commands_name(lose, monkeypat
     found = rows(lose(NODES + store([1]) + local, "node-1", "node-2", "-o", "rows"), "recovery_actions")
     assert [row["nodes"] for row in found if row["is_best"] and "taint" in row["action"]] == ["node-1"]
     assert tainted[:2] == [["node-1", "node-2"], ["node-1"]]
+
+
+def test_a_rollout_that_would_only_replace_a_broken_replica_is_no_advice(lose):
+    ready = 'status: {phase: Running, conditions: [{type: Ready, status: "True"}]}'
+    broken = 'status: {phase: Running, conditions: [{type: Ready, status: "False"}]}'
+    before, _, after = deployment("cart", [1, 2]).rpartition(ready)
+    (row,) = rows(lose(NODES + before + broken + after, "node-1", "-o", "rows"))
+    assert "spread over nodes (it only replaces pods that are not ready)" in row["tried"]
+    assert row["caveat"].endswith("on node-2 is not ready before the faults: repair it first")

@@ -271,6 +271,8 @@ def test_all_nodes_of_a_zone_are_called_by_it(tmp_path: Path) -> None:
         ),
         ("Does postgres survive the loss of two nodes?", "default/postgres keeps its endpoint throughout."),
         ("Does default survive the loss of b?", "No: default/cart has no ready endpoint for 10m"),
+        ("Can we lose b without losing data?", "No volume is lost"),
+        ("Is default back within 2 minutes?", ", longer than 2m"),
         ("Is it safe to lose b?", "No: 1 of 2 Services has no ready endpoint"),
         ("Can we lose node b?", "No: 1 of 2 Services has no ready endpoint"),
         ("Can we lose b and c?", "This scenario does not play the loss of c"),

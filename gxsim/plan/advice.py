@@ -205,7 +205,18 @@ class Trials:
         others = "; ".join(f"{words} ({why or 'less gain'})" for words, why in tried.items() if words != row["change"])
         if not row["change"] and (count := self._unselected(subject, target)):
             row["caveat"] = f"it selects one of {count + 1} pods, and needs a failover that selects another"
+        row["caveat"] = "; ".join(filter(None, [row.get("caveat"), self._unready_elsewhere(subject, target)]))
         return {**row, **gain, "tried": others}
+
+    def _unready_elsewhere(self, subject: Subject, target: Target) -> str:
+        """That the workload has pods on nodes which the faults spare, and that these are not ready."""
+        state, nodes = self.before.state, self.before.nodes_before(subject)
+        spared = (
+            pod for pod in self.before.unready(target) if nodes.get(pod) not in {None, *self.silenced, *self.drained}
+        )
+        names = [f"{state.pod_names[pod]} on {state.nodes[nodes[pod]].name}" for pod in spared]
+        are, them = ("are", "them") if names[1:] else ("is", "it")
+        return f"{listed(names, 2)} {are} not ready before the faults: repair {them} first" if names else ""
 
     def _unselected(self, subject: Subject, target: Target) -> int:
         """How many pods of its workload a Service does not select that selects one of them, such as the primary."""
@@ -340,8 +351,10 @@ class Trials:
 
     def _objection(self, after: Outages, subject: Subject, target: Target, changes: Changes) -> str:
         """Why *changes*, which gave *after*, are no advice even if they shorten the outage; empty: they are."""
-        if after.unready(target) > self.before.unready(target):
+        if len(after.unready(target)) > len(self.before.unready(target)):
             return "not all its pods get ready"
+        if len(after.unready(target)) < len(self.before.unready(target)) and self._unready_elsewhere(subject, target):
+            return "it only replaces pods that are not ready"  # gxsim takes new ones to work
         if worse := after.worse_than(self.before) + after.fewer_than(self.before):
             if set(worse) == {subject.name}:
                 return "fewer of its pods come back"
@@ -383,6 +396,8 @@ def _caveats(after: Outages, subject: Subject, workload: Workload, changes: Chan
         yield "only if two pods may share its volume"
     elif REPLICA in names and workload.update_strategy == "Recreate":
         yield "only if two pods may run at once, which its strategy Recreate avoids"
+    if REPLICA in names and any(one.target == workload.full_key for one in after.state.cluster.autoscalers):
+        yield "as the minimum of its autoscaler, whose maximum must allow it"
     if workload.kind in SETS and not names <= {REPLICA, BUDGET, STANDBY, UNCORDON, NODE}:
         yield f"delete its pods one by one, as a {workload.kind} does not replace them for a new template"
     if VOLUME in names:

@@ -148,8 +148,8 @@ class Outages:
                 names.append(subject.name)
         return names
 
-    def unready(self, workload: Target) -> int:
-        """How many pods of *workload* do not answer just before ``from_s``."""
+    def unready(self, workload: Target) -> list[int]:
+        """The rows of the pods of *workload* that do not answer just before ``from_s``."""
         before_s, state = float(np.nextafter(self.from_s, 0.0)), self.state
         exists, ends, answers = (
             self.timeline.at(name, before_s) > 0 for name in ("pod_exists", "pod_terminating", "pod_serving")
@@ -157,4 +157,4 @@ class Outages:
         key = workload.kind, workload.namespace, workload.name
         rows = [row for row, owner in enumerate(state.owners) if owner.workload.full_key == key]
         is_own = np.isin(roots(state), rows)
-        return int((is_own & exists & ~ends & ~answers).sum())
+        return np.flatnonzero(is_own & exists & ~ends & ~answers).tolist()

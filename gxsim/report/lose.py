@@ -100,6 +100,9 @@ def headline(answer: LossAnswer) -> str:
     else:
         verb = "loses its" if lost == 1 else "lose their"
         meant = f"{lost} of {counted(had, 'Service')}{where}{known} {verb} last ready endpoint"
+        unready = [name for name in answer.down_before if is_in_namespace(name, answer.namespace)]
+        if unready and not all(node.ready for node in answer.state.nodes):
+            meant += f"; {listed(unready, 2)} had none before"
     if lost and answer.without_majority:
         meant += f"; {_minority(answer)}"
     if more := more_services(_beside_stores(answer), beside={row["service"] for row in answer.lost}):

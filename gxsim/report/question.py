@@ -66,11 +66,16 @@ class Named(NamedTuple):
 
 
 def subjects(question: str) -> list[str]:
-    """The keys of ``SUBJECTS`` that *question* has a word for, in its order; a part of a name is no word."""
+    """The keys of ``SUBJECTS`` that *question* has a word for, in its order; a part of a name is no word.
+
+    "Can we lose a node without losing data?" asks first for what follows "without".
+    """
     found = (
         (re.search(rf"(?<![\w/-])(?:{words})(?![\w/-])", question.lower()), key) for key, words in SUBJECTS.items()
     )
-    return [key for _, key in sorted((match.start(), key) for match, key in found if match)]
+    condition = question.lower().find(" without ") if re.search(SURVIVES, question.lower()) else -1
+    places = ((match.start() < condition, match.start(), key) for match, key in found if match)
+    return [key for *_, key in sorted(places)]
 
 
 def is_open(question: str) -> bool:

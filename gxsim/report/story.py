@@ -184,7 +184,8 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     asked += [sentence for name in named_namespaces(result, named) for sentence in _of_namespace(result, tables, name)]
     of_doing = [subject for subject in asked_for if subject in ("rollout", "scaling")]  # a name says only whose it is
     asked[:0] = [sentence for subject in of_doing for sentence in facts[subject]()]
-    asked += [sentence for subject in asked_for if subject not in of_doing for sentence in facts[subject]()]
+    by_subject = [facts[subject]() for subject in asked_for if subject not in of_doing]
+    asked += [*(one for own in by_subject for one in own[:1]), *(one for own in by_subject for one in own[1:])]
     opening = _with_yes_or_no(result, named, asked)
     if kept and kept[0] in asked:
         services, dead = [], ""
@@ -274,7 +275,10 @@ def _of_namespace(result: Result, tables: Tables, namespace: str) -> list[str]:
     """What became of the Services of *namespace* and of its workloads without one; the worst first."""
     prefix = f"{namespace}/"
     fates = [
-        ((max(row["none_s"], row["failing_s"] or 0.0), -row["fewest_answering"]), _fate_of_service(tables, row))
+        (
+            (max(row["none_s"], row["failing_s"] or 0.0), -row["fewest_answering"]),
+            _fate_of_service(tables, row) + _against_limit(row, result.case.scenario.question),
+        )
         for row in tables["services"].rows()
         if row["service"].startswith(prefix)
     ]
