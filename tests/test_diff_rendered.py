@@ -350,3 +350,12 @@ def test_changed_values_that_are_not_used_are_named(helm, file):
     assert f": {file} (changed, and no chart is rendered with it; name it with --values" in " ".join(
         result.output.split()
     )
+
+
+@pytest.mark.parametrize("suffix", ["{{ randAlpha 5 | lower }}", "{{ .Release.Revision }}"])
+def test_a_job_with_another_name_in_each_release_may_get_another_image(helm, suffix):
+    for side in ("old", "new"):
+        pod = f"{{restartPolicy: Never, containers: [{{name: a, image: 'a:{side}'}}]}}"
+        job = f"apiVersion: batch/v1\nkind: Job\nmetadata:\n  name: m-{suffix}\nspec: {{template: {{spec: {pod} }} }}\n"
+        write(CHART | {"nodes.yaml": NODES, "apps/web/templates/job.yaml": job}, side)
+    assert not len(diff("old", "new", values="prod.yaml").findings)

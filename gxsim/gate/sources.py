@@ -8,8 +8,14 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from gxsim.gate.findings import FieldPath
+from gxsim.loader.cluster_files import value_at
 from gxsim.loader.documents import Document
 from gxsim.loader.rendering import Rendering
+
+SHORT_NAMES = {  # what the values of charts call objects
+    "PodDisruptionBudget": ("pdb", "podDisruptionBudget"),
+    "HorizontalPodAutoscaler": ("hpa", "autoscaling"),
+}
 
 
 class EditedLine(NamedTuple):
@@ -31,16 +37,22 @@ class Sources(NamedTuple):
 
         That is the edited line of its source, of a patch or of values that has the field's name and value. Where
         several fit equally there is no line, unless they are in one block of edited lines; where they are in several
-        files, the file is the source.
+        files, the file is the last of the values, else the source.
         """
         for one in (*self.new, *self.old):
             source = next((made.source for made in one.objects if one.name_of(made.source) == document.file), None)
             if source is None:
                 continue
-            edited = [*self._edited(one, source)] if path and one in self.new else []
-            words = _words_of(document.value, path)
+            if one in self.new and _has(one, document):
+                edited, words = [*self._edited(one, source)] if path else [], _words_of(document.value, path)
+            else:  # values may have switched it off
+                alike = next((new for new in self.new if new.place == one.place and new.release), None)
+                edited = [line for line in self._edited(alike, source) if line.file in alike.values] if alike else []
+                words = {"false", *SHORT_NAMES.get(document.kind, ())}
             fits = [len(words & _words_in(line)) for line in edited]
             best = [line for line, fit in zip(edited, fits, strict=True) if fit == max(fits)]
+            if overriding := [file for file in one.values if any(line.file == file for line in best)]:
+                best = [line for line in best if line.file == overriding[-1]]
             if len({line.file for line in best}) != 1:
                 return str(source), None
             return str(best[0].file), _line_in_block(best, edited, path)
@@ -59,6 +71,11 @@ class Sources(NamedTuple):
         for file in dict.fromkeys(new.files):
             if file == source or file not in others:
                 yield from _edited_lines(values.get(file, old.folder / os.path.relpath(file, new.folder)), file)
+
+
+def _has(rendering: Rendering, document: Document) -> bool:
+    name = value_at(document.value, ("metadata", "name"))
+    return not rendering.release or any(made.identity[::2] == (document.kind, name) for made in rendering.objects)
 
 
 def _words_in(line: EditedLine) -> set[str]:

@@ -6,6 +6,7 @@ from typing import Any
 # helm.sh/docs/topics/charts_hooks ("before-hook-creation" is the default policy of deletion),
 # argo-cd.readthedocs.io/en/stable/user-guide/resource_hooks.
 HOOKS = {"helm.sh/hook": "Helm", "argocd.argoproj.io/hook": "Argo CD"}
+NAMED_ANEW = "gxsim/named-anew"  # gxsim's own annotation of a chart's Job whose name is another in each release
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"  # argo-cd.readthedocs.io/en/stable/user-guide/sync-options
 _FORCE = "kustomize.toolkit.fluxcd.io/force"  # label or annotation; fluxcd.io/flux/components/kustomize/kustomizations
 
@@ -18,6 +19,8 @@ def remaking_tool(manifest: Mapping[str, Any]) -> str:
         return "Argo CD"
     if any(str(marks.get(_FORCE)).lower() == "enabled" for marks in (annotations, labels)):
         return "Flux"
+    if NAMED_ANEW in annotations:
+        return "Helm"
     return next((tool for name, tool in HOOKS.items() if name in annotations), "")
 
 

@@ -18,6 +18,7 @@ from gxsim.api.versions import in_current_version
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.capabilities import refusing_constraint, served_kinds, versions_near
 from gxsim.loader.files import KUSTOMIZATIONS, SUFFIXES, Substitute, Text
+from gxsim.loader.hooks import NAMED_ANEW
 from gxsim.loader.stand_ins import (
     DECRYPTING,
     ValuePath,
@@ -48,6 +49,7 @@ MISSING_TOOL = "which is not on the PATH"
 _OUTSIDE = "is not in or below"  # kustomize api/internal/loader/loadrestrictions.go
 _PLUGINS = ("generators", "transformers", "validators")  # fields of a kustomization whose files name further files
 _ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
+_DATED_NAME = re.compile(r"^ {1,4}name:.*\{\{.*(\.Release\.Revision|\bnow\b)", re.MULTILINE)
 _SOURCE = re.compile(r"^---\n# Source: [^/\n]+/(.+)\n", re.MULTILINE)  # helm pkg/action/action.go
 
 
@@ -499,6 +501,20 @@ def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
                 same = by_identity.get(first.identity) if first.identity == second.identity else by_place.get(place)
                 if same:
                     same.value = _without_chance(first.value, second.value, same.value)
+                if same and first.identity[0] == "Job" and (first.identity != second.identity or _is_dated(same)):
+                    first.value, same.value = _named_anew(first.value), _named_anew(same.value)
+
+
+def _is_dated(made: Rendered) -> bool:
+    """Whether the template of *made* has the number of the release or the time in a name."""
+    return made.source.is_file() and bool(_DATED_NAME.search(made.source.read_text("utf-8", "replace")))
+
+
+def _named_anew(value: dict[str, Any]) -> dict[str, Any]:
+    metadata = value.get("metadata")
+    if not isinstance(metadata, dict) or not isinstance(annotations := metadata.get("annotations") or {}, dict):
+        return value
+    return {**value, "metadata": {**metadata, "annotations": {**annotations, NAMED_ANEW: "true"}}}
 
 
 def _by_place(objects: Sequence[Rendered], chart: Rendering) -> dict[tuple[Path, str, int], Rendered]:
