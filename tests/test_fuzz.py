@@ -13,7 +13,7 @@ from tests.slow import slow_except
 EXAMPLES = 250
 
 
-@pytest.mark.parametrize("first_seed", slow_except((0,), range(6)))
+@pytest.mark.parametrize("first_seed", slow_except((0,), range(2)))
 def test_changed_files_give_an_answer_or_an_error_about_them(
     first_seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

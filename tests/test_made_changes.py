@@ -60,14 +60,20 @@ def is_named(made: Made, effect: str, verdict: Verdict) -> bool:
 
 @EACH_SET
 def test_harmful_changes_are_named_with_their_object_and_exit_code(name, tmp_path):
-    counts, missed = Counter[str](), []
+    """The consequence of a change that is named as an error is played only where the counts are needed."""
+    counts, missed, errors = Counter[str](), [], []
     for seed, kind in ((seed, kind) for seed in SEEDS for kind in HARMFUL):
         made, folder = harmful(name, kind, seed), tmp_path / f"{kind}-{seed}"
+        verdict = judged(made.old, made.new, tmp_path / f"repository-{kind}-{seed}")
+        if is_named(made, HARM, verdict):
+            errors.append((kind, made, folder))
+            continue
         effect = consequence(kind, made, folder)
-        verdict = judged(made.old, made.new, folder / "repository")
         counts[effect] += 1
         if effect != NONE and not is_named(made, effect, verdict):
             missed.append((kind, seed, made.objects, [one["message"] for one in verdict.findings]))
+    if missed or "GXSIM_CHANGE_SEEDS" in os.environ:
+        counts.update(consequence(*error) for error in errors)
     print(f"\n{name}: {dict(counts)}, missed: {missed}")  # noqa: T201
     assert len(missed) <= 0.05 * (counts.total() - counts[NONE]), missed
 

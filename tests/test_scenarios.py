@@ -15,6 +15,7 @@ from tests.slow import slow_except
 NODES = ("srv1089618", "srv1089624", "srv1092158", "srv1117946")
 
 QUICK = ("gx/node-loss", "gx/from-scratch", "gx/pod-crash", "gx/region-cut")
+WITHOUT_PHASES = ("gx/nodes-loss-", "gx/slow-network")  # pairs repeat the single losses; no node is silent
 MEASURED_ON_TRAFFIC = {"p99", "answered", "attempts"}
 MEASURED_ON_LEDGERS = {"stood_still", "outbox", "projector_lag", "commit_p99", "applied_twice"}
 
@@ -64,7 +65,7 @@ def test_a_scenario_meets_its_expectations(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", scenario_names())
+@pytest.mark.parametrize("name", [name for name in scenario_names() if not name.startswith(WITHOUT_PHASES)])
 def test_expectations_do_not_hang_on_the_phases_of_leases_and_loops(name: str) -> None:
     """Those of the second seed are others."""
     assert missed(simulate(with_expected_data_plane(scenario_case(name)), seed=2).verdicts) == []

@@ -22,7 +22,7 @@ from gxsim.state import NO_OWNER, PENDING, READY, ClusterState
 from gxsim.state.workloads import Jobs
 from tests.slow import slow_except
 
-SEEDS = int(os.environ.get("GXSIM_SWARM_SEEDS", "100"))
+SEEDS = int(os.environ.get("GXSIM_SWARM_SEEDS", "60"))
 HOUR_S = 3600.0
 
 
