@@ -2,8 +2,11 @@
 
 from collections.abc import Iterator
 
+import numpy as np
+
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import CLUSTER, WARNING, Finding
+from gxsim.gate.workload_rules import SIZED
 from gxsim.observe.table import Table
 from gxsim.plan.free_capacity import RoomsAfterLosses, Search, room
 from gxsim.plan.increments import OnePod
@@ -44,9 +47,16 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
 
 
 def _more_requested(change: Change) -> list[str]:
-    totals = [side.requested for side in (change.restarted, change.new)]
+    totals = [side.requested + _of_waiting(change, side) for side in (change.restarted, change.new)]
     amounts = ((CPU, "CPU", human_cpu), (MEMORY, "memory", human_bytes))
     return [f"+{text(totals[1][i] - totals[0][i])} {name}" for i, name, text in amounts if totals[1][i] > totals[0][i]]
+
+
+def _of_waiting(change: Change, side: Side) -> np.ndarray | int:
+    """(resources,) what the replicas request of the workloads that run no pod on either side."""
+    owners = (side.workloads[key] for key in change.waiting if key[0] in SIZED)
+    templates = ((owner.replicas, owner.workload.template) for owner in owners)
+    return sum(replicas * side.state.requests_of(one, one.requests) for replicas, one in templates)
 
 
 def headroom_findings(change: Change) -> Iterator[Finding]:

@@ -10,7 +10,7 @@ import numpy as np
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.engine.fault_operations import RESTARTED_AT
 from gxsim.gate.edits import Edit, Edits, at_path
-from gxsim.gate.findings import Key
+from gxsim.gate.findings import Key, key_of
 from gxsim.gate.sides import Sides
 from gxsim.loader.objects import WORKLOADS
 from gxsim.loader.precedence import identity_of
@@ -21,7 +21,7 @@ from gxsim.model.never_ready import idle_liveness_probes, why_never_ready
 from gxsim.model.pod import PodAffinityTerm, PodTemplate, TopologySpreadConstraint
 from gxsim.plan.keep_placement import place_sides, restarted_from
 from gxsim.plan.place import Placed
-from gxsim.plan.rollouts import RolledOut, effects
+from gxsim.plan.rollouts import RolledOut, effects, still_waiting
 from gxsim.state import NO_OWNER, PENDING, Owner, roots
 from gxsim.study.each_loss import Nodes
 from gxsim.study.node_loss_headroom import Loss, lose
@@ -150,6 +150,26 @@ class Change:
     def is_only_restarted(self, key: Key) -> bool:
         """Whether the new template of the workload *key* differs in nothing that matters."""
         return self.restarted.workloads[key].workload.template is self.new.workloads[key].workload.template
+
+    def is_harmless(self, key: Key) -> bool:
+        """Whether the workload *key* differs in nothing that decides where its pods run and how they fare."""
+        selected = _selected_labels(self.old.state.cluster) | _selected_labels(self.new.state.cluster)
+        old, new = (_essence(side.workloads[key].workload.template, selected) for side in (self.old, self.new))
+        return old == new and _same_but_for_template(self.old, self.new, key)
+
+    @cached_property
+    def waiting(self) -> dict[Key, str]:
+        """The workloads that the change may concern and that want pods and run none on either side, with why."""
+        idle = [key for key in self.touched if key in self.old.workloads and key[0] != "CronJob"]
+        idle = [key for key in idle if not (self.old.pods[key] or self.new.pods[key])]
+        rows = still_waiting(self.old.placed, self.new.placed) if idle else ()
+        reasons = {key_of(row["workload"]): row["why"].rstrip(".") for row in rows}
+        refused = {row["why"].rstrip(".") for row in self.new.placed.refused().rows()} if reasons else set()
+        waiting = {key: "no node takes its pods before and after" for key in idle if key[0] == "DaemonSet"}
+        for key in (key for key in idle if key in reasons):
+            why, fate = reasons[key], "refused" if reasons[key] in refused else "Pending"
+            waiting[key] = f"its pods are {fate} before and after{f' ({why})' if why else ''}"
+        return waiting
 
     def keeps_rules(self, key: Key) -> bool:
         """Whether the workload *key* has as many pods or more, and these differ in nothing but their containers."""

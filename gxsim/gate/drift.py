@@ -1,7 +1,7 @@
 """Manifests beside a snapshot that both sides share: where they differ from it, and what a change takes out of it."""
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
@@ -13,6 +13,7 @@ from gxsim.gate.findings import Key, key_of, name_of
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document
 from gxsim.loader.later_changes import leaves_as_it_is
+from gxsim.loader.manifests import GIVEN_TWICE
 from gxsim.loader.objects import READ_ERRORS, WORKLOADS
 from gxsim.loader.precedence import identity_of, snapshot_files
 from gxsim.model.cluster import REPLACING_PODS
@@ -56,6 +57,14 @@ def beside_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
         for side in (old, new)
     )
     return old, _without_what_is_gone(new, before, after, live), drift
+
+
+def without_repetitions(notes: Sequence[Note], case: Case) -> tuple[Note, ...]:
+    """*notes* but for those that a manifest repeats an object of the snapshot of *case*: it is meant to."""
+    repeated = [note for note in notes if note.reason.startswith(GIVEN_TWICE)]
+    files = snapshot_files(case.objects) if repeated else set()
+    meant = [note for note in repeated if note.source.rpartition(":")[0] in files and files.isdisjoint(note.files)]
+    return tuple(note for note in notes if note not in meant)
 
 
 def _by_key(documents: Iterable[Document]) -> dict[Key, Document]:

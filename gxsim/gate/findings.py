@@ -9,6 +9,7 @@ from gxsim.observe.table import Column, Table, TableSchema
 ERROR, WARNING, ACCEPTED = "error", "warning", "accepted"
 SEVERITIES = (ERROR, WARNING, ACCEPTED)  # the worst first
 CLUSTER = "cluster"  # the object of a finding about all nodes together
+NOT_JUDGED = "not-judged"
 Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
 FieldPath = tuple[str | int, ...]
 
@@ -21,6 +22,7 @@ RULES = {
     "zone-loss": "The same for the loss of one zone",
     "expectation": "What the suite expects does not hold any more, or is further from holding",
     "drain": "A node cannot be drained any more, or the drain of one that goes does not end",
+    NOT_JUDGED: "An edit concerns a workload that runs no pod before and after, so that its effect is unknown",
     "replicas": "A workload has fewer replicas",
     "anti-affinity": "Pods that anti-affinity kept apart may share a node or zone",
     "spread": "A topology spread constraint is gone or weaker",

@@ -3,11 +3,13 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
+from math import ceil
 from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.controllers.admission import Admission, Refused
+from gxsim.controllers.deployment import resolve
 from gxsim.controllers.disruption import budget_status, selecting
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
@@ -68,6 +70,8 @@ def policy_findings(change: Change) -> Iterator[Finding]:
 
 def _guard(side: Side, key: Key) -> Guard:
     state, pods = side.state, side.pods.get(key, ())
+    if not pods and key in side.workloads and side.workloads[key].replicas:
+        return _guard_as_written(side, key)
     labels = (state.templates[row].labels for row in dict.fromkeys(state.pod_template[list(pods)].tolist()))
     of_pods = [selecting(state, key[1], own) for own in labels] if state.cluster.disruption_budgets else []
     budgets = tuple({id(budget): budget for own in of_pods for budget in own}.values())
@@ -80,9 +84,22 @@ def _guard(side: Side, key: Key) -> Guard:
     return Guard(budgets, allowed, max(one.expected_pods for one in statuses))
 
 
+def _guard_as_written(side: Side, key: Key) -> Guard:
+    """The guard of a workload that runs no pod, once all its replicas do."""
+    owner = side.workloads[key]
+    budgets, pods = tuple(selecting(side.state, key[1], owner.workload.template.labels)), owner.replicas
+    if len(budgets) != 1:
+        return Guard(budgets, 0 if budgets else pods, pods)
+    (budget,) = budgets
+    pods = max(pods, budget_status(side.state, budget).expected_pods)
+    if budget.max_unavailable is not None:
+        return Guard(budgets, min(pods, resolve(budget.max_unavailable, pods, ceil)), pods)
+    return Guard(budgets, max(0, pods - resolve(budget.min_available or 0, pods, ceil)), pods)
+
+
 def _budgets(change: Change, key: Key) -> Iterator[Finding]:
     old, new, name = _guard(change.old, change.old_key(key)), _guard(change.new, key), name_of(key)
-    if not change.new.pods[key] or not (old.budgets or new.budgets):
+    if not (change.new.pods[key] or key in change.waiting) or not (old.budgets or new.budgets):
         return
     cause, names = (
         change.edits.first((*new.keys, *old.keys, key)),

@@ -13,7 +13,7 @@ from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes, headroom
 from gxsim.gate.change import Change, played_change
 from gxsim.gate.chart_releases import Releases, chart_release
 from gxsim.gate.cost_rules import cost_findings
-from gxsim.gate.drift import Drift
+from gxsim.gate.drift import Drift, without_repetitions
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
 from gxsim.gate.expectation_rules import EXPECTED, judge_change, with_exceptions
 from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Finding, Key, findings_table, key_of, name_of
@@ -26,10 +26,12 @@ from gxsim.gate.rollout_rules import rollout_findings
 from gxsim.gate.schema_rules import schema_findings
 from gxsim.gate.sides import Sides, named_sides, sides_in_git
 from gxsim.gate.unread_fields import edited_unread_fields
+from gxsim.gate.waiting_rules import waiting_findings
 from gxsim.gate.workload_rules import workload_findings
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.loader.read_once import equal_parts_read_once
+from gxsim.loader.storage_classes import as_part_of_cluster
 from gxsim.loader.updates import said_once
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.names import namespace_in
@@ -87,6 +89,7 @@ class Review(Difference):
 
 @collector_paused()
 @equal_parts_read_once()
+@as_part_of_cluster()
 def diff(
     old: Input,
     new: Input | None = None,
@@ -170,7 +173,7 @@ def _findings(
     stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
     others = [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *costs]
-    return findings + others, notes + prices
+    return [*findings, *others, *waiting_findings(change, others)], notes + prices
 
 
 def _beginning(change: Change, notes: list[Note]) -> Beginning:
@@ -180,7 +183,7 @@ def _beginning(change: Change, notes: list[Note]) -> Beginning:
     notes += notes_on_new_volumes(before.case.cluster, after.state)
     said = {(note.subject, note.reason) for note in before.beginning.notes}  # of the old side's copy of a file
     started = before.beginning.with_notes(note for note in notes if (note.subject, note.reason) not in said)
-    started = replace(started, file_names=sides.file_names)
+    started = replace(started, notes=without_repetitions(started.notes, sides.old), file_names=sides.file_names)
     return started.in_documents() if sides.is_in_git else started
 
 

@@ -99,6 +99,11 @@ def _replicas(pair: Pair) -> Iterator[Finding]:
         states, cause = (str(scalers[0].most), str(most)), (AUTOSCALER, pair.key[1], scalers[1].name)
         text, path = f"{states[0]} → {most} replicas at most", ("spec", "maxReplicas")
         yield pair.finding("replicas", WARNING, states, text, path=path, cause=cause)
+    elif scalers[0] and not scalers[1] and new < scalers[0].most:
+        states, cause = (str(scalers[0].most), str(new)), (AUTOSCALER, pair.key[1], scalers[0].name)
+        how = "is removed" if pair.change.edits.removes(cause) else "no longer scales it"
+        text = f"{states[0]} → {new} replicas at most ({AUTOSCALER} {cause[2]} {how})"
+        yield pair.finding("replicas", WARNING, states, text, path=(), cause=cause)
 
 
 def _size(side: Side, key: Key) -> int:

@@ -2,6 +2,8 @@
 
 from collections import Counter
 from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import fields, replace
 
 from gxsim.loader.node_shape import SOURCE as NODE_SHAPES
@@ -16,6 +18,17 @@ DEFAULT = "default"  # name of the default class where no claim has one
 # kubernetes pkg/scheduler/framework/plugins/volumebinding/volume_binding.go).
 UNBOUND = "unbound immediate PersistentVolumeClaims"
 NO_CLASS = unknown_without("StorageClass", "StorageClasses", "new claims wait for one")  # beside nodes that are planned
+_IS_PART: ContextVar[bool] = ContextVar("is_part", default=False)
+
+
+@contextmanager
+def as_part_of_cluster() -> Iterator[None]:
+    """Take what is loaded within as a part of a cluster, as a repository is: its platform has the classes it needs."""
+    token = _IS_PART.set(True)
+    try:
+        yield
+    finally:
+        _IS_PART.reset(token)
 
 
 def with_storage_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
@@ -24,8 +37,37 @@ def with_storage_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
     The provisioner of a class is what its claims name, else the likeliest: that of other volumes of the class, that of
     classes with this name, that of most volumes in the cluster. A snapshot without any class was exported without
     them: then those exist that its StatefulSets and waiting claims name, and the manifests beside it. So they do on
-    nodes that only their shape describes.
+    nodes that only their shape describes, and within ``as_part_of_cluster`` unless a snapshot lists the classes.
     """
+    cluster, notes = _with_shown_classes(cluster)
+    if not _IS_PART.get() or "StorageClass" in cluster.exported_kinds:
+        return cluster, notes
+    cluster, assumed = _with_platform_classes(cluster)
+    return cluster, [*(note for note in notes if note is not NO_CLASS), *map(note_on_class, assumed)]
+
+
+def _with_platform_classes(cluster: Cluster) -> tuple[Cluster, list[StorageClass]]:
+    """*cluster* with the classes that are needed and that neither it nor a volume made by hand has, and these."""
+    known = {one.name for one in cluster.storage_classes}
+    by_hand = {volume.storage_class for volume in cluster.volumes if not volume.csi_driver or not volume.claim}
+    default = next((one.name for one in cluster.storage_classes if one.default), "")
+    if not default and "" not in by_hand:
+        default = f"{DEFAULT}-of-cluster" if DEFAULT in known else DEFAULT
+    otherwise = LOCAL_PATH if _has_local_path(cluster) else UNKNOWN_DISKS
+    assumed = [
+        replace(_class_of(name, CLASSES.get(name, otherwise), assumed=True), default=name == default)
+        for name in _needed(cluster, default)
+        if name not in known | by_hand
+    ]
+    if not assumed:
+        return cluster, []
+    claims = cluster.claims
+    if any(one.default for one in assumed):
+        claims = tuple(replace(one, storage_class=default) if _lacks_class(one) else one for one in claims)
+    return replace(cluster, storage_classes=(*cluster.storage_classes, *assumed), claims=claims), assumed
+
+
+def _with_shown_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
     if cluster.storage_classes or "StorageClass" in cluster.exported_kinds:
         classes = _of_claims(cluster, {storage_class.name for storage_class in cluster.storage_classes})
         return replace(cluster, storage_classes=(*cluster.storage_classes, *classes.values())), []

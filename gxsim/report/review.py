@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from gxsim.gate.exceptions import EXPIRED, UNUSED
 from gxsim.gate.expectation_rules import AS_BEFORE, HOLDS
-from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, RULES, WARNING
+from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, NOT_JUDGED, RULES, WARNING
 from gxsim.gate.removal_rules import MADE_ANEW
 from gxsim.gate.review import Review
 from gxsim.observe.table import Table
@@ -22,9 +22,9 @@ TITLES = {ERROR: "Error", WARNING: "Warning", ACCEPTED: "Accepted"}
 MOST_CHARACTERS = 65_000  # GitHub refuses the body of a comment above 65 536; the rest is for who posts it
 MOST_NAMED = 3
 MOST_LINES = 20  # in a terminal, unless all are asked for
-EFFECTS = ("no-endpoint", "not-ready", "node-loss", "zone-loss", "drain", "expectation")  # follow from other findings
+EFFECTS = ("no-endpoint", "not-ready", "node-loss", "zone-loss", "drain", "expectation", NOT_JUDGED)  # said last
 WITH_NAMES = ("node-loss", "zone-loss", "expectation")  # rules whose sentences begin with a name
-OF_ROLLOUT = ("refused", "no-endpoint", "not-ready", "held")
+OF_ROLLOUT = ("refused", "no-endpoint", "not-ready", "held", NOT_JUDGED)
 Row = Mapping[str, Any]
 
 
@@ -118,10 +118,11 @@ def rollout_sentence(review: Review) -> str:
     has_trouble = any(row["rule"] in OF_ROLLOUT for row in review.findings.rows()) or len(review.drain_obstacles)
     is_of_jobs = any(name.startswith("CronJob ") for name in review.unready_rollouts.columns["workload"])
     has_trouble = has_trouble or MADE_ANEW in review.findings.columns["after"]
+    has_trouble = has_trouble or any((row["rule"], row["after"]) == ("replicas", "0") for row in review.findings.rows())
     if has_trouble or is_of_jobs or not review.rolled_out or not review.has_effect:
         return ""
     if len(review.unready_rollouts) or len(review.interrupted_services):
-        return f"The rollout goes no worse than a restart{_restarts(review)}"
+        return f"The rollout goes no worse than a restart{_restarts(review)}" if review.replaced else ""
     ends = f"ends after {human_duration(review.rollout_s)}" if review.rollout_s >= 1 else "ends at once"
     left = " that stays" * ("removed" in review.findings.columns["rule"])
     return f"The rollout {ends}, and every Service{left} keeps an endpoint"
@@ -170,7 +171,7 @@ def comment(review: Review, *, grids: Sequence[Grid], first: Sequence[str], clos
         title = f"this change {_without_effect(review)}"
     elif worst and worst["severity"] == ACCEPTED:
         title = f"this change has {counted(len(review.findings), 'finding')}, accepted by exceptions"
-    elif worst and _is_named_first(worst):
+    elif worst and (_is_named_first(worst) or worst["rule"] == NOT_JUDGED):
         title = worst["summary"]
     else:
         title = f"with this change, {worst['summary']}" if worst else f"with this change, {moves_phrase(review)}"
