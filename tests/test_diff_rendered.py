@@ -12,6 +12,7 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.gate.bench_suite import BenchCase, load_case
 from gxsim.gate.review import diff
 from gxsim.gate.sides import named_sides
 from gxsim.loader.stand_ins import ABOUT_STAND_INS, required_values
@@ -359,3 +360,45 @@ def test_a_job_with_another_name_in_each_release_may_get_another_image(helm, suf
         job = f"apiVersion: batch/v1\nkind: Job\nmetadata:\n  name: m-{suffix}\nspec: {{template: {{spec: {pod} }} }}\n"
         write(CHART | {"nodes.yaml": NODES, "apps/web/templates/job.yaml": job}, side)
     assert not len(diff("old", "new", values="prod.yaml").findings)
+
+
+def test_the_keys_above_an_edited_value_tell_objects_apart(monkeypatch):
+    own = RANDOM.replace("\nspec:\n", "\nspec:\n  replicas: COUNT\n")
+
+    def printed(chart):
+        count = (chart.folder / "values.yaml").read_text()[-2]
+        texts = (own.replace("db", f"web-{name}").replace("COUNT", count) for name in ("api", "web"))
+        return "".join(f"---\n# Source: web/templates/web.yaml\n{text}" for text in texts)
+
+    pretend_helm(monkeypatch, printed)
+    for side, count in (("old", 3), ("new", 1)):
+        write(CHART | {"apps/web/values.yaml": f"api:\n  replicas: {count}\nweb:\n  replicas: {count}\n"}, side)
+    write({"nodes.yaml": NODES})
+    rows = diff(["nodes.yaml", "old/apps"], ["nodes.yaml", "new/apps"]).findings.rows()
+    assert [row["line"] for row in rows if row["rule"] == "replicas"] == [2, 4]
+
+
+def pretend_helm(monkeypatch, printed):
+    """Let charts render to what *printed* returns, without the time that a process takes."""
+    monkeypatch.setattr("gxsim.gate.sides.check_tools", lambda *_: None)
+    monkeypatch.setattr("gxsim.loader.rendering._chart_text", printed)
+
+
+def test_a_case_of_a_suite_renders_a_chart_with_its_values_and_without_chance(monkeypatch):
+    texts = iter(["first", "second", "third"])
+    pretend_helm(
+        monkeypatch,
+        lambda chart: RANDOM.replace("{{ randAlpha 16 }}", next(texts)).replace("{{ now }}", chart.values[0].name),
+    )
+    write({"nodes.yaml": NODES, **CHART})
+    case = load_case(BenchCase(name="p", files=("nodes.yaml", "apps"), values=("prod.yaml",)), Path())
+    assert case.cluster.workloads[0].template.annotations == {"checksum": "same0000", "time": "prod.yaml"}
+
+
+def test_a_case_of_a_suite_names_the_storage_class_that_it_lacks():
+    claim = "{accessModes: [ReadWriteOnce], storageClassName: fast, resources: {requests: {storage: 1Gi}}}"
+    write(
+        {"a.yaml": f"{NODES}---\n{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: a}}, spec: {claim}}}"}
+    )
+    notes = load_case(BenchCase(name="p", files=("a.yaml",)), Path()).notes
+    assert [note.subject for note in notes if note.first] == ["StorageClass fast"]

@@ -5,21 +5,25 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
 from msgspec import Struct
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import Argument, ScenarioError
+from gxsim.gate.chart_releases import Releases, chart_release
 from gxsim.gate.exceptions import Accepted
 from gxsim.gate.expectations import read_expectation
+from gxsim.gate.sides import rendered_case
 from gxsim.loader.bounds import check_growth
 from gxsim.loader.case import Case
 from gxsim.loader.cluster_files import value_at
 from gxsim.loader.documents import Document, read, read_one
 from gxsim.loader.fields import read_fields, unknown_name
+from gxsim.loader.files import nearest_file
 from gxsim.loader.own_kinds import check_header
+from gxsim.loader.storage_classes import NO_CLASS, as_part_of_cluster, with_storage_classes
 from gxsim.loader.tables import UserTable, read_table
 from gxsim.loader.typed_values import read_typed
 from gxsim.model.cluster import Cluster
@@ -27,6 +31,7 @@ from gxsim.model.expectation import Expectation
 from gxsim.model.fields import python_names, spec
 from gxsim.model.model import Model
 from gxsim.model.node import HOSTNAME, Node
+from gxsim.model.notes import UNKNOWN, Note
 from gxsim.model.pod import Container, Pod, PodTemplate
 from gxsim.model.scenario import Scenario
 from gxsim.model.selectors import NodeSelector, NodeSelectorTerm, Requirement
@@ -36,6 +41,7 @@ from gxsim.plan.keep_placement import rolled_out_from
 from gxsim.plan.place import place_case
 from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
 from gxsim.study.case import case_of
+from gxsim.units import listed
 
 FORMER_NAMES: dict[str, str] = {}  # of figures that got a better name, with that name: files keep the former one
 
@@ -63,10 +69,12 @@ class BenchCase:
     optional: bool = spec(False, doc="Whether the case is left out where its files are not there")
     tolerance: Mapping[str, float] = spec(doc="How much worse a figure may be, in its own unit", ge=0, factory=dict)
     expect: tuple[str, ...] = spec((), doc="What must hold in this case, beside what the suite expects")
+    values: tuple[str, ...] = spec((), doc="Files with values for the charts among its files")
+    releases: tuple[str, ...] = spec((), doc="What these charts are installed as, as in gxsim diff --release")
 
     def absent(self, folder: Path) -> str:
         """The first of its files that is not there; empty if all are."""
-        paths = (*self.files, *(path for path in (self.trace_nodes, self.trace_pods) if path))
+        paths = (*self.files, *self.values, *(path for path in (self.trace_nodes, self.trace_pods) if path))
         return next((path for path in paths if not (folder / path).exists()), "")
 
 
@@ -184,7 +192,7 @@ def load_case(case: BenchCase, folder: Path) -> Case:
     if case.trace_nodes:
         cluster = _trace(folder / case.trace_nodes, folder / case.trace_pods)
         return Case(scenario=Scenario(name=case.name, manifests=()), cluster=cluster, model=Model())
-    loaded = case_of([folder / name for name in case.files], case.node_shapes)
+    loaded = _with_note_on_classes(_rendered(case, folder))
     if case.remove_nodes:
         try:
             loaded = _without_nodes(loaded, case.remove_nodes)
@@ -195,6 +203,37 @@ def load_case(case: BenchCase, folder: Path) -> Case:
         check_growth(cluster, case.grow, f"{case.name}: grow")
         cluster = grown(cluster, case.grow)
     return replace(loaded, cluster=cluster, placement=loaded.placement if case.grow == 1 else None)
+
+
+def _rendered(case: BenchCase, folder: Path) -> Case:
+    """The files of *case*, with kustomizations and charts rendered; errors name its fields in place of options."""
+    paths, values = ([folder / name for name in names] for names in (case.files, case.values))
+    if missing := next((file for file in values if not file.is_file()), None):
+        raise ScenarioError(f"{case.name}: values", f"there is no file {missing}{nearest_file(missing)}")
+    try:
+        releases = Releases([*map(chart_release, case.releases)])
+        loaded = rendered_case(paths, partial(case_of, node_shapes=case.node_shapes), values, releases)
+    except ScenarioError as error:
+        where = error.args[0]
+        if isinstance(where, Argument) and (field := {"values": "values", "release": "releases"}.get(where.name)):
+            raise ScenarioError(f"{case.name}: {field}", *error.args[1:]) from None
+        if isinstance(last := error.args[-1], Argument) and last.name == "values":
+            raise ScenarioError(*error.args[:-1], f"values: [FILE] in the case {case.name}") from None
+        raise
+    notes = (replace(one, reason=one.reason.replace("--release", "the field releases")) for one in loaded.notes)
+    notes = (replace(one, reason=one.reason.replace("--values", "the field values")) for one in notes)
+    return replace(loaded, notes=tuple(notes))
+
+
+def _with_note_on_classes(case: Case) -> Case:
+    """*case*, which says what ``diff`` would take to exist; baselines hold the figures without these classes."""
+    with as_part_of_cluster():
+        assumed = with_storage_classes(case.cluster)[0].storage_classes
+    if not (names := sorted({one.name for one in assumed} - {one.name for one in case.cluster.storage_classes})):
+        return case
+    reason = "not in the input, so that pods with such claims are measured as Pending; add it to the files of the case"
+    note = Note(category=UNKNOWN, subject=f"StorageClass {listed(names)}", reason=reason, first=True)
+    return replace(case, notes=(*(one for one in case.notes if one != NO_CLASS), note))
 
 
 def _without_nodes(case: Case, names: Sequence[str]) -> Case:

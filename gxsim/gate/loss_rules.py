@@ -1,6 +1,6 @@
 """Findings of what the loss of one node or zone stops after a change, and did not before, or for less long."""
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from math import inf
 from typing import NamedTuple
@@ -219,7 +219,7 @@ class Comparison:
         worst = None
         for old in self.olds:
             for area in self._areas_before(old, stop):
-                before = old.play(area).get(subject)
+                before = _stop_of(old.play(area), subject, stop.workloads)
                 if before and (worst is None or before.lasts_s > worst.lasts_s):
                     worst = before
                 if not self._is_longer(stop, worst):
@@ -269,6 +269,14 @@ class Comparison:
             cause=key_of(f"Service {subject.name}") if subject.kind == SERVICE else None,
             workloads=(*stop.workloads, *(key for key in stop.needed if key in self.concerned)),
         )
+
+
+def _stop_of(stops: Mapping[Subject, Stop], subject: Subject, workloads: Sequence[Key]) -> Stop | None:
+    """The stop of *subject*; that of a workload has the name of its Service for as long as it has one."""
+    if subject in stops or subject.kind in LACKS or not workloads:
+        return stops.get(subject)
+    of_services = (stop for other, stop in stops.items() if other.kind == SERVICE and not stop.why)
+    return next((stop for stop in of_services if set(workloads) <= set(stop.workloads)), None)
 
 
 def _has_service(side: Side, name: str) -> bool:

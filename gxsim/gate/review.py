@@ -24,6 +24,7 @@ from gxsim.gate.reference_rules import PRIORITY, References
 from gxsim.gate.removal_rules import removal_findings
 from gxsim.gate.rollout_rules import rollout_findings
 from gxsim.gate.schema_rules import schema_findings
+from gxsim.gate.service_rules import service_findings
 from gxsim.gate.sides import Sides, named_sides, sides_in_git
 from gxsim.gate.unread_fields import edited_unread_fields
 from gxsim.gate.waiting_rules import waiting_findings
@@ -168,7 +169,7 @@ def _findings(
     change: Change, losses: tuple[Losses, Losses], moved: set[Key], survival: Table
 ) -> tuple[list[Finding], list[Note]]:
     """What the rules find: first in the objects, then by the losses and the rollout that these findings point to."""
-    rules = (workload_findings, removal_findings, placement_findings, policy_findings)
+    rules = (workload_findings, removal_findings, placement_findings, policy_findings, service_findings)
     findings = [finding for rule in rules for finding in rule(change)]
     stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)

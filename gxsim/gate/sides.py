@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Protocol
@@ -15,6 +15,7 @@ from gxsim.gate.fetched_charts import settle_dependencies
 from gxsim.gate.findings import FieldPath
 from gxsim.gate.repository import BaseTree, base_tree, on_each_side, share_ignored
 from gxsim.gate.sources import Sources
+from gxsim.gate.steady_charts import fix_chance
 from gxsim.gate.unreadable_base import repair_base
 from gxsim.gate.unused_values import notes_on_unused_values
 from gxsim.loader.capabilities import kube_version_of
@@ -100,6 +101,28 @@ def named_sides(
     )
     names = names_in_documents([*before.file_names, *after.file_names, *_files(sources)], [*old_paths, *new_paths])
     return Sides(old=before, new=after, file_names=names, notes=(*of_charts, *notes), drift=drift, sources=sources)
+
+
+def rendered_case(
+    paths: Sequence[str | Path],
+    load: Callable[[Input], Case],
+    values: Sequence[Path] = (),
+    releases: Releases = NO_RELEASES,
+) -> Case:
+    """The Case of *paths*, rendered as a side of a change is, and alike in every run. Raises ScenarioError."""
+    paths = [*map(folder_meant, paths)]
+    check_tools(paths, values)
+    renderings = renderings_of(paths, values, releases.given, _kube_version(paths, None))
+    sources = Sources(old=renderings)
+    _check_values(values, sources)
+    notes = _settled(sources, paths, releases, None)
+    if not renderings:
+        return load(paths)
+    fix_chance(renderings)
+    with substituted(substitute_of(renderings)):
+        case = load(paths)
+    notes += [note for one in renderings for note in one.notes]
+    return replace(case, notes=(*case.notes, *dict.fromkeys(notes)))
 
 
 def _values_of_sides(values: Sequence[Path], folders: Sequence[Path]) -> tuple[list[Path], list[Path]]:

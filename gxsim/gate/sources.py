@@ -11,7 +11,9 @@ from gxsim.gate.findings import FieldPath
 from gxsim.loader.cluster_files import value_at
 from gxsim.loader.documents import Document
 from gxsim.loader.rendering import Rendering
+from gxsim.loader.subcharts import VALUES
 
+_KEY = re.compile(r"""([ -]*)["']?([\w./-]+)["']?:(?:\s|$)""")
 SHORT_NAMES = {  # what the values of charts call objects
     "PodDisruptionBudget": ("pdb", "podDisruptionBudget"),
     "HorizontalPodAutoscaler": ("hpa", "autoscaling"),
@@ -19,11 +21,15 @@ SHORT_NAMES = {  # what the values of charts call objects
 
 
 class EditedLine(NamedTuple):
-    """A line of the new side that is not in the old one; where lines are gone, the *text* is theirs."""
+    """A line of the new side that is not in the old one; where lines are gone, the *text* is theirs.
+
+    *keys* are those of its path in the YAML file.
+    """
 
     file: Path
     line: int
     text: str
+    keys: tuple[str, ...] = ()
 
 
 class Sources(NamedTuple):
@@ -35,9 +41,10 @@ class Sources(NamedTuple):
     def locate(self, document: Document, path: FieldPath) -> tuple[str, int | None] | None:
         """File and line of the edit behind the field at *path*; None for a *document* that is not rendered.
 
-        That is the edited line of its source, of a patch or of values that has the field's name and value. Where
-        several fit equally there is no line, unless they are in one block of edited lines; where they are in several
-        files, the file is the last of the values, else the source.
+        That is the edited line of its source, of a patch or of values that has the field's name and value; of
+        several lines of values, the one below a key that is in the object's name. Where several still fit equally there
+        is no line, unless they are in one block of edited lines; where they are in several files, the file is the last
+        of the values, else the source.
         """
         for one in (*self.new, *self.old):
             source = next((made.source for made in one.objects if one.name_of(made.source) == document.file), None)
@@ -51,6 +58,7 @@ class Sources(NamedTuple):
                 words = {"false", *SHORT_NAMES.get(document.kind, ())}
             fits = [len(words & _words_in(line)) for line in edited]
             best = [line for line, fit in zip(edited, fits, strict=True) if fit == max(fits)]
+            best = _of_object(best, value_at(document.value, ("metadata", "name")), one.values)
             if overriding := [file for file in one.values if any(line.file == file for line in best)]:
                 best = [line for line in best if line.file == overriding[-1]]
             if len({line.file for line in best}) != 1:
@@ -82,6 +90,31 @@ def _words_in(line: EditedLine) -> set[str]:
     return set(re.findall(r"[\w.%-]+", line.text))
 
 
+def _of_object(lines: Sequence[EditedLine], name: str, values: Sequence[Path]) -> list[EditedLine]:
+    """Those of *lines* whose keys say most of *name*; the end counts first, as a name begins with the release."""
+    parts = re.split(r"[-.]", name)
+    ranks = {"".join(parts[begin:end]): (end, end - begin) for end in range(len(parts) + 1) for begin in range(end)}
+
+    def rank(line: EditedLine) -> list[tuple[int, int]]:
+        keys = line.keys if line.file in values or line.file.name == VALUES else ()
+        words = (re.sub(r"[-_.]", "", key.lower()) for key in keys)
+        return sorted({ranks[word] for word in words if word in ranks}, reverse=True)
+
+    best = max(map(rank, lines), default=[])
+    return [line for line in lines if rank(line) == best]
+
+
+def _keys_by_line(lines: Sequence[str]) -> list[tuple[str, ...]]:
+    """The keys of the path of each of *lines*, by their indentation."""
+    above, paths = dict[int, str](), []
+    for line in lines:
+        if match := _KEY.match(line):
+            depth = len(match[1])
+            above = {indent: key for indent, key in above.items() if indent < depth} | {depth: match[2]}
+        paths.append(tuple(above.values()))
+    return paths
+
+
 def _line_in_block(best: Sequence[EditedLine], edited: Sequence[EditedLine], path: FieldPath) -> int | None:
     """The first of the *best* lines that names most of *path*; None unless all lines between them are *edited*."""
     block = {line.line for line in edited if line.file == best[0].file}
@@ -94,11 +127,12 @@ def _edited_lines(old: Path, new: Path) -> Iterator[EditedLine]:
     before, after = (file.read_text("utf-8", "replace").splitlines() if file.is_file() else [] for file in (old, new))
     if before == after:
         return
+    old_keys, new_keys = _keys_by_line(before), _keys_by_line(after)
     for tag, begin, end, first, last in SequenceMatcher(None, before, after).get_opcodes():
         if tag == "delete":
-            yield EditedLine(new, max(first, 1), " ".join(before[begin:end]))
+            yield EditedLine(new, max(first, 1), " ".join(before[begin:end]), old_keys[end - 1])
         elif tag != "equal":
-            yield from (EditedLine(new, index + 1, after[index]) for index in range(first, last))
+            yield from (EditedLine(new, index + 1, after[index], new_keys[index]) for index in range(first, last))
 
 
 def _words_of(value: Any, path: FieldPath) -> set[str]:
