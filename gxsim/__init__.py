@@ -1,5 +1,7 @@
 """Simulates a Kubernetes cluster: placement, failure and recovery, from manifests or from what kubectl exports.
 
+``gxsim.cluster("cluster.json")`` is a cluster as one object, with tables, changes, and the commands as its methods.
+
 Every command of ``gxsim --help`` is a function of the same name: ``gxsim.lose("cluster.json", "worker-2")``. Its first
 argument is files of any kind, the name of a bundled scenario, or the Case that ``load`` makes of them. Its answer has
 ``tables``, ``table(name)`` is one of them as a DataFrame, and ``notes`` say what of the input was assumed or left out.
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
     from gxsim.gate.bench import bench
     from gxsim.gate.review import diff
     from gxsim.loader.case import Case
+    from gxsim.notebook.cluster import cluster
     from gxsim.plan.allocation import allocation
     from gxsim.plan.compare import compare
     from gxsim.plan.drain import drain
@@ -54,6 +57,7 @@ __all__ = [
     "__version__",
     "allocation",
     "bench",
+    "cluster",
     "compare",
     "diff",
     "drain",
@@ -85,6 +89,7 @@ _MODULES = {
     "ScenarioError": "errors",
     "allocation": "plan.allocation",
     "bench": "gate.bench",
+    "cluster": "notebook.cluster",
     "compare": "plan.compare",
     "diff": "gate.review",
     "drain": "plan.drain",

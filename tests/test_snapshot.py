@@ -1,6 +1,7 @@
 """``gxsim snapshot``: a real kubectl lists a recorded cluster, and the file gives the answers of the recording."""
 
 import errno
+import gc
 import json
 import os
 import pty
@@ -448,3 +449,14 @@ def test_ingresses_are_saved_where_their_classes_are_refused(serve: Serve, monke
     objects, origin = listed()
     assert ingress | {"metadata": metadata | {"annotations": {}}} in objects
     assert origin.not_listed == {"IngressClass": FORBIDDEN}
+
+
+def test_a_cluster_without_files_is_that_of_kubectl_and_leaves_no_file(serve: Serve) -> None:
+    serve()
+    cluster = gxsim.cluster()
+    assert list(cluster.nodes.node) == sorted(NODES)
+    file = cluster._source.snapshot.path
+    assert file.stat().st_mode & 0o077 == 0
+    del cluster
+    gc.collect()
+    assert not file.exists()

@@ -144,32 +144,14 @@ def _doubts(review: Review) -> list[str]:
 def _print_review(review: Review, own: Review, view: View) -> None:
     """Print *review*, of which *own* is what ``-n`` asks for."""
     from gxsim.cli.answers import show_answer
-    from gxsim.report.answer import Answer
-    from gxsim.report.changes import in_other_namespaces, unready_grid
-    from gxsim.report.document import tables_document
+    from gxsim.report.commands.diff import diff_answer
     from gxsim.report.drift import drift_lines
-    from gxsim.report.planned import changed_nodes_grid, moves_grids
-    from gxsim.report.review import finding_lines, verdict
 
     if view.output == Format.markdown and not view.quiet:
         echo(*_comment(review, own, view).split("\n"))
         return
-    elsewhere = [*in_other_namespaces(review, view.namespace)] if view.namespace else []
-    details = [unready_grid(own), changed_nodes_grid(own)]
     drift = drift_lines(review.drift, namespace=view.namespace, full=view.verbose or view.is_data)
-    shown = Answer(
-        sentences=[verdict(own, view.namespace)],
-        lines=[*finding_lines(own, full=view.verbose), *drift, *elsewhere],
-        grids=lambda: moves_grids(review),
-        details=lambda: details,
-        document=lambda: tables_document(
-            "DiffResult", review.tables.values(), hasEffect=own.has_effect, passed=not own.fails, drift="".join(drift)
-        ),
-        main_table="moves",
-        new_namespaces=review.namespaces,
-        of_all_namespaces="the figures of nodes",
-        beginning=review.beginning,
-    )
+    shown = diff_answer(review, view.namespace, drift=drift, full=view.verbose)
     is_one_line = not (review.has_effect or view.verbose)
     show_answer(shown, view._replace(quiet=True) if is_one_line else view)
     if (is_one_line or view.quiet) and not view.is_data and (lines := [*_doubts(review), *drift]):

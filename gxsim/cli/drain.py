@@ -1,6 +1,7 @@
 """``gxsim drain``: an orderly drain, or an upgrade of all nodes, planned."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -15,11 +16,6 @@ if TYPE_CHECKING:
     from gxsim.plan.drain import DrainPlan
     from gxsim.plan.upgrade import UpgradePlan
     from gxsim.report.advice_text import AdviceList
-
-MOST_SENTENCES = 3  # of the answer; further ones follow it as lines
-OF_ALL_NAMESPACES = "what blocks a drain, side effects, times and quorums"
-WHOLE_TABLES = ("obstacles", "upgrade_quorums")
-OF_RUNS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
 
 
 class Failure(StrEnum):
@@ -68,13 +64,10 @@ def drain(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
-    from gxsim.model.notes import ABOUT_OUTAGES
     from gxsim.plan.drain import drain as plan_drain
     from gxsim.plan.upgrade import upgrade
     from gxsim.report.advice import in_documents
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
-    from gxsim.report.survival import drain_details, drain_grids, drain_sentences
+    from gxsim.report.commands.drain import drain_answer, upgrade_answer
     from gxsim.study.case import case_of
 
     if bool(nodes) == every_node:
@@ -106,25 +99,11 @@ def drain(
     if not nodes:
         with step(SIMULATE, "drains") as drains:
             whole = upgrade(case, surge=surge, duration_s=duration, progress=drains.advance, **common)
-        _print_upgrade(whole, view, command)
+        show_answer(replace(upgrade_answer(whole, view.namespace), advice=_advice(whole, command, view)), view)
         raise typer.Exit(_exit_code(whole, fail_on))
     with step(SIMULATE, "drains") as drains:
         plan = plan_drain(case, nodes, progress=drains.advance, **common)
-    times = {name: getattr(plan, name) for name in (*OF_RUNS, "helped_s", "fastest_helped_s", "slowest_helped_s")}
-    sentences = drain_sentences(plan, view.namespace)
-    shown = Answer(
-        sentences=sentences[:MOST_SENTENCES],
-        lines=sentences[MOST_SENTENCES:],
-        advice=_advice(plan, command, view),
-        grids=lambda: drain_grids(plan),
-        details=lambda: drain_details(plan),
-        document=lambda: tables_document("DrainResult", plan.tables.values(), **times),
-        beginning=plan.beginning,
-        about=ABOUT_OUTAGES,
-        of_all_namespaces=OF_ALL_NAMESPACES,
-        whole_tables=WHOLE_TABLES,
-    )
-    show_answer(shown, view)
+    show_answer(replace(drain_answer(plan, view.namespace), advice=_advice(plan, command, view)), view)
     raise typer.Exit(_exit_code(plan, fail_on))
 
 
@@ -141,28 +120,3 @@ def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -
     groups = (group for group in plan.quorums.rows() if group["group"] != API_SERVER)
     found = {Failure.blocked: plan.done_runs < plan.runs, Failure.quorum: any(map(is_ever_away, groups))}
     return int(any(found[failure] for failure in fail_on or [Failure.blocked]))
-
-
-def _print_upgrade(plan: "UpgradePlan", view: View, command: Sequence[str]) -> None:
-    from gxsim.cli.answers import show_answer
-    from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
-    from gxsim.report.upgrade import upgrade_details, upgrade_grids, upgrade_lines, upgrade_sentences
-
-    sentences, about = upgrade_sentences(plan, view.namespace), (*ABOUT_OUTAGES, ABOUT_SERVERS)
-    names = (*OF_RUNS, "keeps_quorum", "surge", "away_s")
-    fields = {name: getattr(plan, name) for name in names} | {"summary": upgrade_lines(plan, view.namespace)}
-    shown = Answer(
-        sentences=sentences[:MOST_SENTENCES],
-        lines=sentences[MOST_SENTENCES:],
-        advice=_advice(plan, command, view),
-        grids=lambda: upgrade_grids(plan),
-        details=lambda: upgrade_details(plan),
-        document=lambda: tables_document("UpgradeResult", plan.tables.values(), **fields),
-        beginning=plan.beginning,
-        about=about,
-        of_all_namespaces=OF_ALL_NAMESPACES,
-        whole_tables=WHOLE_TABLES,
-    )
-    show_answer(shown, view)

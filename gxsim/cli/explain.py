@@ -33,38 +33,17 @@ def explain(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
-    from gxsim.model.notes import ABOUT_OUTAGES
     from gxsim.plan.explain import explain as explain_pod
     from gxsim.plan.explain_failure import ExplainedFailure
-    from gxsim.report.answer import Answer
-    from gxsim.report.causes import cause_grids, verdict
-    from gxsim.report.document import tables_document
-    from gxsim.report.planned import explained_grid, explained_sentences
+    from gxsim.report.commands.explain import explain_answer
     from gxsim.study.case import case_of
 
     case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
     explained = explain_pod(case, view.in_namespace(pod), node, at=at)
-    if isinstance(explained, ExplainedFailure):
-        facts = {"object": explained.object, "state": explained.state, "firstCause": explained.first_cause}
-        shown = Answer(
-            sentences=[verdict(explained)],
-            grids=lambda: cause_grids(explained),
-            document=lambda: tables_document(
-                "ExplainResult", explained.tables.values(), **facts, atSeconds=explained.at_s
-            ),
-            beginning=explained.beginning,
-            about=ABOUT_OUTAGES,
-            is_of_namespace=True,
-        )
-        show_answer(shown, view)
-        raise typer.Exit(1 if explained.state == "fails" else 0)
-    choice = {"pod": explained.pod, "chosen": explained.chosen}
-    shown = Answer(
-        sentences=explained_sentences(explained),
-        grids=lambda: [explained_grid(explained)],
-        document=lambda: tables_document("ExplainResult", explained.tables.values(), **choice),
-        is_of_namespace=True,
-        beginning=explained.beginning,
+    show_answer(explain_answer(explained), view)
+    fails = (
+        explained.state == "fails"
+        if isinstance(explained, ExplainedFailure)
+        else not any(explained.nodes.columns["fits"])
     )
-    show_answer(shown, view)
-    raise typer.Exit(0 if any(explained.nodes.columns["fits"]) else 1)
+    raise typer.Exit(1 if fails else 0)

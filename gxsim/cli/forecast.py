@@ -46,12 +46,8 @@ def forecast(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from
-    from gxsim.model.notes import ABOUT_ETCD
     from gxsim.plan.forecast import forecast as ask
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
-    from gxsim.report.forecast import forecast_document, main_grids, storage_grids
-    from gxsim.report.forecast_opening import forecast_lines, forecast_sentences
+    from gxsim.report.commands.forecast import forecast_answer
 
     case, first_day = case_from(scenario, filename, node_shape, set_var, strict=strict), start.date() if start else None
     with step(SIMULATE, "growth"):
@@ -60,17 +56,4 @@ def forecast(
         from gxsim.report.forecast_plot import draw
 
         draw(answer.levels, plot, first_day)
-    main = main_grids(answer.levels)
-    shown = Answer(
-        sentences=forecast_sentences(answer, first_day),
-        lines=forecast_lines(answer, first_day),
-        grids=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name in main],
-        details=lambda: [grid for grid in storage_grids(answer, first_day) if grid.name not in main],
-        main_table="disks",
-        document=lambda: forecast_document(answer) | tables_document("ForecastResult", answer.tables.values()),
-        beginning=answer.beginning,
-        about=(ABOUT_ETCD,),
-        of_all_namespaces="the disks of nodes, etcd and documented figures",
-        has_own_rows=True,
-    )
-    show_answer(shown, view)
+    show_answer(forecast_answer(answer, first_day), view)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from gxsim.cli.advice import Advise, Changes, command_words
+from gxsim.cli.edits import Edits, with_edits
 from gxsim.cli.output import Files, Runs, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
 
 
 @with_view()
+@with_edits
 def lose(
     targets: Annotated[
         list[str],
@@ -46,18 +48,22 @@ def lose(
     set_var: Variables = None,
     strict: Strict = False,
     *,
+    edits: Edits,
     view: View,
 ) -> None:
     """What happens if this node, zone or workload fails?
 
     Exits with 1 if a Service, or a workload without one, loses its last ready endpoint, a store its majority, or the
     control plane is down, in any run. Pods that a snapshot lacks count where gxsim places them.
+    --scale, --grow and the like change the cluster first, as in whatif.
     """
     from gxsim.cli.output import variables_of
     from gxsim.plan.lose import lose as play_loss
     from gxsim.study.case import case_of
 
-    case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+    variables = variables_of(set_var)
+    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = edits.made_to(case, view, variables, strict=strict)
     with step(SIMULATE, "runs" if runs > 1 else "the loss") as all_runs:
         answer = play_loss(
             case,
@@ -80,6 +86,7 @@ def lose(
         "--node-shape": node_shape,
         "--scheduler-config": [scheduler_config],
         "--set-var": set_var,
+        **edits.options,
         "--with": changes,
     }
     command = command_words(["lose", *targets], options)
@@ -92,22 +99,13 @@ def lose(
 def _print_answer(answer: LossAnswer, view: View, command: Sequence[str]) -> None:
     from shutil import get_terminal_size
 
-    from gxsim.report.lose import ABOUT_LOSSES, headline, markdown, paragraphs, short_answer
+    from gxsim.report.lose import markdown, paragraphs
 
     if view.is_data or view.quiet:
         from gxsim.cli.answers import show_answer
-        from gxsim.report.answer import Answer
-        from gxsim.report.document import tables_document
+        from gxsim.report.commands.lose import lose_answer
 
-        shown = Answer(
-            sentences=short_answer(answer),
-            document=lambda: tables_document("LoseResult", answer.tables.values(), headline=headline(answer)),
-            main_table="services",
-            beginning=answer.beginning,
-            about=ABOUT_LOSSES,
-            is_of_namespace=True,
-        )
-        show_answer(shown, view)
+        show_answer(lose_answer(answer), view)
     elif view.output == Format.markdown:
         echo(*markdown(answer, full=view.verbose, command=command).split("\n"))
     else:

@@ -45,7 +45,7 @@ Shapes = Annotated[
     typer.Option(
         "--node-shape",
         help="Nodes to add, such as count=4,cpu=16,memory=64Gi. Also: gpu, pods, storage, volumes, zone, name, price. "
-        "Or like=NAME[,count=2]. Repeatable.",
+        "Or like=NAME[,count=2], or a machine type: m6i.xlarge,count=2. Repeatable.",
     ),
 ]
 Scheduler = Annotated[

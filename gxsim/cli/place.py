@@ -29,21 +29,11 @@ def place(
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
     from gxsim.plan.place import place as place_pods
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
-    from gxsim.report.planned import placed_grids, placed_sentences
+    from gxsim.report.commands.place import place_answer
 
     variables = variables_of(set_var)
     placed = place_pods(
         filename, node_shape or (), scheduler=scheduler_config, variables=variables, seed=seed, strict=strict
     )
-    shown = Answer(
-        sentences=placed_sentences(placed, placed.beginning.notes, view.namespace),
-        grids=lambda: placed_grids(placed),
-        document=lambda: tables_document("PlaceResult", placed.tables.values()),
-        main_table="placement",
-        of_all_namespaces="the figures of nodes",
-        beginning=placed.beginning,
-    )
-    show_answer(shown, view)
+    show_answer(place_answer(placed, view.namespace), view)
     raise typer.Exit(1 if placed.waiting_in(view.namespace) else 0)

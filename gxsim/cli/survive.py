@@ -84,10 +84,8 @@ def survive(
 def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool:
     """Print the answer for one cluster; returns whether it is safe."""
     from gxsim.cli.answers import show_answer
-    from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
     from gxsim.report import survive as report
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
+    from gxsim.report.commands.survive import survive_answer
 
     def show_singles(so_far: "Survival") -> None:
         if (left := sum(so_far.asked.values()) - len(so_far.matrix)) >= MANY_LOSSES:
@@ -95,21 +93,7 @@ def _show_one(case: "Case", play: Callable[..., "Survival"], view: View) -> bool
 
     with step(SIMULATE, "losses") as losses:
         answer = play(case, progress=losses.advance, after_singles=show_singles)
-    fields = {"warnings": answer.warnings, "groups": answer.groups, "safe": answer.is_safe}
-    fields |= {"down_before": tuple(answer.down_before), "anyway": answer.anyway}
-    shown = Answer(
-        sentences=report.survival_sentences(answer),
-        lines=report.survival_lines(answer),
-        grids=lambda: report.damage_grids(answer),
-        details=lambda: report.survival_grids(answer),
-        closing=report.survival_closing(answer),
-        document=lambda: tables_document("SurviveResult", answer.tables.values(), **fields),
-        main_table=answer.matrix.name,
-        beginning=answer.beginning,
-        about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
-        of_all_namespaces="the control plane and the figures of nodes",
-    )
-    show_answer(shown, view)
+    show_answer(survive_answer(answer), view)
     for warning in answer.warnings:
         echo(f"warning: {warning}", err=True)
     return answer.is_safe

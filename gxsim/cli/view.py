@@ -1,12 +1,14 @@
 """The options that say how an answer is printed: the same names with the same meaning in every command."""
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from enum import StrEnum
 from functools import wraps
 from typing import Annotated, Any, NamedTuple, get_type_hints
 
 import typer
+
+Command = Callable[..., None]
 
 
 class Format(StrEnum):
@@ -54,36 +56,44 @@ FORMATS_HELP = "How to print. wide: all columns, each row in one line; rows: JSO
 
 def with_view(
     *, more_formats: tuple[str, ...] = (), formats_help: str = "", has_namespaces: bool = True
-) -> Callable[[Callable[..., None]], Callable[..., None]]:
+) -> Callable[[Command], Command]:
     """Give a command ``-o``, ``--json``, ``--table``, ``-n``, ``-q`` and ``-v``, as its argument ``view``."""
     formats: Any = StrEnum("Format", [*Format, *more_formats]) if more_formats else Format
     options = [
-        _option("output", formats, formats.table, "-o", "; ".join(filter(None, (FORMATS_HELP, formats_help))) + "."),
-        _option("json", bool, False, "", "Short for -o json."),
-        _option("table", str, "", "", "Only this table of -o csv, json, yaml or rows; csv has the main one otherwise."),
-        *[_option("namespace", str, "", "-n", NAMESPACE_HELP)] * has_namespaces,
-        _option("quiet", bool, False, "-q", "The answer only; of a scenario with expectations, their verdict."),
-        _option("verbose", bool, False, "-v", "All details, and every object that is not modelled or assumed."),
+        option("output", formats, formats.table, "-o", "; ".join(filter(None, (FORMATS_HELP, formats_help))) + "."),
+        option("json", bool, False, "", "Short for -o json."),
+        option("table", str, "", "", "Only this table of -o csv, json, yaml or rows; csv has the main one otherwise."),
+        *[option("namespace", str, "", "-n", NAMESPACE_HELP)] * has_namespaces,
+        option("quiet", bool, False, "-q", "The answer only; of a scenario with expectations, their verdict."),
+        option("verbose", bool, False, "-v", "All details, and every object that is not modelled or assumed."),
     ]
 
-    def decorate(command: Callable[..., None]) -> Callable[..., None]:
-        @wraps(command)
-        def with_options(**arguments: Any) -> None:
-            view = _view(**{option.name: arguments.pop(option.name) for option in options})
-            command(**arguments, view=view)
-
-        hints, own = get_type_hints(command, include_extras=True), inspect.signature(command).parameters.values()
-        parameters = [*(one.replace(annotation=hints[one.name]) for one in own if one.name != "view"), *options]
-        with_options.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
-        with_options.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
-        return with_options
-
-    return decorate
+    return lambda command: with_options(command, options, "view", _view)
 
 
-def _option(name: str, kind: Any, default: Any, short: str, text: str) -> inspect.Parameter:
-    option = typer.Option(*filter(None, (f"--{name}", short)), help=text, show_default=False)
-    return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=Annotated[kind, option])
+def with_options(
+    command: Command, options: Sequence[inspect.Parameter], name: str, make: Callable[..., Any]
+) -> Command:
+    """*command* with *options*; it gets what *make* returns for their values as its keyword *name*."""
+
+    @wraps(command)
+    def with_values(**arguments: Any) -> None:
+        value = make(**{one.name: arguments.pop(one.name) for one in options})
+        command(**arguments, **{name: value})
+
+    hints, own = get_type_hints(command, include_extras=True), inspect.signature(command).parameters.values()
+    parameters = [*(one.replace(annotation=hints[one.name]) for one in own if one.name != name), *options]
+    with_values.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
+    with_values.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
+    return with_values
+
+
+def option(name: str, kind: Any, default: Any, short: str, text: str) -> inspect.Parameter:
+    """The option *name* of the type *kind*, with its *short* name and the *text* of its help."""
+    declared = typer.Option(*filter(None, (f"--{name.replace('_', '-')}", short)), help=text, show_default=False)
+    return inspect.Parameter(
+        name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=Annotated[kind, declared]
+    )
 
 
 def _view(*, output: str, json: bool, **others: Any) -> View:

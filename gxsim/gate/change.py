@@ -189,13 +189,13 @@ class Change:
         return [key for key in self.new.workloads if not namespaces or "" in namespaces or key[1] in namespaces]
 
 
-def played_change(sides: Sides) -> Change:
-    """The change between *sides*, rolled out. Raises ScenarioError where neither has a node."""
+def played_change(sides: Sides, played: tuple[Placed, RolledOut] | None = None) -> Change:
+    """The change between *sides*, rolled out unless it is *played* already. Raises ScenarioError without any node."""
     objects, edits = (sides.old.objects, sides.new.objects), Edits(sides)
     left_out, updates = left_out_objects(*objects, sides.new.cluster.notes), refused_updates(*objects)
     expired = tuple(key for key in updates if _has_expired(key, edits))
     refused = left_out | {key: update for key, update in updates.items() if key not in expired}
-    before, rollout = place_sides(sides.old, sides.new, refused)
+    before, rollout = played or place_sides(sides.old, sides.new, refused)
     old, new = Side(before), Side(rollout.placed)
     if rollout.is_given:
         rollout = replace(effects(before, None, rollout.placed), is_given=True)

@@ -3,11 +3,9 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from gxsim.errors import ScenarioError
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import CLUSTER, WARNING, Finding, Key
-from gxsim.loader.prices import HOURS_PER_MONTH, PRICE, Price, price_of
-from gxsim.model.node import Node
+from gxsim.loader.prices import PRICE, Price, checked_price, money, per_month
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.state import CPU, MEMORY
 from gxsim.units import listed
@@ -30,39 +28,22 @@ def cost_findings(change: Change) -> tuple[list[Finding], list[Note]]:
 
 
 def _prices(side: Side) -> dict[str, Price | None]:
-    return {node.name: _price(node) for node in side.state.nodes}
-
-
-def _price(node: Node) -> Price | None:
-    try:
-        return price_of(node)
-    except ValueError as error:
-        raise ScenarioError(node.source or f"Node {node.name}", f"annotation {PRICE}: {error}") from None
-
-
-def _per_month(prices: Iterable[Price | None]) -> float | None:
-    """What *prices* come to; None where one is unknown, or they are in several currencies."""
-    prices = [*prices]
-    known = [price for price in prices if price]
-    if len(known) < len(prices) or len({price.currency for price in known}) > 1:
-        return None
-    return HOURS_PER_MONTH * sum(price.per_hour for price in known)
+    return {node.name: checked_price(node) for node in side.state.nodes}
 
 
 def _money(amount: float | None, prices: Iterable[Price | None]) -> str:
-    currency = next((price.currency for price in prices if price), "")
-    return "unknown" if amount is None else f"{amount:,.{0 if amount >= 100 else 2}f} {currency}".rstrip()
+    return money(amount, next((price.currency for price in prices if price), ""))
 
 
 Prices = dict[str, Price | None]
 
 
 def _dearer_nodes(old: Prices, new: Prices, *, added: Prices, removed: Prices) -> Iterator[Finding]:
-    if _per_month([*added.values(), *removed.values()]) is None:
+    if per_month([*added.values(), *removed.values()]) is None:
         return
-    more = (_per_month(added.values()) or 0.0) - (_per_month(removed.values()) or 0.0)
+    more = (per_month(added.values()) or 0.0) - (per_month(removed.values()) or 0.0)
     if more >= LEAST_PER_MONTH:
-        before, after = (_money(_per_month(side.values()), added.values()) for side in (old, new))
+        before, after = (_money(per_month(side.values()), added.values()) for side in (old, new))
         text = f"the nodes cost {_money(more, added.values())} more a month"
         total = "" if "unknown" in (before, after) else f": {after}, before: {before}"
         yield _finding(text, total, (before, after), cause=("Node", "", min(added)))
@@ -71,7 +52,7 @@ def _dearer_nodes(old: Prices, new: Prices, *, added: Prices, removed: Prices) -
 def _dearer_requests(change: Change, prices: Iterable[Price | None]) -> Iterator[Finding]:
     """The price of all nodes, times the mean of the shares of CPU and memory that are requested."""
     prices = [*prices]
-    if not (total := _per_month(prices)):
+    if not (total := per_month(prices)):
         return
     offered = change.new.state.allocatable[:, [CPU, MEMORY]].sum(axis=0).clip(1)
     old, new = (
@@ -101,6 +82,6 @@ def _notes(prices: list[Price | None], *, is_named: bool) -> Iterator[Note]:
     if is_named and dates:
         reason = f"list prices on demand of {listed(dates)}, of one region; the annotation {PRICE} gives a node its own"
         yield Note(category=ASSUMED, subject="Cost", reason=reason, first=True)
-    elif any(prices) and _per_month(prices) is None:
+    elif any(prices) and per_month(prices) is None:
         reason = f"not compared, as not all nodes have a price in one currency; the annotation {PRICE} gives it"
         yield Note(category=ASSUMED, subject="Cost", reason=reason, first=True)

@@ -5,12 +5,10 @@ from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.build import graph_of, zone_of
 from gxsim.dependencies.graph import GROUP, Graph, Vertex
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import Key
-from gxsim.loader.targets import LABELS
-from gxsim.model.node import Node
 from gxsim.state.selection import selected
 
 NODE, ZONE = "node", "zone"
@@ -27,11 +25,6 @@ class Area(NamedTuple):
         if self.kind == ZONE:
             return f"zone {self.name}"
         return f"{self.name} (leader of the control plane)" if self.name == leader else self.name
-
-
-def zone_of(node: Node) -> str:
-    """The zone of *node*; empty without one."""
-    return next((node.labels[key] for key in LABELS["Zone"] if key in node.labels), "")
 
 
 def areas_of(side: Side) -> dict[Area, list[str]]:

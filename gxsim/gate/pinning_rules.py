@@ -6,9 +6,9 @@ from functools import cached_property
 import numpy as np
 
 from gxsim.controllers.named_node import allowed_nodes
+from gxsim.dependencies.build import zone_of
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, key_of
-from gxsim.gate.loss_areas import zone_of
 from gxsim.gate.workload_rules import Pair, new_jobs, pairs
 from gxsim.loader.twin_nodes import CORDON
 from gxsim.model.node import Taint

@@ -39,6 +39,9 @@ from gxsim.model.names import namespace_in
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.observe.table import Table
 from gxsim.plan.diff import Difference, difference, moves_between, pending_by_node, survival_table
+from gxsim.plan.place import Placed
+from gxsim.plan.revisions import Revision, as_one
+from gxsim.plan.rollouts import RolledOut
 from gxsim.study.beginning import Beginning, notes_of
 from gxsim.study.case import Input, case_of
 from gxsim.study.new_volumes import notes_on_new_volumes
@@ -130,8 +133,22 @@ def diff(
         return _reviewed(sides, fail_on, policy)
 
 
-def _reviewed(sides: Sides, fail_on: str, policy: Policy | None) -> Review:
-    change = played_change(sides)
+@collector_paused()
+def diff_of_revisions(old: Revision, new: Revision) -> Review:
+    """As ``diff``, with the pods of both sides where these revisions have them. Raises ScenarioError."""
+    steps, after = new.since(old), replace(new.placed, case=new.case)
+    rollout = replace(as_one(steps), placed=after) if steps else RolledOut(placed=after, is_given=True)
+    before = replace(old.case, objects=tuple(old.documents))
+    sides = Sides(old=before, new=replace(new.case, objects=tuple(new.documents)), file_names=old.case.file_names)
+    review = _reviewed(sides, "error", None, (replace(old.placed, case=old.case), rollout))
+    rows = (row | {"file": "", "line": None} for row in review.findings.rows())  # no file holds these edits
+    return replace(review, findings=FINDINGS.table(rows))
+
+
+def _reviewed(
+    sides: Sides, fail_on: str, policy: Policy | None, played: tuple[Placed, RolledOut] | None = None
+) -> Review:
+    change = played_change(sides, played)
     before, after, losses = change.old.placed, change.new.placed, Losses.of(change)
     headroom = [*headroom_findings(change)]  # first, as its losses of nodes are those of the table survival
     known = change.old.pending, change.new.pending

@@ -55,6 +55,7 @@ from gxsim.loader.servers import with_servers
 from gxsim.loader.storage_classes import notes_on_refused_claims
 from gxsim.loader.traces import refuse_empty_traces, with_traces
 from gxsim.loader.twin_nodes import with_twins
+from gxsim.loader.typed_nodes import notes_on_types
 from gxsim.loader.usage_amounts import notes_on_usage
 from gxsim.loader.version_concerns import Question
 from gxsim.model.cluster import REPLACING_PODS, Cluster
@@ -86,7 +87,8 @@ class Case:
     assumes something adds to it.
 
     ``served_before`` are the Services with a ready endpoint before manifests beside the snapshot were applied,
-    ``ran_before`` the workloads with a ready pod.
+    ``ran_before`` the workloads with a ready pod. ``removed`` has the nodes that edits took out, and the bare pods that
+    went with them.
     """
 
     scenario: Scenario
@@ -99,6 +101,7 @@ class Case:
     notes: tuple[Note, ...] = ()
     served_before: frozenset[str] = frozenset()
     ran_before: frozenset[str] = frozenset()
+    removed: Cluster = field(default_factory=Cluster, repr=False)
     document: Document | None = field(default=None, repr=False)
     own_documents: tuple[Document, ...] = field(default=(), repr=False)
     objects: tuple[Document, ...] = field(default=(), repr=False)
@@ -425,7 +428,7 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str]) -> tuple[Cluster, 
             command = "kubectl get nodes -o json > nodes.json, then -f nodes.json"
             remedy = f"the snapshot says of nodes that {cluster.not_listed['Node']}; who may: {command}"
         raise ScenarioError(first.source, f"{problem}; {remedy}, or place such pods anew with ", EXAMPLE)
-    notes = _notes_on_pods(cluster)
+    notes = [*_notes_on_pods(cluster), *notes_on_types(added)]
     if strangers:
         moved = {id(pod): _without_node(pod) for pod in strangers}
         pods = (moved.get(id(pod), pod) for pod in cluster.pods)

@@ -1,21 +1,25 @@
 """Nodes in shorthand: ``count=4,cpu=16,memory=64Gi`` for input that has none of its own."""
 
 import itertools
+import re
 from collections import Counter
 from collections.abc import Container, Mapping, Sequence
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.bounds import MOST_NODES
 from gxsim.loader.fields import unknown_name
+from gxsim.loader.machine_types import TYPE_LABELS, MachineType, machine_types
 from gxsim.loader.prices import PRICE, read_price
 from gxsim.model.limits import at_most
 from gxsim.model.node import HUGE_PAGES, Node, is_extended
+from gxsim.model.volume_drivers import ZONE
 from gxsim.units import cpu_milli, own_bytes, whole
 
 # Of a disk that the shape does not say, as much as ordinary pods ask for: managed services give nodes 20 to 128 GiB.
 DEFAULTS = {"count": "1", "name": "node", "pods": "110", "storage": "100Gi", "zone": ""}
 GPUS = "nvidia.com/gpu"  # what ``gpu`` means
 REQUIRED = ("cpu", "memory")
+TYPE = "type"
 VOLUMES = "volumes"  # that a node attaches, of each driver
 ATTACH_LIMIT = "gxsim/attach-limit"  # the annotation that has them, also in the manifest of such a node
 EXAMPLE = Argument("node_shapes", "count=4,cpu=16,memory=64Gi", "gxsim.load")
@@ -31,9 +35,11 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
     Fields: ``cpu`` and ``memory`` must be given; ``count`` 1, ``name`` node, ``pods`` 110, ``storage`` 100Gi, ``zone``
     none unless given; ``gpu``, any resource with its domain, such as ``amd.com/gpu``, and huge pages, such as
     ``hugepages-2Mi``, none; ``volumes`` that it attaches as many as the other nodes; ``price`` for an hour unknown.
-    Raises ScenarioError.
+    A machine ``type``, which may stand first without its name, gives what is not given. Raises ScenarioError.
     """
-    fields = {**DEFAULTS, **_fields(shape)}
+    given = _fields(shape)
+    known = _machine_type(shape, given)
+    fields = {**DEFAULTS, **_fields_of(known), **given}
     extended = {name: amount for name, amount in fields.items() if is_extended(name)}
     missing = [name for name in REQUIRED if name not in fields]
     if missing:
@@ -56,10 +62,48 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
     names = (name for number in itertools.count() if (name := f"{fields['name']}-{number}") not in taken)
     annotations = {ATTACH_LIMIT: str(numbers[VOLUMES])} if VOLUMES in numbers else {}
     annotations |= {PRICE: fields["price"]} if "price" in fields else {}
+    labels = {ZONE: fields["zone"]} if fields["zone"] else {}
+    if known:
+        labels |= {TYPE_LABELS[0]: known.type, "kubernetes.io/arch": known.arch, "beta.kubernetes.io/arch": known.arch}
     return tuple(
-        _node(name, fields["zone"], amounts=allocatable, annotations=annotations)
+        _node(name, labels, amounts=allocatable, annotations=annotations)
         for name in itertools.islice(names, numbers["count"])
     )
+
+
+def _machine_type(shape: str, fields: Mapping[str, str]) -> MachineType | None:
+    """The machine type that *shape* with these *fields* names; raises ScenarioError unless its amounts are known."""
+    if TYPE not in fields:
+        return None
+    known = machine_types().get(fields[TYPE].lower())
+    if known is None or not (known.allocatable_memory_mib or fields.keys() >= {*REQUIRED}):
+        problem = f"gxsim does not know what {fields[TYPE]} leaves for pods; give amounts such as cpu=8,memory=32Gi"
+        raise ScenarioError(Argument("node_shapes", shape), problem)
+    return known
+
+
+def _fields_of(known: MachineType | None) -> dict[str, str]:
+    if known is None:
+        return {}
+    fields = {
+        "name": re.sub("[^a-z0-9]+", "-", known.type.lower()),
+        "pods": known.max_pods,
+        VOLUMES: known.attach_limit,
+    }
+    if known.allocatable_memory_mib:
+        fields |= {"cpu": f"{known.allocatable_cpu_milli}m", "memory": f"{known.allocatable_memory_mib}Mi"}
+    return {name: value for name, value in fields.items() if value}
+
+
+def written_fields(shape: str) -> list[tuple[str, str]]:
+    """Name and value of each field of *shape*, unchecked; a first one without a name is the machine type."""
+    parts = (part.partition("=") for part in _with_named_type(shape).split(","))
+    return [(name.strip().lower(), value.strip()) for name, _, value in parts]
+
+
+def _with_named_type(shape: str) -> str:
+    first = shape.partition(",")[0].strip()
+    return f"{TYPE}={shape}" if re.fullmatch(r"[A-Za-z][\w./-]*", first) and first not in REQUIRED else shape
 
 
 def attach_limit(node: Node) -> int | None:
@@ -94,14 +138,14 @@ def _check_sense(shape: str, fields: Mapping[str, str], amounts: Mapping[str, in
 def _fields(shape: str) -> dict[str, str]:
     """The fields of *shape*, a text such as ``EXAMPLE``."""
     fields = dict[str, str]()
-    for part in shape.split(","):
+    for part in _with_named_type(shape).split(","):
         name, equals, value = (text.strip() for text in part.partition("="))
         name = GPUS if name.lower() == "gpu" else name if name.startswith(HUGE_PAGES) else name.lower()
         if not equals or not value:
             raise ScenarioError(
                 Argument("node_shapes", shape), f"expected name=value, got {part!r}; for example {EXAMPLE.value}"
             )
-        if name not in (*DEFAULTS, *REQUIRED, VOLUMES, "price") and not is_extended(name):
+        if name not in (*DEFAULTS, *REQUIRED, VOLUMES, "price", TYPE) and not is_extended(name):
             problem = f"unknown field {name!r}; {unknown_name(name, [*REQUIRED, *DEFAULTS, 'gpu', VOLUMES, 'price'])}"
             raise ScenarioError(Argument("node_shapes", shape), problem)
         if fields.setdefault(name, value) != value:
@@ -109,11 +153,11 @@ def _fields(shape: str) -> dict[str, str]:
     return fields
 
 
-def _node(name: str, zone: str, *, amounts: Mapping[str, int], annotations: Mapping[str, str]) -> Node:
+def _node(name: str, own: Mapping[str, str], *, amounts: Mapping[str, int], annotations: Mapping[str, str]) -> Node:
     # Those of every kubelet, old names included (initialNode in kubernetes pkg/kubelet/kubelet_node_status.go).
     labels = {"kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
     labels |= {"beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": "amd64"}
-    labels |= {"topology.kubernetes.io/zone": zone} if zone else {}
+    labels |= own
     return Node(name=name, labels=labels, annotations=annotations, allocatable=amounts, capacity=amounts, source=SOURCE)
 
 

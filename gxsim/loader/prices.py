@@ -1,18 +1,15 @@
 """What a node costs: as its shape or annotation says, or by the list price of its machine type."""
 
-import csv
 import re
-from functools import cache
-from pathlib import Path
+from collections.abc import Iterable
 from typing import NamedTuple
 
+from gxsim.errors import ScenarioError
+from gxsim.loader.machine_types import machine_type_of, machine_types
 from gxsim.model.node import Node
 
 PRICE = "gxsim/price"  # the annotation of a Node with its price for an hour, such as "0.38" or "0.38 EUR"
-TYPE_LABELS = ("node.kubernetes.io/instance-type", "beta.kubernetes.io/instance-type")
 HOURS_PER_MONTH = 730  # a twelfth of a year, as the price calculators of AWS, Azure and Google Cloud count
-# List prices on demand for Linux, each with its region and date; docs/placement-gate.md names the sources.
-MACHINE_TYPES = Path(__file__).with_name("machine_types.csv")
 _WRITTEN = re.compile(r"(\d+(?:\.\d*)?|\.\d+)\s*([A-Za-z]{3})?")
 
 
@@ -35,14 +32,29 @@ def price_of(node: Node) -> Price | None:
     """The price of *node*; None where it is unknown. Raises ValueError for an annotation that is no price."""
     if PRICE in node.annotations:
         return read_price(node.annotations[PRICE])
-    machine_type = next((node.labels[key] for key in TYPE_LABELS if key in node.labels), "")
-    return _list_prices().get(machine_type.lower()) if machine_type else None
+    known = machine_types().get(name.lower()) if (name := machine_type_of(node.labels)) else None
+    return (
+        Price(float(known.price_per_hour), known.currency, known.price_date) if known and known.price_per_hour else None
+    )
 
 
-@cache
-def _list_prices() -> dict[str, Price]:
-    with MACHINE_TYPES.open(encoding="utf-8", newline="") as file:
-        rows = (row for row in csv.DictReader(file) if row["price_per_hour"])
-        return {
-            row["type"].lower(): Price(float(row["price_per_hour"]), row["currency"], row["price_date"]) for row in rows
-        }
+def checked_price(node: Node) -> Price | None:
+    """As ``price_of``; raises ScenarioError with the place of the node."""
+    try:
+        return price_of(node)
+    except ValueError as error:
+        raise ScenarioError(node.source or f"Node {node.name}", f"annotation {PRICE}: {error}") from None
+
+
+def per_month(prices: Iterable[Price | None]) -> float | None:
+    """What *prices* come to; None where one is unknown, or they are in several currencies."""
+    prices = [*prices]
+    known = [price for price in prices if price]
+    if len(known) < len(prices) or len({price.currency for price in known}) > 1:
+        return None
+    return HOURS_PER_MONTH * sum(price.per_hour for price in known)
+
+
+def money(amount: float | None, currency: str) -> str:
+    """``280 USD``, ``8.50`` or ``unknown``."""
+    return "unknown" if amount is None else f"{amount:,.{0 if amount >= 100 else 2}f} {currency}".rstrip()

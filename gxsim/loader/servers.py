@@ -82,6 +82,29 @@ def with_servers(model: Model, cluster: Cluster) -> tuple[Model, tuple[Note, ...
     return model, tuple(_note(subject, reason, ABOUT_SERVERS) for subject, reason in assumed.items() if reason)
 
 
+def without_nodes(model: Model, gone: Collection[str]) -> tuple[Model, tuple[Note, ...]]:
+    """*model* after the nodes *gone* were taken out of its groups and domains in order, and what is assumed of that."""
+
+    def staying(names: Iterable[str]) -> tuple[str, ...]:
+        return tuple(name for name in names if name not in gone)
+
+    of_groups = (name for group in model.consensus_groups if group.control_plane for name in group.nodes)
+    servers = dict.fromkeys((*model.control_plane.servers, *of_groups))
+    groups = (group for group in model.consensus_groups if not group.nodes or staying(group.nodes))
+    domains = (domain for domain in model.failure_domains if not domain.nodes or staying(domain.nodes))
+    model = dataclasses.replace(
+        model,
+        consensus_groups=tuple(dataclasses.replace(group, nodes=staying(group.nodes)) for group in groups),
+        failure_domains=tuple(dataclasses.replace(domain, nodes=staying(domain.nodes)) for domain in domains),
+        control_plane=dataclasses.replace(model.control_plane, servers=staying(model.control_plane.servers)),
+    )
+    if not (removed := [name for name in servers if name in gone]):
+        return model, ()
+    others = listed(staying(servers), 3) or "other machines, to which it has to be moved first"
+    reason = f"it loses {listed(removed, 3)}, and is taken to go on with {others}"
+    return model, (Note(category=ASSUMED, subject="Control plane", reason=reason, first=True),)
+
+
 def run_outside(model: Model) -> bool:
     """Whether the control plane of *model* runs on none of the nodes, as in EKS, GKE and AKS."""
     return not _names_servers(model) and not model.control_plane.servers

@@ -11,7 +11,8 @@ from gxsim.loader.bounds import MOST_NODES
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.inputs import items_of
-from gxsim.loader.node_shape import EXAMPLE, SOURCE
+from gxsim.loader.node_shape import EXAMPLE, SOURCE, written_fields
+from gxsim.loader.typed_nodes import Present, without_types
 from gxsim.model.limits import at_most
 from gxsim.model.node import labels_of_twin
 
@@ -20,7 +21,8 @@ CORDON = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
 
 def with_twins(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[list[Document], list[str]]:
     """*documents* with the twins that *shapes* ask for, and the other shapes. Raises ScenarioError."""
-    result, texts = list(documents), items_of(shapes)
+    result = list(documents)
+    texts = [text for shape in items_of(shapes) for text in plain_shapes(Argument("node_shapes", shape), documents)]
     for shape in filter(asks_for_twins, texts):
         where, nodes = Argument("node_shapes", shape), by_name(result, "Node")
         name, count = name_and_count(where)
@@ -32,14 +34,19 @@ def with_twins(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[li
     return result, [shape for shape in texts if not asks_for_twins(shape)]
 
 
+def plain_shapes(shape: Argument, documents: Sequence[Document]) -> list[str]:
+    """What *shape* means beside the nodes among *documents*, if it names a machine type. Raises ScenarioError."""
+    return without_types(shape, [Present.written(*one) for one in by_name(documents, "Node").items()])
+
+
 def asks_for_twins(shape: str) -> bool:
     """Whether *shape* has the field ``like``."""
-    return any(name == "like" for name, _ in _fields(shape))
+    return any(name == "like" for name, _ in written_fields(shape))
 
 
 def name_and_count(shape: Argument) -> tuple[str, int]:
     """The node that *shape* copies, and how often. Raises ScenarioError."""
-    written = _fields(shape.value)
+    written = written_fields(shape.value)
     fields = {"count": "1", **dict(written)}
     if fields.keys() != {"like", "count"} or len(dict(written)) < len(written) or not fields["count"].isdecimal():
         raise ScenarioError(shape, "expected like=NAME or like=NAME,count=2")
@@ -89,11 +96,6 @@ def by_name(documents: Sequence[Document], kind: str) -> dict[str, Document]:
     """The last document of each object of *kind*, which has no namespace."""
     subjects = ((*subject_of(document).partition(" "), document) for document in documents)
     return {name: document for own, _, name, document in subjects if own == kind and name}
-
-
-def _fields(shape: str) -> list[tuple[str, str]]:
-    parts = (part.partition("=") for part in shape.split(","))
-    return [(name.strip().lower(), value.strip()) for name, _, value in parts]
 
 
 def _twin(value: Mapping[str, Any], name: str) -> dict[str, Any]:

@@ -9,6 +9,7 @@ from gxsim.loader.updates import RefusedUpdate
 from gxsim.model.names import namespace_in
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.cost import COST, cost_table
 from gxsim.plan.place import NODE_REQUESTS, Placed
 from gxsim.plan.replacements import REFUSED_REPLACEMENTS, newly_refused_replacements
 from gxsim.plan.rollouts import (
@@ -85,7 +86,7 @@ class Difference(Answer):
     ``held_rollouts`` are paused or wait for pods to be deleted.
     ``refused_replacements`` are pods that run and could not be created again, ``still_waiting`` pods that were Pending
     or refused before; no change ``fails`` for these either.
-    ``rolled_out`` says whether any pod had to be replaced, come or go at all.
+    ``rolled_out`` says whether any pod had to be replaced, come or go at all. ``cost`` is that of the nodes.
     """
 
     moves: Table
@@ -100,6 +101,7 @@ class Difference(Answer):
     drain_gaps: Table
     refused_replacements: Table = field(default_factory=lambda: REFUSED_REPLACEMENTS.table(()))
     still_waiting: Table = field(default_factory=lambda: STILL_WAITING.table(()))
+    cost: Table = field(default_factory=lambda: COST.table(()))
     rolled_out: bool = False
     beginning: Beginning | None = None
 
@@ -169,6 +171,7 @@ def difference(
         drain_gaps=DRAIN_GAPS.table(row for change in changes for row in change.drain_gaps),
         refused_replacements=REFUSED_REPLACEMENTS.table(newly_refused_replacements(old.state, new.state)),
         still_waiting=STILL_WAITING.table(still_waiting(old, new)),
+        cost=cost_table(old.state.nodes, new.state.nodes),
         rolled_out=any(change.rolled_out for change in changes) and bool(new.state.pod_active.any()),
     )
 

@@ -18,6 +18,7 @@ from gxsim.loader.precedence import is_live
 from gxsim.loader.priorities import notes_on_priorities
 from gxsim.loader.required_objects import with_required_objects
 from gxsim.loader.service_lb import served_by
+from gxsim.loader.typed_nodes import notes_on_types
 from gxsim.model.autoscaler import Autoscaler
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.model.notes import ASSUMED, Note
@@ -40,7 +41,7 @@ def edited_cluster(
     edited |= _balancers(edited, (*present.workloads, *cluster.workloads))
     nodes = (replace(node, source=SOURCE) if node.source == f"{SOURCE}:1" else node for node in cluster.nodes)
     cluster, notes = with_missing_storage(replace(cluster, nodes=tuple(nodes)))
-    notes += [*notes_on_priorities(cluster), *notes_on_fractional_bytes(cluster)]
+    notes += [*notes_on_priorities(cluster), *notes_on_fractional_bytes(cluster), *notes_on_types(cluster.nodes)]
     if cluster.runtime_classes is None:
         notes += _notes_on_runtime_classes(before, after)
     now = {workload.full_key: workload for workload in present.workloads}

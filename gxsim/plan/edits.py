@@ -2,10 +2,12 @@
 
 import copy
 import json
+import math
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from fractions import Fraction
 from functools import partial
 from pathlib import Path
 from typing import Any, TypedDict
@@ -13,17 +15,19 @@ from typing import Any, TypedDict
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.clusters import files_of_one_cluster
 from gxsim.loader.documents import Document, read
-from gxsim.loader.fields import unknown_name
+from gxsim.loader.fields import nearest_name, unknown_name
 from gxsim.loader.inputs import items_of
 from gxsim.loader.manifests import check_change
 from gxsim.loader.node_shape import SOURCE, nodes_of_shape
 from gxsim.loader.targets import Target, choose
-from gxsim.loader.twin_nodes import asks_for_twins, by_name, name_and_count, twins
+from gxsim.loader.twin_nodes import asks_for_twins, by_name, name_and_count, plain_shapes, twins
 from gxsim.model.node import Node
 
 Documents = list[Document]
 Steps = Sequence[tuple[str | None, str | None]]  # to a field: each a key of a mapping, or an item of a list
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")  # what a name without a kind may mean
+SYSTEM = "kube-system"
+_GROWTH = re.compile(r"([+-]?\d{1,9}(?:\.\d{1,20})?) ?([%x])")
 _STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
 
 
@@ -46,12 +50,13 @@ class Changes(TypedDict, total=False):
     set: str | Sequence[str]
     sets: str | Sequence[str]  # another name of ``set``
     scale: str | Sequence[str]
+    grow: str | Sequence[str]
     add_node: str | Sequence[str]
     remove_node: str | Sequence[str]
 
 
 def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None) -> list[Edit]:
-    """All *changes* in the order they are made: files, fields, replicas, new nodes, nodes that go.
+    """All *changes* in the order they are made: files, fields, replicas, growth, new nodes, nodes that go.
 
     *variables* replace ``${NAME}`` in the files. Raises TypeError for a name that is not among ``Changes``.
     """
@@ -64,6 +69,7 @@ def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None
         "set": _set,
         "sets": _set,
         "scale": _scale,
+        "grow": _grow,
         "add_node": _add_nodes,
         "remove_node": _remove_node,
     }
@@ -112,10 +118,17 @@ def _apply(variables: Mapping[str, str] | None, path: str, documents: Documents)
 
 
 def _add_nodes(shape: str, documents: Documents) -> Documents:
-    """New nodes by their shape, or ``like=NAME[,count=2]`` as twins of a node that is there, with its CSINode."""
+    """New nodes by their shape or machine type."""
     where = Argument("add_node", shape)
+    for plain in plain_shapes(where, documents):
+        documents = _with_nodes(plain, documents, where)
+    return documents
+
+
+def _with_nodes(shape: str, documents: Documents, where: Argument) -> Documents:
+    """New nodes by their amounts, or ``like=NAME[,count=2]`` as twins of a node that is there, with its CSINode."""
     if asks_for_twins(shape):
-        name, count = name_and_count(where)
+        name, count = name_and_count(Argument(where.name, shape))
         return [*documents, *twins(documents, documents[_index_of(documents, name, where, kind="Node")], count)]
     try:
         return [*documents, *nodes_as_documents(nodes_of_shape(shape, by_name(documents, "Node")))]
@@ -157,6 +170,33 @@ def _scale(text: str, documents: Documents) -> Documents:
     return _with_change(
         documents, index, _with_field(documents[index], [("spec", None), ("replicas", None)], int(count))
     )
+
+
+def _grow(text: str, documents: Documents) -> Documents:
+    """With more replicas by ``20%`` or ``1.5x``, rounded up as an autoscaler does.
+
+    They are those of the Deployments outside kube-system; with ``NAME=20%`` those of a namespace, or of one workload.
+    """
+    where, (name, _, amount) = Argument("grow", text), (part.strip() for part in text.rpartition("="))
+    if not (match := _GROWTH.fullmatch(amount)):
+        raise ScenarioError(where, "expected a growth such as 20%, 1.5x or shop=20%")
+    factor = 1 + Fraction(match[1]) / 100 if match[2] == "%" else Fraction(match[1])
+    if factor <= 0:
+        raise ScenarioError(where, "that leaves no replica; expected more than -100%")
+    known = _indexes(documents)
+    chosen = [one for one in known if one.kind == "Deployment" and (one.namespace == name or not name)]
+    chosen = [one for one in chosen if name or one.namespace != SYSTEM]
+    if name and not chosen:
+        index = _index_of(documents, name, where)
+        chosen = [one for one, indexes in known.items() if index in indexes]
+    if not chosen:
+        raise ScenarioError(where, f"the input has no Deployment outside {SYSTEM}; name a workload, as in shop/db=20%")
+    for indexes in (known[one] for one in chosen):
+        given = [count for index in indexes if isinstance(count := _spec(documents[index]).get("replicas"), int)]
+        replicas = math.ceil(factor * (given[-1] if given else 1))
+        changed = _with_field(documents[indexes[-1]], [("spec", None), ("replicas", None)], replicas)
+        documents = _with_change(documents, indexes[-1], changed)
+    return documents
 
 
 def _set(text: str, documents: Documents) -> Documents:
@@ -243,7 +283,21 @@ def _index_of(documents: Documents, name: str, where: Argument, *, kind: str = "
 
     Raises ScenarioError about *where*.
     """
-    known: dict[Target, int] = {}
+    known = _indexes(documents, kind)
+    plain = [target for target in known if target.kind in ((kind,) if kind else WORKLOADS)]
+    target = choose(name, plain, where) or choose(name, (target for target in known if "/" in name), where)
+    if target is None:
+        written = name if "/" in name or not kind else f"{kind.lower()}/{name}"
+        names = [target.written.removeprefix("default/") for target in known]
+        if not kind and (near := nearest_name(name, [f"{one.namespace}/{one.name}" for one in plain])):
+            names = [near] if name.partition("/")[0] == near.partition("/")[0] else names
+        raise ScenarioError(where, f"there is no {written!r}; {unknown_name(written, names)}")
+    return known[target][-1]
+
+
+def _indexes(documents: Documents, kind: str = "") -> dict[Target, list[int]]:
+    """Where the documents of each object are, of those of *kind* if it is given."""
+    known: dict[Target, list[int]] = {}
     for index, document in enumerate(documents):
         value = document.value if isinstance(document.value, dict) else {}
         metadata = value.get("metadata")
@@ -251,14 +305,10 @@ def _index_of(documents: Documents, name: str, where: Argument, *, kind: str = "
         own, space = str(value.get("kind", "")), "" if value.get("kind") == "Node" else "default"
         if kind in ("", own):
             namespace = str(metadata.get("namespace") or space)
-            known[Target(kind=own, name=str(metadata.get("name", "")), namespace=namespace)] = index
-    plain = [target for target in known if target.kind in ((kind,) if kind else WORKLOADS)]
-    target = choose(name, plain, where) or choose(name, (target for target in known if "/" in name), where)
-    if target is None:
-        written = name if "/" in name or not kind else f"{kind.lower()}/{name}"
-        names = [target.written.removeprefix("default/") for target in known]
-        raise ScenarioError(where, f"there is no {written!r}; {unknown_name(written, names)}")
-    return known[target]
+            known.setdefault(Target(kind=own, name=str(metadata.get("name", "")), namespace=namespace), []).append(
+                index
+            )
+    return known
 
 
 def _spec(document: Document) -> dict[str, Any]:

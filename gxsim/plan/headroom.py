@@ -11,9 +11,11 @@ import numpy as np
 
 from gxsim.controllers.admission import Admission, Refused
 from gxsim.controllers.taint_eviction import toleration_s
-from gxsim.errors import Argument
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.case import Case
 from gxsim.loader.costs import ADMITTED_POD_S, LONG_S, warn_of_cost
 from gxsim.loader.inputs import items_of
+from gxsim.loader.typed_nodes import notes_on_types
 from gxsim.model.model import Model
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.observe.answer import Answer
@@ -22,12 +24,13 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.contention import UNREACHABLE
 from gxsim.plan.free_capacity import DEFAULT_SEARCH, Room, RoomsAfterLosses, Search, admitted, plain_pod, room
 from gxsim.plan.increments import Increment, OnePod, OneReplica, Tenant
+from gxsim.plan.own_tenant import own_tenant
 from gxsim.plan.peak import AUTOSCALERS, Peak, peak
 from gxsim.plan.place import place
 from gxsim.plan.request_advice import REQUESTS_AND_USAGE, request_advice
 from gxsim.plan.requested_increment import median_pod, pod_of, replica_of, requested_objects, tenant_of
 from gxsim.plan.resource_measures import REQUESTS, USAGE, VOLUMES, Recount, ResourceMeasure, free, resource_measures
-from gxsim.plan.shapes import shape_table
+from gxsim.plan.shapes import Offer, offer, shape_table
 from gxsim.plan.situations import NodeLosses, node_losses
 from gxsim.plan.webhook_losses import WebhookLosses
 from gxsim.state import CPU, MEMORY, PENDING, PODS, READY, STORAGE, ClusterState
@@ -168,6 +171,8 @@ def headroom(
     podspec: str | Path | None = None,
     workload: str = "",
     mix: str | Path | Sequence[str | Path] = (),
+    tenant: str | Sequence[str] = (),
+    buy: str | Sequence[str] = (),
     namespace: str = "",
     by: str = "",
     max_limit: int = 1000,
@@ -179,27 +184,36 @@ def headroom(
 ) -> Headroom:
     """How many more fit into the cluster at *paths*: manifests, or one scenario, which starts as it says.
 
-    One of *podspec* (a manifest), *workload* (``[namespace/][kind/]name``) and *mix* (manifests of a tenant) says what;
-    without, it is a pod of the median size, that of *namespace* and within its quotas if one is given. Manifests are
-    admitted as that cluster admits new objects. *by* is a node label to tell domains apart by; *scheduler* and
-    *variables* are as for ``place``, as is ``case``, another name of *paths*. Raises ScenarioError.
+    One of *podspec* (a manifest), *workload* (``[namespace/][kind/]name``), *mix* (manifests of a tenant) and *tenant*
+    (namespaces of the cluster) says what; without, it is a pod of the median size, that of *namespace* and within its
+    quotas if one is given. Manifests are admitted as that cluster admits new objects. *buy* are machine types or shapes
+    of a further node to compare. *by* is a node label to tell domains apart by; *scheduler* and *variables* are as for
+    ``place``, as is ``case``, another name of *paths*. Raises ScenarioError.
     """
-    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
+    is_loaded = isinstance(paths, Case)  # variables and strict are then those of the manifests asked for
+    case = case_of(paths, node_shapes, None if is_loaded else variables, scheduler, strict=strict and not is_loaded)
     mix, quotas = items_of(mix), not ignore_quota
     objects, notes = requested_objects(
         case, podspec=podspec, workload=workload, mix=mix, variables=variables, strict=strict
     )
     classes = (*case.cluster.storage_classes, *objects.storage_classes)
     placed = place(replace(case, cluster=replace(case.cluster, storage_classes=classes)))
+    if tenant and (podspec or workload or mix):
+        raise ScenarioError(Argument("tenant"), "says already what to copy; leave out the pod, workload or mix")
+    if tenant:
+        objects, size = own_tenant(placed, items_of(tenant))
+        notes = (*notes, size)
     if podspec:
         increment: Increment = pod_of(objects)
-    elif mix:
+    elif mix or tenant:
         increment = tenant_of(objects, placed.state, quotas=quotas)
         notes = (*notes, *increment.notes())
     else:
         increment = replica_of(placed.state, workload) if workload else median_pod(placed.state, namespace=namespace)
     search = Search(profile=placed.framework.profile, most=max_limit, quotas=quotas)
-    answer = headroom_of(placed.state, increment, placed.case.model, search, label=by)
+    offers = [offer(placed.state, shape) for shape in items_of(buy)]
+    notes = (*notes, *notes_on_types(node for _, node in offers))
+    answer = headroom_of(placed.state, increment, placed.case.model, search, label=by, offers=offers)
     new_volumes = notes_on_new_volumes(placed.case.cluster, _with_copy(placed.state, increment))
     started = with_missing_kinds(placed.beginning, placed.state, at_peak=True)
     if stranded := _stranded_pods(placed.state):
@@ -241,8 +255,9 @@ def headroom_of(
     search: Search = DEFAULT_SEARCH,
     *,
     label: str = "",
+    offers: Sequence[Offer] = (),
 ) -> Headroom:
-    """Ask for *increment* in every situation and by every counting.
+    """Ask for *increment* in every situation and by every counting, and with each of the *offers* as a further node.
 
     Raises ScenarioError for a *label* no node has.
     """
@@ -275,7 +290,7 @@ def headroom_of(
         fits=_fits_table(state, worst, losses),
         nodes=_node_table(state, measures, now, model),
         domains=_domain_table(state, now, label),
-        shapes=shape_table(state, increment, now, search),
+        shapes=shape_table(state, increment, now, search, offers),
         autoscalers=at_peak.autoscalers,
         requests=request_advice(state, model.usage),
         usage=coverage,

@@ -161,7 +161,7 @@ def place(
     an input of which something would be left out. Raises ScenarioError.
     """
     case = case_of(paths, [*items_of(shapes), *items_of(node_shapes)], variables, scheduler, strict=strict)
-    if not case.cluster.nodes:
+    if not (case.cluster.nodes or case.removed.nodes):
         where = case.document.file if case.document else " ".join(case.scenario.manifests)
         raise ScenarioError(where, "the input has no node; add some, for example ", EXAMPLE)
     return place_case(case.with_seed(seed))

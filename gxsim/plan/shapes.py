@@ -2,6 +2,7 @@
 
 import math
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
 
@@ -10,25 +11,30 @@ import numpy as np
 from gxsim.controllers.admission import Admission, Refused
 from gxsim.controllers.daemon_set import missing_daemons
 from gxsim.controllers.ephemeral_claims import trial_pod
+from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.csi_nodes import with_csi_nodes
-from gxsim.loader.node_shape import LEAST_CPU_MILLI, LEAST_MEMORY_BYTES, SOURCE
+from gxsim.loader.machine_types import machine_type_of
+from gxsim.loader.node_shape import LEAST_CPU_MILLI, LEAST_MEMORY_BYTES, SOURCE, nodes_of_shape, written_fields
+from gxsim.loader.typed_nodes import Present, without_types
 from gxsim.model.node import HOSTNAME, HUGE_PAGES, Node, is_extended, labels_of_twin
 from gxsim.observe.nodes import has_disk_size
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.cost import COST, cost_of
 from gxsim.plan.free_capacity import MOST, Room, Search, room
-from gxsim.plan.increments import Increment
+from gxsim.plan.increments import Increment, Tenant
 from gxsim.plan.resource_measures import REQUESTS, Recount, emptied, populate
 from gxsim.scheduler import DEFAULT_PROFILE, Profile, place
 from gxsim.state import CPU, MEMORY, PODS, STORAGE, ClusterState
 from gxsim.units import format_quantity
 
 MOST_SHAPES = 3
+MOST_FURTHER = 10  # nodes that are tried for one copy
 SMALLEST = "smallest for one more copy"
 SHAPES = TableSchema(
     "shapes",
     "Copies that fit more with one further node, by its shape; the first row is the smallest that one copy needs",
     (
-        Column("like", str, "Node that the further one is like", "Like node"),
+        Column("like", str, "Node or shape that the further one is like", "Like node"),
         Column("cpu_milli", int, "CPU that it can give to pods", "CPU"),
         Column("memory_bytes", int, "Memory that it can give to pods", "Memory"),
         Column("disk_bytes", int, "Ephemeral storage that it can give to pods; empty: unknown", "Disk"),
@@ -40,24 +46,54 @@ SHAPES = TableSchema(
             "Other",
         ),
         Column("more", int, "Copies that fit more with it, after the Pending pods that it takes", "More copies"),
+        Column("machine_type", str, "Its machine type; empty: it has none", "Machine type"),
+        COST["cost_per_month"],
+        COST["currency"],
+        Column(
+            "nodes_for_one",
+            int,
+            f"How many such nodes one more copy takes; empty: over {MOST_FURTHER}, or over one and not asked for",
+            "Nodes for one copy",
+        ),
     ),
     given_by=("gxsim headroom",),
 )
 
 
-def shape_table(state: ClusterState, increment: Increment, now: Room, search: Search) -> Table:
-    """One row per node to add: the smallest that lets one more copy in, and one like each of the commonest shapes.
+Offer = tuple[str, Node]  # a further node, and the node or shape that it is like
+
+
+def offer(state: ClusterState, shape: str) -> Offer:
+    """The further node that *shape* means, which may be a machine type or the name of a node. Raises ScenarioError."""
+    where = Argument("buy", shape)
+    plain = without_types(where, [*map(Present.of, state.nodes)])[0]
+    like = dict(written_fields(plain)).get("like", "").removeprefix("node/")
+    if like in state.node_index:
+        return like, _twin(state.nodes[state.node_index[like]])
+    try:
+        return shape, nodes_of_shape(plain, state.node_index)[0]
+    except ScenarioError as error:
+        raise ScenarioError(where, *error.args[1:]) from None
+
+
+def shape_table(
+    state: ClusterState, increment: Increment, now: Room, search: Search, offers: Sequence[Offer] = ()
+) -> Table:
+    """One row per node to add: the smallest that lets one more copy in, the commonest shapes, and the *offers*.
 
     ``more`` copies fit with it than now, its DaemonSet pods and the Pending pods that it takes deducted;
     0 where no node of this shape helps.
     """
-    candidates = [*_least(state, increment), *_existing(state)]
+    candidates = [*_least(state, increment), *_existing(state), *offers]
     rows = []
-    for like, node in candidates:
+    for like, node in dict(candidates).items():
         larger = with_node(state, node, like=like, profile=search.profile)
         place(larger, profile=search.profile)
         fits = room(larger, increment, REQUESTS, replace(search, most=MOST, by_node=False)).fits
-        amounts = larger.allocatable[-1]
+        amounts, cost = larger.allocatable[-1], cost_of([node])
+        more = max(0, fits - now.fits)
+        is_asked = isinstance(increment, Tenant) or like in dict(offers)
+        needed = 1 if more else _nodes_for_one(larger, increment, (like, node), now, search) if is_asked else None
         rows.append(
             {
                 "like": like,
@@ -66,10 +102,27 @@ def shape_table(state: ClusterState, increment: Increment, now: Room, search: Se
                 "disk_bytes": int(amounts[STORAGE]) if like == SMALLEST or has_disk_size(larger)[-1] else None,
                 "pods": int(amounts[PODS]),
                 "extended": _extended(larger),
-                "more": max(0, fits - now.fits),
+                "more": more,
+                "nodes_for_one": needed,
+                "machine_type": machine_type_of(node.labels),
+                "cost_per_month": cost["cost_per_month"],
+                "currency": cost["currency"],
             }
         )
     return SHAPES.table(rows)
+
+
+def _nodes_for_one(larger: ClusterState, increment: Increment, added: Offer, now: Room, search: Search) -> int | None:
+    """How many nodes like the one *added* to make *larger* let one more copy in; None: more than MOST_FURTHER."""
+    like, node = added
+    for count in range(2, MOST_FURTHER + 1):
+        name = f"{node.name}-{count}"
+        twin = replace(node, name=name, labels=labels_of_twin(node.labels, node.name, name))
+        larger = with_node(larger, twin, like=like, profile=search.profile)
+        place(larger, profile=search.profile)
+        if room(larger, increment, REQUESTS, replace(search, most=now.fits + 1, by_node=False)).fits > now.fits:
+            return count
+    return None
 
 
 def _extended(state: ClusterState) -> str:

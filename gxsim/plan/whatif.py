@@ -8,25 +8,19 @@ from typing import Any, Unpack
 import numpy as np
 
 from gxsim.controllers.disruption import budget_status
-from gxsim.errors import ScenarioError
-from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.inputs import items_of
-from gxsim.loader.manifests import GIVEN_TWICE
-from gxsim.loader.node_shape import EXAMPLE
-from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates, said_once
+from gxsim.loader.servers import without_nodes
 from gxsim.model.model import Model
-from gxsim.model.notes import Note
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.diff import Difference, difference, moves_between, newly_pending
-from gxsim.plan.edited import edited_cluster, notes_on_pod_security
-from gxsim.plan.edits import Changes, edits, next_edit, nodes_as_documents
-from gxsim.plan.keep_placement import Key, rolled_out_from
-from gxsim.plan.place import Placed, place_case
+from gxsim.plan.edits import Changes, edits
+from gxsim.plan.place import Placed
 from gxsim.plan.quality import FIGURES, quality
 from gxsim.plan.replacements import refused_replacements
 from gxsim.plan.requested_increment import median_pod
-from gxsim.plan.rollouts import RolledOut, in_the_end
+from gxsim.plan.revisions import Revision
+from gxsim.plan.rollouts import in_the_end
 from gxsim.plan.scale_down import keeps_node
 from gxsim.scheduler import DEFAULT_PROFILE, Profile
 from gxsim.state import PENDING, ClusterState, kind_of
@@ -113,7 +107,9 @@ class WhatIf(Answer):
         """Where the pods were before all changes, and what there is to say about the input and these."""
         started = with_missing_kinds(self.before.beginning, self.before.state, evicts=True)
         new_volumes = notes_on_new_volumes(self.before.case.cluster, self.after.state)
-        return started.with_notes((*self.after.case.cluster.notes, *new_volumes))
+        gone = self.before.state.node_index.keys() - self.after.state.node_index.keys()
+        _, of_servers = without_nodes(self.before.case.model, gone)
+        return started.with_notes((*self.after.case.cluster.notes, *new_volumes, *of_servers))
 
 
 @takes_case
@@ -129,30 +125,20 @@ def whatif(
 ) -> WhatIf:
     """What *changes* do to the cluster at *paths*, made one after the other; fields of one object are set together.
 
-    They are ``apply`` (manifests), ``set`` (fields), ``scale``, ``add_node`` and ``remove_node``, each one text as on
-    the command line or several: ``scale="deploy/web=5"``. The other arguments are as for ``place``.
-    Raises ScenarioError.
+    They are ``apply`` (manifests), ``set`` (fields), ``scale``, ``grow``, ``add_node`` and ``remove_node``, each one
+    text as on the command line or several: ``scale="deploy/web=5"``. The other arguments are as for
+    ``place``. Raises ScenarioError.
     """
     case = case_of(paths, [*items_of(shapes), *items_of(node_shapes)], variables, scheduler, strict=strict)
-    waiting = edits(changes, variables)
-    documents = unedited = [*case.objects, *nodes_as_documents(case.cluster.nodes)]
-    if not case.cluster.nodes:
-        raise ScenarioError("what-if", "the input has no node; add some, for example ", EXAMPLE)
-    placed = [place_case(case)]
-    steps, rolled_out, refused = [], list[RolledOut](), dict[Key, RefusedUpdate]()
-    while waiting:
-        edit, waiting = next_edit(waiting, documents)
-        edited = edit.apply(documents)
-        cluster = edited_cluster(placed[-1].state.cluster, documents, edited, strict=strict)
-        refused_now = left_out_objects(documents, edited, cluster.notes) | refused_updates(documents, edited)
-        refused |= refused_now
-        notes = said_once((note for note in cluster.notes if not _is_replacement(note, case.cluster.notes)), refused)
-        cluster = replace(cluster, notes=(*notes, *notes_on_pod_security(cluster, unedited, edited)))
-        cluster = without_gated_fields(cluster, case.model, edited)
-        rolled_out.append(rolled_out_from(placed[-1], cluster, refused_now))
-        placed.append(rolled_out[-1].placed)
-        documents = edited
-        steps.append(_step(edit.name, moves_between(placed[-2], placed[-1])))
+    first = Revision.first(case, strict=strict)
+    return compared_revisions(first, first.edited(edits(changes, variables)))
+
+
+def compared_revisions(first: Revision, last: Revision) -> WhatIf:
+    """What each edit does on the way from *first* to *last*, which comes of it."""
+    later = last.since(first) or []
+    placed = [revision.placed for revision in (first, *later)]
+    steps = [_step(one.name, moves_between(before, one.placed)) for before, one in zip(placed, later, strict=False)]
     typical = median_pod(*(placement.state for placement in placed))
     qualities = [quality(placement, typical) for placement in placed]
     names = ("before", *(step["change"] for step in steps))
@@ -174,16 +160,11 @@ def whatif(
         difference=difference(
             placed[0],
             placed[-1],
-            in_the_end(rolled_out),
-            [*refused.values()],
+            in_the_end([revision.rolled_out for revision in later]),
+            [update for key, update in last.refused.items() if key not in first.refused],
             pending=(qualities[0].pending, qualities[-1].pending),
         ),
     )
-
-
-def _is_replacement(note: Note, known: Sequence[Note]) -> bool:
-    """Whether *note* says only that a file to be applied has an object of another one, which is what it is for."""
-    return note.reason.startswith(GIVEN_TWICE) and not note.source.startswith(f"{note.files[0]}:") and note not in known
 
 
 def _step(name: str, moves: Table) -> dict[str, Any]:

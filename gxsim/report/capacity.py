@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from gxsim.loader.prices import money
 from gxsim.model.measured import MEASURED
 from gxsim.plan.free_capacity import SEARCH_LIMIT
 from gxsim.plan.headroom import DOMAINS, FITS, FREE_ON_NODES, Headroom
@@ -30,14 +31,16 @@ COUNTS = {
 }
 
 
-def headroom_grids(answer: Headroom, *, by_domain: bool = False) -> list[Grid]:
-    """Copies by situation and counting, and the autoscalers; the domains where the user asks *by_domain*."""
-    return [_fits(answer), *_autoscalers(answer), *(_domains(answer) if by_domain else ())]
+def headroom_grids(answer: Headroom, *, by_domain: bool = False, buys: bool = False) -> list[Grid]:
+    """Copies by situation and counting, and the autoscalers; domains and further nodes where the user asks for them."""
+    asked = [*(_domains(answer) if by_domain else ()), *(_shapes(answer) if buys else ())]
+    return [_fits(answer), *_autoscalers(answer), *asked]
 
 
-def headroom_details(answer: Headroom, *, by_domain: bool = False) -> list[Grid]:
-    """The nodes, the domains unless ``headroom_grids`` has them, further nodes, and requests to change."""
-    return [_nodes(answer), *(() if by_domain else _domains(answer)), *_shapes(answer), *_requests(answer)]
+def headroom_details(answer: Headroom, *, by_domain: bool = False, buys: bool = False) -> list[Grid]:
+    """The nodes, domains and further nodes unless ``headroom_grids`` has them, and requests to change."""
+    unasked = [*(() if by_domain else _domains(answer)), *(() if buys else _shapes(answer))]
+    return [_nodes(answer), *unasked, *_requests(answer)]
 
 
 def headroom_closing(answer: Headroom) -> list[str]:
@@ -80,7 +83,10 @@ def _fits(answer: Headroom) -> Grid:
     }
     columns = (
         heading(FITS["situation"], meaning=f"at peak, {scaled}all Deployments roll out at once and all Jobs run"),
-        *(Heading(title, True, meaning=meanings.get(name, "")) for name, title in COUNTS.items()),
+        *(
+            Heading(title, True, meaning=meanings.get(name, ""), stays=name == "requests")
+            for name, title in COUNTS.items()
+        ),
         heading(FITS["worst_loss"], 100),
         heading(FITS["binds"]),
     )
@@ -205,6 +211,8 @@ def _domains(answer: Headroom) -> list[Grid]:
 
 def _shapes(answer: Headroom) -> list[Grid]:
     others = any(answer.shapes.columns["extended"])
+    takes_several = any(count and count > 1 for count in answer.shapes.columns["nodes_for_one"])
+    is_priced = any(cost is not None for cost in answer.shapes.columns["cost_per_month"])
     rows = tuple(
         row(
             shape["like"],
@@ -213,9 +221,14 @@ def _shapes(answer: Headroom) -> list[Grid]:
             disk_cell(shape["disk_bytes"]),
             *([shape["extended"].replace(",", " ") or "–"] if others else []),
             Cell(f"+{shape['more']}" if shape["more"] > 0 else "none", "good" if shape["more"] > 0 else "warn"),
+            *[str(shape["nodes_for_one"] or "–")] * takes_several,
+            *[shape["machine_type"] or "–", money(shape["cost_per_month"], shape["currency"])] * is_priced,
         )
         for shape in answer.shapes.rows()
     )
     columns = headings(SHAPES, "like", "cpu_milli", "memory_bytes", "disk_bytes", *["extended"] * others, "more")
+    columns += headings(SHAPES, "nodes_for_one") * takes_several
+    columns += headings(SHAPES, "machine_type", "cost_per_month") * is_priced
     note = "How many more copies fit with one more node like these, next to its DaemonSet pods."
+    note += " Prices are list prices unless given." * is_priced
     return [Grid(name="shapes", title="With one more node", note=note, columns=columns, rows=rows)] if rows else []

@@ -3,10 +3,11 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from gxsim.loader.prices import money
 from gxsim.model.names import is_in
 from gxsim.plan.free_capacity import SEARCH_LIMIT
 from gxsim.plan.headroom import Headroom
-from gxsim.plan.shapes import SMALLEST
+from gxsim.plan.shapes import MOST_FURTHER, SMALLEST
 from gxsim.report.limits import short_limits
 from gxsim.units import counted
 
@@ -91,7 +92,24 @@ def _autoscalers(answer: Headroom, namespace: str) -> Iterator[str]:
 
 
 def _new_node(answer: Headroom) -> Iterator[str]:
-    shapes = [shape for shape in answer.shapes.rows() if shape["like"] != SMALLEST and shape["more"] > 0]
-    if shapes:
-        best = max(shapes, key=lambda shape: shape["more"])
-        yield f"A further node like {best['like']} makes room for {best['more']} more."
+    """The further nodes that make room: the cheapest for each copy where prices compare, else the fewest and best."""
+    shapes = [shape for shape in answer.shapes.rows() if shape["like"] != SMALLEST and shape["nodes_for_one"]]
+    priced = [shape for shape in shapes if shape["cost_per_month"] is not None]
+    if len({shape["currency"] for shape in priced}) == 1 and len({shape["cost_per_month"] for shape in priced}) > 1:
+        best = min(priced, key=lambda shape: shape["nodes_for_one"] * shape["cost_per_month"] / max(shape["more"], 1))
+        yield f"{_further_nodes(best)}, at the lowest list or given price for each."
+    elif shapes:
+        best = max(shapes, key=lambda shape: (shape["more"], -shape["nodes_for_one"], shape in priced))
+        yield f"{_further_nodes(best)}."
+    elif answer.nouns[0].startswith("copy of"):
+        yield f"Up to {MOST_FURTHER} further nodes of any one shape that was compared make no room."
+
+
+def _further_nodes(shape: Mapping[str, Any]) -> str:
+    count, cost = shape["nodes_for_one"], shape["cost_per_month"]
+    facts = [shape["machine_type"]] * (shape["machine_type"].lower() not in shape["like"].lower())
+    facts += [f"{money(count * cost, shape['currency'])} a month"] if cost is not None else []
+    like = f"like {shape['like']}" + f" ({', '.join(facts)})" * bool(facts)
+    if count > 1:
+        return f"{count} further nodes {like} make room for one more"
+    return f"A further node {like} makes room for {shape['more']} more"

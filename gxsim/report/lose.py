@@ -29,6 +29,7 @@ from gxsim.report.advice import advice_lists, in_documents
 from gxsim.report.advice_text import AdviceList, advice_lines, advice_markdown
 from gxsim.report.failing import dependents, first_sentences, is_service_or_workload, more_services
 from gxsim.report.footer import footer, input_lines
+from gxsim.report.grid import Cell, Grid, Heading
 from gxsim.report.jobs import job_sentences
 from gxsim.report.markdown import escaped
 from gxsim.report.ranges import in_brackets, job_ranges, only_in_other_runs, span
@@ -176,6 +177,18 @@ def short_answer(answer: LossAnswer) -> list[str]:
     down = [f"{name} ({span})" for name, span, _ in (*_lost_rows(answer), *_dependent_rows(answer))]
     down += [f"{row['workload']} ({_span(answer, row)})" for row in answer.lost_workloads]
     return [headline(answer), *[f"Down: {listed(down, MOST_NAMES)}."] * bool(down), *_as_placed(answer)]
+
+
+def loss_grids(answer: LossAnswer) -> list[Grid]:
+    """The Services that fail, for how long and why."""
+    rows = tuple(tuple(map(Cell, one)) for one in (*_lost_rows(answer), *_dependent_rows(answer)))
+    columns = (Heading("Service"), Heading("Fails", stays=True), Heading("Why", stays=True))
+    return [Grid(name="services", title="Services that fail", columns=columns, rows=rows)] if rows else []
+
+
+def loss_lines(answer: LossAnswer) -> list[str]:
+    """All else that the loss does, a sentence for each subject."""
+    return [*_users(answer), *_sentences(answer, full=False)]
 
 
 def _majorities_of_other_runs(answer: LossAnswer) -> list[str]:

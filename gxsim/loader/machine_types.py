@@ -1,0 +1,42 @@
+"""The machine types of cloud providers that gxsim knows: what they leave for pods, and their list prices.
+
+docs/machine-types.md names the sources of ``machine_types.csv``.
+"""
+
+import csv
+from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+
+TYPE_LABELS = ("node.kubernetes.io/instance-type", "beta.kubernetes.io/instance-type")
+PLATFORMS = {"aws": "EKS", "gcp": "GKE", "azure": "AKS", "hetzner": "K3s", "digitalocean": "DOKS"}
+
+
+class MachineType(NamedTuple):
+    """One row of the table, as texts; what is not known is empty."""
+
+    provider: str
+    type: str
+    arch: str
+    max_pods: str
+    attach_limit: str
+    allocatable_cpu_milli: str
+    allocatable_memory_mib: str
+    allocatable_basis: str
+    price_per_hour: str
+    currency: str
+    price_date: str
+
+
+@cache
+def machine_types() -> dict[str, MachineType]:
+    """All by their names in lower case."""
+    with Path(__file__).with_suffix(".csv").open(encoding="utf-8", newline="") as file:
+        rows = (MachineType(*(row[name] for name in MachineType._fields)) for row in csv.DictReader(file))
+        return {row.type.lower(): row for row in rows}
+
+
+def machine_type_of(labels: Mapping[str, str]) -> str:
+    """The machine type that the *labels* of a node name; empty without one."""
+    return next((str(labels[key]) for key in TYPE_LABELS if key in labels), "")

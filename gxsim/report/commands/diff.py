@@ -1,0 +1,29 @@
+"""What ``diff`` shows."""
+
+from collections.abc import Sequence
+
+from gxsim.gate.review import Review
+from gxsim.report.answer import Answer
+from gxsim.report.changes import in_other_namespaces, unready_grid
+from gxsim.report.document import tables_document
+from gxsim.report.planned import changed_nodes_grid, moves_grids
+from gxsim.report.review import finding_lines, verdict
+
+
+def diff_answer(review: Review, namespace: str = "", *, drift: Sequence[str] = (), full: bool = False) -> Answer:
+    """The verdict and the findings, of *namespace* if one is given; *drift* are the lines on that, *full* cuts none."""
+    own = review.of_namespaces([namespace]) if namespace else review
+    elsewhere = [*in_other_namespaces(review, namespace)] if namespace else []
+    return Answer(
+        sentences=[verdict(own, namespace)],
+        lines=[*finding_lines(own, full=full), *drift, *elsewhere],
+        grids=lambda: moves_grids(review),
+        details=lambda: [unready_grid(own), changed_nodes_grid(own)],
+        document=lambda: tables_document(
+            "DiffResult", review.tables.values(), hasEffect=own.has_effect, passed=not own.fails, drift="".join(drift)
+        ),
+        main_table="moves",
+        new_namespaces=review.namespaces,
+        of_all_namespaces="the figures of nodes",
+        beginning=review.beginning,
+    )

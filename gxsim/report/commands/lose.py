@@ -1,0 +1,20 @@
+"""What ``lose`` shows where it has tables; the terminal and Markdown have the text of ``report.lose``."""
+
+from gxsim.plan.loss_answer import LossAnswer
+from gxsim.report.answer import Answer
+from gxsim.report.document import tables_document
+from gxsim.report.lose import ABOUT_LOSSES, headline, loss_grids, loss_lines, short_answer
+
+
+def lose_answer(answer: LossAnswer, *, with_lines: bool = False) -> Answer:
+    """What is down and why; *with_lines* all else that the loss does."""
+    return Answer(
+        sentences=short_answer(answer),
+        lines=loss_lines(answer) if with_lines else (),
+        grids=lambda: loss_grids(answer),
+        document=lambda: tables_document("LoseResult", answer.tables.values(), headline=headline(answer)),
+        main_table="services",
+        beginning=answer.beginning,
+        about=ABOUT_LOSSES,
+        is_of_namespace=True,
+    )

@@ -1,0 +1,161 @@
+"""``gxsim.cluster``: its tables, changes that give a new cluster, and answers that are those of the commands."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from tests.test_lose import deployment, node
+
+TYPED = ", node.kubernetes.io/instance-type: m5.xlarge}"
+NODES = "".join(
+    node(number, zone, cpu="1").replace(f"zone: {zone}}}", f"zone: {zone}{TYPED}") for number, zone in enumerate("aab")
+)
+SERVER = node(3, "a").replace("zone: a}", 'zone: a, node-role.kubernetes.io/control-plane: ""}')
+CLUSTER = NODES + deployment("cart", [1, 1]) + deployment("web", [0, 1, 2])
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    def load(text=CLUSTER):
+        Path("c.yaml").write_text(text)
+        return gxsim.cluster("c.yaml")
+
+    return load
+
+
+def printed(command, table):
+    answer = json.loads(CliRunner().invoke(app, [*shlex.split(command), "-f", "c.yaml", "-o", "json"]).stdout)
+    return answer["answer"], answer["tables"][table]["columns"]
+
+
+def test_the_tables_say_what_runs_where(cluster):
+    c = cluster()
+    assert list(c.nodes.free_cpu_milli) == [900, 700, 900]
+    assert c.workloads.set_index("workload").loc["shop/cart", ["replicas", "nodes", "requests_cpu_milli"]].tolist() == [
+        2,
+        1,
+        200,
+    ]
+    assert list(c.services.ready_endpoints) == [2, 3]
+    assert c.pods.usage_cpu_milli.isna().tolist() == [True] * 5
+    assert c.volumes.empty
+    assert str(c) == "3 nodes with 5 pods. Requested: 17 % of the CPU, 0 % of the memory. Cost a month: 420 USD."
+
+
+def test_changes_combine_and_leave_the_old_cluster_alone(cluster):
+    c = cluster()
+    d = c.scale("shop/web", 12).add_nodes("m6i.xlarge", 2).remove("node-1")
+    assert list(d.nodes.node) == ["node-0", "node-2", "m6i-xlarge-b-0", "m6i-xlarge-a-0"]
+    assert (len(d.pods), len(c.pods), len(c.nodes)) == (14, 5, 3)
+    review = c.diff(d)
+    assert list(review.cost.cost_per_month) == [420.48, 280.32, 140.16, 560.64]
+    assert review.moves.query("old == 'node-1'").pods.sum() == 3
+
+
+@pytest.mark.parametrize(
+    ("ask", "command", "table"),
+    [
+        (lambda c: c.grow("50%").lose("node-1", hours=1), "lose node-1 --for 1h --grow 50%", "services"),
+        (
+            lambda c: c.remove("node-1").headroom(tenant="shop", buy="m6i.xlarge"),
+            "headroom --remove-node node-1 --tenant shop --buy m6i.xlarge",
+            "shapes",
+        ),
+        (lambda c: c.whatif(scale={"shop/web": 40}), "whatif --scale shop/web=40", "steps"),
+        (lambda c: c.place(), "place", "placement"),
+        (lambda c: c.explain("shop/web"), "explain shop/web", None),
+        (lambda c: c.survive(), "survive", None),
+        (lambda c: c.drain("node-1", advise=False), "drain node-1 --no-advise", "services"),
+    ],
+)
+def test_an_answer_is_that_of_its_command(cluster, ask, command, table):
+    answer = ask(cluster())
+    sentences, columns = printed(command, table or answer.tables[0])
+    frame = answer[table or answer.tables[0]]
+    assert str(answer) == " ".join(sentences)
+    assert (list(frame), list(frame.iloc[:, 0])) == (list(columns), next(iter(columns.values())))
+    assert "<table" in answer._repr_html_()
+
+
+def test_a_tenant_is_a_copy_of_a_namespace_also_after_its_node_is_gone(cluster):
+    def fits(c):
+        return c.headroom(tenant="shop").fits.query("counting == 'requests' and situation == 'now'").fits.item()
+
+    c = cluster()
+    assert (fits(c), fits(c.remove("node-1")), fits(c.scale("web", 8))) == (5, 3, 2)
+    assert fits(c.remove("node-0", "node-1", "node-2")) == 0
+
+
+def test_a_tenant_that_is_larger_than_a_node_takes_several(cluster):
+    answer = cluster().scale("web", 28).headroom(tenant="shop")
+    assert "3 further nodes like node-0 (m5.xlarge, 420 USD a month) make room for one more." in answer._repr_html_()
+
+
+@pytest.mark.parametrize(
+    ("growth", "replicas"), [(("10%",), [3, 4]), ((2, "shop/web"), [2, 6]), (("-50%", "shop"), [1, 2])]
+)
+def test_growth_rounds_replicas_up(cluster, growth, replicas):
+    assert list(cluster().grow(*growth).workloads.replicas) == replicas
+
+
+def test_a_machine_type_of_the_cluster_gives_copies_in_the_emptiest_zones(cluster):
+    nodes = cluster().add_nodes("M5.XLARGE", 3).nodes
+    assert sorted(nodes.zone) == [*"aaabbb"]
+    assert set(nodes.allocatable_cpu_milli) == {1000}
+
+
+def test_a_node_without_a_price_makes_the_cost_unknown(cluster):
+    c = cluster()
+    review = c.diff(c.add_nodes("cpu=8,memory=32Gi"))
+    assert "420 USD → unknown (1 node added: unknown)" in review._repr_html_()
+
+
+def test_manifests_get_their_first_nodes(cluster):
+    manifest = deployment("web", [0, 1]).split("---")[1].replace(", uid: d-web", "")
+    assert list(cluster(manifest).add_nodes("cpx41", 2).nodes.pods) == [1, 1]
+
+
+def test_the_removal_of_the_only_server_is_said(cluster):
+    answer = cluster(CLUSTER + SERVER).remove("node-3").lose("node-0", advise=False)
+    assert "to which it has to be moved first" in answer._repr_html_()
+
+
+def test_a_change_that_the_api_server_refuses_is_said(cluster):
+    c = cluster()
+    Path("web.yaml").write_text(
+        deployment("web", [0]).split("---")[1].replace(", uid: d-web", "").replace("app: web", "app: new")
+    )
+    assert "immutable" in " ".join(c.apply("web.yaml").notes.reason)
+
+
+@pytest.mark.parametrize(
+    ("ask", "error", "nearest"),
+    [
+        (lambda c: c.nods, AttributeError, "nodes"),
+        (lambda c: c.place().placment, AttributeError, "placement"),
+        (lambda c: c.lose("node-1", hour=1), TypeError, "hours"),
+        (lambda c: c.scale("shop/wbe", 1), gxsim.ScenarioError, "shop/web"),
+        (lambda c: c.add_nodes("m6i.xlrge"), gxsim.ScenarioError, "m6i.xlarge"),
+        (lambda c: c.headroom(tenant="shp"), gxsim.ScenarioError, "shop"),
+    ],
+)
+def test_a_wrong_name_gets_the_nearest_one(cluster, ask, error, nearest):
+    with pytest.raises(error, match=f"did you mean '{nearest}'"):
+        ask(cluster())
+
+
+def test_tab_completes_the_tables(cluster):
+    assert {"services", "pods", "advice", "plot", "is_outage"} <= set(dir(cluster().lose("node-1")))
+
+
+def test_names_stay_text_in_a_notebook(cluster):
+    html = cluster(CLUSTER + "---\n{apiVersion: a.b/v1, kind: <img src=x>, metadata: {name: a}}")._repr_html_()
+    assert "&lt;img src=x&gt;" in html
+    assert "<img src=x" not in html
