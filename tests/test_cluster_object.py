@@ -72,7 +72,7 @@ def test_changes_combine_and_leave_the_old_cluster_alone(cluster):
         (lambda c: c.place(), "place", "placement"),
         (lambda c: c.explain("shop/web"), "explain shop/web", None),
         (lambda c: c.survive(), "survive", None),
-        (lambda c: c.drain("node-1", advise=False), "drain node-1 --no-advise", "services"),
+        (lambda c: c.drain("node-1", advise=False), "drain node-1 --no-advise", None),
     ],
 )
 def test_an_answer_is_that_of_its_command(cluster, ask, command, table):
@@ -156,6 +156,6 @@ def test_tab_completes_the_tables(cluster):
 
 
 def test_names_stay_text_in_a_notebook(cluster):
-    html = cluster(CLUSTER + "---\n{apiVersion: a.b/v1, kind: <img src=x>, metadata: {name: a}}")._repr_html_()
-    assert "&lt;img src=x&gt;" in html
-    assert "<img src=x" not in html
+    html = cluster(CLUSTER + "---\n{apiVersion: a.b/v1, kind: <marquee>, metadata: {name: a}}")._repr_html_()
+    assert "&lt;marquee&gt;" in html
+    assert "<marquee" not in html

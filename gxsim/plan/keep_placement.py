@@ -13,6 +13,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.cluster_files import value_at
 from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.node_shape import EXAMPLE
+from gxsim.loader.servers import without_nodes
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.pod import OwnerReference, Pod, PodTemplate
@@ -36,10 +37,12 @@ def rolled_out_from(before: Placed, cluster: Cluster, refused: Container[Key] = 
     """
     state = before.state
     after = _going_on(state, _without(refused, state.cluster, cluster))
-    case, run = with_rollout(replace(before.case, cluster=after, placement=None))
-    change = effects(before, run, place_case(case))
     old, new = ({node.name: node for node in side.nodes} for side in (state.cluster, cluster))
-    if gone := [name for name in old if name not in new]:
+    gone = [name for name in old if name not in new]
+    model = without_nodes(before.case.model, gone)[0] if gone else before.case.model
+    case, run = with_rollout(replace(before.case, cluster=after, model=model, placement=None))
+    change = effects(before, run, place_case(case))
+    if gone:
         with_all = _going_on(state, replace(state.cluster, nodes=tuple((new | old).values())))
         return with_drain(change, replace(before.case, cluster=with_all, placement=None), gone)
     return change

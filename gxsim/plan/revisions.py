@@ -97,9 +97,10 @@ class Revision:
 
     @cached_property
     def _going_on(self) -> Placed:
-        """As ``placed``, with the nodes that this edit removes noted in the Case, and gone from its Model."""
+        """As ``placed``, with the nodes that this edit removes noted in the Case."""
         placed, case = self.placed, self.placed.case
-        before = self.earlier.placed.state if self.earlier else placed.state
+        earlier = self.earlier.placed if self.earlier else placed
+        before = earlier.state
         if not (gone := before.node_index.keys() - placed.state.node_index.keys()):
             return placed
         bare = (pod for pod in before.cluster.pods if pod.node_name in gone and not (pod.owner or pod.static))
@@ -107,8 +108,8 @@ class Revision:
             nodes=(*case.removed.nodes, *(node for node in before.nodes if node.name in gone)),
             pods=(*case.removed.pods, *(pod for pod in bare if pod.phase not in FINISHED)),
         )
-        model, notes = without_nodes(case.model, gone)
-        return replace(placed, case=replace(case, model=model, removed=removed, notes=(*case.notes, *notes)))
+        _, notes = without_nodes(earlier.case.model, gone)
+        return replace(placed, case=replace(case, removed=removed, notes=(*case.notes, *notes)))
 
     @cached_property
     def _outcome(self) -> tuple[RolledOut, Mapping[Key, RefusedUpdate]]:

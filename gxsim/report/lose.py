@@ -180,10 +180,16 @@ def short_answer(answer: LossAnswer) -> list[str]:
 
 
 def loss_grids(answer: LossAnswer) -> list[Grid]:
-    """The Services that fail, for how long and why."""
+    """The Services that fail, for how long and why; else the endpoints that each Service keeps, the fewest first."""
     rows = tuple(tuple(map(Cell, one)) for one in (*_lost_rows(answer), *_dependent_rows(answer)))
     columns = (Heading("Service"), Heading("Fails", stays=True), Heading("Why", stays=True))
-    return [Grid(name="services", title="Services that fail", columns=columns, rows=rows)] if rows else []
+    if rows:
+        return [Grid(name="services", title="Services that fail", columns=columns, rows=rows)]
+    names = ("service", "answering_at_start", "fewest_answering")
+    services = sorted(answer.services.rows(), key=lambda row: row["fewest_answering"] - row["answering_at_start"])
+    rows = tuple(tuple(Cell(str(service[name])) for name in names) for service in services)
+    columns = (Heading("Service"), Heading("Before", True, stays=True), Heading("Fewest", True, stays=True))
+    return [Grid(name="services", title="Ready endpoints", columns=columns, rows=rows)]
 
 
 def loss_lines(answer: LossAnswer) -> list[str]:
