@@ -198,7 +198,7 @@ def test_a_change_that_cannot_be_made_says_so(file: Path, given: dict, message: 
     [
         ("remove_nodes", "did you mean 'remove_node'?"),
         ("node_shape", "did you mean 'node_shapes'?"),
-        ("nonsense", "expected one of apply, set, sets, scale, add_node, remove_node, node_shapes, scheduler"),
+        ("nonsense", "expected one of apply, set, sets, scale, grow, add_node, remove_node, node_shapes"),
     ],
 )
 def test_an_unknown_change_is_an_error_that_names_the_nearest_one(file: Path, name: str, remedy: str) -> None:

@@ -9,7 +9,7 @@ from gxsim.cli.view import Command, View, option, with_options
 if TYPE_CHECKING:
     from gxsim.loader.case import Case
 
-NODES_HELP = "Nodes by machine type (m6i.xlarge,count=2), by shape (cpu=16,memory=64Gi,…), or like=NAME[,count=2]."
+NODES_HELP = "Nodes by machine type (m6i.xlarge,count=2), by shape (cpu=16,memory=64Gi), or like=NAME[,count=2]."
 HELP = {
     "apply": "Manifests to apply on top.",
     "set": "A field, such as deploy/web:spec.template.spec.priorityClassName=high.",

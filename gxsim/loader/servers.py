@@ -100,7 +100,7 @@ def without_nodes(model: Model, gone: Collection[str]) -> tuple[Model, tuple[Not
     )
     if not (removed := [name for name in servers if name in gone]):
         return model, ()
-    others = listed(staying(servers), 3) or "other machines, to which it has to be moved first"
+    others = listed(left, 3) if (left := staying(servers)) else "other machines, to which it has to be moved first"
     reason = f"it loses {listed(removed, 3)}, and is taken to go on with {others}"
     return model, (Note(category=ASSUMED, subject="Control plane", reason=reason, first=True),)
 

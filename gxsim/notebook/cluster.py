@@ -25,9 +25,9 @@ from gxsim.report.answer import Answer
 
 if TYPE_CHECKING:
     import pandas
-    from matplotlib.figure import Figure
 
     from gxsim.plan.place import Placed
+    from gxsim.report.notebook import ShownFigure
 
 File = str | PathLike[str]
 Names = str | Sequence[str]
@@ -122,7 +122,7 @@ class Cluster:
         with collector_paused():
             return self._revision.case
 
-    def plot(self, size: Size = "notebook") -> Figure:
+    def plot(self, size: Size = "notebook") -> ShownFigure:
         """The pods as blocks in their nodes, of the *size* for a "notebook" or a "slide"."""
         return figure_of(self._placed, size=size)
 

@@ -9,12 +9,12 @@ from gxsim.observe.answer import Answer
 from gxsim.plan.place import Placed
 
 if TYPE_CHECKING:
-    from matplotlib.figure import Figure
+    from gxsim.report.notebook import ShownFigure
 
 Size = Literal["notebook", "slide"]
 
 
-def figure_of(answer: Answer, *, size: Size = "notebook", sides: tuple[Placed, Placed] | None = None) -> Figure:
+def figure_of(answer: Answer, *, size: Size = "notebook", sides: tuple[Placed, Placed] | None = None) -> ShownFigure:
     """The picture of *answer*; *sides* are the clusters of a diff. Raises ScenarioError where it has none."""
     raise ScenarioError("plot", "this answer has no picture; its tables say all")
 

@@ -14,11 +14,11 @@ from gxsim.observe.table import Table
 
 if TYPE_CHECKING:
     import pandas
-    from matplotlib.figure import Figure
 
     from gxsim.plan.place import Placed
     from gxsim.report.advice_text import AdviceList
     from gxsim.report.answer import Answer as Shown
+    from gxsim.report.notebook import ShownFigure
 
 FACTS = ("passed", "fails", "is_outage", "is_safe")  # what the exit code of a command says
 
@@ -56,7 +56,7 @@ class Reply:
         """The table *name*; raises ScenarioError with the nearest name."""
         return self.answer.table(self._names.get(name, name))
 
-    def plot(self, size: Size = "notebook") -> Figure:
+    def plot(self, size: Size = "notebook") -> ShownFigure:
         """The answer as a picture of the *size* for a "notebook" or a "slide"; its ``savefig`` writes a file."""
         return figure_of(self.answer, size=size, sides=self._sides)
 

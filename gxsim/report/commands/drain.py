@@ -1,4 +1,4 @@
-"""What ``drain`` shows, of some nodes or of all in turn; its advice is added by whoever knows the command."""
+"""What ``drain`` shows, of some nodes or of all in turn; without its advice, which needs the command."""
 
 from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_SERVERS
 from gxsim.plan.drain import DrainPlan
