@@ -19,7 +19,14 @@ ORDER = (
     "report notebook cli"
 ).split()
 FREE = ("__init__", "__main__")  # the public surface, which imports lazily, and the entry point
-ONLY_IN = {"simpy": "engine", "yaml": "loader", "typer": "cli", "jinja2": "report", "matplotlib": "report"}
+ONLY_IN = {
+    "simpy": "engine",
+    "yaml": "loader",
+    "typer": "cli",
+    "jinja2": "report",
+    "matplotlib": "report",
+    "ipywidgets": "notebook",
+}
 BANNED = {"eval", "exec", "hash", "time.time", "datetime.now", "datetime.utcnow", "yaml.load", "yaml.unsafe_load"}
 ALLOWED = {
     ("gxsim/export/running_cluster.py", "datetime.now"),  # a snapshot says when it was taken

@@ -4,11 +4,13 @@ from typing import Annotated
 
 import typer
 
+from gxsim.cli.edits import Edits, with_edits
 from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.view import View, with_view
 
 
 @with_view()
+@with_edits
 def place(
     filename: Files,
     node_shape: Shapes = None,
@@ -19,21 +21,23 @@ def place(
         int | None, typer.Option(min=0, help="Break ties at random, as the real scheduler does; else by node name.")
     ] = None,
     *,
+    edits: Edits,
     view: View,
 ) -> None:
     """On which node does each pod run?
 
     Places every pod that has no node yet as kube-scheduler would.
     Pods of a snapshot stay where they run. Exits with 1 if a pod stays Pending or is refused.
+    --scale, --grow and the like change the cluster first, as in whatif.
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
     from gxsim.plan.place import place as place_pods
     from gxsim.report.commands.place import place_answer
+    from gxsim.study.case import case_of
 
     variables = variables_of(set_var)
-    placed = place_pods(
-        filename, node_shape or (), scheduler=scheduler_config, variables=variables, seed=seed, strict=strict
-    )
+    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    placed = place_pods(edits.made_to(case, view, variables, strict=strict), seed=seed)
     show_answer(place_answer(placed, view.namespace), view)
     raise typer.Exit(1 if placed.waiting_in(view.namespace) else 0)

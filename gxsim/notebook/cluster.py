@@ -26,6 +26,7 @@ from gxsim.report.answer import Answer
 if TYPE_CHECKING:
     import pandas
 
+    from gxsim.notebook.explorer import Explorer
     from gxsim.plan.place import Placed
     from gxsim.report.notebook import ShownFigure
 
@@ -77,6 +78,7 @@ class Cluster:
     rolled out before the next; pods that it does not concern stay where they are.
     Questions: ``place``, ``explain``, ``lose``, ``run``, ``headroom``, ``whatif``, ``survive``, ``drain``,
     ``forecast``, ``diff``. They take the keywords of the functions of the same names, and raise ScenarioError.
+    ``plot`` draws it, and ``explore`` gives widgets.
     """
 
     __slots__ = ("_revision", "_source")
@@ -125,6 +127,14 @@ class Cluster:
     def plot(self, size: Size = "notebook") -> ShownFigure:
         """The pods as blocks in their nodes, of the *size* for a "notebook" or a "slide"."""
         return figure_of(self._placed, size=size)
+
+    def explore(self) -> Explorer:
+        """Widgets to lose nodes, scale workloads and move growth, with the picture and what fails; needs ipywidgets."""
+        try:
+            from gxsim.notebook.explorer import Explorer
+        except ModuleNotFoundError as error:
+            raise ModuleNotFoundError("explore() needs ipywidgets: pip install ipywidgets", name=error.name) from None
+        return Explorer(self, self._placed, lambda changed: changed._source)
 
     # ---- changes ----------------------------------------------------------------------------------------------------
 

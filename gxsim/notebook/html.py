@@ -11,13 +11,14 @@ from gxsim.report.markdown import SIGNS
 from gxsim.report.printable import printable
 
 MOST_ROWS = 30  # of a table; its DataFrame has all
+CELL = "padding:0.2em 0.6em;line-height:1.4;vertical-align:top"  # widgets have no style for tables
 NOTES = ".notes"  # where a notebook has what the terminal has behind -v
 NO_FORMULAS = "tex2jax_ignore mathjax_ignore"  # the classes with which MathJax 2 and 3 leave dollar signs alone
 
 
 def cell_html(*parts: str) -> str:
     """*parts*, which are HTML, as the output of one cell."""
-    return f'<div class="{NO_FORMULAS}">{"".join(parts)}</div>'
+    return f'<div class="{NO_FORMULAS}" style="line-height:1.4">{"".join(parts)}</div>'
 
 
 def answer_html(answer: Answer, *, tables: Sequence[str] = (), picture: str = "") -> str:
@@ -44,6 +45,11 @@ def paragraph(lines: Sequence[str], *, small: bool = False) -> str:
     return "" if not lines else f"<p><small>{_lines(lines)}</small></p>" if small else f"<p>{_lines(lines)}</p>"
 
 
+def code(text: str) -> str:
+    """*text* to copy: one click selects all of it."""
+    return f'<code style="user-select:all;white-space:pre-wrap">{_text(text)}</code>'
+
+
 def grid_html(grid: Grid) -> str:
     """Title, note and the first rows of *grid*."""
     grid = telling(grid)
@@ -51,7 +57,9 @@ def grid_html(grid: Grid) -> str:
 
     def row(tag: str, cells: Iterable[Cell]) -> str:
         texts = (f"{SIGNS.get(cell.tone, '')}{_text(cell.text)}" for cell in cells)
-        parts = (f'<{tag} style="text-align:{side}">{text}</{tag}>' for side, text in zip(sides, texts, strict=True))
+        parts = (
+            f'<{tag} style="text-align:{side};{CELL}">{text}</{tag}>' for side, text in zip(sides, texts, strict=True)
+        )
         return f"<tr>{''.join(parts)}</tr>"
 
     head = row("th", (Cell(column.title) for column in grid.columns))
@@ -63,7 +71,7 @@ def grid_html(grid: Grid) -> str:
 
 def _advice_html(advice: AdviceList) -> str:
     items = (
-        f"<li>{_text(sentence)}{''.join(f'<br><code>{_text(command)}</code>' for command in commands)}</li>"
+        f"<li>{_text(sentence)}{''.join(f'<br>{code(command)}' for command in commands)}</li>"
         for sentence, commands in advice.items
     )
     return f"<p>{_text(advice.title)}</p><ul>{''.join(items)}</ul>"

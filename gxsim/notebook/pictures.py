@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Literal
 
 from gxsim.errors import ScenarioError
 from gxsim.observe.answer import Answer
+from gxsim.plan.loss_answer import LossAnswer
 from gxsim.plan.place import Placed
 
 if TYPE_CHECKING:
@@ -21,4 +22,9 @@ def figure_of(answer: Answer, *, size: Size = "notebook", sides: tuple[Placed, P
 
 def cluster_picture(placed: Placed) -> str:
     """The nodes of *placed* with their pods, as HTML."""
+    return ""
+
+
+def loss_picture(answer: LossAnswer) -> str:
+    """The nodes with their pods once the loss has run its course, as HTML."""
     return ""

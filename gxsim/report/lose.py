@@ -179,9 +179,14 @@ def short_answer(answer: LossAnswer) -> list[str]:
     return [headline(answer), *[f"Down: {listed(down, MOST_NAMES)}."] * bool(down), *_as_placed(answer)]
 
 
+def failing_rows(answer: LossAnswer) -> list[tuple[str, str, str]]:
+    """Each Service that fails, for how long and why."""
+    return [*_lost_rows(answer), *_dependent_rows(answer)]
+
+
 def loss_grids(answer: LossAnswer) -> list[Grid]:
     """The Services that fail, for how long and why; else the endpoints that each Service keeps, the fewest first."""
-    rows = tuple(tuple(map(Cell, one)) for one in (*_lost_rows(answer), *_dependent_rows(answer)))
+    rows = tuple(tuple(map(Cell, one)) for one in failing_rows(answer))
     columns = (Heading("Service"), Heading("Fails", stays=True), Heading("Why", stays=True))
     if rows:
         return [Grid(name="services", title="Services that fail", columns=columns, rows=rows)]
