@@ -15,12 +15,18 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.requested_increment import median_pod
 
 HOLDS, BROKEN, AS_BEFORE = "holds", "broken", "as before"
+NO_OBJECT = "no object"
 EXPECTED = TableSchema(
     "expected",
     "What the suite expects, judged after the change; empty for a change without effect",
     (
         Column("expectation", str, "As the suite states it", "Expectation"),
-        Column("verdict", str, "holds; broken, by the change; as before: it does not hold, and is no worse", "Verdict"),
+        Column(
+            "verdict",
+            str,
+            "holds; broken, by the change; as before: it does not hold, and is no worse; no object: none matches now",
+            "Verdict",
+        ),
         Column("object", str, "The Service or consensus group that is worst, or cluster", "Object"),
         Column("observed", str, "Its value after the change", "Observed"),
     ),
@@ -53,7 +59,7 @@ def judge_change(
         now, failing = ranked(expectation, new.observe(expectation))
         findings = [*_broken(expectation, dict(failing), old.observe(expectation))] if failing else []
         name, observed = next(iter(failing or now), ("", Observed(0.0, "nothing matches any more")))
-        verdict = BROKEN if findings else AS_BEFORE if failing else HOLDS
+        verdict = BROKEN if findings else AS_BEFORE if failing else HOLDS if new.objects(expectation) else NO_OBJECT
         rows.append({"expectation": expectation.text, "verdict": verdict, "object": name, "observed": observed.text})
         judged.findings.extend(findings)
     reason = "only gxsim bench judges what a case expects"

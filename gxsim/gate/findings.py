@@ -23,6 +23,7 @@ RULES = {
     "expectation": "What the suite expects does not hold any more, or is further from holding",
     "drain": "A node cannot be drained any more, or the drain of one that goes does not end",
     NOT_JUDGED: "An edit concerns a workload that runs no pod before and after, so that its effect is unknown",
+    "duplicate": "An object is defined twice, and the new or edited definition is not the one that holds",
     "replicas": "A workload has fewer replicas",
     "anti-affinity": "Pods that anti-affinity kept apart may share a node or zone",
     "spread": "A topology spread constraint is gone or weaker",

@@ -47,7 +47,8 @@ def _selected(side: Side, owner: Owner, term: PodAffinityTerm) -> list[Key]:
     """The workloads whose pods *term* of *owner* means; for a selector of namespaces, in any."""
     namespaces = side.in_namespace if term.namespace_selector else term.namespaces or (owner.namespace,)
     others = (other for namespace in namespaces for other in side.in_namespace.get(namespace, ()))
-    return [one.full_key for one in others if term.selector and term.selector.matches(one.workload.template.labels)]
+    own = owner.workload.template.labels
+    return [one.full_key for one in others if term.selects(own, one.workload.template.labels)]
 
 
 def _anti_affinities(side: Side, owner: Owner) -> list[Apart]:

@@ -108,7 +108,8 @@ def _budgets(change: Change, key: Key) -> Iterator[Finding]:
     if new.budgets and not new.allowed and (old.allowed or not old.budgets):
         rule, severity = "drain", ERROR
         why = f"{new.written} of {new.pods}" if len(new.budgets) == 1 else "a pod may have only one"
-        text = f"its nodes can no longer be drained ({BUDGET} {names} allows no eviction: {why})"
+        budgets = f"{BUDGET}s {names} allow" if new.budgets[1:] else f"{BUDGET} {names} allows"
+        text = f"its nodes can no longer be drained ({budgets} no eviction: {why})"
     elif old.allowed < old.pods and not new.budgets:
         rule, severity = "budget", ERROR
         is_there = any(

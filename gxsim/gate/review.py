@@ -17,6 +17,7 @@ from gxsim.gate.drift import Drift, without_repetitions
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
 from gxsim.gate.expectation_rules import EXPECTED, judge_change, with_exceptions
 from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Finding, Key, findings_table, key_of, name_of
+from gxsim.gate.ignored_edits import duplicate_findings, notes_on_ignored
 from gxsim.gate.loss_rules import Losses, loss_findings
 from gxsim.gate.placement_rules import placement_findings
 from gxsim.gate.policy_rules import policy_findings
@@ -157,7 +158,7 @@ def _reviewed(
     moved = _workloads_in(moves)
     findings, notes = _findings(change, losses, moved, _survival_beside_restart(change, found.survival))
     references = References(change)
-    findings += [*headroom, *references.findings(findings), *schema_findings(change)]
+    findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
     has_effect, of_suite = bool(findings or moved), dict[str, Any]()
     if policy:
         concerned = moved.union(*(finding.workloads for finding in findings))
@@ -166,7 +167,7 @@ def _reviewed(
         findings = [with_exceptions(finding, exceptions) for finding in (*findings, *judged.findings)]
         notes += [*judged.notes, *exceptions.notes]
         of_suite = {"expected": judged.expected, "exceptions": exceptions.table()}
-    found = replace(found, beginning=_beginning(change, [*notes, *_unused_suites(sides.new, policy)]))
+    found = replace(found, beginning=_beginning(change, [*notes, *_unused_suites(sides.new, policy)], has_effect))
     located = change.edits.located(findings)
     return Review(
         **{one.name: getattr(found, one.name) for one in fields(found)},
@@ -194,13 +195,18 @@ def _findings(
     return [*findings, *others, *waiting_findings(change, others)], notes + prices
 
 
-def _beginning(change: Change, notes: list[Note]) -> Beginning:
+def _beginning(change: Change, notes: list[Note], has_effect: bool) -> Beginning:
     """That of the old side, with *notes* and what else there is to know of the new one."""
     sides, before, after = change.sides, change.old.placed, change.new.placed
     notes = [*notes, *sides.notes, *said_once(notes_of(after.case), change.refused)]
     notes += notes_on_new_volumes(before.case.cluster, after.state)
     said = {(note.subject, note.reason) for note in before.beginning.notes}  # of the old side's copy of a file
     started = before.beginning.with_notes(note for note in notes if (note.subject, note.reason) not in said)
+    if not has_effect:
+        ignored = notes_on_ignored(notes_of(sides.old), notes_of(sides.new))
+        texts = {(note.subject, note.reason) for note in ignored}
+        others = (note for note in started.notes if (note.subject, note.reason) not in texts)
+        started = replace(started, notes=(*others, *ignored))
     started = replace(started, notes=without_repetitions(started.notes, sides.old), file_names=sides.file_names)
     return started.in_documents() if sides.is_in_git else started
 

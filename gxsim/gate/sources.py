@@ -4,6 +4,7 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher
+from math import inf
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -14,6 +15,8 @@ from gxsim.loader.rendering import Rendering
 from gxsim.loader.subcharts import VALUES
 
 _KEY = re.compile(r"""([ -]*)["']?([\w./-]+)["']?:(?:\s|$)""")
+_DELETE = re.compile(r"""\$patch["']?:\s*["']?delete""")
+_NAME = re.compile(r"""\bname["']?:\s*["']?([\w.-]+)""")
 SHORT_NAMES = {  # what the values of charts call objects
     "PodDisruptionBudget": ("pdb", "podDisruptionBudget"),
     "HorizontalPodAutoscaler": ("hpa", "autoscaling"),
@@ -30,6 +33,7 @@ class EditedLine(NamedTuple):
     line: int
     text: str
     keys: tuple[str, ...] = ()
+    is_gone: bool = False
 
 
 class Sources(NamedTuple):
@@ -50,11 +54,14 @@ class Sources(NamedTuple):
             source = next((made.source for made in one.objects if one.name_of(made.source) == document.file), None)
             if source is None:
                 continue
+            if not path and (deletion := self._deletion(one, source, document)):
+                return str(deletion.file), deletion.line
             if one in self.new and _has(one, document):
                 edited, words = [*self._edited(one, source)] if path else [], _words_of(document.value, path)
             else:  # values may have switched it off
                 alike = next((new for new in self.new if new.place == one.place and new.release), None)
-                edited = [line for line in self._edited(alike, source) if line.file in alike.values] if alike else []
+                lines = self._edited(alike, source) if alike else ()
+                edited = [line for line in lines if alike and (line.file in alike.values or line.file.name == VALUES)]
                 words = {"false", *SHORT_NAMES.get(document.kind, ())}
             fits = [len(words & _words_in(line)) for line in edited]
             best = [line for line, fit in zip(edited, fits, strict=True) if fit == max(fits)]
@@ -65,6 +72,23 @@ class Sources(NamedTuple):
                 return str(source), None
             return str(best[0].file), _line_in_block(best, edited, path)
         return None
+
+    def _deletion(self, rendering: Rendering, source: Path, document: Document) -> EditedLine | None:
+        """The new ``$patch: delete`` of a kustomization that is nearest to the kind and name of a removed object."""
+        new = next((one for one in self.new if one.place == rendering.place and not one.release), None)
+        name = str(value_at(document.value, ("metadata", "name")))
+        if new is None or any(made.identity[::2] == (document.kind, name) for made in new.objects):
+            return None
+        edited = [line for line in self._edited(new, source) if not line.is_gone]
+        kinds = [line for line in edited if document.kind in _words_in(line)]
+        names = [line for line in edited if any(word in name for word in _NAME.findall(line.text))]
+
+        def distance(mark: EditedLine) -> float:
+            near = ([abs(one.line - mark.line) for one in own if one.file == mark.file] for own in (kinds, names))
+            return sum(min(lines, default=inf) for lines in near)
+
+        marks = (line for line in edited if _DELETE.search(line.text) and distance(line) < inf)
+        return min(marks, key=distance, default=None)
 
     def _edited(self, new: Rendering, source: Path) -> Iterator[EditedLine]:
         """The edited lines of *source*, and of those files of *new* that are not the source of another object."""
@@ -130,7 +154,7 @@ def _edited_lines(old: Path, new: Path) -> Iterator[EditedLine]:
     old_keys, new_keys = _keys_by_line(before), _keys_by_line(after)
     for tag, begin, end, first, last in SequenceMatcher(None, before, after).get_opcodes():
         if tag == "delete":
-            yield EditedLine(new, max(first, 1), " ".join(before[begin:end]), old_keys[end - 1])
+            yield EditedLine(new, max(first, 1), " ".join(before[begin:end]), old_keys[end - 1], is_gone=True)
         elif tag != "equal":
             yield from (EditedLine(new, index + 1, after[index], new_keys[index]) for index in range(first, last))
 

@@ -27,15 +27,30 @@ def edited_unread_fields(edit: Edit) -> list[str]:
     if at_path(new.value, ("metadata", "ownerReferences")):  # the edit is that of its owner
         return []
     with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
-        return sorted({path[-1] for path, _ in _unread_of(old.value) ^ _unread_of(new.value)})
+        written = [in_current_version(one.value) for one in (old, new)]
+        return sorted(_differing(*written) & _differing(*map(default_fields, written)))
     return []
+
+
+def _differing(old: dict[str, Any], new: dict[str, Any]) -> set[str]:
+    """The unread fields that differ; a renamed container is compared with the one that had its place."""
+    place, renamed = pod_spec_path(new["kind"]), dict[str, str]()
+    for group in ("containers", "initContainers"):
+        before, after = ([one.get("name") for one in at_path(obj, (*place, group)) or ()] for obj in (old, new))
+        pairs = zip(before, after, strict=False)
+        renamed |= {one: other for one, other in pairs if one not in after and other not in before}
+    fields = {
+        ((path[0], renamed[path[1]], *path[2:]) if path[2:] and path[1] in renamed else path, text)
+        for path, text in _unread_of(old)
+    }
+    return {path[-1] for path, _ in fields ^ _unread_of(new)}
 
 
 def _unread_of(obj: dict[str, Any]) -> set[tuple[tuple[str, ...], str]]:
     is_service = obj["kind"] == "Service"
     if not (path := ("spec",) if is_service else pod_spec_path(obj["kind"])):
         return set()
-    spec = at_path(default_fields(in_current_version(obj)), path)
+    spec = at_path(obj, path)
     return set(_unread(spec, _type_of(kubernetes.ServiceSpec if is_service else kubernetes.PodSpec), ()))
 
 

@@ -6,12 +6,13 @@ from dataclasses import replace
 from functools import reduce
 from typing import Any, NamedTuple
 
+from gxsim.api import limit_range
 from gxsim.api.apply import applied, refused_changes
 from gxsim.api.context import context_of
 from gxsim.api.decoding import readable
 from gxsim.api.defaulting import default
 from gxsim.api.kinds import kind_of
-from gxsim.api.quota import Used, add_usage, demands, exceeded, growth, quota_of
+from gxsim.api.quota import Used, add_usage, charged, demands, exceeded, growth, quota_of
 from gxsim.api.rules.updates import resize_violations
 from gxsim.api.versions import in_current_version
 from gxsim.api.violations import Violation
@@ -27,6 +28,8 @@ from gxsim.model.notes import LEFT_OUT, Note
 Object = dict[str, Any]
 Key = tuple[str, str, str]  # kind, namespace, name
 CLAIM = "PersistentVolumeClaim"
+CHARGED = (CLAIM, "Service")  # kinds of which an update may take more of a quota
+POLICIES = ("ResourceQuota", "LimitRange", "StorageClass")  # kinds that decide whether it may
 
 
 class RefusedUpdate(NamedTuple):
@@ -88,9 +91,9 @@ def _refused(before: Sequence[Document], after: Sequence[Document]) -> Iterator[
     known = {id(document) for document in before}
     changed = {key: document for document in after if id(document) not in known and (key := _key(document))}
     old = {key: document.value for document in before if changed and (key := _key(document)) in changed}
-    has_claim = any(key[1] == CLAIM for key in old)
-    old_claims = {key: d.value for d in before if has_claim and (key := _key(d)) and key[1] == CLAIM}
-    grown: dict[Identity, Object] = {}
+    is_charged = any(key[1] in CHARGED and old[key] != changed[key].value for key in old)
+    stored = {key: d.value for d in before if is_charged and d.kind in CHARGED and (key := _key(d))}
+    policies = [*{key: d.value for d in after if is_charged and d.kind in POLICIES and (key := _key(d))}.values()]
     for key, document in changed.items():
         if key in old and old[key] != document.value and not _is_made_anew(old[key], document.value):
             with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
@@ -100,23 +103,34 @@ def _refused(before: Sequence[Document], after: Sequence[Document]) -> Iterator[
                     hint = f" ({problems[0].hint})" if problems[0].hint else ""
                     why = f"{problems[0].path}: {problems[0].message}{hint}"
                     yield key[1:], RefusedUpdate(document, _subject(key), why)
-                elif key[1] == CLAIM:
-                    if why := _over_quota(key, result, old_claims | grown, after):
+                elif key[1] in CHARGED:
+                    if why := _not_admitted(key, result, stored, policies):
                         yield key[1:], RefusedUpdate(document, _subject(key), why)
                     else:
-                        grown[key] = result
+                        stored[key] = result
+        elif is_charged and key[1] in CHARGED and key not in old:
+            with suppress(*READ_ERRORS):  # a new object that is refused is left out where it is read
+                if not _not_admitted(key, document.value, stored, policies):
+                    stored[key] = document.value
 
 
-def _over_quota(key: Identity, result: Object, claims: Mapping[Identity, Object], documents: Sequence[Document]) -> str:
-    """Why a quota among *documents* keeps the one of *claims* with *key* from becoming *result*; empty: none does."""
-    objects = {own: document.value for document in documents if (own := _key(document))}
-    quotas = [quota_of(obj) for own, obj in objects.items() if own[1:3] == ("ResourceQuota", key[2])]
-    if not quotas:
+def _not_admitted(key: Identity, result: Object, stored: Mapping[Identity, Object], policies: Sequence[Object]) -> str:
+    """Why *policies* keep the object with *key* from becoming *result* beside the *stored* ones; empty: none does.
+
+    A quota is charged with what an update adds. A LimitRange is asked where the size of a claim changes.
+    """
+    own = [obj for obj in policies if identity(obj)[2] == key[2]]
+    if not own:
         return ""
-    context = context_of([obj for own, obj in objects.items() if own[1] == "StorageClass"])
-    taken = {own: demands(quotas, default(claim, context)) for own, claim in claims.items() if own[2] == key[2]}
+    context = context_of([obj for obj in policies if obj["kind"] == "StorageClass"])
+    objects = {other: default(obj, context) for other, obj in stored.items() if other[1:3] == key[1:3]}
+    result, quotas = default(result, context), [quota_of(obj) for obj in own if obj["kind"] == "ResourceQuota"]
+    taken = {other: demands(quotas, obj) for other, obj in objects.items()}
     used: Used = reduce(add_usage, taken.values(), {})
-    denial = exceeded(quotas, used, growth(taken[key], demands(quotas, default(result, context))))
+    sizes = [charged(obj).get("requests.storage") for obj in (objects.get(key), result) if obj]
+    is_resized = len({size.value for size in sizes if size}) > 1 or key not in objects
+    denial = limit_range.refusal(result, [obj for obj in own if obj["kind"] == "LimitRange"]) if is_resized else None
+    denial = denial or exceeded(quotas, used, growth(taken.get(key, {}), demands(quotas, result)))
     return denial.problem if denial else ""
 
 

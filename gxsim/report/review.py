@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from gxsim.gate.exceptions import EXPIRED, UNUSED
-from gxsim.gate.expectation_rules import AS_BEFORE, HOLDS
+from gxsim.gate.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT
 from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, NOT_JUDGED, RULES, WARNING
 from gxsim.gate.removal_rules import MADE_ANEW
 from gxsim.gate.review import Review
@@ -24,7 +24,7 @@ MOST_NAMED = 3
 MOST_LINES = 20  # in a terminal, unless all are asked for
 EFFECTS = ("no-endpoint", "not-ready", "node-loss", "zone-loss", "drain", "expectation", NOT_JUDGED)  # said last
 WITH_NAMES = ("node-loss", "zone-loss", "expectation")  # rules whose sentences begin with a name
-OF_ROLLOUT = ("refused", "no-endpoint", "not-ready", "held", NOT_JUDGED)
+OF_ROLLOUT = ("refused", "no-endpoint", "not-ready", "held", "duplicate", NOT_JUDGED)
 Row = Mapping[str, Any]
 
 
@@ -151,7 +151,9 @@ def _remarks(review: Review) -> list[str]:
     """What is not judged, what fails as it did before, and the exceptions that accept nothing."""
     rows = (row for row in review.expected.rows() if row["verdict"] == AS_BEFORE)
     failing = (f"As before, {row['expectation']} does not hold ({row['object']}: {row['observed']})" for row in rows)
-    texts = (_unjudged(review), *failing, *idle_exceptions(review.exceptions)) if review.has_effect else ()
+    idle = (row["expectation"] for row in review.expected.rows() if row["verdict"] == NO_OBJECT)
+    unmatched = (f"Nothing matches {text} any more, so it is not judged" for text in idle)
+    texts = (_unjudged(review), *failing, *unmatched, *idle_exceptions(review.exceptions)) if review.has_effect else ()
     return [f"{text}." for text in texts if text]
 
 
