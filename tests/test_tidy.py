@@ -35,6 +35,7 @@ ALLOWED = {
 DRAWS = {"rand", "randn", "randint", "random", "choice", "shuffle", "seed", "normal", "uniform", "permutation"}
 CYCLES = {  # imports that may lead back to their module, and why
     ("gxsim.state.invariants", "gxsim.state.cluster_state"): "a type: the state calls what checks its columns",
+    ("gxsim.notebook.explorer", "gxsim.notebook.cluster"): "a type: a cluster makes the widgets that change it",
     ("gxsim.scheduler.demand", "gxsim.scheduler.plugin"): "types: a demand lists the plugins that are asked about it",
 }
 WORDS = re.compile(r"\b(TODO|FIXME)\b|NotImplementedError")
