@@ -1,13 +1,25 @@
-"""Which picture belongs to which answer."""
+"""Which picture belongs to which answer. Each function imports what it draws, for start-up time."""
 
 from __future__ import annotations
 
+from base64 import b64encode
+from collections.abc import Sequence
+from html import escape
 from typing import TYPE_CHECKING, Literal
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.fields import unknown_name
+from gxsim.notebook.totals import totals_sentence
 from gxsim.observe.answer import Answer
 from gxsim.plan.loss_answer import LossAnswer
 from gxsim.plan.place import Placed
+from gxsim.report.node_blocks import nodes_picture
+from gxsim.report.node_contents import Contents, contents_after, contents_of, contents_of_change
+from gxsim.report.printable import printable_line
+from gxsim.report.shapes import Picture
+from gxsim.report.sheet import PAPERS, Paper, title_of
+from gxsim.report.svg_picture import svg_file
+from gxsim.units import counted, listed
 
 if TYPE_CHECKING:
     from gxsim.report.notebook import ShownFigure
@@ -17,14 +29,80 @@ Size = Literal["notebook", "slide"]
 
 def figure_of(answer: Answer, *, size: Size = "notebook", sides: tuple[Placed, Placed] | None = None) -> ShownFigure:
     """The picture of *answer*; *sides* are the clusters of a diff. Raises ScenarioError where it has none."""
-    raise ScenarioError("plot", "this answer has no picture; its tables say all")
+    from gxsim.plan.forecast import StorageForecast
+    from gxsim.report import forecast_plot, plots
+    from gxsim.report.forecast_opening import forecast_sentences
+    from gxsim.report.notebook import sheet_figure
+    from gxsim.study.result import Result
+
+    if not isinstance(size, str) or size not in PAPERS:
+        raise ScenarioError(Argument("size", str(size)), f"there is no such size; {unknown_name(size, PAPERS)}")
+    paper = PAPERS[size]
+    if isinstance(answer, StorageForecast):
+        return forecast_plot.answer_figure(answer.levels, paper, title_of(forecast_sentences(answer, None), paper))
+    if isinstance(answer, Result) and not paper.is_fixed:
+        return plots.figure(answer)
+    return sheet_figure(picture_of(answer, paper, sides), paper)
+
+
+def picture_of(answer: Answer, paper: Paper, sides: tuple[Placed, Placed] | None = None) -> Picture:
+    """The shapes of *answer* on *paper*, under its first sentences. Raises ScenarioError where it has none."""
+    from gxsim.gate.review import Review
+    from gxsim.plan.drain import DrainPlan
+    from gxsim.plan.headroom import Headroom
+    from gxsim.plan.survive import Survival
+    from gxsim.plan.upgrade import UpgradePlan
+    from gxsim.plan.whatif import WhatIf
+    from gxsim.report.answer_bars import drains_picture, headroom_picture, survival_picture
+    from gxsim.report.commands import diff, drain, headroom, lose, survive, whatif
+    from gxsim.report.endpoints_over_time import course_of_loss, course_of_run, course_picture
+    from gxsim.report.terminal import run_answer
+    from gxsim.study.result import Result
+
+    def change(before: Placed, after: Placed, sentences: Sequence[str]) -> Picture:
+        both = contents_of_change(before.state, after.state)
+        return nodes_picture(both, paper, title_of(sentences, paper), arrived="new on the node")
+
+    match answer:
+        case Placed():
+            return nodes_picture([contents_of(answer.state)], paper, totals_sentence(answer))
+        case Headroom():
+            return headroom_picture(answer, paper, title_of(headroom.headroom_answer(answer).sentences, paper))
+        case LossAnswer():
+            return course_picture(course_of_loss(answer), paper, title_of(lose.lose_answer(answer).sentences, paper))
+        case Result():
+            return course_picture(course_of_run(answer), paper, title_of(run_answer(answer).sentences, paper))
+        case Survival():
+            return survival_picture(answer, paper, title_of(survive.survive_answer(answer).sentences, paper))
+        case DrainPlan():
+            return drains_picture(answer, paper, title_of(drain.drain_answer(answer).sentences, paper))
+        case UpgradePlan():
+            return drains_picture(answer, paper, title_of(drain.upgrade_answer(answer).sentences, paper))
+        case WhatIf():
+            return change(answer.before, answer.after, whatif.whatif_answer(answer).sentences)
+        case Review() if sides:
+            return change(*sides, diff.diff_answer(answer).sentences)
+    raise ScenarioError("plot", "this answer has no picture; its sentences and tables say all")
 
 
 def cluster_picture(placed: Placed) -> str:
     """The nodes of *placed* with their pods, as HTML."""
-    return ""
+    return _image(contents_of(placed.state))
 
 
 def loss_picture(answer: LossAnswer) -> str:
     """The nodes with their pods once the loss has run its course, as HTML."""
-    return ""
+    return _image(contents_after(answer))
+
+
+def _image(contents: Contents) -> str:
+    """An image that needs no script and no style sheet, and in which no name is markup."""
+    picture = nodes_picture([contents], PAPERS["notebook"])
+    blocks = [block for node in contents.nodes for block in node.blocks]
+    moved = sum(block.has_arrived for block in blocks)
+    facts = [f"{counted(len(contents.nodes), 'node')} with {counted(len(blocks), 'pod')}"]
+    facts += [f"{moved} moved"] * bool(moved) + [f"{len(contents.pending)} Pending"] * bool(contents.pending)
+    marked = [f"{node.name} is {node.condition}" for node in contents.nodes if node.condition]
+    alt = escape(printable_line("; ".join([*facts, *[listed(marked)] * bool(marked)])))
+    source = f"data:image/svg+xml;base64,{b64encode(svg_file(picture).encode()).decode()}"
+    return f'<img src="{source}" alt="{alt}" width="{picture.x_limits[1]}" style="max-width:100%;height:auto">'

@@ -8,7 +8,8 @@ import numpy as np
 
 from gxsim.report.forecast import alike
 from gxsim.report.palette import LIGHT
-from gxsim.report.picture_file import write_picture
+from gxsim.report.picture_file import drawing, write_picture
+from gxsim.report.sheet import MARGIN, MOST_TITLE_LINES, SMALL, TITLE, Paper, fitting_labels, wrapped
 from gxsim.report.short_labels import short_labels
 from gxsim.storage.amounts import decimal
 from gxsim.storage.forecast import ALERT_SHARE, Forecast
@@ -17,8 +18,11 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
+    from gxsim.report.notebook import ShownFigure
+
 COLUMNS, MOST_NODES, MOST_VOLUMES = 3, 11, 6
 TITLE_LETTERS = 60
+LEGEND = "Bytes stored: P10 to P90 shaded, P50 as a line; dashed: 85 %, solid: full"
 LEAST_DAYS_IN_MONTHS = 365  # a shorter horizon is labelled with days
 
 
@@ -43,10 +47,41 @@ def figure(forecast: Forecast, start: date | None = None) -> "Figure":
     nodes = sum(row.kind == "node" for row in forecast.rows)
     left_out = f". Drawn: the {MOST_NODES} of {nodes} nodes that fill up first" if nodes > MOST_NODES else ""
     drawn.suptitle(
-        f"Bytes stored: P10 to P90 shaded, P50 as a line; dashed: 85 %, solid: full{left_out}",
+        f"{LEGEND}{left_out}",
         fontsize=9,
         color=LIGHT["faint"],
     )
+    return drawn
+
+
+def answer_figure(forecast: Forecast, paper: Paper, title: str) -> "ShownFigure":
+    """The fan charts that have room on *paper* under *title*, disks that get full first, then by their dates."""
+    from gxsim.report.notebook import empty_figure  # start-up time
+
+    def order(panel: tuple[int, str]) -> tuple[bool, list[float]]:
+        urgency = _urgency(forecast, panel[0])
+        return forecast.rows[panel[0]].kind != "node" or urgency[0] == np.inf, urgency
+
+    panels = sorted(_panels(forecast), key=order)
+    shown = panels[: COLUMNS * (2 if paper.is_fixed else 3)]
+    columns = max(1, 2 if len(shown) == 4 else min(COLUMNS, len(shown)))
+    lines, width = max(1, -(-len(shown) // columns)), paper.width - 2 * MARGIN
+    heading = wrapped(title, width, TITLE, MOST_TITLE_LINES)
+    above = MARGIN + 1.4 * (TITLE * len(heading) + SMALL)
+    height = paper.height if paper.is_fixed else above + 190 * lines
+    titles = [f"{name} ({decimal(forecast.rows[row].size_bytes)})" for row, name in shown]
+    note = f"{LEGEND}{'. Drawn: those that are full first' * (len(shown) < len(forecast.rows))}."
+    with drawing():
+        drawn = empty_figure(paper, height)
+        drawn.set_layout_engine("constrained", rect=(0.01, 0, 0.98, 1 - above / height))
+        texts = [*((line, TITLE, "ink") for line in heading), (note, SMALL, "faint")]
+        for index, (text, size, colour) in enumerate(texts):
+            y = 1 - (MARGIN + 1.4 * TITLE * index + 5) / height
+            drawn.text(MARGIN / paper.width, y, text, size=size * paper.points, color=LIGHT[colour], va="center")
+        labels = fitting_labels(titles, width / columns - 55, SMALL)
+        for index, ((row, _), label) in enumerate(zip(shown, labels, strict=True)):
+            axes = drawn.add_subplot(lines, columns, index + 1, facecolor=LIGHT["paper"])
+            _fan(axes, forecast, row, label, None, size_pt=SMALL * paper.points - 0.5)
     return drawn
 
 
@@ -73,7 +108,7 @@ def _urgency(forecast: Forecast, i: int) -> list[float]:
     return [np.inf if np.isnan(key) else key for key in (forecast.dates[1, i, 1], forecast.dates[0, i, 0], -fullest)]
 
 
-def _fan(axes: "Axes", forecast: Forecast, row: int, title: str, start: date | None) -> None:
+def _fan(axes: "Axes", forecast: Forecast, row: int, title: str, start: date | None, *, size_pt: float = 8) -> None:
     days, levels = forecast.shown_days, forecast.levels_bytes[row]
     size = forecast.rows[row].size_bytes
     filled = float(np.max(np.nan_to_num(levels[:, 2])))
@@ -82,14 +117,14 @@ def _fan(axes: "Axes", forecast: Forecast, row: int, title: str, start: date | N
     axes.plot(days, levels[:, 1] / scale, color=LIGHT["answering"], linewidth=1.6)
     axes.axhline(size / scale, color=LIGHT["bad"], linewidth=1.3)
     axes.axhline(ALERT_SHARE * size / scale, color=LIGHT["warn"], linewidth=1.1, linestyle=(0, (4, 3)))
-    axes.set_title(title, fontsize=8.5, loc="left", color=LIGHT["ink"])
+    axes.set_title(title, fontsize=size_pt + 0.5, loc="left", color=LIGHT["ink"])
     axes.set(xlim=(0, days[-1]), ylim=(0, (np.fmax(1.08 * size, 1.05 * filled) or scale) / scale))
     if forecast.rows[row].is_growth_unknown:
         axes.text(0.5, 0.5, "unknown", transform=axes.transAxes, ha="center", color=LIGHT["faint"])
-    axes.set_ylabel(unit, fontsize=8, color=LIGHT["faint"])
+    axes.set_ylabel(unit, fontsize=size_pt, color=LIGHT["faint"])
     positions = np.linspace(0, days[-1], 4)
     axes.set_xticks(positions, [_label(day, float(days[-1]), start) for day in positions])
-    axes.tick_params(labelsize=8, colors=LIGHT["faint"])
+    axes.tick_params(labelsize=size_pt, colors=LIGHT["faint"])
     for side in ("top", "right"):
         axes.spines[side].set_visible(False)
 

@@ -26,4 +26,6 @@ PALETTE: dict[str, Colour] = {
     "whole": Colour("#b7d7ea", "#24506b"),
     "good": Colour("#009e73", "#2fc79b"),
 }
-LIGHT = {name: colour.light for name, colour in PALETTE.items()}
+LIGHT = {name: colour.light for name, colour in PALETTE.items()} | {
+    "pale": "#e9f2f8"
+}  # for pictures on their own paper

@@ -33,6 +33,8 @@ from gxsim.study.result import Result
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
+    from gxsim.report.notebook import ShownFigure
+
 MOST_SERVICES, MOST_PLACES, MOST_GROUPS, MOST_CHANNELS, FEWEST_ROWS = 24, 40, 24, 8, 3
 WIDTH = 480  # of a panel; one unit of the picture is one pixel of a page at its natural size
 TITLE, ABOVE, BELOW, SIDE, MARGIN = 70, 24, 32, 6, 62
@@ -116,7 +118,7 @@ def page_charts(result: Result, most_bytes: float) -> list[tuple[Chart, list[str
     return drawn
 
 
-def figure(result: Result) -> Figure:
+def figure(result: Result) -> ShownFigure:
     """The overview of a run in one figure: a row per chart, its panels side by side."""
     from gxsim.report.notebook import ShownFigure
 

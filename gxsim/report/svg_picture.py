@@ -10,6 +10,7 @@ from html import escape
 from itertools import groupby
 from typing import NamedTuple
 
+from gxsim.report.palette import LIGHT
 from gxsim.report.shapes import (
     AXIS_WIDTH,
     GRID_WIDTH,
@@ -92,6 +93,27 @@ def svg_element(picture: Picture, room: Room, name: str, *, label: str = "", zoo
         *(_line(line, is_shape=line.start[1] == line.end[1]) for line in lines),
         *map(_line, axis),
         *map(_text, texts),
+        "</svg>",
+    ]
+    return "\n".join(parts)
+
+
+def svg_file(picture: Picture) -> str:
+    """A picture in pixels, as a ``Sheet`` makes it, on its own paper and with its own colours, for any background."""
+    (_, width), (height, _) = picture.x_limits, picture.y_limits
+    colours = "".join(f"--{name}:{colour};" for name, colour in LIGHT.items())
+    areas = [
+        area._replace(polygons=[[(round(x, 2), round(y, 2)) for x, y in corners] for corners in area.polygons])
+        for area in picture.areas
+    ]
+    parts = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" '
+        f'style="{colours}font-family:sans-serif">',
+        _hatch("hatch"),
+        '<rect width="100%" height="100%" style="fill:var(--paper)"/>',
+        *(_area(area, "hatch") for area in areas),
+        *map(_line, picture.lines),
+        *map(_text, picture.texts),
         "</svg>",
     ]
     return "\n".join(parts)
