@@ -20,7 +20,7 @@ from gxsim.report.short_labels import short_labels
 from gxsim.units import counted, human_duration, listed
 
 SITUATIONS = {"now": "now", "peak": "at peak", "n-1": "one node less", "n-2": "two nodes less"}
-COUNTINGS = {"requests": Key("by requests", "answering"), "usage": Key("by usage", "arrived", hatched=True)}
+MEASURES = {"requests": Key("by requests", "answering"), "usage": Key("by usage", "arrived", hatched=True)}
 LASTING, PASSING = Key("down until the nodes are back", "bad"), Key("down for a while", "warn", hatched=True)
 DRAIN, BLOCKED = Key("drain", "answering"), Key("blocked", "bad", hatched=True)
 REST = Key("rest of its turn", "whole")
@@ -31,22 +31,22 @@ def headroom_picture(answer: Headroom, paper: Paper, title: str) -> Picture:
     """The copies that fit in each situation, by requests and by usage."""
     fits = {(fit["situation"], fit["counting"]): fit for fit in answer.fits.rows()}
     counts = [
-        counting for counting in COUNTINGS if any(f["fits"] is not None for k, f in fits.items() if k[1] == counting)
+        counting for counting in MEASURES if any(f["fits"] is not None for k, f in fits.items() if k[1] == counting)
     ]
     rows = []
     for situation, words in SITUATIONS.items():
         group = [row for one in counts if (fit := fits.get((situation, one))) for row in _fit_rows(fit, words, counts)]
         rows += [row._replace(begins_group=not index) for index, row in enumerate(group)]
-    rows += [Row(COUNTINGS[one].label, (), UNKNOWN, begins_group=True) for one in COUNTINGS if one not in counts]
+    rows += [Row(MEASURES[one].label, (), UNKNOWN, begins_group=True) for one in MEASURES if one not in counts]
     sheet = Sheet(paper, title)
     draw_rows(sheet, rows, partial(count_scale, title=f"more {answer.nouns[1]} that fit"))
     return sheet.picture()
 
 
-def _fit_rows(fit: Mapping[str, Any], situation: str, countings: list[str]) -> Iterator[Row]:
+def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> Iterator[Row]:
     """A row of the table; a loss that stops all scheduling has its own, so that it does not hide the capacity."""
-    key = COUNTINGS[fit["counting"]]
-    label = f"{situation}, {key.label}" if len(countings) > 1 else situation
+    key = MEASURES[fit["counting"]]
+    label = f"{situation}, {key.label}" if len(measures) > 1 else situation
 
     def row(count: int, lost: str, binds: str, other: str = "") -> Row:
         some = f" of the {fit['losses_asked']} largest" if fit["losses_asked"] < fit["losses"] else ""
@@ -64,7 +64,7 @@ def _fit_rows(fit: Mapping[str, Any], situation: str, countings: list[str]) -> I
     else:
         if has_others := fit["other_fits"] is not None:
             yield row(fit["other_fits"], fit["other_worst_loss"], short_limits(fit["other_binds"]), " other")
-        if fit["counting"] == countings[-1] or not has_others:
+        if fit["counting"] == measures[-1] or not has_others:
             text = f"none without {_short(fit['worst_loss'])}: {_stopped_by(fit)}"
             yield Row("" if has_others else label, (), text)
 

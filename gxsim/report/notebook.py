@@ -24,7 +24,7 @@ class ShownFigure(Figure):
         """As matplotlib's, but the same picture gives the same bytes: no date, and no random ids."""
         suffix = Path(fname).suffix if isinstance(fname, str | PathLike) else ""
         kind = f".{options['format']}" if options.get("format") else suffix
-        dates = {"metadata": WITHOUT_DATE[kind.lower()]} if kind.lower() in WITHOUT_DATE else {}
+        dates: dict[str, Any] = {"metadata": WITHOUT_DATE[kind.lower()]} if kind.lower() in WITHOUT_DATE else {}
         with drawing({"svg.hashsalt": "gxsim", "text.hinting": "no_hinting"}):  # hinting makes small type wider
             super().savefig(fname, **(dates | options))
 
