@@ -1,5 +1,6 @@
 """The pictures of headroom, survive and drain: a bar for each situation, loss or node."""
 
+import math
 from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Any
@@ -82,17 +83,27 @@ def survival_picture(answer: Survival, paper: Paper, title: str) -> Picture:
     singles = {damage.nodes[0]: damage for damage in answer.damages if damage.kind == ONE_NODE}
     shown = [one for one in answer.damages if one.kind != TWO_NODES or not singles or one.beyond(singles)]
     kinds = [*dict.fromkeys(damage.kind for damage in shown)]
-    ranked = [(rank, one) for kind in kinds for rank, one in enumerate(worst_first(d for d in shown if d.kind == kind))]
+    ranked = [one for kind in kinds for one in enumerate(_damage_rows([d for d in shown if d.kind == kind]))]
     sheet = Sheet(paper, title)
     if pairs := len(answer.damages) - len(shown):
         sheet.write(f"Not drawn: {counted(pairs, 'pair')} of nodes that stop no more than each of the two alone.")
     most = rows_that_fit(sheet, len(ranked), reserved=LINE + 2 + 6 * len(kinds))
     if most < len(ranked):
-        sheet.write(f"Drawn: {most} of {len(ranked)} losses, the worst of each kind.")
+        sheet.write(f"Drawn: the worst losses of each kind, of {len(shown)} in all.")
     chosen = sorted(sorted(range(len(ranked)), key=lambda index: ranked[index][0])[:most])
-    rows = [_damage_row(ranked[index][1])._replace(begins_group=not ranked[index][0]) for index in chosen]
+    rows = [ranked[index][1]._replace(begins_group=not ranked[index][0]) for index in chosen]
     draw_rows(sheet, rows, partial(count_scale, title="Services, workloads and quorums that stop"))
     return sheet.picture()
+
+
+def _damage_rows(damages: list[Damage]) -> list[Row]:
+    """Losses of one kind, the worst first; those that stop nothing share a row, if they are several."""
+    harmful = [damage for damage in damages if damage.outages or damage.may_fail]
+    if (harmless := len(damages) - len(harmful)) < 2:
+        return [*map(_damage_row, worst_first(damages))]
+    noun = {ONE_NODE: "node", TWO_NODES: "pair"}.get(damages[0].kind, damages[0].kind)
+    label = f"any of {counted(harmless, 'other ' * bool(harmful) + noun)}"
+    return [*map(_damage_row, worst_first(harmful)), Row(label, (), "nothing stops")]
 
 
 def _damage_row(damage: Damage) -> Row:
@@ -113,8 +124,20 @@ def drains_picture(plan: DrainPlan | UpgradePlan, paper: Paper, title: str) -> P
     sheet = Sheet(paper, title)
     if plan.assumed or plan.is_drawn:
         sheet.write("One run: the times of pods are assumed or drawn; the table of nodes has the range of each drain.")
-    draw_rows(sheet, rows, partial(time_scale, since="the start"), "nodes, the first")
+    each = math.ceil(len(rows) / rows_that_fit(sheet, len(rows), reserved=LINE + 2)) if rows else 1
+    groups = [_joined(rows[first : first + each]) for first in range(0, len(rows), each)]
+    draw_rows(sheet, groups, partial(time_scale, since="the start"))
     return sheet.picture()
+
+
+def _joined(rows: list[Row]) -> Row:
+    """The turns of nodes that follow each other, in one row."""
+    if len(rows) == 1:
+        return rows[0]
+    bars = [bar for row in rows for bar in row.bars]
+    counts = {"blocked": sum(bar.key is BLOCKED for bar in bars), "not done": sum(not row.bars for row in rows)}
+    text = ", ".join(f"{count} {words}" for words, count in counts.items() if count)
+    return Row(f"{rows[0].label} and {len(rows) - 1} more", bars, text)
 
 
 def _drain_row(node: Mapping[str, Any], open_end_s: float) -> Row:

@@ -60,12 +60,12 @@ def rows_that_fit(sheet: Sheet, count: int, *, reserved: float = 0, least: float
     return count if count <= min(MOST_ROWS, height // least) else int(min(MOST_ROWS, (height - LINE) // least))
 
 
-def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale], left_out: str = "rows") -> None:
-    """*rows* with their legend; *scale* gives the axis for the longest. *left_out* names the first rows, if not all."""
+def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]) -> None:
+    """*rows* with their legend; *scale* gives the axis for the longest."""
     sheet.legend([*dict.fromkeys(bar.key for row in rows for bar in row.bars if bar.end > bar.start)])
     gaps = 6 * sum(row.begins_group for row in rows)
     if (count := rows_that_fit(sheet, len(rows), reserved=gaps)) < len(rows):
-        sheet.write(f"Drawn: {count} of {len(rows)} {left_out}.")
+        sheet.write(f"Drawn: the first {count} of {len(rows)} rows.")
     rows, room = rows[:count], sheet.free.below(6)
     if not rows:
         return

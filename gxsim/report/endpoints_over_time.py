@@ -49,9 +49,10 @@ def course_of_loss(answer: LossAnswer) -> Course:
 
 
 def course_of_run(result: Result) -> Course:
-    """The Services of a run from its first loss on."""
+    """The same of a run from its first loss on."""
     first_s = first_loss_s(result)
-    series = [since(one, first_s or 0.0) for one in service_series(result.timeline)]
+    alone = ready_series(result.timeline, workloads_without_service(result.timeline.state))
+    series = [since(one, first_s or 0.0) for one in (*service_series(result.timeline), *alone)]
     when = "the start" if first_s is None else "the first loss"
     return Course(series, all_marks(result), first_s or 0.0, result.timeline.horizon_s, when)
 
@@ -64,7 +65,7 @@ def course_picture(course: Course, paper: Paper, title: str) -> Picture:
         key=lambda one: (-round(_none_s(one, course) / 10), one.answering.min() / one.expected.max(), one.name),
     )
     if not hurt:
-        sheet.write("No Service loses an endpoint, and no workload without a Service a ready pod.")
+        sheet.write(f"Services and workloads that were followed: {len(course.series)}. None loses an endpoint or pod.")
         return sheet.picture()
     sheet.legend([WHOLE, FEWER, NONE])
     above = MARK_LINES * MARK_LINE

@@ -27,7 +27,7 @@ from gxsim.units import counted, human_bytes, human_cpu, listed
 RESOURCES = (("CPU", human_cpu), ("Mem", human_bytes))
 NAMESPACE_COLOURS = ("answering", "warn", "good", "arrived", "waiting")  # "bad" is left for what is lost
 OTHERS = "down"
-MOST_NODES = 48  # that are drawn one by one
+MOST_NODES, FEW_NODES = 48, 12  # that are drawn one by one, and all of them beside those of another cluster
 GAP, LEAST_WIDTH, LEAST_HEIGHT, MOST_HEIGHT, PENDING_HEIGHT = 14, 175, 31, 72, 44  # pixels, of a node
 NAME, LABEL, FREE = 14, 28, 62  # pixels for the name of a node, and left and right of its bars
 MOST_RATIO = 8  # of the largest node to the smallest, up to which all have one scale
@@ -61,7 +61,7 @@ class _Style(NamedTuple):
 def nodes_picture(sides: Sequence[Contents], paper: Paper, title: str = "", *, arrived: str = "moved here") -> Picture:
     """One cluster, or two with the same nodes side by side; *arrived* is the legend's word for marked pods.
 
-    Of two that are too large, the nodes that differ are drawn, if these are few enough.
+    Of two with more than a few nodes, those that differ are drawn, if these are few enough.
     """
     total = len(sides[0].nodes)
     choices = [(sides, "")]
@@ -69,7 +69,8 @@ def nodes_picture(sides: Sequence[Contents], paper: Paper, title: str = "", *, a
         pairs = enumerate(zip(*(side.nodes for side in sides), strict=True))
         rows = [row for row, (old, new) in pairs if _summary(old) != _summary(new)]
         differing = [side._replace(nodes=[side.nodes[row] for row in rows]) for side in sides]
-        choices += [(differing, f"Drawn: the {len(rows)} of {total} nodes that change.")] * bool(rows)
+        if 0 < len(rows) < total:
+            choices.insert(total <= FEW_NODES, (differing, f"Drawn: the {len(rows)} of {total} nodes that change."))
     for shown, note in choices:
         sheet = Sheet(paper, title)
         if len(shown[0].nodes) <= MOST_NODES and _draw_blocks(sheet, shown, note, arrived):
@@ -90,6 +91,7 @@ def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: st
     """Draw each node with its pods; false where they have no room."""
     nodes = [node for side in sides for node in side.nodes if node.condition not in ABSENT]
     blocks = [block for holder in (*(node.blocks for node in nodes), *(s.pending for s in sides)) for block in holder]
+    blocks = [block for block in blocks if any(block.requests)]
     style = _Style(_namespace_keys(blocks), _full(nodes))
     keys = [
         *style.keys.values(),
@@ -192,7 +194,7 @@ def _draw_node(sheet: Sheet, box: Box, node: NodeContents, style: _Style, *, lab
 
 
 def _draw_bar(sheet: Sheet, bar: Box, blocks: Sequence[Block], style: _Style, *, resource: int, scale: float) -> None:
-    """The pods from the left in the order of the legend, each run of one namespace with its number."""
+    """The pods from the left in the order of the legend, those that arrived last; a namespace has its number."""
     x, order = bar.left, {name: place for place, name in enumerate(style.keys)}
     signed = ""
     for block in sorted(blocks, key=lambda b: (b.has_arrived, order.get(b.namespace, len(order)), -b.requests[0])):
@@ -259,12 +261,12 @@ def _percent(node: NodeContents, resource: int) -> float:
 
 
 def _draw_square(sheet: Sheet, box: Box, node: NodeContents, resource: int) -> None:
-    percent = _percent(node, resource)
+    percent = round(_percent(node, resource))
     key = MARKS.get(node.condition) or HEAT[bisect_right(LIMITS_PERCENT, percent)]
     sheet.fill(box, key.colour)
     sheet.sign(box, key.sign or f"{percent:.0f}" * (box.width >= 0.93 * LEAST_CELL_WITH_NUMBER), key.colour)
     if any(block.has_arrived for block in node.blocks):
-        for colour, share, layer in (("ink", 0.56, 1), ("starting", 0.42, 2)):
+        for colour, share, layer in (("starting", 0.6, 1), ("ink", 0.38, 2)):
             side = share * min(box.width, 22)
             corners = [(box.left, box.top), (box.left + side, box.top), (box.left, box.top + side)]
             sheet.polygon(corners, colour, layer=layer)

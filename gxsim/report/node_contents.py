@@ -1,6 +1,6 @@
 """What the picture of nodes shows: each node with what it offers, and the pods on it."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -9,7 +9,7 @@ from gxsim.dependencies.health import Health
 from gxsim.observe.pods import key_of_pod
 from gxsim.plan.advice_tables import AdviceTables
 from gxsim.plan.loss_answer import LossAnswer
-from gxsim.state import CPU, MEMORY, PENDING, PHASE_RUNNING, READY, ClusterState
+from gxsim.state import CPU, MEMORY, PENDING, PHASE_RUNNING, READY, ClusterState, kind_of
 
 LOST, NOT_READY, CORDONED, BACK, ADDED, REMOVED = "lost", "NotReady", "cordoned", "lost and back", "added", "removed"
 NOT_YET = "not there yet"
@@ -46,12 +46,16 @@ class Contents(NamedTuple):
 
 
 def contents_of(
-    state: ClusterState, *, arrived: Collection[str] = (), conditions: Mapping[str, str] | None = None
+    state: ClusterState,
+    *,
+    arrived: Collection[str] = (),
+    conditions: Mapping[str, str] | None = None,
+    left_out: Sequence[int] = (),
 ) -> Contents:
-    """The nodes of *state*; the pods *arrived* are marked, and nodes have these *conditions* unless they are down."""
+    """The nodes of *state* without the pods *left_out*; those *arrived* are marked, and nodes have *conditions*."""
     requests = [(cpu, memory) for cpu, memory in state.template_requests[:, [CPU, MEMORY]].tolist()]
     has_node = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
-    pods = np.flatnonzero(has_node | state.pod_active)
+    pods = np.setdiff1d(np.flatnonzero(has_node | state.pod_active), np.array(left_out, np.intp))
     blocks: dict[int, list[Block]] = {node: [] for node in (PENDING, *range(len(state.nodes)))}
     templates = state.templates
     for pod, node, template in np.column_stack([pods, state.pod_node[pods], state.pod_template[pods]]).tolist():
@@ -81,13 +85,19 @@ def played(answer: LossAnswer) -> Health:
 
 
 def contents_after(answer: LossAnswer) -> Contents:
-    """The nodes at the end of the time for which the loss was followed."""
+    """The nodes at the end of the time for which the loss was followed.
+
+    An evicted pod stays Terminating on a node that is down. It is left out, unless a StatefulSet waits for it to go.
+    """
+    state = played(answer).timeline.state
+    evicted = np.flatnonzero(state.pod_exists & state.pod_terminating & (state.node_down[state.pod_node] > 0)).tolist()
+    replaced = [pod for pod in evicted if kind_of(state, pod) != "StatefulSet"]
     moved = {
         key_of_pod(row, "successor") for row in answer.pods.rows() if row["successor_node"] not in ("", row["node"])
     }
     lost = (answer.state.nodes[node].name for target in answer.targets for node in target.nodes)
     conditions = dict.fromkeys(lost, LOST if answer.duration_s is None else BACK)
-    return contents_of(played(answer).timeline.state, arrived=moved, conditions=conditions)
+    return contents_of(state, arrived=moved, conditions=conditions, left_out=replaced)
 
 
 def contents_of_change(before: ClusterState, after: ClusterState) -> tuple[Contents, Contents]:

@@ -28,4 +28,4 @@ PALETTE: dict[str, Colour] = {
 }
 LIGHT = {name: colour.light for name, colour in PALETTE.items()} | {
     "pale": "#e9f2f8"
-}  # for pictures on their own paper
+}  # pale: the lightest of a heat map

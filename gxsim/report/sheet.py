@@ -177,7 +177,7 @@ def cut(text: str, width: float, size: float) -> str:
 def wrapped(text: str, width: float, size: float, most_lines: int) -> list[str]:
     """The lines of *text*; the last is cut where they are too few."""
     lines: list[str] = []
-    for word in text.split():
+    for word in re.findall(r"\S+(?: %\S*)?", text):
         if lines and (len(lines) == most_lines or text_width(f"{lines[-1]} {word}", size) <= width):
             lines[-1] += f" {word}"
         else:
@@ -195,8 +195,16 @@ def fitting_labels(labels: Sequence[str], width: float, size: float) -> list[str
 
 
 def title_of(sentences: Sequence[str], paper: Paper) -> str:
-    """The first of *sentences*, and those after it that have room in two lines."""
-    parts = [part for sentence in sentences for part in re.split(r"(?<=\.) (?=[A-Z0-9])", sentence)]
+    """The first of *sentences* that is no question, and those after it that have room in two lines.
+
+    One that is longer than a title may be loses its lists in parentheses.
+    """
+
+    def lines(title: str) -> int:
+        return len(wrapped(title, paper.width - 2 * MARGIN, TITLE, MOST_TITLE_LINES + 1))
+
+    parts = [part for sentence in sentences for part in re.split(r"(?<=[.?]) (?=[A-Z0-9])", sentence)]
+    parts = [part for part in parts if not part.endswith("?")]
     titles = (" ".join(parts[:count]) for count in range(len(parts), 1, -1))
-    width = paper.width - 2 * MARGIN
-    return next((title for title in titles if len(wrapped(title, width, TITLE, 3)) < 3), "".join(parts[:1]))
+    title = next((title for title in titles if lines(title) <= 2), "".join(parts[:1]))
+    return title if lines(title) <= MOST_TITLE_LINES else re.sub(r" \([^()]*/[^()]*\)", "", title)
