@@ -1,7 +1,8 @@
 """Write the pages that say what the code declares, ``make docs``.
 
 docs/scenario.md comes from the dataclasses that read the files, docs/tables.md from the declarations of the tables,
-docs/versions.md from the rules that differ between versions and distributions.
+docs/versions.md from the rules that differ between versions and distributions. The JSON Schemas in gxsim/schemas
+come from the same dataclasses.
 """
 
 import dataclasses
@@ -17,7 +18,6 @@ from typing import Any
 import gxsim
 from gxsim.engine.fault_kinds import FAULTS
 from gxsim.loader.assumed import written
-from gxsim.loader.fields import in_unit
 from gxsim.loader.versions import FIRST, NEVER, RULES, Rule
 from gxsim.model.expectation import MEASURES
 from gxsim.model.fields import file_name, unit_of
@@ -26,6 +26,8 @@ from gxsim.model.placement import Placement
 from gxsim.model.release import DISTRIBUTIONS
 from gxsim.model.scenario import Scenario
 from gxsim.observe.table import TableSchema
+from gxsim.report.json_schema import SPECS, meaning, schema_text
+from gxsim.report.starter_files import schema_name
 from gxsim.units import listed
 
 FOLDER = Path(__file__).parent
@@ -36,7 +38,8 @@ Written by `make docs` from the dataclasses that read these files; do not edit.
 Each file is one YAML or JSON document: `apiVersion: gxsim/v1alpha1`, `kind`, `metadata.name` and `spec`. An unknown
 field is an error, and so is the name of a node, region, Service or workload that the answer needs and the input does
 not have; where it needs none, the answer lists the name as without effect. Durations read `250ms`, `5m`, `2h`; amounts
-are Kubernetes quantities. Paths are relative to the file.
+are Kubernetes quantities. Paths are relative to the file. [`gxsim init`](model.md) writes a first Model and Scenario,
+and JSON Schemas for editors.
 """
 TABLES_HEAD = """# Tables and their columns
 
@@ -161,17 +164,6 @@ def default(field: dataclasses.Field) -> str:
     return f"`{value:g}{unit}`" if unit else f"`{value}`"
 
 
-def meaning(field: dataclasses.Field) -> str:
-    bounds = {"gt": "more than", "ge": "at least", "le": "at most"}
-    limits = [
-        f"{words} {in_unit(field.metadata[key], field)}"
-        for key, words in bounds.items()
-        if field.metadata[key] is not None
-    ]
-    no_effect = f". No effect: {field.metadata['no_effect']}" if field.metadata["no_effect"] else ""
-    return field.metadata["doc"] + (f" ({', '.join(limits)})" if limits else "") + no_effect
-
-
 def nested(noun: type) -> list[type]:
     """Dataclasses named by the fields of *noun*, in order."""
     found: list[type] = []
@@ -277,3 +269,5 @@ if __name__ == "__main__":
     (FOLDER / "scenario.md").write_text(reference(), encoding="utf-8")
     (FOLDER / "tables.md").write_text(table_reference(), encoding="utf-8")
     (FOLDER / "versions.md").write_text(version_reference(), encoding="utf-8")
+    for kind in SPECS:
+        (FOLDER.parent / "gxsim" / "schemas" / schema_name(kind)).write_text(schema_text(kind), encoding="utf-8")

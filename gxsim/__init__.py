@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from gxsim.recordings import validate
     from gxsim.report.files import write
     from gxsim.report.plots import figure
+    from gxsim.report.starter import init
     from gxsim.study.bundled import scenarios
     from gxsim.study.case import load
     from gxsim.study.ledger import ledger
@@ -66,6 +67,7 @@ __all__ = [
     "forecast",
     "graph",
     "headroom",
+    "init",
     "ledger",
     "load",
     "lose",
@@ -98,6 +100,7 @@ _MODULES = {
     "forecast": "plan.forecast",
     "graph": "plan.graph",
     "headroom": "plan.headroom",
+    "init": "report.starter",
     "ledger": "study.ledger",
     "load": "study.case",
     "lose": "plan.lose",

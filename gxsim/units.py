@@ -49,6 +49,7 @@ _DURATION_WORDS = {  # as people write them
     **dict.fromkeys("week weeks".split(), "w"),
     **dict.fromkeys("year years".split(), "y"),
 }
+DURATION_UNITS = (*_DURATION_UNITS_S, *_DURATION_WORDS)
 _COLON = re.compile(r"(\d+):([0-5]\d)", re.ASCII)
 _MONTHS = re.compile(r"(\d{1,6})\s*M", re.ASCII)
 _COMMA = re.compile(r"(-?\d+),(\d+)(\s*[a-z%]*)", re.IGNORECASE)

@@ -15,7 +15,7 @@ from gxsim.report.document import plain
 from tests.released.offers import RECORDING, world
 
 COMMANDS = typer.main.get_command(app).commands
-ANSWERING = sorted(COMMANDS.keys() - {"snapshot"})  # which writes a file
+ANSWERING = sorted(COMMANDS.keys() - {"snapshot", "init"})  # which write files
 
 
 @pytest.fixture(scope="module")

@@ -38,7 +38,7 @@ def place(tmp_path):
     return lambda *options: CliRunner().invoke(app, [*words, *options], catch_exceptions=False).stdout
 
 
-@pytest.mark.parametrize("name", sorted(COMMANDS.keys() - {"snapshot"}))
+@pytest.mark.parametrize("name", sorted(COMMANDS.keys() - {"snapshot", "init"}))
 def test_each_command_has_the_options_of_the_output(name):
     options = {spelling for option in PARSED[name].params for spelling in option.opts}
     assert {"-o", "--json", "--table", "-q", "-v", *["-n"] * (name not in WITHOUT_CLUSTER)} <= options

@@ -24,6 +24,7 @@ from gxsim.cli.forecast import forecast
 from gxsim.cli.graph import graph
 from gxsim.cli.headroom import headroom
 from gxsim.cli.help import GROUPS, example_lines
+from gxsim.cli.init import init
 from gxsim.cli.ledger import ledger
 from gxsim.cli.lose import lose
 from gxsim.cli.output import close_output, echo, stopped_code
@@ -148,7 +149,7 @@ app = typer.Typer(
 COMMANDS: dict[str, Any] = {
     verb.__name__: verb
     for verb in (
-        *(bench, diff, drain, explain, forecast, graph, headroom, ledger, lose),
+        *(bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
         *(paths, place, quorum, run, scenarios, snapshot, survive, validate, whatif),
     )
 }

@@ -26,6 +26,10 @@ GROUPS = {
     },
     "Input": {
         "snapshot": Entry("How do I save my running cluster as one file?", ("cluster.json", "shared.json --anonymise")),
+        "init": Entry(
+            "How do I describe what the manifests do not say? Writes a Model and a Scenario.",
+            ("-f cluster.json", "-f apps --node-shape count=3,cpu=4,memory=16Gi --out study"),
+        ),
         "scenarios": Entry("Which scenarios come with gxsim?", ("", "-o json")),
     },
     "Failures": {

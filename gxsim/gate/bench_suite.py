@@ -47,6 +47,7 @@ FORMER_NAMES: dict[str, str] = {}  # of figures that got a better name, with tha
 
 QUOTED_OR_COMMENT = re.compile(r"""(?<!\w)("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|(?<!\S)#.*""")
 KIND = "BenchSuite"
+TOLERATED = (*FIGURES, *CLOCK_FIGURES, "quorum", "moved")  # what a tolerance may name
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
 POD_COLUMNS = ("name", "cpu_milli", "memory_mib", "num_gpu", "gpu_milli")
@@ -173,10 +174,9 @@ def with_present_names(figures: Mapping[str, float]) -> dict[str, float]:
 
 
 def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: tuple[str | int, ...]) -> None:
-    known = [*FIGURES, *CLOCK_FIGURES, "quorum", "moved"]
     for figure in with_present_names(tolerance):
-        if figure not in known:
-            raise document.error((*path, figure), f"unknown figure; {unknown_name(figure, known)}")
+        if figure not in TOLERATED:
+            raise document.error((*path, figure), f"unknown figure; {unknown_name(figure, TOLERATED)}")
 
 
 def _check_expectations(document: Document, texts: Sequence[str], path: tuple[str | int, ...]) -> None:

@@ -195,10 +195,11 @@ def _case(
         with located(document):
             check_schedules(scenario)
             scenario = replace(scenario, faults=with_traces(scenario.faults, folder, inputs.digests))
+        own_files = [folder / name for field in FIELDS.values() if (name := getattr(scenario, field))]
         with named_in(document, "manifests"):
-            inputs.add_objects([_beside(name, folder) for name in scenario.manifests])
+            inputs.add_objects([_beside(name, folder) for name in scenario.manifests], own_files)
         with named_in(document, "overlays"):
-            overlays = inputs.add_objects([_beside(name, folder) for name in scenario.overlays])
+            overlays = inputs.add_objects([_beside(name, folder) for name in scenario.overlays], own_files)
         if not inputs.objects:
             raise document.error(
                 ("spec",), "the field 'manifests' is missing: files and folders of Kubernetes manifests"

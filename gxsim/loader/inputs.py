@@ -2,7 +2,7 @@
 
 import functools
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path, PurePath
 from typing import Any
@@ -49,7 +49,7 @@ class Inputs:
 
     def add(self, paths: Sequence[Input]) -> None:
         """Read *paths*, each file once, and sort their documents; raises ScenarioError."""
-        strangers: dict[str, None] = {}
+        strangers = list[Document]()
         for path in paths:
             digests: dict[str, str] = {}
             documents = read([path_of(path)], digests, self.variables, self.notes, whole=self.whole)
@@ -61,18 +61,24 @@ class Inputs:
                     continue
                 if document.named or _is_object(document):
                     self._sort(document)
-                elif document.value is not None:
-                    strangers[document.file] = None
+                else:
+                    strangers.append(document)
             self.digests |= digests
+        self._note_strangers(strangers)
+
+    def _note_strangers(self, documents: Iterable[Document]) -> None:
+        """Say which files of folders hold no object; empty ones and JSON Schemas were not meant to."""
+        strangers = dict.fromkeys(one.file for one in documents if one.value is not None and not _is_schema(one))
         if strangers:
             names = listed([PurePath(name).name for name in strangers], 3)
             subject = "1 file" if len(strangers) == 1 else f"{len(strangers)} files"
             reason = f"no Kubernetes object in {names}"
             self.notes.append(recorded(Note(category=NO_EFFECT, subject=subject, reason=reason, first=True)))
 
-    def add_objects(self, paths: Sequence[Input]) -> list[Document]:
-        """The documents of manifests that a scenario names, which become objects whatever they are.
+    def add_objects(self, paths: Sequence[Input], own_files: Iterable[Input] = ()) -> list[Document]:
+        """The documents of manifests that a scenario names; those of a named file become objects whatever they are.
 
+        What is no object in a folder is left out with a note, but for *own_files*, which the scenario names otherwise.
         Files that were read already, as they lie in a folder or an archive of the input, are not read again.
         """
         result = []
@@ -80,12 +86,31 @@ class Inputs:
             here = [document for document in self.objects if _is_within(document.file, path)]
             if not here or Path(path).exists():
                 known = {_normal(document.file) for document in here}
+                explained = {_normal(str(file)) for file in (*self.digests, *own_files)}
                 documents = read([path], self.digests, self.variables, self.notes)
-                new = [document for document in documents if _normal(document.file) not in known]
+                new = self._manifests([one for one in documents if _normal(one.file) not in known], explained)
                 self.objects += new
                 here += new
             result += here
         return result
+
+    def _manifests(self, documents: Iterable[Document], explained: Container[str]) -> list[Document]:
+        """*documents* without those of folders that are no objects, which get a note unless they are *explained*."""
+        manifests, strangers = list[Document](), list[Document]()
+        for document in documents:
+            if document.named or (_is_object(document) and not _is_own(document)):
+                manifests.append(document)
+            elif _normal(document.file) in explained:
+                continue
+            elif _is_object(document):
+                reason = f"a {document.kind} is no manifest"
+                self.notes.append(
+                    Note(category=NO_EFFECT, subject=document.file, reason=reason, files=(document.file,))
+                )
+            else:
+                strangers.append(document)
+        self._note_strangers(strangers)
+        return manifests
 
     def named(self, kind: str) -> list[Document]:
         """The documents of *kind* in files that the user named, not only a folder around them."""
@@ -169,6 +194,15 @@ def _is_object(document: Document) -> bool:
         return False
     header = {"apiVersion", "kind"} & value.keys()  # Chart.yaml of Helm has an apiVersion and no kind
     return len(header) == 2 or bool(header and "metadata" in value) or _is_kustomization(document.file)
+
+
+def _is_own(document: Document) -> bool:
+    """Whether the object in *document* says something to gxsim or the scheduler, and is not in a cluster."""
+    return str(document.value.get("apiVersion")).startswith("gxsim/") or document.kind == SCHEDULER
+
+
+def _is_schema(document: Document) -> bool:
+    return isinstance(document.value, dict) and "//json-schema.org/" in str(document.value.get("$schema"))
 
 
 def _is_kustomization(file: str) -> bool:

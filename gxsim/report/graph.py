@@ -1,7 +1,7 @@
 """The answer of ``gxsim graph`` as grids, and as a Model that its user corrects."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import fields
 
 from gxsim.dependencies.graph import FROM_OBJECTS, INFERRED, NONE_FOUND, UNKNOWN, Dependency, Vertex
@@ -67,23 +67,35 @@ def _cells(edge: Dependency, size: int) -> tuple[Cell, ...]:
 
 def model_lines(answer: GraphAnswer) -> Iterator[str]:
     """A Model with the needs that are stated and those that are inferred; workloads of unknown needs as comments."""
-    stated = [need for need in answer.needs if not (need.label == kinds.INFERRED and need.kind in INFERRED_KINDS)]
-    several = len({workload.namespace for workload in answer.graph.workloads}) > 1
-
-    def written(workload: Vertex) -> str:
-        return workload.written if several else with_kind(workload)
-
-    inferred = [_need(edge, written(edge.source)) for edge in answer.edges if edge.origin == INFERRED]
-    hints = dict.fromkeys(map(_entry, inferred))
-    entries = [*dict.fromkeys(entry for entry in map(_entry, stated) if entry not in hints), *hints]
+    entries = need_entries(answer)
     yield from HOW_TO_CORRECT.splitlines()
     yield from (f"apiVersion: {API_VERSION}", "kind: Model", "metadata: {name: needs}", "spec:")
     yield "  needs:" if entries else "  needs: []  # remove the brackets before you add an entry"
     yield from (f"    - {entry}" for entry in entries)
-    unknown = [workload for workload, needs in answer.known.items() if needs == UNKNOWN]
-    if unknown:
+    if unknown := unknown_need_entries(answer):
         yield "    # Needs unknown: name a Service in place of nothing, or leave it so, and remove the #."
-        yield from (f"    # - {_entry(Need(workload=written(workload), to=NOTHING))}" for workload in unknown)
+        yield from (f"    # - {entry}" for entry in unknown)
+
+
+def need_entries(answer: GraphAnswer) -> list[str]:
+    """The needs that are stated and those that are inferred, each as one line of YAML."""
+    stated = [need for need in answer.needs if not (need.label == kinds.INFERRED and need.kind in INFERRED_KINDS)]
+    written = _writer_of_workloads(answer)
+    inferred = [_need(edge, written(edge.source)) for edge in answer.edges if edge.origin == INFERRED]
+    hints = dict.fromkeys(map(_entry, inferred))
+    return [*dict.fromkeys(entry for entry in map(_entry, stated) if entry not in hints), *hints]
+
+
+def unknown_need_entries(answer: GraphAnswer) -> list[str]:
+    """For each workload whose needs are unknown, the line of YAML that says it needs nothing."""
+    written = _writer_of_workloads(answer)
+    unknown = (workload for workload, needs in answer.known.items() if needs == UNKNOWN)
+    return [_entry(Need(workload=written(workload), to=NOTHING)) for workload in unknown]
+
+
+def _writer_of_workloads(answer: GraphAnswer) -> Callable[[Vertex], str]:
+    several = len({workload.namespace for workload in answer.graph.workloads}) > 1
+    return lambda workload: workload.written if several else with_kind(workload)
 
 
 def _need(edge: Dependency, workload: str) -> Need:
