@@ -11,7 +11,7 @@ from gxsim.loader.objects import READERS
 from gxsim.model.export_command import EXPORT, EXPORTED_KINDS
 
 ROOT = Path(__file__).parent.parent
-YOUR_CLUSTER = ROOT / "docs" / "your-cluster.md"
+INPUT = ROOT / "docs" / "input.md"
 # Rights are not simulated.
 WITHOUT_EFFECT = {"Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding", "ServiceAccount"}
 READ_BESIDE = {  # where a kind is read that is none of READERS
@@ -56,7 +56,7 @@ def test_a_snapshot_has_every_kind_that_decides_an_answer() -> None:
 
 
 def test_the_prose_exports_what_the_help_says() -> None:
-    assert f"$ {EXPORT}\n" in YOUR_CLUSTER.read_text()
+    assert f"$ {EXPORT}\n" in INPUT.read_text()
 
 
 def test_the_prose_says_what_each_kind_is_for() -> None:
@@ -64,7 +64,7 @@ def test_the_prose_says_what_each_kind_is_for() -> None:
     for kind in EXPORTED_KINDS:
         uses.setdefault(kind.without, []).append(f"`{kind.short}`")
     table = "\n".join(f"| {', '.join(names)} | {without} |" for without, names in uses.items())
-    assert f"\n|---|---|\n{table}\n\n" in YOUR_CLUSTER.read_text(), f"expected\n{table}"
+    assert f"\n|---|---|\n{table}\n\n" in INPUT.read_text(), f"expected\n{table}"
 
 
 def test_every_file_the_prose_names_exists() -> None:
