@@ -194,3 +194,18 @@ def test_what_cannot_be_named_or_run_is_refused_and_nothing_is_written(folder):
         with pytest.raises(gxsim.ScenarioError, match=problem):
             gxsim.init(paths, force=True)
     assert sorted(os.listdir()) == ["app.yaml", "model.yaml"]
+
+
+@pytest.mark.parametrize(("kind", "owner"), [("Node", "worker-1"), ("ReplicaSet", "lone-7d9f8c6b5d")])
+def test_the_usage_of_a_pod_without_its_workload_gets_no_note(folder, kind, owner):
+    version = "v1" if kind == "Node" else "apps/v1"
+    metadata = {"name": "lone-a", "namespace": "shop", "uid": "a", "labels": {"pod-template-hash": "7d9f8c6b5d"}}
+    metadata["ownerReferences"] = [{"apiVersion": version, "kind": kind, "name": owner, "uid": "b", "controller": True}]
+    spec = {"nodeName": "worker-1", "containers": [{"name": "a", "image": "a"}]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": {"phase": "Running"}}
+    Path("pod.json").write_text(json.dumps(pod))
+    starter = gxsim.init(["shop.yaml", "pod.json"])
+    starter.model.write_text(starter.model.read_text().replace("    # {namespace", "    {namespace"))
+    case = gxsim.load(starter.scenario)
+    assert any(entry.workload.startswith("lone") for entry in case.model.usage)
+    assert not [note for note in case.notes if "model.yaml" in note.source]

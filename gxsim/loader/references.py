@@ -231,9 +231,13 @@ def _is_present(group: ConsensusGroup, cluster: Cluster) -> bool:
 def _workloads(cluster: Cluster) -> list[str]:
     """``namespace/name`` of each workload, those that only their pods show too, and of each bare pod."""
     keys = [workload.full_key for workload in cluster.workloads]
+    described = set(keys)
     for pod in cluster.pods:
         owner, hashed = pod.owner_key, pod.template.labels.get("pod-template-hash", "")
-        keys.append(workload_key(owner, hashed, {}) if owner else ("Pod", pod.template.namespace, pod.name))
+        if owner is None or owner[0] == "Node":  # a static pod goes by its own name
+            keys.append(("Pod", pod.template.namespace, pod.name))
+        elif (key := workload_key(owner, hashed, {})) not in described:
+            keys += [key, owner]  # a run knows a ReplicaSet without its Deployment by its own name
     return sorted({f"{namespace}/{name}" for _, namespace, name in keys})
 
 
