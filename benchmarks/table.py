@@ -58,6 +58,18 @@ REALISTIC = {
     "`run` of a node loss, with page": "run run.yaml --out out --no-advise",
     "`survive`, all losses": "survive -f cluster.yaml",
 }
+NOTEBOOK_NODES = 100
+NOTEBOOK = {
+    "cluster": "`gxsim.cluster`",
+    "show": "`c`",
+    "headroom": "`c.headroom()`",
+    "change": "three changes",
+    "diff": "`c.diff(d)`",
+    "lose": "`d.lose(…)`",
+    "explore-lose": "`explore`, lose a node",
+    "explore-scale": "`explore`, scale",
+    "explore-grow": "`explore`, grow",
+}
 CHANGES = {"comment": "a comment", "image": "an image tag", "replicas": "3 → 1 replicas", "requests": "requests × 2"}
 DIFF = "diff --base HEAD -o markdown"
 DIFF_NODES = 1_000
@@ -94,6 +106,9 @@ def works(sizes: list[int]) -> Iterator[Work]:
         for nodes in sizes:
             if nodes <= MOST_NODES.get(name, nodes):
                 yield Work(name, command, nodes, **GOALS.get((name, nodes), {}))
+    for line, name in NOTEBOOK.items() if NOTEBOOK_NODES in sizes else ():
+        most_s = 5 if line == "diff" else 1
+        yield Work(f"notebook: {name}", f"part notebook snapshot.json {line}", NOTEBOOK_NODES, most_s=most_s)
     yield from (work for work in _diffs() if work.nodes in (0, *sizes))
     yield from (work for work in OTHERS if work.nodes in (0, *sizes))
 

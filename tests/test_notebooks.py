@@ -26,7 +26,7 @@ def test_it_is_stored_without_outputs(notebook: nbformat.NotebookNode) -> None:
 def test_it_uses_public_names_only(notebook: nbformat.NotebookNode) -> None:
     source = "\n".join(cell.source for cell in notebook.cells if cell.cell_type == "code")
     assert set(re.findall(r"\bgxsim\.(\w+)", source)) <= set(gxsim.__all__)
-    assert not re.search(r"\bfrom gxsim\.", source)
+    assert not re.search(r"\bfrom gxsim\.|matplotlib", source)
 
 
 @pytest.mark.slow

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 TYPE_LABELS = ("node.kubernetes.io/instance-type", "beta.kubernetes.io/instance-type")
+NO_TYPES = ("", "k3s", "rke2")  # their own cloud provider writes its name there (k3s pkg/cloudprovider/instances.go)
 PLATFORMS = {"aws": "EKS", "gcp": "GKE", "azure": "AKS", "hetzner": "K3s", "digitalocean": "DOKS"}
 
 
@@ -39,4 +40,4 @@ def machine_types() -> dict[str, MachineType]:
 
 def machine_type_of(labels: Mapping[str, str]) -> str:
     """The machine type that the *labels* of a node name; empty without one."""
-    return next((str(labels[key]) for key in TYPE_LABELS if key in labels), "")
+    return next((str(labels[key]) for key in TYPE_LABELS if labels.get(key, "") not in NO_TYPES), "")

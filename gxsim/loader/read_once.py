@@ -9,9 +9,12 @@ _KNOWN: ContextVar[dict[str, dict[Hashable, Any]] | None] = ContextVar("known", 
 
 
 @contextmanager
-def equal_parts_read_once() -> Iterator[None]:
-    """Let the inputs that are loaded within share the results of equal files and objects."""
-    token = _KNOWN.set({})
+def equal_parts_read_once(objects: dict[Hashable, Any] | None = None) -> Iterator[None]:
+    """Let the inputs that are loaded within share the results of equal files and objects.
+
+    Those of objects are kept in *objects*, if that is given, for a later time.
+    """
+    token = _KNOWN.set({} if objects is None else {"objects": objects})
     try:
         yield
     finally:

@@ -4,13 +4,14 @@ import shutil
 import tempfile
 import warnings
 import weakref
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.plan.edits import Changes, edits
 from gxsim.plan.revisions import Revision
 from gxsim.study.case import load
@@ -59,10 +60,10 @@ class Source:
             raise ScenarioError(more[0], "cannot be added to a Case; give gxsim.cluster the files")
         files = [str(self.snapshot.path)] if self.snapshot else []
         paths = self.inputs if isinstance(self.inputs, Case) else [*files, *self.inputs, *more]
-        case = load(
-            paths, self.node_shapes, scheduler=self.scheduler or None, variables=self.variables, strict=self.strict
-        )
-        revision = Revision.first(case, strict=self.strict)
+        read, scheduler = dict[Hashable, Any](), self.scheduler or None
+        with equal_parts_read_once(read):
+            case = load(paths, self.node_shapes, scheduler=scheduler, variables=self.variables, strict=self.strict)
+        revision = replace(Revision.first(case, strict=self.strict), read=read)
         for step in self.steps:
             revision = self.after(revision, step)
         return revision

@@ -191,12 +191,14 @@ def _grow(text: str, documents: Documents) -> Documents:
         chosen = [one for one, indexes in known.items() if index in indexes]
     if not chosen:
         raise ScenarioError(where, f"the input has no Deployment outside {SYSTEM}; name a workload, as in shop/db=20%")
+    grown = dict[int, Document]()
     for indexes in (known[one] for one in chosen):
         given = [count for index in indexes if isinstance(count := _spec(documents[index]).get("replicas"), int)]
         replicas = math.ceil(factor * (given[-1] if given else 1))
-        changed = _with_field(documents[indexes[-1]], [("spec", None), ("replicas", None)], replicas)
-        documents = _with_change(documents, indexes[-1], changed)
-    return documents
+        grown[indexes[-1]] = _with_field(documents[indexes[-1]], [("spec", None), ("replicas", None)], replicas)
+    largest = max(grown, key=lambda index: _spec(grown[index])["replicas"])
+    check_change(documents[largest], grown[largest])  # all are of one kind, and differ in nothing else
+    return [grown.get(index, document) for index, document in enumerate(documents)]
 
 
 def _set(text: str, documents: Documents) -> Documents:

@@ -1,7 +1,7 @@
 """A cluster after one edit upon another: its documents at once, where its pods run when that is first asked for."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any
 
@@ -10,6 +10,7 @@ from gxsim.loader.case import FINISHED, Case
 from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.manifests import GIVEN_TWICE
 from gxsim.loader.node_shape import EXAMPLE
+from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.loader.servers import without_nodes
 from gxsim.loader.twin_nodes import by_name
 from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates, said_once
@@ -34,6 +35,7 @@ class Revision:
     earlier: "Revision | None" = None
     name: str = ""
     strict: bool = False
+    read: dict[Hashable, Any] = field(default_factory=dict, repr=False)  # what loading made of each object
 
     @classmethod
     def first(cls, case: Case, *, strict: bool = False) -> "Revision":
@@ -118,7 +120,8 @@ class Revision:
                 raise ScenarioError("what-if", "the input has no node; add some, for example ", EXAMPLE)
             return RolledOut(placed=place_case(self.loaded)), {}
         placed, before, after = self.earlier._going_on, self.earlier.documents, self.documents
-        cluster = edited_cluster(placed.state.cluster, before, after, strict=self.strict)
+        with equal_parts_read_once(dict(self.read)):
+            cluster = edited_cluster(placed.state.cluster, before, after, strict=self.strict)
         refused_now = left_out_objects(before, after, cluster.notes) | refused_updates(before, after)
         refused, known = {**self.earlier.refused, **refused_now}, self.loaded.cluster.notes
         notes = said_once((note for note in cluster.notes if not _is_replacement(note, known)), refused)
