@@ -103,5 +103,5 @@ def notes_frame(answer: Answer) -> pandas.DataFrame:
     """The notes of *answer*, one in each row."""
     import pandas
 
-    columns = ["category", "subject", "reason", "source"]
+    columns = ["category", "subject", "value", "reason", "source"]
     return pandas.DataFrame([[getattr(note, name) for name in columns] for note in answer.notes], columns=columns)

@@ -10,7 +10,9 @@ def cost_lines(cost: Table, *, unknown: bool = True) -> list[str]:
     """The line on the table *cost*; none where the nodes stay, nor without any price unless *unknown* is wanted."""
     rows = {row["which"]: row for row in cost.rows()}
     changed = {which: rows[which] for which in (ADDED, REMOVED) if which in rows and rows[which]["nodes"]}
-    if not any(row["cost_per_month"] is not None for row in changed.values()):
+    if not any(
+        row["cost_per_month"] is not None for row in (rows if changed and unknown else changed).values() if row["nodes"]
+    ):
         lacking = (
             f"Cost: unknown. A node gets its price for an hour by price= in its shape, or by the annotation {PRICE}."
         )
