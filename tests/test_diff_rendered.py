@@ -402,3 +402,15 @@ def test_a_case_of_a_suite_names_the_storage_class_that_it_lacks():
     )
     notes = load_case(BenchCase(name="p", files=("a.yaml",)), Path()).notes
     assert [note.subject for note in notes if note.first] == ["StorageClass fast"]
+
+
+def test_a_job_with_a_fixed_name_stays_immutable_beside_one_that_is_named_anew(helm):
+    for side in ("old", "new"):
+        pod = f"{{restartPolicy: Never, containers: [{{name: a, image: 'a:{side}'}}]}}"
+        jobs = "---\n".join(
+            f"apiVersion: batch/v1\nkind: Job\nmetadata:\n  name: {name}\nspec: {{template: {{spec: {pod} }} }}\n"
+            for name in ("m-{{ .Release.Revision }}", "seed")
+        )
+        write(CHART | {"nodes.yaml": NODES, "apps/web/templates/job.yaml": jobs}, side)
+    findings = diff("old", "new", values="prod.yaml").findings
+    assert [(row["object"], row["rule"]) for row in findings.rows()] == [("default/seed", "refused")]

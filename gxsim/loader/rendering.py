@@ -49,7 +49,7 @@ MISSING_TOOL = "which is not on the PATH"
 _OUTSIDE = "is not in or below"  # kustomize api/internal/loader/loadrestrictions.go
 _PLUGINS = ("generators", "transformers", "validators")  # fields of a kustomization whose files name further files
 _ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
-_DATED_NAME = re.compile(r"^ {1,4}name:.*\{\{.*(\.Release\.Revision|\bnow\b)", re.MULTILINE)
+_DATED_NAME = re.compile(r"^ {1,4}name:(.*\{\{.*(?:\.Release\.Revision|\bnow\b).*)", re.MULTILINE)
 _SOURCE = re.compile(r"^---\n# Source: [^/\n]+/(.+)\n", re.MULTILINE)  # helm pkg/action/action.go
 
 
@@ -506,8 +506,10 @@ def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
 
 
 def _is_dated(made: Rendered) -> bool:
-    """Whether the template of *made* has the number of the release or the time in a name."""
-    return made.source.is_file() and bool(_DATED_NAME.search(made.source.read_text("utf-8", "replace")))
+    """Whether the name of *made* fits one in its template that has the number of the release or the time in it."""
+    names = _DATED_NAME.findall(made.source.read_text("utf-8", "replace")) if made.source.is_file() else []
+    patterns = (".*".join(map(re.escape, re.split(r"\{\{.*?\}\}", name.strip().strip("\"'")))) for name in names)
+    return any(re.fullmatch(pattern, made.identity[2]) for pattern in patterns)
 
 
 def _named_anew(value: dict[str, Any]) -> dict[str, Any]:

@@ -45,7 +45,7 @@ def cluster(
 ) -> Cluster:
     """The cluster in *inputs*; without any, the running one of kubectl's current context, which is only read.
 
-    *inputs* are what ``-f`` takes: snapshots, manifests, a Model, a Scenario, measured usage, as files, folders,
+    *inputs* are what ``-f`` takes: snapshots, manifests, a Model, a Scenario, PodMetrics, as files, folders,
     archives or bundled names such as ``gx``; or one Case. *node_shapes*, *scheduler*, *variables* and *strict* are as
     for ``load``. *context* and *namespace* choose what kubectl lists; *inputs* are then added to that.
     Raises ScenarioError.

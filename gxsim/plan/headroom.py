@@ -124,6 +124,7 @@ class Headroom(Answer):
     beginning: Beginning | None = None
     usage: UsageCoverage = UsageCoverage()
     nouns: tuple[str, str] = ("copy", "copies")
+    is_of_tenant: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -295,6 +296,7 @@ def headroom_of(
         requests=request_advice(state, model.usage),
         usage=coverage,
         nouns=_nouns(increment),
+        is_of_tenant=isinstance(increment, Tenant),
     )
 
 

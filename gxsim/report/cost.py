@@ -10,13 +10,11 @@ def cost_lines(cost: Table, *, unknown: bool = True) -> list[str]:
     """The line on the table *cost*; none where the nodes stay, nor without any price unless *unknown* is wanted."""
     rows = {row["which"]: row for row in cost.rows()}
     changed = {which: rows[which] for which in (ADDED, REMOVED) if which in rows and rows[which]["nodes"]}
-    if not any(
-        row["cost_per_month"] is not None for row in (rows if changed and unknown else changed).values() if row["nodes"]
-    ):
-        lacking = (
-            f"Cost: unknown. A node gets its price for an hour by price= in its shape, or by the annotation {PRICE}."
-        )
-        return [lacking] * bool(changed and unknown)
+    priced = {which for which, row in rows.items() if row["nodes"] and row["cost_per_month"] is not None}
+    if not changed or (priced.isdisjoint(changed) and not unknown):
+        return []
+    if not priced:
+        return [f"Cost: unknown. A node gets its price for an hour by price= in its shape, or the annotation {PRICE}."]
     amounts = {which: money(row["cost_per_month"], row["currency"]) for which, row in rows.items()}
     parts = "; ".join(f"{counted(row['nodes'], 'node')} {which}: {amounts[which]}" for which, row in changed.items())
     line = f"Cost a month, by list prices unless given: {amounts[BEFORE]} → {amounts[AFTER]} ({parts})."

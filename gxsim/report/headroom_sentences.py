@@ -101,7 +101,7 @@ def _new_node(answer: Headroom) -> Iterator[str]:
     elif shapes:
         best = max(shapes, key=lambda shape: (shape["more"], -shape["nodes_for_one"], shape in priced))
         yield f"{_further_nodes(best)}."
-    elif answer.nouns[0].startswith("copy of"):
+    elif answer.is_of_tenant:
         yield f"Up to {MOST_FURTHER} further nodes of any one shape that was compared make no room."
 
 
