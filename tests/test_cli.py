@@ -211,6 +211,8 @@ def test_a_fault_of_gxsim_itself_is_one_line_and_a_report_without_the_input(
     importlib.import_module("gxsim.report.planned")  # or what it imports would keep the broken function for later tests
     monkeypatch.setattr("gxsim.plan.place.place", broken)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    Path("my shop.yaml").write_text("{apiVersion: v1, kind: Node, metadata: {name: node-of-a-customer}}")
     code, out, err = run("place", "-f", "my shop.yaml", "--set-var", "PASSWORD=secret")
     (report,) = tmp_path.glob("gxsim-fault-*.txt")
     assert (code, out) == (70, "")
