@@ -180,6 +180,31 @@ def test_a_required_value_gets_a_stand_in(helm, action):
     assert "value auth.key of chart web (not given, taken as stand-in" in result.stdout
 
 
+@pytest.mark.parametrize(
+    "template",
+    [
+        '{{- if not .Values.auth.key }}\n{{- fail "give it" }}\n{{- end }}',
+        '{{ if .Values.auth.key }}{{ else if .Values.tls.enabled }}{{ else }}\n{{ printf "%s" "no" | fail }}{{ end }}',
+        '{{ with .Values.auth }}\n# {{ required "give it" .key }}\n{{ end }}',
+        '{{ $auth := .Values.auth }}{{ range until 2 }}\n# {{ required "give it" $auth.key }}\n{{ end }}',
+        '# {{ required "give it" (index .Values "auth" "key") }}',
+        '# {{ required "give it" (.Values.auth).key }}',
+        '{{ define "k" }}{{ if empty .Values.auth.key }}{{ fail "give it" }}{{ end }}{{ end }}\n{{ include "k" . }}',
+    ],
+)
+def test_a_value_is_followed_through_the_template(helm, template):
+    write(CHART | {"apps/web/values.yaml": "count: 3\nauth: {user: a}\ntls: {}", "apps/web/templates/a.yaml": template})
+    write({"nodes.yaml": NODES})
+    side = ["nodes.yaml", "apps"]
+    assert [*dict(stand_ins(diff(side, side)))] == ["value auth.key of chart web"]
+
+
+def test_a_chart_that_fails_over_a_value_that_is_there_is_refused(helm):
+    write(CHART | {"apps/web/templates/a.yaml": '{{ if lt (int .Values.count) 5 }}{{ fail "too few" }}{{ end }}'})
+    with pytest.raises(ScenarioError, match="too few"):
+        diff("apps", "apps")
+
+
 def test_a_fault_in_a_template_gets_no_stand_in(helm):
     begin(CHART | {"apps/web/templates/wrong.yaml": "# {{ .Values.image.tag }}"})
     with pytest.raises(ScenarioError, match=r"nil pointer.*give that with values"):
@@ -328,11 +353,29 @@ def test_a_release_of_no_chart_is_refused(helm, release, problem):
         diff("apps", "apps", release=release)
 
 
-def test_a_manifest_without_the_namespace_of_the_snapshot_is_named_first():
-    live = workload("Deployment", uid="1", namespace="shop")
-    write({"nodes.yaml": NODES, "live.json": live, "web.json": workload("Deployment")})
-    side = ["nodes.yaml", "live.json", "web.json"]
-    assert "again in shop" in dict(stand_ins(diff(side, side)))["Deployment web"]
+@pytest.mark.parametrize(
+    ("running", "words", "name"),
+    [
+        (["shop"], [], "shop/web"),
+        (["shop", "test"], ["-n", "test"], "test/web"),
+        ([], ["-n", "shop"], "shop/web"),
+        (["shop", "default"], [], "default/web"),
+    ],
+)
+def test_manifests_without_a_namespace_get_that_of_the_snapshot_or_of_n(running, words, name):
+    def web(replicas):
+        return {"apps/web.json": workload("Deployment").replace('"selector"', f'"replicas": {replicas}, "selector"')}
+
+    begin(web(3) | {f"apps/{one}.json": workload("Deployment", uid=one, namespace=one) for one in running})
+    write(web(1))
+    assert findings("-f", "nodes.yaml", "-f", "apps", *words)["replicas"]["object"].endswith(name)
+
+
+def test_a_manifest_that_the_snapshot_has_in_several_namespaces_is_named_first():
+    live = {f"{one}.json": workload("Deployment", uid=one, namespace=one) for one in ("shop", "test")}
+    write({"nodes.yaml": NODES, "web.json": workload("Deployment")} | live)
+    side = ["nodes.yaml", *live, "web.json"]
+    assert "again in shop and test" in dict(stand_ins(diff(side, side)))["Deployment web"]
 
 
 @pytest.mark.parametrize("values", ["", "auth:\n  user: a\n  password:\n"])

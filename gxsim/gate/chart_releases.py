@@ -2,7 +2,7 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.api.default_values import DEFAULT_NAMESPACE
@@ -16,7 +16,7 @@ from gxsim.model.cluster import REPLACING_PODS
 from gxsim.model.notes import ASSUMED, Note
 
 _GIVEN = re.compile(r"(?:([^=]+)=)?([a-z0-9](?:[a-z0-9-]*[a-z0-9])?)(?:/([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?))?")
-_RUNNING = (*REPLACING_PODS, "CronJob")
+RUNNING = (*REPLACING_PODS, "CronJob")
 # What Helm writes on each object (helm pkg/action/validate.go), and charts (helm.sh/docs/chart_best_practices/labels).
 _NAME, _NAMESPACE = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
 _CHART, _INSTANCE = "helm.sh/chart", "app.kubernetes.io/instance"
@@ -81,15 +81,16 @@ def settle_releases(sources: Sources, live: Sequence[Document], namespace: str) 
 
 def _shown_releases(chart: Rendering, live: Sequence[Document]) -> set[tuple[str, str]]:
     """Namespace and name of each release among *live* that may be of *chart*; the name is empty where none tells."""
-    tops = [one for one in live if one.kind in _RUNNING and not _field(one, "ownerReferences")]
+    tops = [one for one in live if one.kind in RUNNING and not metadata_of(one, "ownerReferences")]
     label = re.compile(rf"{re.escape(chart.chart)}-v?\d+\.\d.*")
-    if labelled := [one for one in tops if label.fullmatch(_field(one, "labels", _CHART))]:
-        return {_release_of(one, _field(one, "labels", _INSTANCE)) for one in labelled}
+    if labelled := [one for one in tops if label.fullmatch(metadata_of(one, "labels", _CHART))]:
+        return {_release_of(one, metadata_of(one, "labels", _INSTANCE)) for one in labelled}
     found = [
         {
             _release_of(one)
             for one in tops
-            if one.kind == kind and _field(one, "name") in (name, f"{_field(one, 'annotations', _NAME)}-{name}")
+            if one.kind == kind
+            and metadata_of(one, "name") in (name, f"{metadata_of(one, 'annotations', _NAME)}-{name}")
         }
         for kind, name in _movable(chart)
     ]
@@ -100,28 +101,17 @@ def _movable(chart: Rendering) -> list[tuple[str, str]]:
     """Kind and name of the workloads of *chart* that are in the namespace of its release."""
     own = ("", chart.namespace or DEFAULT_NAMESPACE)
     identities = (made.identity for made in chart.objects)
-    return [(kind, name) for kind, namespace, name in identities if kind in _RUNNING and namespace in own]
+    return [(kind, name) for kind, namespace, name in identities if kind in RUNNING and namespace in own]
 
 
 def _release_of(live: Document, name: str = "") -> tuple[str, str]:
-    namespace = _field(live, "annotations", _NAMESPACE) or _field(live, "namespace")
-    return namespace, _field(live, "annotations", _NAME) or name
+    namespace = metadata_of(live, "annotations", _NAMESPACE) or metadata_of(live, "namespace")
+    return namespace, metadata_of(live, "annotations", _NAME) or name
 
 
-def _field(document: Document, *path: str) -> str:
+def metadata_of(document: Document, *path: str) -> str:
+    """The text at *path* below the metadata of *document*; empty where there is none."""
     return value_at(document.value, ("metadata", *path))
-
-
-def notes_on_namespaces(documents: Sequence[Document]) -> Iterator[Note]:
-    """A note for each workload among *documents* that names no namespace and runs in another than the default."""
-    workloads, running = [one for one in documents if one.kind in _RUNNING], defaultdict[object, set[str]](set)
-    for one in (one for one in workloads if one.is_live):
-        running[one.kind, _field(one, "name")].add(_field(one, "namespace"))
-    for one in (one for one in workloads if not one.is_live and not _field(one, "namespace")):
-        others = running[one.kind, _field(one, "name")]
-        if others and DEFAULT_NAMESPACE not in others:
-            reason = f"no namespace, so counted in default and again in {' and '.join(sorted(others))} of the snapshot"
-            yield _note(f"{one.kind} {_field(one, 'name')}", f"{reason}; write its namespace", first=True)
 
 
 def _note(subject: str, reason: str, *, first: bool) -> Note:

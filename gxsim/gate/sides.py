@@ -9,10 +9,11 @@ from pathlib import Path
 from typing import Protocol
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.gate.chart_releases import Releases, check_releases, notes_on_namespaces, settle_releases
+from gxsim.gate.chart_releases import Releases, check_releases, settle_releases
 from gxsim.gate.drift import Drift, beside_snapshot
 from gxsim.gate.fetched_charts import settle_dependencies
 from gxsim.gate.findings import FieldPath
+from gxsim.gate.namespaces import namespace_of_manifests, notes_on_namespaces
 from gxsim.gate.repository import BaseTree, base_tree, on_each_side, share_ignored
 from gxsim.gate.sources import Sources
 from gxsim.gate.steady_charts import fix_chance
@@ -20,6 +21,7 @@ from gxsim.gate.unreadable_base import repair_base
 from gxsim.gate.unused_values import notes_on_unused_values
 from gxsim.loader.capabilities import kube_version_of
 from gxsim.loader.case import Case
+from gxsim.loader.default_namespace import applied_in
 from gxsim.loader.documents import Document, read
 from gxsim.loader.existing import applied_after
 from gxsim.loader.file_names import names_in_documents
@@ -95,7 +97,7 @@ def named_sides(
     )
     _check_values(values, sources)
     of_charts = (*notes_on_unused_values(sources), *_settled(sources, old_paths, releases, variables))
-    before, after, notes = _loaded(old, new, sources, load, variables, nullcontext)
+    before, after, notes = _loaded(old, new, sources, load, variables=variables, asked=releases.namespace)
     before, after, drift = (
         beside_snapshot(before, after) if old_paths[1:] and new_paths[1:] else (before, after, Drift())
     )
@@ -164,10 +166,15 @@ def _loaded(
     new: Input,
     sources: Sources,
     load: Load,
+    *,
     variables: Variables,
-    naming_old: Callable[[], AbstractContextManager[None]],
+    asked: str,
+    naming_old: Callable[[], AbstractContextManager[None]] = nullcontext,
 ) -> tuple[Case, Case, tuple[Note, ...]]:
-    """Both sides and the notes on how they were read; a variable that an object needs and lacks gets a stand-in."""
+    """Both sides and the notes on how they were read; a variable that an object needs and lacks gets a stand-in.
+
+    Manifests that name no namespace get the one that a snapshot shows, or that is *asked* for.
+    """
 
     def old_case(given: Variables) -> Case:
         with naming_old(), substituted(substitute_of(sources.old)):
@@ -190,13 +197,16 @@ def _loaded(
                 return before, new_case(given, [node.name for node in before.cluster.nodes])
 
     before, after = both(variables)
-    missing = dict[str, str]()
+    missing, applied = dict[str, str](), None
     if not isinstance(old, Case) and not isinstance(new, Case):
         missing = missing_variables(before.objects, before.notes, after.objects)
         missing |= missing_variables(after.objects, after.notes, before.objects)
-    if missing:
-        before, after = both({**missing, **(variables or {})})
-    notes = [note for one in (*sources.new, *sources.old) for note in one.notes]
+        applied = namespace_of_manifests([*before.objects, *after.objects], asked)
+    namespace, *notes = applied or ("",)
+    if missing or namespace:
+        with applied_in(namespace):
+            before, after = both({**missing, **(variables or {})})
+    notes += [note for one in (*sources.new, *sources.old) for note in one.notes]
     notes += [stand_in_note(f"${{{name}}}", text, "--set-var") for name, text in missing.items()]
     notes += notes_on_namespaces(after.objects)
     return before, after, tuple(dict.fromkeys(notes))
@@ -268,7 +278,10 @@ def sides_in_git(
                 sources = Sources(old_renderings(), new_renderings(version or _kube_version(tree.old, variables)))
                 _check_values(values, sources)
                 of_charts = _settled(sources, tree.old, releases, variables)
-            return sources, of_charts, _loaded(tree.old, tree.new, sources, load, variables, naming_old)
+            loaded = _loaded(
+                tree.old, tree.new, sources, load, variables=variables, asked=releases.namespace, naming_old=naming_old
+            )
+            return sources, of_charts, loaded
 
         try:
             sources, of_charts, (before, after, of_reading) = read_both()

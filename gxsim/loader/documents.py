@@ -16,6 +16,7 @@ from gxsim.api.kinds import KINDS, kind_of
 from gxsim.api.live_types import wrong_type
 from gxsim.api.violations import Violation
 from gxsim.errors import ScenarioError
+from gxsim.loader.default_namespace import applied_namespace, in_namespace
 from gxsim.loader.files import LARGE_BYTES, STDIN, SUFFIXES, Passage, Text, skipped, texts
 from gxsim.loader.origins import origin_of
 from gxsim.loader.pages import Pages
@@ -222,6 +223,8 @@ def read(
         if notes is None or not documents or document.value["kind"] == "Node":
             raise ScenarioError(f"{where}: {subject_of(document)}", reason)
         notes.append(Note(category=LEFT_OUT, subject=subject_of(document), reason=reason, source=where, first=True))
+    if namespace := applied_namespace():
+        return [one if one.is_live else one.with_value(in_namespace(one.value, namespace)) for one in documents]
     return documents
 
 

@@ -13,10 +13,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
-from gxsim.api.kinds import kind_of
-from gxsim.api.versions import in_current_version
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.capabilities import refusing_constraint, served_kinds, versions_near
+from gxsim.loader.default_namespace import in_namespace
 from gxsim.loader.files import KUSTOMIZATIONS, SUFFIXES, Substitute, Text
 from gxsim.loader.hooks import NAMED_ANEW
 from gxsim.loader.stand_ins import (
@@ -444,23 +443,12 @@ def _lacks(chart: Rendering, path: ValuePath) -> bool:
     return True
 
 
-def _in_namespace(value: dict[str, Any], namespace: str) -> dict[str, Any]:
-    """*value* as Helm installs it in *namespace*; of unknown kinds only the name tells that they belong to none."""
-    metadata = value.get("metadata")
-    is_object = isinstance(metadata, dict) and all(isinstance(value.get(key), str) for key in ("apiVersion", "kind"))
-    if not namespace or not is_object or value["metadata"].get("namespace"):
-        return value
-    kind = kind_of(in_current_version(value))
-    is_namespaced = kind.namespaced if kind else not value["kind"].startswith(("Cluster", "CustomResource"))
-    return value | {"metadata": value["metadata"] | {"namespace": namespace}} if is_namespaced else value
-
-
 def _of_chart(chart: Rendering) -> Iterator[Rendered]:
     parts = [CHART, *_SOURCE.split(_chart_text(chart))]
     for name, text in zip(parts[::2], parts[1::2], strict=True):
         source = template_file(chart.folder, name)
         for value in _objects(text, chart.folder):
-            yield Rendered(value=_in_namespace(value, chart.namespace), source=source)
+            yield Rendered(value=in_namespace(value, chart.namespace), source=source)
 
 
 def _printed(command: Sequence[str], folder: Path) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 
 from gxsim.loader.documents import VARIABLE, Document, subject_of
 from gxsim.loader.precedence import identity_of
+from gxsim.loader.template_values import Action, actions_of
 from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
 
 ValuePath = tuple[str, ...]
@@ -28,7 +29,7 @@ STAND_INS = {
 FREE_TEXT = ("annotations", "args", "command", "data", "env", "image", "stringData")  # where a server takes ${NAME}
 DECRYPTING = ("ksops", "SopsSecretGenerator")  # kinds of plugins of kustomize that need a key
 
-# What helm 3 and 4 say of `required`, of a value below one that is missing, and of values.schema.json.
+# What helm 3 and 4 say of `required` and `fail`, of a value below one that is missing, and of values.schema.json.
 _FAILED = re.compile(r"execution error at \((?P<file>[^:()]+):(?P<line>\d+):\d+\): (?P<message>.*?)(?: Use --debug|$)")
 _NIL = re.compile(r"(?P<file>[^\s:\"]+):\d+:\d+:? executing \"[^\"]*\" at <\$?\.Values\.(?P<path>[\w.]+)>: nil pointer")
 _EMPTY = re.compile(
@@ -37,8 +38,8 @@ _EMPTY = re.compile(
 )
 _SECRET = re.compile(r"passw|secret|token|credential|key\b|b64enc", re.IGNORECASE)
 _NOT_IN_SCHEMA = re.compile(r"- at '([\w/-]*)': missing propert\w+ ((?:'[\w-]+',? ?)+)|- (\S+): ([\w-]+) is required")
-_REQUIRING = re.compile(r"\{\{(?:(?!\}\}).)*?\brequired\b.*?\}\}", re.DOTALL)
-_VALUE = re.compile(r"\"(?:\\.|[^\"\\])*\"|\.Values\.([\w.]+)")
+_QUOTED = re.compile(r"\"(?:\\.|[^\"\\])*\"")
+_SWITCH = re.compile(r"(enabled?|create)$", re.IGNORECASE)  # where it is missing it is off, which is no secret
 
 
 def stand_in(field: str, otherwise: str = "stand-in") -> str:
@@ -73,16 +74,24 @@ def required_values(problem: str, files: Sequence[Path], folder: Path, chart: st
     for name, text in templates_of(files, folder):
         if name.endswith(template) and (empty := _EMPTY.search(problem)):
             paths += _secrets_in(text, int(empty["line"]), failed["path"] if failed.re is _NIL else "")
-        for action in _REQUIRING.finditer(text) if failed.re is not _EMPTY else ():
-            path = next(filter(None, _VALUE.findall(action[0])), "")
+        for action in actions_of(text) if failed.re is not _EMPTY else ():
+            asked = _asked_by(action)
             if failed.re is _NIL:
-                paths += [path] * (path == failed["path"])
-            elif f'"{failed["message"]}"' in action[0]:
-                paths.insert(0, path)
-            elif name.endswith(template) and text.count("\n", 0, action.start()) + 1 == int(failed["line"]):
-                paths.append(path)
+                paths += [path for path in asked if path == failed["path"]]
+            elif f'"{failed["message"]}"' in action.text:
+                paths[:0] = asked
+            elif name.endswith(template) and action.line == int(failed["line"]):
+                paths += asked
     steps = (tuple(path.split(".")) for path in paths if path)
     return [path if path[0] == "global" else (*subcharts, *path) for path in steps]
+
+
+def _asked_by(action: Action) -> list[str]:
+    """The values for which *action* may stop the rendering: the one it requires, or those that lead to its ``fail``."""
+    words = set(re.findall(r"(?<![\w.$])\w+", _QUOTED.sub("", action.text)))
+    if "required" in words:
+        return action.values[:1]
+    return [path for path in action.conditions if "fail" in words and not _SWITCH.search(path)]
 
 
 def _secrets_in(template: str, line: int, path: str) -> list[str]:

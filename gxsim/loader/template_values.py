@@ -1,0 +1,68 @@
+"""Which values of a chart the actions of a template use, also through ``with`` and variables.
+
+The scopes are those of Go's text/template (pkg.go.dev/text/template, "Actions" and "Variables").
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+_ACTION = re.compile(r"\{\{-?\s*(.*?)\s*-?\}\}", re.DOTALL)
+_TEXT = r"\"(?:\\.|[^\"\\])*\"|`[^`]*`"
+# A text, which is passed over; index with its keys; or a variable, the dot or a field of either.
+_OPERAND = re.compile(
+    rf"index +(?P<base>[$.][\w.]*)(?P<keys>(?: +\"[\w-]+\")+)|{_TEXT}|(?<![\w)])(?P<chain>[$.][\w.]*)"
+)
+_GROUPED = re.compile(r"\(([$.][\w.]*)\)(?=\.)")  # (.Values.a).b, which does not fail where a is missing
+_DECLARATION = re.compile(r"(\$\w+) *:?= *(.*)", re.DOTALL)
+_KEYWORD = re.compile(r"(else\b)? *(if|with|range|define|block|end)?\b *(.*)", re.DOTALL)
+_VALUES = ".Values."
+
+
+class Action(NamedTuple):
+    """An action of a template: the *values* that it uses, and those of the *conditions* around it, innermost first."""
+
+    line: int
+    text: str
+    values: list[str]
+    conditions: list[str]
+
+
+class _Block(NamedTuple):
+    dot: str | None  # what the dot is within, as a chain of fields from the top; None if not known
+    conditions: list[str]
+
+
+def actions_of(template: str) -> Iterator[Action]:
+    """The actions of *template* in their order; values are written as ``auth.key``."""
+    blocks, variables = [_Block("", [])], dict[str, str | None]({"$": ""})
+    line, counted = 1, 0
+    for match in _ACTION.finditer(template):
+        line, counted = line + template.count("\n", counted, match.start()), match.start()
+        parts = _KEYWORD.match(match[1])
+        is_else, keyword, pipeline = parts.groups() if parts else (None, None, match[1])
+        if pipeline.startswith("/*"):
+            continue
+        ended = blocks.pop() if (is_else or keyword == "end") and blocks[1:] else None
+        declaration = _DECLARATION.match(pipeline)
+        chains = [*_chains(declaration[2] if declaration else pipeline, variables | {".": blocks[-1].dot})]
+        first = next(iter(chains), None)
+        if declaration:
+            variables[declaration[1]] = None if keyword == "range" else first
+        values = [chain.removeprefix(_VALUES) for chain in chains if chain and chain.startswith(_VALUES)]
+        yield Action(line, match[1], values, [value for block in reversed(blocks) for value in block.conditions])
+        if is_else or keyword not in (None, "end"):
+            dot = {"with": first, "range": None, "define": "", "block": ""}.get(keyword or "", blocks[-1].dot)
+            blocks.append(_Block(dot, [*(ended.conditions if ended else ()), *values]))
+
+
+def _chains(pipeline: str, meanings: Mapping[str, str | None]) -> Iterator[str | None]:
+    """Each operand of *pipeline* as a chain of fields from the top, by the *meanings* of the dot and of variables."""
+    while _GROUPED.search(pipeline):
+        pipeline = _GROUPED.sub(r"\1", pipeline)
+    for operand in _OPERAND.finditer(pipeline):
+        if written := operand["base"] or operand["chain"]:
+            head, *fields = written.split(".")
+            start = meanings.get(head or ".")
+            steps = [*filter(None, fields), *re.findall(r"[\w-]+", operand["keys"] or "")]
+            yield None if start is None else start + "".join(f".{step}" for step in steps)
