@@ -101,6 +101,13 @@ def test_what_differed_before_is_named_and_is_no_finding(live, wanted, drift):
     assert (found.drift, set(found.findings.columns["object"]), found.fails) == (drift, {"cluster"}, False)
 
 
+@pytest.mark.parametrize(("old", "new", "warned"), [(None, 1, True), (4, 2, True), (2, 4, False), (None, 6, False)])
+def test_replicas_beside_an_autoscaler_are_a_warning_where_each_apply_scales_down(old, new, warned):
+    found = review([deployment(replicas=6), SCALER], *([deployment(replicas=one), SCALER] for one in (old, new)))
+    rows = [(row["rule"], row["severity"], row["before"], row["after"]) for row in found.findings.rows()]
+    assert rows == [("replicas", "warning", "6", str(new))] * warned
+
+
 def test_a_snapshot_of_nodes_and_pods_shows_drift_by_its_pods():
     wanted = [deployment(replicas=2), deployment("blog"), SERVICE]
     found = review([deployment()], wanted, wanted, kinds=("Node", "Pod"))

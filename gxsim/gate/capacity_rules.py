@@ -6,7 +6,7 @@ import numpy as np
 
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import CLUSTER, WARNING, Finding
-from gxsim.gate.workload_rules import SIZED
+from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.observe.table import Table
 from gxsim.plan.free_capacity import RoomsAfterLosses, Search, room
 from gxsim.plan.increments import OnePod
@@ -54,7 +54,7 @@ def _more_requested(change: Change) -> list[str]:
 
 def _of_waiting(change: Change, side: Side) -> np.ndarray | int:
     """(resources,) what the replicas request of the workloads that run no pod on either side."""
-    owners = (side.workloads[key] for key in change.waiting if key[0] in SIZED)
+    owners = (side.workloads[key] for key in change.waiting if key[0] in WITH_REPLICAS)
     templates = ((owner.replicas, owner.workload.template) for owner in owners)
     return sum(replicas * side.state.requests_of(one, one.requests) for replicas, one in templates)
 

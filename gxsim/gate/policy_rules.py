@@ -13,8 +13,8 @@ from gxsim.controllers.deployment import resolve
 from gxsim.controllers.disruption import budget_status, selecting
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
-from gxsim.gate.workload_rules import SIZED, Pair, new_jobs, pairs, rollout_bounds
-from gxsim.model.cluster import PodDisruptionBudget
+from gxsim.gate.workload_rules import Pair, new_jobs, pairs, rollout_bounds
+from gxsim.model.cluster import WITH_REPLICAS, PodDisruptionBudget
 from gxsim.model.denial import Denial
 from gxsim.plan.refusals import who_refuses
 from gxsim.state import ClusterState
@@ -50,7 +50,7 @@ class Guard(NamedTuple):
 
 def policy_findings(change: Change) -> Iterator[Finding]:
     """What budgets and quotas do to workloads after the change and did not before, and what selects no pod."""
-    for key in (key for key in change.touched if key[0] in SIZED):
+    for key in (key for key in change.touched if key[0] in WITH_REPLICAS):
         yield from _budgets(change, key)
     admission, policies = cache(Admission), [key for key in change.edits if key[0] in POLICIES]
     for pair in (pair for pair in pairs(change) if pair.key[0] != "Job" and _has_limits(change.new, pair.key[1])):

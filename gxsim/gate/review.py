@@ -231,7 +231,7 @@ def _unjudged(change: Change, causes: Collection[Key | None]) -> Iterator[str]:
     gone = {one[:2]: one[2].partition(":")[0] for one in sorted(old - new)}
     for key, edit in change.edits.items():
         if (part := parts.get((key[0], name_of(key)), parts.get((key[0], key[2])))) is not None:
-            yield f"{key[0]} {name_of(key)}{part}"
+            yield f"{key[0]} {name_of(key) or 'without a name'}{part}"
         elif edit.new and key not in causes:
             what = ", ".join(edited_unread_fields(edit)) or gone.get((key[0], name_of(key)))
             yield from [f"{key[0]} {name_of(key)} ({what})"] if what else ()

@@ -6,8 +6,9 @@ from gxsim.gate.change import Change, Side
 from gxsim.gate.edits import at_path
 from gxsim.gate.findings import ERROR, NOT_JUDGED, WARNING, Finding, Key, name_of
 from gxsim.gate.policy_rules import BUDGET
-from gxsim.gate.workload_rules import SIZED, Pair
+from gxsim.gate.workload_rules import Pair
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
+from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.units import counted
 
 
@@ -19,7 +20,7 @@ def waiting_findings(change: Change, known: Sequence[Finding]) -> Iterator[Findi
             continue
         pair = Pair(change, key)
         old, new = pair.old.replicas, pair.new.replicas
-        if key[0] in SIZED and new > old and key not in said:
+        if key[0] in WITH_REPLICAS and new > old and key not in said:
             text = f"{counted(new - old, 'more pod')} without a node ({old} → {new} replicas)"
             yield pair.finding("not-ready", ERROR, (str(old), str(new)), text, path=(), cause=cause)
         yield Finding(

@@ -8,16 +8,16 @@ from gxsim.controllers.deployment import bounds, resolve
 from gxsim.controllers.new_defaults import defaults_of, with_defaults
 from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.gate.change import Change, Side
-from gxsim.gate.edits import pod_spec_path
+from gxsim.gate.edits import at_path, pod_spec_path
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.model.autoscaler import Autoscaler
+from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.model.never_ready import idle_liveness_probes
 from gxsim.model.pod import Container, Probe
 from gxsim.plan.contention import UNREACHABLE
 from gxsim.units import human_bytes, human_cpu, human_duration, listed
 
-SIZED = ("Deployment", "StatefulSet", "ReplicaSet")  # kinds with replicas
 PROBES = {"readiness_probe": "readinessProbe", "liveness_probe": "livenessProbe", "startup_probe": "startupProbe"}
 RESOURCES = {"cpu": ("CPU", human_cpu), "memory": ("memory", human_bytes)}
 
@@ -72,7 +72,7 @@ def new_jobs(change: Change) -> Iterator[Pair]:
 def workload_findings(change: Change) -> Iterator[Finding]:
     """What gets weaker in the workloads themselves."""
     for pair in pairs(change):
-        for rule in (_replicas, _strategy, _requests, _priority, _probes, _toleration):
+        for rule in (_replicas, _replicas_beside_autoscaler, _strategy, _requests, _priority, _probes, _toleration):
             yield from rule(pair)
 
 
@@ -81,7 +81,7 @@ def _autoscaler(side: Side, key: Key) -> Autoscaler | None:
 
 
 def _replicas(pair: Pair) -> Iterator[Finding]:
-    if pair.key[0] not in SIZED or pair.old_key[0] not in SIZED:
+    if pair.key[0] not in WITH_REPLICAS or pair.old_key[0] not in WITH_REPLICAS:
         return
     scalers = [_autoscaler(*side) for side in pair.sides]
     old, new = (
@@ -104,6 +104,19 @@ def _replicas(pair: Pair) -> Iterator[Finding]:
         how = "is removed" if pair.change.edits.removes(cause) else "no longer scales it"
         text = f"{states[0]} → {new} replicas at most ({AUTOSCALER} {cause[2]} {how})"
         yield pair.finding("replicas", WARNING, states, text, path=(), cause=cause)
+
+
+def _replicas_beside_autoscaler(pair: Pair) -> Iterator[Finding]:
+    """That each apply scales a workload down, as its manifest gets fewer replicas than its autoscaler keeps.
+
+    Source: kubernetes.io, "Horizontal Pod Autoscaling", on migrating Deployments and StatefulSets.
+    """
+    scaler, edit, path = _autoscaler(*pair.sides[1]), pair.change.edits.get(pair.key), ("spec", "replicas")
+    if scaler and edit and edit.old and edit.new:
+        old, new, running = at_path(edit.old.value, path), at_path(edit.new.value, path), pair.new.replicas
+        if isinstance(new, int) and 0 < new < min(running, old if isinstance(old, int) else inf):
+            text = f"each apply sets {running} → {new} replicas, until {AUTOSCALER} {scaler.name} acts; leave them out"
+            yield pair.finding("replicas", WARNING, (str(running), str(new)), text, path=path)
 
 
 def _size(side: Side, key: Key) -> int:

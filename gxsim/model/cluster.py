@@ -104,6 +104,7 @@ class CronSchedule:
 
 # Kinds whose controllers replace pods, also by those of another template.
 REPLACING_PODS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet")
+WITH_REPLICAS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -6,6 +6,7 @@ from typing import Any
 import numpy as np
 
 from gxsim.loader.machine_types import machine_type_of
+from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.cost import COST, cost_of
@@ -88,7 +89,6 @@ VOLUMES = TableSchema(
     ),
     GIVEN_BY,
 )
-SIZED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
 
 
 def node_table(placed: Placed) -> Table:
@@ -136,7 +136,7 @@ def workload_table(placed: Placed) -> Table:
         {
             "workload": name,
             "kind": kind,
-            "replicas": replicas.get((name, kind)) if kind in SIZED else None,
+            "replicas": replicas.get((name, kind)) if kind in WITH_REPLICAS else None,
             "pods": len(pods),
             "ready": int(state.pod_ready[pods].sum()),
             "pending": int((state.pod_node[pods] == PENDING).sum()),

@@ -8,6 +8,7 @@ import numpy as np
 
 from gxsim.consensus.members import nodes_of_voters
 from gxsim.kernels.quorum import tolerated_nodes
+from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.model.model import ConsensusGroup, Model
 from gxsim.model.pod import PodTemplate
 from gxsim.plan.free_capacity import RoomsAfterLosses, Search, room
@@ -22,7 +23,6 @@ from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.node_loss_headroom import MOST_LOSSES, lose, losses
 
 LOWER, HIGHER, NEITHER = "lower", "higher", "neither"
-WITH_REPLICAS = ("Deployment", "StatefulSet", "ReplicaSet")  # kinds whose lost pods are made anew elsewhere
 
 # Which way each figure is better, what it is in words, and its unit.
 FIGURES: Mapping[str, tuple[str, str]] = {

@@ -22,6 +22,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.loader.node_shape import EXAMPLE
 from gxsim.loader.targets import LABELS
+from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.model.node import Node
 from gxsim.observe.answer import Answer
 from gxsim.observe.health import FAILING, failing_table
@@ -49,7 +50,7 @@ from gxsim.plan.damage import (
 )
 from gxsim.plan.majorities import without_majority_at_end
 from gxsim.plan.owner_labels import owners_by_label
-from gxsim.plan.quality import WITH_REPLICAS, quorum_tolerance
+from gxsim.plan.quality import quorum_tolerance
 from gxsim.plan.roles import back_earlier
 from gxsim.state import ClusterState
 from gxsim.state.names import is_in_namespace
