@@ -28,6 +28,13 @@ def headroom(
     by: Annotated[str, typer.Option(help="Node label to tell domains apart by.")] = "",
     max_limit: Annotated[int, typer.Option(min=1, help="Most copies to try of what is not a plain pod.")] = 1000,
     ignore_quota: Annotated[bool, typer.Option(help="Leave ResourceQuotas out.")] = False,
+    usage: Annotated[
+        bool, typer.Option("--usage", help="Answer by what pods use: -f takes kubectl top, Prometheus answers, CSV.")
+    ] = False,
+    prometheus: Annotated[
+        str, typer.Option(metavar="URL", help="Read usage from this server; a token from GXSIM_PROMETHEUS_TOKEN.")
+    ] = "",
+    since: Annotated[str, typer.Option(help="The period to read from --prometheus; 7d unless given.")] = "",
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -49,7 +56,12 @@ def headroom(
     from gxsim.study.case import case_of
 
     variables = variables_of(set_var)
-    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    inputs: list[str | Path] = [*filename]
+    if prometheus or since:
+        from gxsim.loader.prometheus_server import queried_usage
+
+        inputs.append(queried_usage(prometheus, since))
+    case = case_of(inputs, node_shape or (), variables, scheduler_config, strict=strict)
     with step(SIMULATE, "node failures"):
         answer = ask(
             edits.made_to(case, view, variables, strict=strict),
@@ -62,6 +74,7 @@ def headroom(
             by=by,
             max_limit=max_limit,
             ignore_quota=ignore_quota,
+            usage=usage,
             variables=variables,
             strict=strict,
         )

@@ -23,7 +23,10 @@ from gxsim.loader.pages import Pages
 from gxsim.loader.read_once import results_of
 from gxsim.loader.sharing import SharedParts
 from gxsim.loader.unread import drop_unread
+from gxsim.loader.usage_files import QueriedUsage, is_usage, read_usage
+from gxsim.loader.usage_series import USAGE_SERIES, UsageFile
 from gxsim.model.export_command import SNAPSHOT
+from gxsim.model.measured import GROUP
 from gxsim.model.notes import LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.origin import Origin
 
@@ -182,24 +185,31 @@ def read(
     *notes* what was skipped and what has no effect. *variables* replace ``${NAME}`` in the text, as envsubst does; a
     name that is not among them stays. A live object with a value of a wrong type is left out, a Node is refused. Live
     objects hold what gxsim reads, unless they are to be *whole*. Raises ScenarioError for a path that is not there or
-    text that is neither YAML nor JSON.
+    text that is neither YAML nor JSON nor measured usage, which is one document.
     """
     noted = [] if notes is None else notes
     documents: list[Document] = []
     damaged: list[tuple[Document, Violation]] = []
     pages, shared, known = Pages(), SharedParts(), results_of("read")
     for path in paths:
+        if isinstance(path, QueriedUsage):
+            documents.append(_usage_document(str(path), path.usage))
+            continue
         for text in texts(path, noted):
             if (not text.data or text.data.isspace()) and str(path) != os.devnull:
                 if text.named:
                     raise ScenarioError(text.name, _EMPTY)
                 noted.append(skipped(text.name, _EMPTY))
-            printed = _PRINTED.match(text.data)
+            has_usage = is_usage(text.data)
+            printed = None if has_usage else _PRINTED.match(text.data)
             if printed and (text.named or printed["internal"]):
                 raise ScenarioError(text.name, f"expected YAML or JSON, got {_printed(printed)}")
             digest = "" if digests is None and known is None else hashlib.sha256(text.data).hexdigest()
             if digests is not None:
                 digests[text.name] = digest
+            if has_usage:
+                documents += _usage_documents(text, noted, whole=whole)
+                continue
             key = digest, whole, *implied_header(text.name).values(), Path(text.name).suffix, *(variables or {}).items()
             if known and key in known:
                 documents += (one.in_file(text) for one in known[key])
@@ -226,6 +236,23 @@ def read(
     if namespace := applied_namespace():
         return [one if one.is_live else one.with_value(in_namespace(one.value, namespace)) for one in documents]
     return documents
+
+
+def _usage_documents(text: Text, notes: list[Note], *, whole: bool) -> Iterator[Document]:
+    """The document with the measured usage in *text*; none where *whole* objects are asked for, or it is not meant."""
+    try:
+        if whole:
+            raise ScenarioError(text.name, "is measured usage, which a snapshot does not hold; keep it beside that")
+        yield _usage_document(text.name, read_usage(text.name, text.data), named=text.named)
+    except ScenarioError as error:
+        if text.named:
+            raise
+        notes.append(skipped(text.name, error.problem))
+
+
+def _usage_document(name: str, usage: UsageFile, *, named: bool = True) -> Document:
+    value = {"apiVersion": f"{GROUP}/v1beta1", "kind": USAGE_SERIES, "metadata": {"name": name}, "usage": usage}
+    return Document(value, name, named=named)
 
 
 def _is_returned(value: Any) -> bool:

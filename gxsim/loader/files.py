@@ -18,6 +18,7 @@ from typing import NamedTuple
 from gxsim.errors import ScenarioError
 from gxsim.loader.read_once import results_of
 from gxsim.loader.skipped_files import recorded
+from gxsim.loader.usage_files import is_usage
 from gxsim.model.notes import NO_EFFECT, Note
 
 KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
@@ -255,14 +256,18 @@ def _why_skipped(parts: tuple[str, ...], begin: Callable[[], bytes]) -> str:
     is_text = name.endswith(_TEXT) and name.removesuffix(_TEXT).endswith(SUFFIXES)
     if is_text or (not name.endswith(_NO_INPUT) and _may_be_manifest(begin())):
         return "its name does not end in .yaml, .yml or .json; rename it, or name it with -f, if it belongs here"
+    if not name.endswith(_NO_INPUT) and is_usage(_decoded(begin()).encode()):
+        return "measured usage in a folder or archive is not read; name it with -f if it belongs to the input"
     return ""
 
 
 def _may_be_manifest(begin: bytes) -> bool:
     """Whether a file with this *begin* is YAML or JSON of an API in any encoding, or compressed, so that it may be."""
-    return begin.startswith(_COMPRESSED_MAGIC) or bool(
-        _HEADER.search(begin.decode(json.detect_encoding(begin), "ignore"))
-    )
+    return begin.startswith(_COMPRESSED_MAGIC) or bool(_HEADER.search(_decoded(begin)))
+
+
+def _decoded(begin: bytes) -> str:
+    return begin.decode(json.detect_encoding(begin), "ignore")
 
 
 def _begin_of(file: Path) -> bytes:
@@ -309,7 +314,7 @@ def _unpacked(name: str, data: bytes, notes: list[Note]) -> Iterator[Text]:
             yield Text(inner, _utf8(inner, text), named=False)
             continue
         else:
-            reason = _why_skipped(parts, BytesIO(content[:_FIRST_BYTES]).read)
+            reason = _why_skipped(parts, BytesIO(content[:_FIRST_BYTES]).getvalue)
         notes += [skipped(inner, reason)] if reason else []
     if not count:
         raise ScenarioError(name, f"the archive holds no {', '.join(SUFFIXES)} file")

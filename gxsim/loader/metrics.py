@@ -1,4 +1,4 @@
-"""PodMetrics and NodeMetrics of a snapshot into what its pods, workloads and hosts use.
+"""PodMetrics and NodeMetrics of a snapshot, and series of usage beside it, into what pods, workloads and hosts use.
 
 The objects are those of k8s.io/metrics pkg/apis/metrics/v1beta1/types.go: CPU over a window, and the working set.
 """
@@ -12,22 +12,21 @@ from itertools import product
 
 import numpy as np
 from msgspec import Struct
-from numpy.typing import NDArray
 
 from gxsim.api.default_values import DEFAULT_NAMESPACE
-from gxsim.loader.applied import HASH_LABEL, Key, workload_key
+from gxsim.loader.applied import Key
 from gxsim.loader.documents import Document
 from gxsim.loader.flaws import Flaws
+from gxsim.loader.pod_workloads import parents_of, workloads_of
 from gxsim.loader.typed_values import Misfit, typed
+from gxsim.loader.usage_series import MOST, USAGE_SERIES, UsageFile
+from gxsim.loader.workload_usage import MOST_LISTED, Amounts, SampledUsage, sampled_usage
 from gxsim.model.cluster import Cluster
 from gxsim.model.measured import GROUP, MEASURED, NODE_METRICS, POD_METRICS, Measured
 from gxsim.model.model import HostUsage, Usage
-from gxsim.model.notes import ABOUT_USAGE, ASSUMED, NO_EFFECT, Note
+from gxsim.model.notes import ABOUT_USAGE, ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.pod import VPA_UPDATES, Pod
-from gxsim.units import counted, parse_quantity
-
-Amounts = NDArray[np.float64]  # (2,) CPU in millicores, memory in bytes
-MOST = 2.0**56  # of either: more than any machine has, and a hundred of them add up within int64
+from gxsim.units import counted, listed, parse_quantity
 
 
 class _Amount(float):
@@ -83,30 +82,73 @@ class _Metrics(Struct):
 def is_metrics(document: Document) -> bool:
     """Whether *document* is a measurement, not an object of the cluster."""
     is_of_kind = document.kind in (POD_METRICS, NODE_METRICS)
+    is_of_kind |= document.kind == USAGE_SERIES and isinstance(document.value.get("usage"), UsageFile)
     return is_of_kind and str(document.value.get("apiVersion")).startswith(f"{GROUP}/")
 
 
 def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) -> Cluster:
-    """*cluster* with the newest measurement in *documents* of each of its running pods and its nodes.
+    """*cluster* with what *documents* say of its running pods and its nodes: series, else the newest measurement.
 
     *flaws* receives the note on when that was, and the documents that cannot be read.
     """
-    newest = {one.key: one for one in sorted(_readable(documents, flaws), key=lambda one: one.time)}
+    sampled = sampled_usage(cluster, [one for one in documents if one.kind == USAGE_SERIES], flaws.notes)
+    metrics = _readable((one for one in documents if one.kind != USAGE_SERIES), flaws)
+    newest = {one.key: one for one in sorted(metrics, key=lambda one: one.time)}
     running = [pod for pod in cluster.pods if pod.node_name and pod.phase == "Running"]
     of_pods = {pod.key: newest[pod.key] for pod in running if pod.key in newest}
     of_nodes = {node.name: newest[node.name] for node in cluster.nodes if node.name in newest}
-    if not (of_pods or of_nodes):
-        if newest:
-            reason = "they are of no running pod and no node of the input"
-            flaws.notes.append(Note(category=NO_EFFECT, subject=counted(len(newest), "measurement"), reason=reason))
+    if newest and not (of_pods or of_nodes):
+        reason = "they are of no running pod and no node of the input"
+        flaws.notes.append(Note(category=NO_EFFECT, subject=counted(len(newest), "measurement"), reason=reason))
+    own = {pod.key: sampled.pods[pod.key] for pod in running if pod.key in sampled.pods}
+    pods, nodes = (
+        _completed(first, {key: one.amounts for key, one in second.items()})
+        for first, second in ((own, of_pods), (sampled.nodes, of_nodes))
+    )
+    means = _completed(sampled.workloads, _means(cluster, running, pods))
+    flaws.notes += _notes_on_halves({key: one for key, one in sampled.workloads.items() if key not in means})
+    if not (pods or nodes or means):
         return cluster
-    source = _when([one.time for one in (*of_pods.values(), *of_nodes.values())])
-    subject = f"usage of {counted(len(of_pods), 'pod')} and {counted(len(of_nodes), 'node')}"
+    whole = {*_completed(own, {}), *_completed(sampled.nodes, {})}
+    source = _source(sampled, [one.time for key, one in (of_pods | of_nodes).items() if key not in whole])
+    subject = f"usage of {counted(len(pods), 'pod')} and {counted(len(nodes), 'node')}"
+    if sampled.workloads:
+        subject = f"usage of {counted(len(means.keys() & _top_workloads(cluster)), 'workload')}"
+        subject += f" and {counted(len(nodes), 'node')}" * bool(nodes)
     reason = f"as {source}; a new pod uses the mean of its workload, else what it requests"
     flaws.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_USAGE))
-    pods, nodes = ({key: one.amounts for key, one in part.items()} for part in (of_pods, of_nodes))
-    measured = _measured(cluster, running, pods, nodes, source)
-    return replace(cluster, measured=replace(measured, containers=_most_memory(cluster, running, of_pods)))
+    memory = {key: {part.name: part.usage.memory for part in one.containers or ()} for key, one in of_pods.items()}
+    containers = _most_memory(cluster, running, {**memory, **sampled.containers})
+    measured = _measured(cluster, running, pods=pods, means=means, nodes=nodes, source=source)
+    p95 = _entries(_completed(sampled.p95, {}), source)
+    return replace(cluster, measured=replace(measured, containers=containers, p95=p95))
+
+
+def _completed(first: Mapping[str, Amounts], second: Mapping[str, Amounts]) -> dict[str, Amounts]:
+    """The amounts of *first*, else of *second*, where both CPU and memory are then known."""
+    amounts = {**second, **{key: np.where(np.isnan(one), second.get(key, one), one) for key, one in first.items()}}
+    return {key: one for key, one in amounts.items() if not np.isnan(one).any()}
+
+
+def _notes_on_halves(workloads: Mapping[str, Amounts]) -> Iterator[Note]:
+    """That the usage of *workloads* is unknown, as only one resource was measured."""
+    for resource, name in enumerate(("CPU", "memory")):
+        if lacking := sorted(key for key, amounts in workloads.items() if np.isnan(amounts[resource])):
+            reason = f"it takes CPU and memory; add the {name} of {listed(lacking, MOST_LISTED // 3)}"
+            yield Note(category=UNKNOWN, subject="usage", reason=reason, first=True)
+
+
+def _top_workloads(cluster: Cluster) -> set[str]:
+    parents = parents_of(cluster)
+    tops = {workload.key for workload in cluster.workloads if workload.owner is None}
+    return tops | {workloads_of(pod, parents)[0] for pod in cluster.pods}
+
+
+def _source(sampled: SampledUsage, times: Sequence[datetime]) -> str:
+    """When the series and the measurements at *times* were made."""
+    period = [datetime.fromtimestamp(time_s, UTC) for time_s in sampled.period_s]
+    parts = [_when(some) for some in (period, times) if some] + ["at a time that is not given"] * sampled.has_moments
+    return f"{MEASURED} {' and '.join(parts)}"
 
 
 def _readable(documents: Iterable[Document], flaws: Flaws) -> Iterator[_Metrics]:
@@ -124,23 +166,34 @@ def _when(times: Sequence[datetime]) -> str:
     """When the measurements were made; those of one snapshot are within a minute or two."""
     first, last = (f"{time:%Y-%m-%d %H:%M}" for time in (min(times), max(times)))
     is_one = max(times) - min(times) < timedelta(minutes=5)
-    return f"{MEASURED} {f'at {last}' if is_one else f'from {first} to {last}'} UTC"
+    return f"{f'at {last}' if is_one else f'from {first} to {last}'} UTC"
+
+
+def _means(cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Amounts]) -> dict[str, Amounts]:
+    """The mean of the measured *pods* of each workload."""
+    parents, of_workloads = parents_of(cluster), defaultdict[str, list[Amounts]](list)
+    for pod in running:
+        for workload in workloads_of(pod, parents) if pod.key in pods else ():
+            of_workloads[workload].append(pods[pod.key])
+    return {workload: np.mean(amounts, axis=0) for workload, amounts in of_workloads.items()}
 
 
 def _measured(
-    cluster: Cluster, running: Sequence[Pod], pods: dict[str, Amounts], nodes: Mapping[str, Amounts], source: str
+    cluster: Cluster,
+    running: Sequence[Pod],
+    *,
+    pods: dict[str, Amounts],
+    means: Mapping[str, Amounts],
+    nodes: Mapping[str, Amounts],
+    source: str,
 ) -> Measured:
-    """The usage of *pods*, the means of their workloads, and what is left of that of *nodes* for their hosts.
+    """The usage of *pods*, the *means* of workloads, and what is left of that of *nodes* for their hosts.
 
     A pod that was not measured is part of its node's measurement, so that it counts for no more than is left of that.
     """
-    parents = {workload.full_key: workload.owner_key for workload in cluster.workloads}
-    of_workloads, on_node = defaultdict[str, list[Amounts]](list), defaultdict[str, list[Pod]](list)
+    parents, on_node = parents_of(cluster), defaultdict[str, list[Pod]](list)
     for pod in running:
         on_node[pod.node_name].append(pod)
-        for workload in _workloads(pod, parents) if pod.key in pods else ():
-            of_workloads[workload].append(pods[pod.key])
-    means = {workload: np.mean(amounts, axis=0) for workload, amounts in of_workloads.items()}
     hosts = {}
     for node, total in nodes.items():
         rest = np.maximum(total - sum(pods[pod.key] for pod in on_node[node] if pod.key in pods), 0)
@@ -153,36 +206,32 @@ def _measured(
     return Measured(pods=_entries(pods, source), workloads=_entries(means, source), hosts=hosts)
 
 
-def _most_memory(cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, _Metrics]) -> dict[str, dict[str, int]]:
+def _most_memory(
+    cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Mapping[str, float]]
+) -> dict[str, dict[str, int]]:
     """The most memory that each container of a workload used, as far as its limit says what it may use.
 
-    A VerticalPodAutoscaler gives new pods other limits than their template has.
+    *pods* has that of their containers by name; without a name it is the total. A VerticalPodAutoscaler gives new
+    pods other limits than their template has.
     """
-    parents = {workload.full_key: workload.owner_key for workload in cluster.workloads}
-    most = defaultdict[str, dict[str, int]](dict)
+    parents, most = parents_of(cluster), defaultdict[str, dict[str, int]](dict)
     for pod in running:
         if pod.key not in pods or VPA_UPDATES in pod.template.annotations:
             continue
         limits = {container.name: container.limits.get("memory", math.inf) for container in pod.template.containers}
-        for workload, container in product(_workloads(pod, parents), pods[pod.key].containers or ()):
-            used = round(min(container.usage.memory, limits.get(container.name, math.inf)))
-            most[workload][container.name] = max(used, most[workload].get(container.name, 0))
+        memory = pods[pod.key]
+        if [*memory] == [""] and len(limits) == 1 and not pod.template.init_containers:
+            memory = dict.fromkeys(limits, memory[""])
+        for workload, name in product(workloads_of(pod, parents), memory):
+            used = round(min(memory[name], limits.get(name, math.inf)))
+            most[workload][name] = max(used, most[workload].get(name, 0))
     return dict(most)
-
-
-def _workloads(pod: Pod, parents: Mapping[Key, Key | None]) -> list[str]:
-    """``namespace/name`` of the owner of *pod* and of what owns that; its own where it has none."""
-    owner = pod.owner_key
-    if owner is None or pod.static:
-        return [pod.key]
-    top = parents.get(owner) or workload_key(owner, pod.template.labels.get(HASH_LABEL, ""), {})
-    return list(dict.fromkeys(f"{namespace}/{name}" for _, namespace, name in (top, owner)))
 
 
 def _likely(pod: Pod, parents: Mapping[Key, Key | None], means: Mapping[str, Amounts]) -> Amounts:
     """What *pod* counts for without a measurement of its own."""
     requests = np.array([pod.template.requests.get(name, 0) for name in ("cpu", "memory")], float)
-    return means.get(_workloads(pod, parents)[0], requests)
+    return means.get(workloads_of(pod, parents)[0], requests)
 
 
 def _entries(amounts: Mapping[str, Amounts], source: str) -> dict[str, Usage]:

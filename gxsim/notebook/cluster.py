@@ -17,7 +17,7 @@ from gxsim.loader.inputs import items_of
 from gxsim.notebook.names import check_options, no_attribute
 from gxsim.notebook.pictures import Size, cluster_picture, figure_of
 from gxsim.notebook.reply import Reply, notes_frame
-from gxsim.notebook.source import Snapshot, Source, Step
+from gxsim.notebook.source import Prometheus, Snapshot, Source, Step
 from gxsim.plan import inventory
 from gxsim.plan.edits import edits
 from gxsim.plan.revisions import Revision
@@ -42,12 +42,15 @@ def cluster(
     strict: bool = False,
     context: str = "",
     namespace: str = "",
+    prometheus: str = "",
+    since: str | float = "",
 ) -> Cluster:
     """The cluster in *inputs*; without any, the running one of kubectl's current context, which is only read.
 
-    *inputs* are what ``-f`` takes: snapshots, manifests, a Model, a Scenario, PodMetrics, as files, folders,
+    *inputs* are what ``-f`` takes: snapshots, manifests, a Model, a Scenario, measured usage, as files, folders,
     archives or bundled names such as ``gx``; or one Case. *node_shapes*, *scheduler*, *variables* and *strict* are as
     for ``load``. *context* and *namespace* choose what kubectl lists; *inputs* are then added to that.
+    *prometheus* is the address of a server from which the usage of the period *since* is read, 7d unless given.
     Raises ScenarioError.
     """
     given = [one for part in inputs for one in ([part] if isinstance(part, Case | PathLike) else items_of(part))]
@@ -56,10 +59,13 @@ def cluster(
         raise ScenarioError("cluster", 'expected the names of files or folders, such as gxsim.cluster("cluster.json")')
     if cases and (given[1:] or context or namespace):
         raise ScenarioError("cluster", "a Case is complete already; give it alone")
-    if namespace and given and not context:
+    if namespace and (given or node_shapes) and not context:
         problem = "chooses what kubectl lists, not from files; questions such as lose() take a namespace"
         raise ScenarioError(Argument("namespace", namespace), problem)
+    if cases and (prometheus or since):
+        raise ScenarioError(Argument("prometheus"), "cannot be added to a Case; give gxsim.cluster the files")
     source = Source(
+        prometheus=Prometheus(prometheus, since) if prometheus or since else None,
         inputs=cases[0] if cases else tuple(map(str, given)),
         snapshot=Snapshot(context, namespace) if context or not (given or node_shapes) else None,
         node_shapes=tuple(items_of(node_shapes)),
@@ -240,6 +246,7 @@ class Cluster:
 
         Asks for replicas of *workload*, copies of the namespace ``tenant=``, the manifests of ``mix=`` or
         ``podspec=``, or else pods of the median size. ``buy=`` compares further nodes of these machine types.
+        ``usage=True`` answers by what pods were measured to use.
         """
         from gxsim.plan.headroom import headroom
         from gxsim.report.commands.headroom import headroom_answer

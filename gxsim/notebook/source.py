@@ -42,12 +42,23 @@ class Snapshot:
         write_file(objects, origin, self.path, private=True)
 
 
+class Prometheus:
+    """The usage that the server at *address* has now of the period *since*; it is asked once."""
+
+    def __init__(self, address: str, since: str | float):
+        from gxsim.loader.prometheus_server import queried_usage  # start-up time
+
+        self.arguments = {"prometheus": address, "since": since}
+        self.input = queried_usage(address, since)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Source:
     """The *inputs* with the arguments of ``load``, and the *steps* since; a *snapshot* stands before the inputs."""
 
     inputs: tuple[str, ...] | Case
     snapshot: Snapshot | None = None
+    prometheus: Prometheus | None = None
     node_shapes: tuple[str, ...] = ()
     scheduler: str = ""
     variables: Mapping[str, str] = field(default_factory=dict)
@@ -59,7 +70,8 @@ class Source:
         if isinstance(self.inputs, Case) and more:
             raise ScenarioError(more[0], "cannot be added to a Case; give gxsim.cluster the files")
         files = [str(self.snapshot.path)] if self.snapshot else []
-        paths = self.inputs if isinstance(self.inputs, Case) else [*files, *self.inputs, *more]
+        usage = [self.prometheus.input] if self.prometheus else []
+        paths = self.inputs if isinstance(self.inputs, Case) else [*files, *self.inputs, *more, *usage]
         read, scheduler = dict[Hashable, Any](), self.scheduler or None
         with equal_parts_read_once(read):
             case = load(paths, self.node_shapes, scheduler=scheduler, variables=self.variables, strict=self.strict)
@@ -80,6 +92,7 @@ class Source:
         """The expression that gives this cluster."""
         given: dict[str, Any] = {"node_shapes": [*self.node_shapes], "scheduler": self.scheduler}
         given |= {"variables": dict(self.variables), "strict": self.strict}
+        given |= self.prometheus.arguments if self.prometheus else {}
         inputs = ["case"] if isinstance(self.inputs, Case) else [*map(repr, self._files)]
         arguments = [*inputs, *(f"{name}={value!r}" for name, value in given.items() if value)]
         return "".join([f"gxsim.cluster({', '.join(arguments)})", *(step.python for step in self.steps)])
@@ -87,10 +100,11 @@ class Source:
     def command(self, *words: str) -> tuple[str, ...]:
         """The command that begins with *words* and is about this cluster.
 
-        It is empty where there is none: for a Case, and for steps in another order than commands make them in.
+        It is empty where there is none: for a Case, for usage from a server, and for steps in another order than
+        commands make them in.
         """
         order = [[*Changes.__annotations__].index(step.change) for step in self.steps]
-        if isinstance(self.inputs, Case) or order != sorted(order):
+        if isinstance(self.inputs, Case) or self.prometheus or order != sorted(order):
             return ()
         options: list[tuple[str, Sequence[str]]] = [
             ("-f", self._files),

@@ -26,6 +26,7 @@ from gxsim.plan.free_capacity import DEFAULT_SEARCH, Room, RoomsAfterLosses, Sea
 from gxsim.plan.increments import Increment, OnePod, OneReplica, Tenant
 from gxsim.plan.own_tenant import own_tenant
 from gxsim.plan.peak import AUTOSCALERS, Peak, peak
+from gxsim.plan.percentile_requests import P95, percentile_coverage, resized
 from gxsim.plan.place import place
 from gxsim.plan.request_advice import REQUESTS_AND_USAGE, request_advice
 from gxsim.plan.requested_increment import median_pod, pod_of, replica_of, requested_objects, tenant_of
@@ -51,7 +52,7 @@ FITS = TableSchema(
     "Copies that fit by what pods count for and in each situation, or that quotas let in; the worst loss, what "
     "then binds first, and pods that found no place even before; how many losses were looked at, of how many",
     (
-        Column("counting", str, "What is counted: requests, limits, usage, volumes or quota"),
+        Column("counting", str, "What is counted: requests, limits, usage, volumes or quota; with --usage also p95"),
         Column("situation", str, "now, peak, n-1 (without one node) or n-2 (without two)", "Situation"),
         Column("fits", int, "Copies that fit; empty: unknown, as no usage or no size of a disk is known"),
         Column("limited", bool, "Whether more may fit, as the search ended there"),
@@ -111,7 +112,8 @@ class Headroom(Answer):
     ``domains`` (label given or found) and ``shapes`` say where they go, and which nodes would make room.
     ``autoscalers`` has how many of their replicas fit at peak, ``requests`` what workloads request and use.
     ``beginning`` is that of the cluster that was asked; ``usage`` says of how many of its pods the usage is known.
-    ``nouns`` name one copy and several in a sentence.
+    ``nouns`` name one copy and several in a sentence. ``p95`` says of how many pods the 95th percentile is known;
+    it is None unless the question was by usage.
     """
 
     name: str
@@ -125,6 +127,7 @@ class Headroom(Answer):
     usage: UsageCoverage = UsageCoverage()
     nouns: tuple[str, str] = ("copy", "copies")
     is_of_tenant: bool = False
+    p95: UsageCoverage | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -178,6 +181,7 @@ def headroom(
     by: str = "",
     max_limit: int = 1000,
     ignore_quota: bool = False,
+    usage: bool = False,
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -189,7 +193,8 @@ def headroom(
     (namespaces of the cluster) says what; without, it is a pod of the median size, that of *namespace* and within its
     quotas if one is given. Manifests are admitted as that cluster admits new objects. *buy* are machine types or shapes
     of a further node to compare. *by* is a node label to tell domains apart by; *scheduler* and *variables* are as for
-    ``place``, as is ``case``, another name of *paths*. Raises ScenarioError.
+    ``place``, as is ``case``, another name of *paths*. *usage* answers by what pods use, and adds the counting ``p95``:
+    what fits if they requested the 95th percentile of that. Raises ScenarioError.
     """
     is_loaded = isinstance(paths, Case)  # variables and strict are then those of the manifests asked for
     case = case_of(paths, node_shapes, None if is_loaded else variables, scheduler, strict=strict and not is_loaded)
@@ -214,7 +219,7 @@ def headroom(
     search = Search(profile=placed.framework.profile, most=max_limit, quotas=quotas)
     offers = [offer(placed.state, shape) for shape in items_of(buy)]
     notes = (*notes, *notes_on_types(node for _, node in offers))
-    answer = headroom_of(placed.state, increment, placed.case.model, search, label=by, offers=offers)
+    answer = headroom_of(placed.state, increment, placed.case.model, search, label=by, offers=offers, usage=usage)
     new_volumes = notes_on_new_volumes(placed.case.cluster, _with_copy(placed.state, increment))
     started = with_missing_kinds(placed.beginning, placed.state, at_peak=True)
     if stranded := _stranded_pods(placed.state):
@@ -257,10 +262,11 @@ def headroom_of(
     *,
     label: str = "",
     offers: Sequence[Offer] = (),
+    usage: bool = False,
 ) -> Headroom:
     """Ask for *increment* in every situation and by every counting, and with each of the *offers* as a further node.
 
-    Raises ScenarioError for a *label* no node has.
+    *usage* adds the counting ``p95``. Raises ScenarioError for a *label* no node has.
     """
     model = model or Model()
     if stranded := _stranded_pods(state):
@@ -285,10 +291,14 @@ def headroom_of(
                 worst[VOLUMES, situation.name].is_unknown = True
         if situation.let_in is not None:
             worst.setdefault((QUOTA, situation.name), _Worst()).take(situation, situation.let_in)
+    p95 = percentile_coverage(state, model) if usage else None
+    if p95 and p95.known:
+        for situation in _with_percentile_requests(state, increment, model, search=search, losses=losses):
+            worst.setdefault((P95, situation.name), _Worst()).take(situation, situation.rooms[0])
     now = worst[REQUESTS.name, "now"].room
     return Headroom(
         name=increment.name,
-        fits=_fits_table(state, worst, losses),
+        fits=_fits_table(state, worst, losses, has_p95=usage),
         nodes=_node_table(state, measures, now, model),
         domains=_domain_table(state, now, label),
         shapes=shape_table(state, increment, now, search, offers),
@@ -297,6 +307,7 @@ def headroom_of(
         usage=coverage,
         nouns=_nouns(increment),
         is_of_tenant=isinstance(increment, Tenant),
+        p95=p95,
     )
 
 
@@ -332,8 +343,30 @@ def situations(
         ]
         let_in = admitted(then, asked, most=search.most) if search.quotas else None
         yield _Situation(name=name, rooms=rooms, pending=pending, let_in=let_in)
+    yield from _after_each_loss(state, increment, measures, search=counts, losses=losses)
+
+
+def _with_percentile_requests(
+    state: ClusterState, increment: Increment, model: Model, *, search: Search, losses: Sequence[NodeLosses]
+) -> Iterator[_Situation]:
+    """The room ``now`` and after each of *losses*, once all pods request the 95th percentile of their usage."""
+    then, counting, pending = resized(state, model, search.profile)
+    counts = replace(search, by_node=False)
+    yield _Situation(name="now", rooms=[room(then, increment, counting, counts)], pending=pending)
+    for situation in _after_each_loss(then, increment, [counting], search=counts, losses=losses):
+        yield replace(situation, pending=situation.pending + pending)
+
+
+def _after_each_loss(
+    state: ClusterState,
+    increment: Increment,
+    measures: Sequence[ResourceMeasure],
+    *,
+    search: Search,
+    losses: Sequence[NodeLosses],
+) -> Iterator[_Situation]:
     names = {lost: of_size.name for of_size in losses for lost in of_size.scheduling}
-    after_losses = RoomsAfterLosses(state, increment, measures, counts)
+    after_losses = RoomsAfterLosses(state, increment, measures, search)
 
     def without(lost: Nodes) -> _Situation:
         loss = lose(state, lost, search.profile)
@@ -349,15 +382,18 @@ def _warn_of_quota(state: ClusterState, increment: Increment, search: Search) ->
         warn_of_cost(f"a quota is asked for each of up to {fits:,} copies that fit", fits * ADMITTED_POD_S)
 
 
-def _fits_table(state: ClusterState, worst: Mapping[tuple[str, str], _Worst], losses: Sequence[NodeLosses]) -> Table:
+def _fits_table(
+    state: ClusterState, worst: Mapping[tuple[str, str], _Worst], losses: Sequence[NodeLosses], *, has_p95: bool
+) -> Table:
     by_situation = {of_size.name: of_size for of_size in losses}
     rows: list[dict[str, Any]] = []
     for situation in ("now", "peak", *by_situation):
-        for counting in (*MEASURES, QUOTA) if (QUOTA, situation) in worst else MEASURES:
+        further = [QUOTA] * ((QUOTA, situation) in worst) + [P95] * (has_p95 and situation != "peak")
+        for counting in (*MEASURES, *further):
             row = _fits_row(state, worst.get((counting, situation)))
             if situation in by_situation:
                 row |= _after_losses(state, row, by_situation[situation])
-            if counting == USAGE and (USAGE, "now") not in worst:
+            if counting in (USAGE, P95) and (counting, "now") not in worst:
                 row |= {"fits": None, "worst_loss": "", "binds": "", "pending": rows[-1]["pending"]}
             rows.append({"counting": counting, "situation": situation, **row})
     return FITS.table(rows)

@@ -1,7 +1,7 @@
 """What workloads request beside what their pods use, and which requests to change."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -33,6 +33,12 @@ REQUESTS_AND_USAGE = TableSchema(
             )
         ),
         Column("source", str, "When the usage was measured, or where the Model has it from"),
+        *(
+            Column(
+                f"p95_{amount}", int, f"95th percentile of the {words} of a pod, which advice follows; empty: unknown"
+            )
+            for amount, (_, _, words) in RESOURCES.items()
+        ),
     ),
     ("gxsim headroom",),
 )
@@ -48,7 +54,7 @@ def request_advice(state: ClusterState, stated: Sequence[Usage]) -> Table:
 
     def rank(row: dict[str, Any]) -> tuple[bool, float, str]:
         shares = (
-            row["pods"] * abs(row[f"requests_{amount}"] - row[f"usage_{amount}"]) / offered[resource]
+            row["pods"] * abs(row[f"requests_{amount}"] - needed(row, amount)) / offered[resource]
             for amount, (resource, name, _) in RESOURCES.items()
             if row[f"{name}_advice"]
         )
@@ -57,13 +63,21 @@ def request_advice(state: ClusterState, stated: Sequence[Usage]) -> Table:
     return REQUESTS_AND_USAGE.table(sorted(rows, key=rank))
 
 
+def needed(row: Mapping[str, Any], amount: str) -> int:
+    """What the advice in *row* holds a request against: the 95th percentile, else the most that a pod uses."""
+    return int(row[f"usage_{amount}"] if row[f"p95_{amount}"] is None else row[f"p95_{amount}"])
+
+
 def _row(state: ClusterState, usage: PodUsage, workload: str, pods: Sequence[int]) -> dict[str, Any]:
     entries = [entry for pod in pods if (entry := usage.of_pod(state, pod))]
     requests = state.template_requests[state.pod_template[pods]].max(axis=0)
     row: dict[str, Any] = {"workload": workload, "pods": len(pods), "source": entries[0].source}
+    p95 = usage.p95_of(state, workload)
     for amount, (resource, name, _) in RESOURCES.items():
-        requested, used = int(requests[resource]), max(getattr(entry, amount) for entry in entries)
+        row[f"usage_{amount}"] = max(getattr(entry, amount) for entry in entries)
+        row[f"p95_{amount}"] = p95 and getattr(p95, amount)
+        requested, used = int(requests[resource]), needed(row, amount)
         advice = RAISE if used > requested else LOWER if requested > TOO_HIGH * used else ""
         matters = len(pods) * abs(used - requested) >= LEAST[amount]
-        row |= {f"requests_{amount}": requested, f"usage_{amount}": used, f"{name}_advice": advice * matters}
+        row |= {f"requests_{amount}": requested, f"{name}_advice": advice * matters}
     return row

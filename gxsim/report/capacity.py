@@ -7,7 +7,8 @@ from gxsim.model.measured import MEASURED
 from gxsim.plan.free_capacity import SEARCH_LIMIT
 from gxsim.plan.headroom import DOMAINS, FITS, FREE_ON_NODES, Headroom
 from gxsim.plan.peak import AUTOSCALERS
-from gxsim.plan.request_advice import RAISE, REQUESTS_AND_USAGE
+from gxsim.plan.percentile_requests import P95
+from gxsim.plan.request_advice import RAISE, REQUESTS_AND_USAGE, needed
 from gxsim.plan.shapes import SHAPES
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
 from gxsim.report.headroom_sentences import binds_of
@@ -34,13 +35,13 @@ COUNTS = {
 def headroom_grids(answer: Headroom, *, by_domain: bool = False, buys: bool = False) -> list[Grid]:
     """Copies by situation and counting, and the autoscalers; domains and further nodes where the user asks for them."""
     asked = [*(_domains(answer) if by_domain else ()), *(_shapes(answer) if buys else ())]
-    return [_fits(answer), *_autoscalers(answer), *asked]
+    return [_fits(answer), *(_requests(answer) if answer.p95 else ()), *_autoscalers(answer), *asked]
 
 
 def headroom_details(answer: Headroom, *, by_domain: bool = False, buys: bool = False) -> list[Grid]:
     """The nodes, domains and further nodes unless ``headroom_grids`` has them, and requests to change."""
     unasked = [*(() if by_domain else _domains(answer)), *(() if buys else _shapes(answer))]
-    return [_nodes(answer), *unasked, *_requests(answer)]
+    return [_nodes(answer), *unasked, *(() if answer.p95 else _requests(answer))]
 
 
 def headroom_closing(answer: Headroom) -> list[str]:
@@ -51,12 +52,13 @@ def headroom_closing(answer: Headroom) -> list[str]:
 def _fits(answer: Headroom) -> Grid:
     rows = []
     fits = list(answer.fits.rows())
+    counts = COUNTS | ({P95: "At p95"} if answer.p95 else {})
     for situation, title in SITUATIONS.items():
         here = {fit["counting"]: fit for fit in fits if fit["situation"] == situation}
         if not here:
             continue
         real = here["requests"]
-        cells = [_count(here[name]) if name in here else Cell("–") for name in COUNTS]
+        cells = [_count(here[name]) if name in here else Cell("–") for name in counts]
         rows.append(
             row(
                 title,
@@ -66,7 +68,7 @@ def _fits(answer: Headroom) -> Grid:
             )
         )
         if real["other_fits"] is not None:
-            cells = [_other_count(here[name]) if name in here else Cell("–") for name in COUNTS]
+            cells = [_other_count(here[name]) if name in here else Cell("–") for name in counts]
             others = OTHER_LOSSES[real["losses_of_control_plane"] > 0, real["losses_of_webhooks"] > 0]
             rows.append(row(others, *cells, real["other_worst_loss"] or "–", short_limits(real["other_binds"]) or "–"))
     asked = {fit["situation"]: (fit["losses_asked"], fit["losses"]) for fit in fits}
@@ -76,16 +78,18 @@ def _fits(answer: Headroom) -> Grid:
     note += f" Played: {'; '.join(some)}." if some else ""
     scaled = "HorizontalPodAutoscalers have their maxReplicas, " if len(answer.autoscalers) else ""
     meanings = {
+        P95: "if pods requested the 95th percentile of their workload's usage",
         "usage": "" if answer.usage.is_unknown else f"{_source(answer)}; a copy without one counts by requests",
         "volumes": "a disk size is unknown: so is the count, unless a copy takes no disk"
         if None in answer.nodes.columns["disk_bytes"]
         else "by disk space and the most pods of a node",
     }
+    staying = ("requests", "usage", P95) if answer.p95 else ("requests",)
     columns = (
         heading(FITS["situation"], meaning=f"at peak, {scaled}all Deployments roll out at once and all Jobs run"),
         *(
-            Heading(title, True, meaning=meanings.get(name, ""), stays=name == "requests")
-            for name, title in COUNTS.items()
+            Heading(title, True, meaning=meanings.get(name, ""), stays=name in staying)
+            for name, title in counts.items()
         ),
         heading(FITS["worst_loss"], 100),
         heading(FITS["binds"]),
@@ -129,13 +133,16 @@ def _requests(answer: Headroom) -> list[Grid]:
     rows = tuple(
         row(
             *(one["workload"], str(one["pods"])),
-            f"{human_cpu(one['usage_cpu_milli'])} of {human_cpu(one['requests_cpu_milli'])}",
-            f"{human_bytes(one['usage_memory_bytes'])} of {human_bytes(one['requests_memory_bytes'])}",
+            f"{human_cpu(needed(one, 'cpu_milli'))} of {human_cpu(one['requests_cpu_milli'])}",
+            f"{human_bytes(needed(one, 'memory_bytes'))} of {human_bytes(one['requests_memory_bytes'])}",
             Cell(_advice(one), "warn" if one["memory_advice"] == RAISE else ""),
         )
         for one in advised[:MOST_ADVISED]
     )
     note = f"What the pod of a workload that uses most takes of its requests, {_source(answer)}. "
+    if p95 := [one for one in advised if one["p95_cpu_milli"] is not None]:
+        others = "; where that is unknown, the most that one uses" * (len(p95) < len(advised))
+        note = f"What a pod takes of its requests at the 95th percentile{others}, {_source(answer)}. "
     note += "Pods that use more memory than they request are evicted first. Look at a week before you lower a request."
     note += f" These are {len(rows)} of {len(advised)}; -o json has all." if len(advised) > len(rows) else ""
     columns = (

@@ -4,33 +4,120 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gxsim.loader.prices import money
+from gxsim.model.measured import LEAST_MOMENTS
 from gxsim.model.names import is_in
 from gxsim.plan.free_capacity import SEARCH_LIMIT
-from gxsim.plan.headroom import Headroom
+from gxsim.plan.headroom import QUOTA, Headroom
+from gxsim.plan.percentile_requests import P95
+from gxsim.plan.request_advice import LOWER, RAISE, RESOURCES, needed
+from gxsim.plan.resource_measures import USAGE
 from gxsim.plan.shapes import MOST_FURTHER, SMALLEST
 from gxsim.report.limits import short_limits
-from gxsim.units import counted
+from gxsim.units import counted, human_bytes, human_cpu, listed
 
 Row = Mapping[str, Any]
 OTHER_COUNTS = {"usage": "By usage", "volumes": "By disk space"}
+MOST_NAMED = 3
+UNKNOWN_USAGE = (
+    "How many more fit by usage is unknown, as no usage of these pods is given. "
+    "Save it with kubectl top pods -A > top.txt and give that file, too, or give the address of a Prometheus server."
+)
 
 
-def headroom_sentences(answer: Headroom) -> list[str]:
-    """The copies that fit by requests now and after the worst loss of one node, and what limits them."""
-    fits = _by_requests(answer)
-    now = fits["now"]
-    count = f"At least {now['fits']}" if now["limited"] else str(now["fits"] or "No")
-    one, several = answer.nouns
-    copies = f"{one} fits" if now["fits"] == 1 else f"{several} fit"
-    first = f"{count} more {copies}{_limit(binds_of(now, all_nodes=not now['fits']))}."
-    return [first, *(_without_one_node(fits["n-1"]) if "n-1" in fits else ["With one node less, no node is left."])]
+def headroom_sentences(answer: Headroom, namespace: str = "") -> list[str]:
+    """The copies that fit by requests now and after the worst loss of one node, and what limits them.
+
+    A question by usage has both answers, the requests to change in *namespace*, and what fits with better ones.
+    """
+    fits = _by(answer)
+    if answer.p95 is None:
+        return [f"{_now(answer, fits['now'])}.", *_one_node_less(fits)]
+    by_requests = f"By requests, {_in_short(fits)}."
+    if answer.usage.is_unknown:
+        return [UNKNOWN_USAGE]
+    used = _by(answer, USAGE)
+    now = _now(answer, used["now"])
+    first = " ".join([f"By usage{_aside(answer)}, {now[0].lower()}{now[1:]}.", *_one_node_less(used), by_requests])
+    return [first, _far_requests(answer, namespace), _by_percentile(answer)]
 
 
 def headroom_lines(answer: Headroom, namespace: str = "") -> list[str]:
     """Pods that lack a node even without a copy, counts below that by requests, and what a further node gives."""
-    fits = _by_requests(answer)
+    fits = _by(answer)
     lower = _lower_counts(answer, fits["now"]["fits"])
-    return [*_pending(fits), *lower, *_autoscalers(answer, namespace), *_new_node(answer)]
+    lines = [*_pending(fits), *lower, *_autoscalers(answer, namespace), *_new_node(answer)]
+    if answer.p95 is not None and (further := [*_new_node(answer)]):
+        lines[-1] = f"By requests: {further[0]}"
+    return lines
+
+
+def _now(answer: Headroom, now: Row) -> str:
+    count = f"At least {now['fits']}" if now["limited"] else str(now["fits"] or "No")
+    one, several = answer.nouns
+    copies = f"{one} fits" if now["fits"] == 1 else f"{several} fit"
+    return f"{count} more {copies}{_limit(binds_of(now, all_nodes=not now['fits']))}"
+
+
+def _one_node_less(fits: Mapping[str, Row]) -> list[str]:
+    return [*_without_one_node(fits["n-1"])] if "n-1" in fits else ["With one node less, no node is left."]
+
+
+def _in_short(fits: Mapping[str, Row]) -> str:
+    """``12 fit, and 4 with one node less``; losses that stop all scheduling are left aside, as they are said before."""
+
+    def count(number: int, binds: str) -> str:
+        return f"at least {number}" if binds == SEARCH_LIMIT else str(number or "none")
+
+    now, less = fits["now"], fits.get("n-1")
+    text = f"{count(now['fits'], now['binds'])} fit{'s' * (now['fits'] < 2)}"
+    if less is None:
+        return text
+    other = "other_" * (less["other_fits"] is not None)
+    return (
+        f"{text}, and {count(less[f'{other}fits'], less[f'{other}binds'])} with one {'other ' * bool(other)}node less"
+    )
+
+
+def _aside(answer: Headroom) -> str:
+    return " (quotas aside)" * (QUOTA in answer.fits.columns["counting"])
+
+
+def _far_requests(answer: Headroom, namespace: str) -> str:
+    """The workloads whose requests are furthest below and above what their pods use."""
+    rows = [row for row in answer.requests.rows() if is_in(row["workload"], namespace)]
+    sentences = []
+    for advice, words in ((RAISE, "below"), (LOWER, "far above")):
+        named = [f"{row['workload']} ({uses})" for row in rows if (uses := _uses(row, advice))]
+        sentences += [f"Requests are {words} usage in {listed(named, MOST_NAMED + 1)}."] * bool(named)
+    if not rows:
+        return "Whether requests are far from usage is unknown: no workload is measured."
+    return " ".join(sentences) or "No request is far from what its pods use."
+
+
+def _uses(row: Row, advice: str) -> str:
+    """``uses 200m of 1 CPU, 5Gi of 1Gi``, of the resources that get this *advice*."""
+    parts = [
+        f"{human(needed(row, amount))} of {human(row[f'requests_{amount}'])}{unit}"
+        for amount, human, unit in (("cpu_milli", human_cpu, " CPU"), ("memory_bytes", human_bytes, ""))
+        if row[f"{RESOURCES[amount][1]}_advice"] == advice
+    ]
+    return f"uses {', '.join(parts)}" if parts else ""
+
+
+def _by_percentile(answer: Headroom) -> str:
+    """What fits if requests followed the 95th percentile, or what would make that known."""
+    if answer.p95 is None or answer.p95.is_unknown:
+        return (
+            "What fits if requests followed the 95th percentile is unknown: one kubectl top is a moment, and it takes "
+            f"{LEAST_MOMENTS} or more, as from Prometheus or a CSV file."
+        )
+    fits = _by(answer, P95)
+    some = f" (known for {answer.p95.known} of {counted(answer.p95.pods, 'pod')})" * answer.p95.is_partial
+    now, less = (fits.get(situation, {}).get("pending", 0) for situation in ("now", "n-1"))
+    pending = [f"{counted(now, 'pod')} would be Pending"] * bool(now)
+    pending += [f"the loss of a node would leave up to {counted(less, 'pod')} Pending"] * (less > now)
+    first = f"If requests followed the 95th percentile{some}, {_in_short(fits)}{_aside(answer)}"
+    return f"{'; '.join([first, *pending])}."
 
 
 def binds_of(fit: Row, *, all_nodes: bool = False) -> str:
@@ -40,8 +127,8 @@ def binds_of(fit: Row, *, all_nodes: bool = False) -> str:
     return short_limits(fit["binds"], all_nodes=all_nodes)
 
 
-def _by_requests(answer: Headroom) -> dict[str, Row]:
-    return {fit["situation"]: fit for fit in answer.fits.rows() if fit["counting"] == "requests"}
+def _by(answer: Headroom, counting: str = "requests") -> dict[str, Row]:
+    return {fit["situation"]: fit for fit in answer.fits.rows() if fit["counting"] == counting}
 
 
 def _limit(binds: str) -> str:
@@ -80,7 +167,7 @@ def _pending(fits: Mapping[str, Row]) -> Iterator[str]:
 def _lower_counts(answer: Headroom, by_requests: int) -> Iterator[str]:
     for fit in answer.fits.rows():
         is_lower = fit["situation"] == "now" and fit["fits"] is not None and fit["fits"] < by_requests
-        if is_lower and fit["counting"] in OTHER_COUNTS:
+        if is_lower and fit["counting"] in OTHER_COUNTS and (answer.p95 is None or fit["counting"] != USAGE):
             count = f"only {fit['fits']}" if fit["fits"] else "none"
             yield f"{OTHER_COUNTS[fit['counting']]}, {count} fit{'s' * (fit['fits'] < 2)} now."
 

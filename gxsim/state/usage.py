@@ -47,6 +47,10 @@ class PodUsage:
         workload, measured = workload_of(state, pod), state.cluster.measured
         return self._in_model(workload) or measured.pods.get(state.pod_key(pod)) or measured.workloads.get(workload)
 
+    def p95_of(self, state: ClusterState, workload: str) -> Usage | None:
+        """The 95th percentile of what a pod of *workload* uses; None without a history, or where a Model holds."""
+        return None if self._in_model(workload) else state.cluster.measured.p95.get(workload)
+
     def exceeds_limit(self, state: ClusterState, pod: int) -> bool:
         """Whether a container of *pod* may use less memory than one of that name was measured to use."""
         workload = workload_of(state, pod)

@@ -11,7 +11,7 @@ from gxsim.report.headroom_sentences import headroom_lines, headroom_sentences
 def headroom_answer(answer: Headroom, namespace: str = "", *, by_domain: bool = False, buys: bool = False) -> Answer:
     """The domains stand among the main tables where the user asks *by_domain*, further nodes where he *buys* one."""
     return Answer(
-        sentences=headroom_sentences(answer),
+        sentences=headroom_sentences(answer, namespace),
         lines=headroom_lines(answer, namespace),
         grids=lambda: headroom_grids(answer, by_domain=by_domain, buys=buys),
         details=lambda: headroom_details(answer, by_domain=by_domain, buys=buys),
