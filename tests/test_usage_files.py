@@ -167,7 +167,8 @@ def test_the_first_sentences_have_both_answers_and_a_moment_has_no_percentile(sn
         "By usage, 1 more replica of Deployment shop/web fits, limited by memory. "
     )
     reply = gxsim.cluster(snapshot, snapshot.parent / "usage").headroom("web", usage=True)
-    assert "By requests, 6 fit, and 2 with one node less. Requests are below usage in shop/web" in str(reply)
+    assert "By requests, 6 fit, and 2 with one node less." in str(reply)
+    assert "Requests are below usage in shop/web" in str(reply)
     assert fits(reply.answer, "p95") == {"now": None, "n-1": None}
 
 

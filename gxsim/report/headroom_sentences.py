@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gxsim.loader.prices import money
-from gxsim.model.measured import LEAST_MOMENTS
+from gxsim.model.measured import LEAST_MOMENTS, MEASURED
 from gxsim.model.names import is_in
 from gxsim.plan.free_capacity import SEARCH_LIMIT
 from gxsim.plan.headroom import QUOTA, Headroom
@@ -32,13 +32,12 @@ def headroom_sentences(answer: Headroom, namespace: str = "") -> list[str]:
     fits = _by(answer)
     if answer.p95 is None:
         return [f"{_now(answer, fits['now'])}.", *_one_node_less(fits)]
-    by_requests = f"By requests, {_in_short(fits)}."
     if answer.usage.is_unknown:
         return [UNKNOWN_USAGE]
     used = _by(answer, USAGE)
     now = _now(answer, used["now"])
-    first = " ".join([f"By usage{_aside(answer)}, {now[0].lower()}{now[1:]}.", *_one_node_less(used), by_requests])
-    return [first, _far_requests(answer, namespace), _by_percentile(answer)]
+    first = " ".join([f"By usage{_aside(answer)}, {now[0].lower()}{now[1:]}.", *_one_node_less(used)])
+    return [first, f"By requests, {_in_short(fits)}.", _by_percentile(answer), *_far_requests(answer, namespace)]
 
 
 def headroom_lines(answer: Headroom, namespace: str = "") -> list[str]:
@@ -82,16 +81,16 @@ def _aside(answer: Headroom) -> str:
     return " (quotas aside)" * (QUOTA in answer.fits.columns["counting"])
 
 
-def _far_requests(answer: Headroom, namespace: str) -> str:
+def _far_requests(answer: Headroom, namespace: str) -> list[str]:
     """The workloads whose requests are furthest below and above what their pods use."""
     rows = [row for row in answer.requests.rows() if is_in(row["workload"], namespace)]
     sentences = []
     for advice, words in ((RAISE, "below"), (LOWER, "far above")):
         named = [f"{row['workload']} ({uses})" for row in rows if (uses := _uses(row, advice))]
-        sentences += [f"Requests are {words} usage in {listed(named, MOST_NAMED + 1)}."] * bool(named)
+        sentences += [f"Requests are {words} usage in {listed(named, MOST_NAMED)}."] * bool(named)
     if not rows:
-        return "Whether requests are far from usage is unknown: no workload is measured."
-    return " ".join(sentences) or "No request is far from what its pods use."
+        return ["Whether requests are far from usage is unknown: no workload is measured."]
+    return sentences or ["No request is far from what its pods use."]
 
 
 def _uses(row: Row, advice: str) -> str:
@@ -107,9 +106,11 @@ def _uses(row: Row, advice: str) -> str:
 def _by_percentile(answer: Headroom) -> str:
     """What fits if requests followed the 95th percentile, or what would make that known."""
     if answer.p95 is None or answer.p95.is_unknown:
+        is_stated = not any(source.startswith(MEASURED) for source in answer.requests.columns["source"])
+        reason = "the Model states usage without its spread" if is_stated else "one kubectl top is a moment"
         return (
-            "What fits if requests followed the 95th percentile is unknown: one kubectl top is a moment, and it takes "
-            f"{LEAST_MOMENTS} or more, as from Prometheus or a CSV file."
+            f"What fits if requests followed the 95th percentile is unknown: {reason}. "
+            f"It takes {LEAST_MOMENTS} measurements or more, as from Prometheus or a CSV file."
         )
     fits = _by(answer, P95)
     some = f" (known for {answer.p95.known} of {counted(answer.p95.pods, 'pod')})" * answer.p95.is_partial
