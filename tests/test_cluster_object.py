@@ -1,14 +1,18 @@
 """``gxsim.cluster``: its tables, changes that give a new cluster, and answers that are those of the commands."""
 
+import inspect
 import json
+import re
 import shlex
 from pathlib import Path
+from pkgutil import resolve_name
 
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.notebook.showing import SHOWN_BY
 from tests.test_lose import deployment, node
 
 TYPED = ", node.kubernetes.io/instance-type: m5.xlarge}"
@@ -159,3 +163,23 @@ def test_names_stay_text_in_a_notebook(cluster):
     html = cluster(CLUSTER + "---\n{apiVersion: a.b/v1, kind: <marquee>, metadata: {name: a}}")._repr_html_()
     assert "&lt;marquee&gt;" in html
     assert "<marquee" not in html
+
+
+@pytest.mark.parametrize("question", ["place", "headroom", "graph", "quorum"])
+def test_what_a_function_returns_shows_itself_as_the_method_does(question):
+    cluster = gxsim.cluster("gx")
+    answer, reply = getattr(gxsim, question)(cluster), getattr(cluster, question)()
+    assert (str(answer), answer._repr_html_()) == (str(reply), reply._repr_html_())
+    assert type(answer).__name__ not in str(answer)
+
+
+def test_each_way_to_show_an_answer_takes_the_answer_of_that_name():
+    for name, function in SHOWN_BY.items():
+        first = next(iter(inspect.signature(resolve_name(f"gxsim.report.{function}")).parameters.values()))
+        assert re.search(rf"\b{name}\b", str(first.annotation))
+
+
+@pytest.mark.parametrize(("growth", "hint"), [(0.2, '"20%" or "0.2x"'), (20, '"20%" or "20x"')])
+def test_a_growth_that_may_mean_two_things_is_refused(growth, hint):
+    with pytest.raises(gxsim.ScenarioError, match=hint):
+        gxsim.cluster("gx").grow(growth)

@@ -59,6 +59,8 @@ def fits(reply, counting: str) -> dict[str, int | None]:
         (TOP.replace("NAMESPACE ", "").replace("shop ", ""), "utf-8"),
         (f"{TOP}   ________   ________\n   300m   8192Mi\n", "utf-8"),
         (f"W0309 21:00:00.1 1 top_pod.go:140] Using json format\n{TOP}", "utf-8"),
+        (f"$ kubectl top pods -A\nSun Dec 27 04:00:00 UTC 2026\n{TOP}2026-12-27T04:05:00Z\n{TOP}", "utf-8"),
+        (TOP.replace(" ", ","), "utf-8"),
         (f"POD NAME CPU(cores) MEMORY(bytes)\n{CONTAINERS}", "utf-8"),
         (CONTAINERS, "utf-8"),
         (CONTAINERS.replace("web-", "shop web-"), "utf-8"),
@@ -159,6 +161,26 @@ def test_usage_survives_changes(snapshot: Path) -> None:
     changed = gxsim.cluster(history(snapshot, [0.25] * 20, [GI] * 20)).scale("shop/web", 3).remove("b")
     assert changed.workloads["usage_cpu_milli"].tolist() == [750]
     assert fits(changed.headroom("web", usage=True).answer, "p95") == {"now": 5}
+
+
+def test_what_was_measured_stays_when_a_node_is_removed(snapshot: Path) -> None:
+    before = gxsim.cluster(snapshot, beside(snapshot, TOP), beside(snapshot, NODES, "nodes"))
+    after = before.remove("a")
+    assert after.case.cluster.measured == before.case.cluster.measured
+    assert [one for one in after.notes["subject"] if "usage" in one or "name" in one] == [
+        "usage of 1 workload and 1 node"
+    ]
+
+
+@pytest.mark.parametrize("row", ["shop web-5d9c-0 a <unknown> <unknown>", ""])
+def test_a_pod_with_a_container_without_measurement_is_unknown(tmp_path: Path, row: str) -> None:
+    objects = cluster()
+    pod = next(one for one in objects if one["metadata"]["name"] == "web-5d9c-0")
+    pod["spec"] = pod["spec"] | {"containers": [{"name": name, "image": name} for name in ("a", "proxy")]}
+    snapshot = written(tmp_path, objects)
+    case = gxsim.load([snapshot, beside(snapshot, f"shop web-5d9c-0 proxy 10m 20Mi\n{row}")])
+    assert not case.cluster.measured.workloads
+    assert any("a container has no measurement in shop/web-5d9c-0" in note.reason for note in case.notes)
 
 
 def test_the_first_sentences_have_both_answers_and_a_moment_has_no_percentile(snapshot: Path) -> None:

@@ -29,15 +29,14 @@ def graph(
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from, echo
     from gxsim.model.notes import ABOUT_SERVICES
-    from gxsim.plan.graph import graph as graph_answer
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
+    from gxsim.plan.graph import graph as ask
+    from gxsim.report.commands.graph import graph_answer
     from gxsim.report.footer import input_lines
-    from gxsim.report.graph import graph_grids, model_lines, summary
+    from gxsim.report.graph import model_lines
     from gxsim.report.picture_file import picture_bytes, write_picture
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
-    answer = graph_answer(case, namespace=view.namespace)
+    answer = ask(case, namespace=view.namespace)
     output, verbose = view.output, view.verbose
     if plot is not None or output in ("dot", "svg"):
         from gxsim.report.graph_plot import dot_lines, drawing_of, figure
@@ -51,19 +50,8 @@ def graph(
             echo(*picture_bytes(lambda: figure(drawing), ".svg").decode().splitlines())
     if output in (Format.yaml, "model"):
         echo(*model_lines(answer))
-    notes = input_lines(answer.beginning, about=(ABOUT_SERVICES,), full=verbose)
     if output in (Format.yaml, "model", "dot", "svg"):
-        for line in notes:
+        for line in input_lines(answer.beginning, about=(ABOUT_SERVICES,), full=verbose):
             echo(line, err=True)
         return
-    with_footer = verbose or view.is_data  # where pods run says nothing about what they need
-    shown = Answer(
-        sentences=[summary(answer)],
-        lines=() if with_footer else notes,
-        grids=lambda: graph_grids(answer, verbose=verbose),
-        document=lambda: tables_document("GraphResult", answer.tables.values()),
-        beginning=answer.beginning if with_footer else None,
-        about=(ABOUT_SERVICES,),
-        is_of_namespace=True,
-    )
-    show_answer(shown, view)
+    show_answer(graph_answer(answer, verbose=verbose, with_footer=verbose or view.is_data), view)

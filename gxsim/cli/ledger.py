@@ -59,14 +59,7 @@ def ledger(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from
-    from gxsim.model.notes import ABOUT_SERVICES
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
-    from gxsim.report.ledger import ledger_grids
-    from gxsim.report.ledger_capacity import saturation, stages
-    from gxsim.report.ledger_fit import rounds
-    from gxsim.report.ledger_opening import ledger_opening
-    from gxsim.report.ranges import request_range_grids
+    from gxsim.report.commands.ledger import ledger_answer
     from gxsim.study.ledger import ledger as follow
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
@@ -85,25 +78,4 @@ def ledger(
             progress=all_runs.advance if runs > 1 else None,
             namespace=view.namespace,
         )
-    grids = [
-        *([rounds(answer.tables["ledger_fit_rounds"])] if answer.fit is not None else []),
-        *ledger_grids(answer.result, with_capacity=False),
-        stages(answer.tables),
-        saturation(answer.saturation),
-    ]
-    main = {"ledger_fit_rounds", "ledger", "ledger_clients", *(["ledger_saturation"] if rate else [])}
-    ranges = request_range_grids(answer.ranges, answer.result.seed, runs)
-    sentences, lines = ledger_opening(answer)
-    shown = Answer(
-        sentences=sentences,
-        lines=lines,
-        grids=lambda: [*ranges, *(grid for grid in grids if grid.name in main)],
-        details=lambda: [grid for grid in grids if grid.name not in main],
-        main_table="ledger_latency",
-        document=lambda: tables_document("LedgerResult", answer.tables.values(), scenario=case.scenario.name),
-        beginning=answer.result.beginning,
-        about=(ABOUT_SERVICES,),
-        of_all_namespaces="the times and limits of channels that it shares",
-        has_own_rows=True,
-    )
-    show_answer(shown, view)
+    show_answer(ledger_answer(answer, has_rates=bool(rate), runs=runs), view)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
@@ -44,15 +45,10 @@ def paths(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from, echo
-    from gxsim.model.notes import ABOUT_PATHS, ABOUT_SERVICES
     from gxsim.plan.paths import paths as follow
     from gxsim.report.advice import advice_lists, in_documents
-    from gxsim.report.answer import Answer
-    from gxsim.report.assumed_times import closing_lines, shown_grids
-    from gxsim.report.document import tables_document
-    from gxsim.report.failed_requests import paths_opening
+    from gxsim.report.commands.paths import paths_answer
     from gxsim.report.model_file import model_file_lines
-    from gxsim.report.paths import answer_grids, is_detail
     from gxsim.study.request_model import with_requests
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
@@ -77,8 +73,6 @@ def paths(
         from gxsim.report.paths_plot import draw
 
         draw(answer.traffic, answer.tables, plot)
-    sentences, lines = paths_opening(answer)
-    grids = shown_grids(answer_grids(answer), answer, verbose=view.verbose)
     options: dict[str, Sequence[object] | None] = {
         "-f": [scenario, *(filename or ())],
         "--rate": rate,
@@ -89,18 +83,5 @@ def paths(
     options |= {"--node-shape": node_shape, "--set-var": set_var, "--with": changes}
     words = command_words(["paths"], options)
     command = in_documents(words, case) if view.output == Format.markdown else words
-    shown = Answer(
-        sentences=sentences,
-        lines=lines,
-        advice=() if view.quiet or view.is_data else advice_lists(answer.tables, command, full=view.verbose),
-        grids=lambda: [grid for grid in grids if not is_detail(grid)],
-        details=lambda: [grid for grid in grids if is_detail(grid)],
-        main_table="paths",
-        closing=closing_lines(answer, verbose=view.verbose),
-        document=lambda: tables_document("PathsResult", answer.tables.values(), scenario=case.scenario.name),
-        beginning=answer.beginning,
-        about=(ABOUT_SERVICES, ABOUT_PATHS),
-        of_all_namespaces="the rates of users and of the bottleneck, and the load of steps and nodes",
-        has_own_rows=True,
-    )
-    show_answer(shown, view)
+    advice = () if view.quiet or view.is_data else advice_lists(answer.tables, command, full=view.verbose)
+    show_answer(replace(paths_answer(answer, verbose=view.verbose), advice=advice), view)

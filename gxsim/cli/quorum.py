@@ -1,6 +1,5 @@
 """``gxsim quorum``: what the consensus groups of a scenario survive, and how fast they are."""
 
-from dataclasses import replace
 from typing import Annotated
 
 import typer
@@ -29,36 +28,10 @@ def quorum(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import case_from
-    from gxsim.report.answer import Answer
-    from gxsim.report.document import tables_document
-    from gxsim.report.quorum import (
-        failover_grid,
-        groups_caveats,
-        groups_grid,
-        quorum_sentences,
-        round_trip_grid,
-        subsets_grid,
-    )
+    from gxsim.report.commands.quorum import quorum_answer
     from gxsim.study.quorum import quorum as ask
 
     with step(SIMULATE, "elections"):
         case = case_from(scenario, filename, node_shape, set_var, strict=strict)
         answer = ask(case, seed=seed, namespace=view.namespace)
-    tables = answer.tables
-    asked_for = [subsets_grid(tables, "members")] if members else []
-    groups = groups_grid(tables)
-    shown = Answer(
-        sentences=quorum_sentences(tables),
-        grids=lambda: [
-            groups if view.verbose else replace(groups, note=""),
-            *(grid for grid in asked_for if grid.rows),
-        ],
-        details=lambda: [subsets_grid(tables, "nodes"), failover_grid(tables), round_trip_grid(tables)],
-        closing=() if view.verbose else groups_caveats(tables),
-        main_table="consensus_groups",
-        document=lambda: tables_document("QuorumResult", answer.tables.values(), scenario=answer.case.scenario.name),
-        beginning=answer.beginning,
-        of_all_namespaces="groups of nodes and the control plane",
-        has_own_rows=True,
-    )
-    show_answer(shown, view)
+    show_answer(quorum_answer(answer, members=members, verbose=view.verbose), view)

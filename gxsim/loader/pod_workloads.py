@@ -42,12 +42,16 @@ def _owners(pod: Pod, parents: Mapping[Key, Key | None]) -> tuple[Key, ...]:
 
 
 class PodNames:
-    """Finds the workloads of a cluster, each written ``namespace/name``, by the names of pods and by their own."""
+    """Finds the workloads of a cluster, each written ``namespace/name``, by the names of pods and by their own.
+
+    ``containers`` has the names of those of each pod that is there.
+    """
 
     def __init__(self, cluster: Cluster):
         parents = parents_of(cluster)
         tops = {key: parent or key for key, parent in parents.items()}
         self._pods = defaultdict[str, dict[str, list[str]]](dict)
+        self.containers = {pod.key: {one.name for one in pod.template.containers} for pod in cluster.pods}
         for pod in cluster.pods:
             self._pods[pod.name][pod.template.namespace] = workloads_of(pod, parents)
             owners = _owners(pod, parents)

@@ -17,11 +17,12 @@ from gxsim.units import parse_quantity
 
 NOT_KNOWN = ("<unknown>", "unknown", "", "nan", "null")
 LEAST_MEMORY_BYTES = 2**16  # chosen: no process runs in less, so that such figures have another unit
-_MESSAGE = r"(?:[WEI]\d{4} |Warning: )[^\n]*"  # of kubectl, on standard error
+# What stands between the tables: messages of kubectl, a prompt, and what date prints in a loop.
+_MESSAGE = r"(?:[WEI]\d{4} |Warning: |[$#>] |PS |\d{10}\b|[^\n]{0,30}?\d:\d\d:\d\d)[^\n]*"
 _CPU_CELL = re.compile(r"\d+m|<unknown>")
 _HEADINGS = r"(?:(?:NAMESPACE|POD|NAME)[ \t]+){1,3}CPU\(cores\)"
 _ROW = r"(?:[a-z0-9][\w.-]*[ \t]+){1,2}(?:[\w.-]+[ \t]+)?(?:\d+m|<unknown>)[ \t]+(?:\d+(?:Mi|%)|<unknown>)"
-_TOP = re.compile(rf"\s*(?:{_MESSAGE}\n\s*)*(?:{_HEADINGS}|{_ROW})".encode())
+_TOP = re.compile(rf"\s*(?>{_MESSAGE}\n\s*)*(?:{_HEADINGS}|{_ROW})".encode())
 _NO_ROW = re.compile(rf"\s*(?:{_MESSAGE}|[_\s]*|\d+m\s+\d+Mi(?:\s+\d+Mi)?\s*)")  # --sum ends with a rule and the sums
 _TOP_FIELDS = {1: ("pod",), 2: ("namespace", "pod"), 3: ("namespace", "pod", "container")}
 _DELIMITERS = ",;\t"
@@ -50,7 +51,7 @@ def is_csv(begin: bytes) -> bool:
     line = begin.lstrip().partition(b"\n")[0].decode(errors="replace")
     if not re.fullmatch(r'[\w ()"\r,;\t]+', line):
         return False
-    names = {_heading(name) for name in re.split(f"[{_DELIMITERS}]", line)}
+    names = {*_headings(re.split(f"[{_DELIMITERS}]", line))}
     return bool(names & {"pod", "workload", "node"}) and any(name.startswith(("cpu", "mem")) for name in names)
 
 
@@ -62,7 +63,7 @@ def read_top(file: str, text: str) -> UsageFile:
         if "CPU(cores)" in cells:
             headings = cells
             continue
-        if _NO_ROW.fullmatch(line):
+        if _NO_ROW.fullmatch(line) and not re.search(_ROW, line):
             continue
         first = next((index for index, cell in enumerate(cells) if index and _CPU_CELL.fullmatch(cell)), 0)
         names, amounts = cells[:first], cells[first:]
@@ -88,7 +89,7 @@ def read_csv(file: str, text: str) -> UsageFile:
     reader, rows = csv.reader(io.StringIO(text, newline=None), delimiter=delimiter, skipinitialspace=True), UsageRows()
     try:
         lines = (cells for cells in reader if any(map(str.strip, cells)))
-        headings = [*map(_heading, next(lines))]
+        headings = _headings(next(lines))
         amounts = _amount_columns(headings)
         time = next((name for name in _TIMES if name in headings), "")
         for cells in lines:
@@ -108,9 +109,12 @@ def read_csv(file: str, text: str) -> UsageFile:
     return UsageFile(series=series, has_times=bool(time))
 
 
-def _heading(cell: str) -> str:
-    """``cpu_cores`` for ``CPU (cores)``."""
-    return "_".join(re.findall(r"[a-z0-9]+", cell.lower()))
+def _headings(cells: Sequence[str]) -> list[str]:
+    """``cpu_cores`` for ``CPU (cores)``; among the headings of ``kubectl top pods``, what NAME stands for."""
+    names = ["_".join(re.findall(r"[a-z0-9]+", cell.lower())) for cell in cells]
+    if names[-3:] == ["name", "cpu_cores", "memory_bytes"]:
+        names[-3] = "container" if "pod" in names else "pod"
+    return names
 
 
 def _amount_columns(headings: Sequence[str]) -> dict[str, tuple[int, int]]:

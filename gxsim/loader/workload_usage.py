@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from functools import cache, partial
 
@@ -44,7 +44,8 @@ class SampledUsage:
     """The means of ``pods``, of one pod of ``workloads``, and of ``nodes``; ``p95`` of one pod of workloads.
 
     ``containers`` has the mean memory of each container by pod. ``period_s`` are the first and the last time of the
-    samples that have one; ``has_moments`` says that others count, too.
+    samples that have one; ``has_moments`` says that others count, too. ``incomplete`` are the pods that do not
+    count, as a container of theirs has no measurement.
     """
 
     pods: dict[str, Amounts] = field(default_factory=_by_name)
@@ -54,6 +55,7 @@ class SampledUsage:
     containers: dict[str, dict[str, float]] = field(default_factory=dict)
     period_s: tuple[float, ...] = ()
     has_moments: bool = False
+    incomplete: set[str] = field(default_factory=set)
 
 
 def sampled_usage(cluster: Cluster, documents: Sequence[Document], notes: list[Note]) -> SampledUsage:
@@ -74,6 +76,11 @@ def sampled_usage(cluster: Cluster, documents: Sequence[Document], notes: list[N
     moments, history = (_take(usage, names, matched[has_times]) for has_times in (False, True))
     usage.has_moments = bool(moments)
     usage.period_s = (min(history), max(history)) if history else ()
+    if lacking := sorted(usage.incomplete - usage.pods.keys()):
+        reason = f"a container has no measurement in {listed(lacking, MOST_LISTED // 3)}"
+        notes.append(
+            Note(category=UNKNOWN, subject=f"usage of {counted(len(lacking), 'pod')}", reason=reason, first=True)
+        )
     return usage
 
 
@@ -150,7 +157,11 @@ def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> lis
     """Put what *series* say into *usage*, and return the first and the last time of each."""
     pooled, times_s = defaultdict[tuple[str, int], list[Samples]](list), list[float]()
     workloads = cache(lambda subject: _workloads(names, subject)[subject.namespace])
-    for subject, resource, containers in _by_pod(series):
+    for subject, resource, all_containers in _by_pod(series):
+        containers = _whole(all_containers, names.containers.get(_key(subject), set()))
+        if not containers:
+            usage.incomplete.update(_key(subject) for one in all_containers.values() if len(one.values))
+            continue
         total = pod_total(containers)
         times_s += total.times_s[[0, -1]].tolist()
         if subject.node:
@@ -170,12 +181,19 @@ def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> lis
     return times_s
 
 
+def _whole(containers: Mapping[str, Samples], of_pod: Set[str]) -> dict[str, Samples]:
+    """Those of *containers* that have samples. Where one of them or *of_pod* has none, only their total, if any."""
+    known = {name: samples for name, samples in containers.items() if len(samples.values)}
+    named = known.keys() - {""}
+    if named < containers.keys() - {""} or named < of_pod:
+        return {"": known[""]} if "" in known else {}
+    return known
+
+
 def _by_pod(series: Iterable[Series]) -> Iterator[tuple[Subject, int, dict[str, Samples]]]:
-    """Each pod, workload or node with a resource, and the samples of its containers that have any."""
+    """Each pod, workload or node with a resource, and the samples of its containers."""
     parts = defaultdict[tuple[Subject, int], dict[str, list[Series]]](dict)
     for one in series:
         parts[one.subject._replace(container=""), one.resource].setdefault(one.subject.container, []).append(one)
     for (subject, resource), by_container in parts.items():
-        containers = {name: samples for name, own in by_container.items() if len((samples := joined(own)).values)}
-        if containers:
-            yield subject, resource, containers
+        yield subject, resource, {name: joined(own) for name, own in by_container.items()}

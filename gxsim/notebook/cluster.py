@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 from functools import partial
@@ -17,6 +17,7 @@ from gxsim.loader.inputs import items_of
 from gxsim.notebook.names import check_options, no_attribute
 from gxsim.notebook.pictures import Size, cluster_picture, figure_of
 from gxsim.notebook.reply import Reply, notes_frame
+from gxsim.notebook.showing import reply_to
 from gxsim.notebook.source import Prometheus, Snapshot, Source, Step
 from gxsim.plan import inventory
 from gxsim.plan.edits import edits
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
 
 File = str | PathLike[str]
 Names = str | Sequence[str]
+LEAST_PERCENT = 5  # from this on, a number for growth may be meant as per cent
 
 
 def cluster(
@@ -83,7 +85,8 @@ class Cluster:
     Changes, which return a new cluster: ``scale``, ``set``, ``apply``, ``grow``, ``add_nodes``, ``remove``. Each is
     rolled out before the next; pods that it does not concern stay where they are.
     Questions: ``place``, ``explain``, ``lose``, ``run``, ``headroom``, ``whatif``, ``survive``, ``drain``,
-    ``forecast``, ``diff``. They take the keywords of the functions of the same names, and raise ScenarioError.
+    ``forecast``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``. They take the keywords of the functions of the
+    same names, and raise ScenarioError.
     ``plot`` draws it, and ``explore`` gives widgets.
     """
 
@@ -169,6 +172,9 @@ class Cluster:
 
         All Deployments outside kube-system grow; with *of* those of this namespace, or this one workload.
         """
+        if not isinstance(growth, str) and not 1 <= growth < LEAST_PERCENT:
+            percent = f"{growth * 100 if growth < 1 else growth:g}%"
+            raise ScenarioError("grow", f'{growth:g} may mean two things; write "{percent}" or "{growth:g}x"')
         amount = growth if isinstance(growth, str) else f"{growth:f}".rstrip("0").rstrip(".") + "x"
         return self._with(f".grow({amount!r}{f', {of!r}' * bool(of)})", "grow", f"{of}={amount}" if of else amount)
 
@@ -198,18 +204,14 @@ class Cluster:
     def place(self, *, seed: int | None = None) -> Reply:
         """On which node does each pod run? *seed* breaks ties at random."""
         from gxsim.plan.place import place
-        from gxsim.report.commands.place import place_answer
 
-        placed = self._placed if seed is None else place(self.case, seed=seed)
-        return Reply(placed, partial(place_answer, placed))
+        return reply_to(self._placed if seed is None else place(self.case, seed=seed))
 
     def explain(self, name: str, node: str = "", *, at: str | float = "") -> Reply:
         """Why is this pod or workload there, or Pending, or not on *node*? Why does ``svc/NAME`` fail *at* a time?"""
         from gxsim.plan.explain import explain
-        from gxsim.report.commands.explain import explain_answer
 
-        explained = explain(self.case, name, node, at=at)
-        return Reply(explained, partial(explain_answer, explained))
+        return reply_to(explain(self.case, name, node, at=at))
 
     @collector_paused()
     def lose(self, *targets: Names, hours: float = 0, minutes: float = 0, **options: Any) -> Reply:
@@ -264,22 +266,17 @@ class Cluster:
         They are as for ``gxsim.whatif``; ``scale`` may be a mapping such as ``{"shop/web": 6}``.
         """
         from gxsim.plan.whatif import compared_revisions
-        from gxsim.report.commands.whatif import whatif_answer
 
         if isinstance(scale := changes.get("scale"), Mapping):
             changes["scale"] = [f"{name}={replicas}" for name, replicas in scale.items()]
         first = self._revision if changes else self._revision.origin
-        answer = compared_revisions(first, self._revision.edited(edits(changes, self._source.variables)))
-        return Reply(answer, partial(whatif_answer, answer))
+        return reply_to(compared_revisions(first, self._revision.edited(edits(changes, self._source.variables))))
 
     def survive(self, **options: Any) -> Reply:
         """Which nodes, pairs of nodes and zones must not fail? ``sizes=1`` plays single nodes only."""
         from gxsim.plan.survive import survive
-        from gxsim.report.commands.survive import survive_answer
 
-        check_options(survive, options)
-        answer = survive(self.case, **options)
-        return Reply(answer, partial(survive_answer, answer))
+        return self._asked(survive, options)
 
     def drain(self, *nodes: Names, all: bool = False, **options: Any) -> Reply:
         """In which order can *nodes* be drained, or *all* of them as in an upgrade, and what blocks it?"""
@@ -322,6 +319,34 @@ class Cluster:
             return replace(answer, lines=[*answer.lines, *cost_lines(review.cost)])
 
         return Reply(review, shown, sides=(self._placed, other._placed))
+
+    def graph(self, **options: Any) -> Reply:
+        """What does each workload need?"""
+        from gxsim.plan.graph import graph
+
+        return self._asked(graph, options)
+
+    def paths(self, **options: Any) -> Reply:
+        """Which requests fail or are slow, and where is the bottleneck? ``rate=`` gives the requests a second."""
+        from gxsim.plan.paths import paths
+
+        return self._asked(paths, options)
+
+    def quorum(self, **options: Any) -> Reply:
+        """How many members may each consensus group lose?"""
+        from gxsim.study.quorum import quorum
+
+        return self._asked(quorum, options)
+
+    def ledger(self, **options: Any) -> Reply:
+        """How long does a write to the ledger take, and when does it stall?"""
+        from gxsim.study.ledger import ledger
+
+        return self._asked(ledger, options)
+
+    def _asked(self, question: Callable[..., Any], options: Mapping[str, Any]) -> Reply:
+        check_options(question, options)
+        return reply_to(question(self.case, **options))
 
     # ---- how it is shown --------------------------------------------------------------------------------------------
 

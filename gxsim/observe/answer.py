@@ -14,10 +14,14 @@ from gxsim.observe.table import Table
 if TYPE_CHECKING:
     import pandas
 
+    from gxsim.notebook.pictures import Size
+    from gxsim.notebook.reply import Reply
+    from gxsim.report.notebook import ShownFigure
+
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The answer of one command; ``gxsim COMMAND -o json`` prints the same tables."""
+    """The answer of one command; ``gxsim COMMAND -o json`` prints the same tables, and ``str()`` is its sentences."""
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -40,6 +44,21 @@ class Answer:
         if name not in tables:
             raise ScenarioError("table", f"there is no table {name!r}; {unknown_name(name, list(tables))}")
         return tables[name].frame()
+
+    def plot(self, size: Size = "notebook") -> ShownFigure:
+        """The answer as a picture of the *size* for a "notebook" or a "slide"; raises ScenarioError without one."""
+        return self._reply().plot(size)
+
+    def __str__(self) -> str:
+        return repr(self._reply())
+
+    def _repr_html_(self) -> str:
+        return self._reply()._repr_html_()
+
+    def _reply(self) -> Reply:
+        from gxsim.notebook.showing import reply_to  # the one import against the order: Python asks an object itself
+
+        return reply_to(self)
 
 
 def by_name(*tables: Table) -> dict[str, Table]:

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace
+from itertools import filterfalse
 
 from gxsim.api.context import context_of
 from gxsim.loader.cluster_files import value_at
@@ -10,6 +11,7 @@ from gxsim.loader.documents import Document
 from gxsim.loader.fractional_bytes import notes_on_fractional_bytes
 from gxsim.loader.horizontal_autoscalers import KIND
 from gxsim.loader.manifests import cluster_of
+from gxsim.loader.metrics import is_metrics
 from gxsim.loader.missing_claims import with_missing_storage
 from gxsim.loader.node_shape import SOURCE
 from gxsim.loader.objects import WORKLOADS
@@ -37,7 +39,7 @@ def edited_cluster(
     an API server refuses.
     """
     edited = _edited(before, after)
-    cluster = replace(cluster_of(after, strict=strict), partial_kinds=present.partial_kinds)
+    cluster = replace(_with_usage(present, before, after, strict=strict), partial_kinds=present.partial_kinds)
     edited |= _balancers(edited, (*present.workloads, *cluster.workloads))
     nodes = (replace(node, source=SOURCE) if node.source == f"{SOURCE}:1" else node for node in cluster.nodes)
     cluster, notes = with_missing_storage(replace(cluster, nodes=tuple(nodes)))
@@ -75,6 +77,13 @@ def edited_cluster(
             if (pod.template.namespace, pod.name) in pods or ("Pod", pod.template.namespace, pod.name) in edited
         ),
     )
+
+
+def _with_usage(present: Cluster, before: Sequence[Document], after: Sequence[Document], *, strict: bool) -> Cluster:
+    """The cluster of *after*. What was measured stays as *present* has it, also of pods and nodes that an edit ends."""
+    if any(map(is_metrics, {*before} ^ {*after})):
+        return cluster_of(after, strict=strict)
+    return replace(cluster_of([*filterfalse(is_metrics, after)], strict=strict), measured=present.measured)
 
 
 def as_edit_of(before: Sequence[Document], after: Sequence[Document]) -> list[Document]:

@@ -106,7 +106,7 @@ def _uses(row: Row, advice: str) -> str:
 def _by_percentile(answer: Headroom) -> str:
     """What fits if requests followed the 95th percentile, or what would make that known."""
     if answer.p95 is None or answer.p95.is_unknown:
-        is_stated = not any(source.startswith(MEASURED) for source in answer.requests.columns["source"])
+        is_stated = any(not source.startswith(MEASURED) for source in answer.requests.columns["source"])
         reason = "the Model states usage without its spread" if is_stated else "one kubectl top is a moment"
         return (
             f"What fits if requests followed the 95th percentile is unknown: {reason}. "

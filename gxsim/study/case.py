@@ -27,9 +27,11 @@ def case_of(
 ) -> Case:
     """The Case of *inputs* as ``gxsim.loader.case`` reads it, with what its manifests change of a snapshot done.
 
-    A Case is returned as it is; ``gxsim.load`` takes everything that adds to one. Without *rolls_out* the changes
+    A Case is returned as it is, also that of a ``gxsim.cluster``;
+    ``gxsim.load`` takes everything that adds to one. Without *rolls_out* the changes
     of a snapshot are left to the caller.
     """
+    inputs = getattr(inputs, "case", inputs)
     if isinstance(inputs, Case):
         if node_shapes or variables or scheduler or strict:
             raise ScenarioError("case", "is complete already; give its nodes, variables and scheduler to gxsim.load")

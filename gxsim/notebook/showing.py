@@ -1,0 +1,42 @@
+"""How the answer of any function of gxsim is shown: as its command shows it without options."""
+
+from collections.abc import Callable
+from functools import partial
+from pkgutil import resolve_name
+
+from gxsim.notebook.reply import Reply
+from gxsim.observe.answer import Answer
+from gxsim.report.answer import Answer as Shown
+from gxsim.units import counted, listed
+
+# By the name of its class; imported when it is needed, as most answers never meet the others.
+SHOWN_BY = {
+    "DrainPlan": "commands.drain:drain_answer",
+    "Explained": "commands.explain:explain_answer",
+    "ExplainedFailure": "commands.explain:explain_answer",
+    "GraphAnswer": "commands.graph:graph_answer",
+    "Headroom": "commands.headroom:headroom_answer",
+    "LedgerAnswer": "commands.ledger:ledger_answer",
+    "LossAnswer": "commands.lose:lose_answer",
+    "PathsAnswer": "commands.paths:paths_answer",
+    "Placed": "commands.place:place_answer",
+    "QuorumAnswer": "commands.quorum:quorum_answer",
+    "Result": "terminal:run_answer",
+    "Review": "commands.diff:diff_answer",
+    "StorageForecast": "commands.forecast:forecast_answer",
+    "Survival": "commands.survive:survive_answer",
+    "UpgradePlan": "commands.drain:upgrade_answer",
+    "WhatIf": "commands.whatif:whatif_answer",
+}
+
+
+def reply_to(answer: Answer) -> Reply:
+    """*answer* with its sentences, its table for notebooks and its picture."""
+    name = SHOWN_BY.get(type(answer).__name__)
+    show: Callable[[Answer], Shown] = resolve_name(f"gxsim.report.{name}") if name else _only_tables
+    return Reply(answer, partial(show, answer))
+
+
+def _only_tables(answer: Answer) -> Shown:
+    tables = [f"{name} ({counted(len(table), 'row')})" for name, table in answer.tables.items()]
+    return Shown(sentences=[f"Tables: {listed(tables, len(tables))}."], document=dict)
