@@ -111,3 +111,9 @@ def test_allocation_scores_are_exact_integer_divisions(requested: int, capacity:
     arguments = np.array([[requested]]), np.array([[float(capacity)]]), ONE
     assert int(fit.least_allocated(*arguments)[0]) == max(capacity - requested, 0) * 100 // capacity
     assert int(fit.most_allocated(*arguments)[0]) == min(requested, capacity) * 100 // capacity
+
+
+def test_a_node_that_lacks_one_of_two_resources_is_balanced() -> None:
+    allocatable = np.array([[8, 8], [8, 0], [0, 8], [0, 0]])
+    capacity, weights = np.maximum(allocatable, 1.0), fit.weights_for(allocatable, (1, 1))
+    assert fit.balanced_allocation(np.array([[6, 2]] * 4), capacity, weights).tolist() == [75, 100, 100, 100]

@@ -21,7 +21,8 @@ from gxsim.model.never_ready import idle_liveness_probes, why_never_ready
 from gxsim.model.pod import PodAffinityTerm, PodTemplate, TopologySpreadConstraint
 from gxsim.plan.keep_placement import place_sides, restarted_from
 from gxsim.plan.place import Placed
-from gxsim.plan.rollouts import RolledOut, effects, still_waiting
+from gxsim.plan.rolled_out import RolledOut
+from gxsim.plan.rollouts import effects, still_waiting
 from gxsim.state import NO_OWNER, PENDING, Owner, roots
 from gxsim.study.each_loss import Nodes
 from gxsim.study.node_loss_headroom import Loss, lose

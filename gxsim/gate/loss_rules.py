@@ -15,7 +15,8 @@ from gxsim.gate.scarce_room import newly_stranded
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.observe.health import failing_table
 from gxsim.plan.keep_placement import as_running
-from gxsim.plan.loss import BEGIN_S, horizon_s
+from gxsim.plan.loss import horizon_s
+from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.plan.outages import CHANCE_S, MAJORITY, Outages, Subject
 from gxsim.progress import SIMULATE, step
 from gxsim.study.beginning import unready_services

@@ -42,7 +42,7 @@ from gxsim.observe.table import Table
 from gxsim.plan.diff import Difference, difference, moves_between, pending_by_node, survival_table
 from gxsim.plan.place import Placed
 from gxsim.plan.revisions import Revision, as_one
-from gxsim.plan.rollouts import RolledOut
+from gxsim.plan.rolled_out import RolledOut
 from gxsim.study.beginning import Beginning, notes_of
 from gxsim.study.case import Input, case_of
 from gxsim.study.new_volumes import notes_on_new_volumes

@@ -15,7 +15,8 @@ from gxsim.loader.targets import Target
 from gxsim.observe.table import Table
 from gxsim.plan.advice import ADVICE, Replay, Trials, advice, advice_row
 from gxsim.plan.advice_changes import UP, Change, with_changes
-from gxsim.plan.loss import BEGIN_S, LOOK_S, horizon_s
+from gxsim.plan.loss import LOOK_S, horizon_s
+from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.plan.outages import MAJORITY, Outages, Subject
 from gxsim.plan.recovery_actions import RECOVERY_ACTIONS, is_stranded, lost_nodes, recovery_actions
 from gxsim.plan.server_advice import server_advice

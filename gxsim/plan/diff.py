@@ -12,6 +12,7 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.cost import COST, cost_table
 from gxsim.plan.place import NODE_REQUESTS, Placed
 from gxsim.plan.replacements import REFUSED_REPLACEMENTS, newly_refused_replacements
+from gxsim.plan.rolled_out import RolledOut
 from gxsim.plan.rollouts import (
     DRAIN_GAPS,
     DRAIN_OBSTACLES,
@@ -21,7 +22,6 @@ from gxsim.plan.rollouts import (
     REFUSED_UPDATES,
     STILL_WAITING,
     UNREADY_ROLLOUTS,
-    RolledOut,
     still_waiting,
 )
 from gxsim.state import PENDING, kind_of, workload_of

@@ -11,7 +11,8 @@ from gxsim.model.notes import ABOUT_RUN_TIMES, UNKNOWN
 from gxsim.model.pod import OwnerReference
 from gxsim.observe.cron_jobs import job_tables
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.plan.loss import BEGIN_S, PlayedLoss
+from gxsim.plan.loss import PlayedLoss
+from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.state import NO_OWNER, PENDING, PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import one_off_pods

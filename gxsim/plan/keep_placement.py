@@ -20,7 +20,8 @@ from gxsim.model.pod import OwnerReference, Pod, PodTemplate
 from gxsim.plan.edited import as_edit_of, edited_cluster
 from gxsim.plan.edits import nodes_as_documents
 from gxsim.plan.place import Placed, place_case
-from gxsim.plan.rollouts import RolledOut, effects, with_drain
+from gxsim.plan.rolled_out import RolledOut
+from gxsim.plan.rollouts import effects, with_drain
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Owner, roots
 from gxsim.study.play import Start
 from gxsim.study.rollout import rolled_out, with_rollout

@@ -46,8 +46,8 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.advice_changes import Change, changes_of, with_changes
 from gxsim.plan.advice_tables import AdviceTables
 from gxsim.plan.failures import failed_jobs, failed_pods, hurt_jobs, jobs_after
-from gxsim.plan.loss import BEGIN_S, LOOK_S, PlayedLoss, faults_of, horizon_s
-from gxsim.plan.loss_answer import LossAnswer
+from gxsim.plan.loss import LOOK_S, PlayedLoss, faults_of, horizon_s
+from gxsim.plan.loss_answer import BEGIN_S, LossAnswer
 from gxsim.plan.loss_figures import loss_figures
 from gxsim.plan.loss_reasons import Reasons
 from gxsim.plan.lost_data import LostData

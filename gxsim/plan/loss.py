@@ -19,6 +19,7 @@ from gxsim.model.fault import Fault, FaultSelector
 from gxsim.observe.causes import Causes
 from gxsim.observe.pods import key_of_pod
 from gxsim.plan.contention import UNREACHABLE, contending
+from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.plan.refusals import gets_own_node
 from gxsim.state import PENDING, ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import is_in_namespace
@@ -26,7 +27,6 @@ from gxsim.state.selection import pods_on_unknown_nodes
 from gxsim.study.node_loss_headroom import may_move
 from gxsim.study.play import Future, Loss, Start, node_stop, play
 
-BEGIN_S = 1.0  # of the loss; change-points at 0 are the start itself
 LOOK_S = 3600.0  # how long a loss without an end is followed
 RECOVERY_S = 1800.0  # how long the cluster is followed after the end of a loss
 LONGEST_NAME = 24  # of a node in the reason for an outage

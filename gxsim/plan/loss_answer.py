@@ -11,11 +11,12 @@ from gxsim.loader.case import Case
 from gxsim.loader.targets import Target
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
-from gxsim.plan.loss import BEGIN_S
 from gxsim.state import ClusterState
 from gxsim.state.names import is_in_namespace
 from gxsim.study.beginning import Beginning
 from gxsim.units import listed
+
+BEGIN_S = 1.0  # of the loss; change-points at 0 are the start itself
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -6,6 +6,7 @@ from functools import cached_property
 from typing import Any
 
 from gxsim.errors import ScenarioError
+from gxsim.garbage import collector_paused
 from gxsim.loader.case import FINISHED, Case
 from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.manifests import GIVEN_TWICE
@@ -16,11 +17,10 @@ from gxsim.loader.twin_nodes import by_name
 from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates, said_once
 from gxsim.model.cluster import Cluster
 from gxsim.model.notes import LEFT_OUT, Note
-from gxsim.plan.edited import edited_cluster, notes_on_pod_security
+from gxsim.plan.edited import Key, edited_cluster, notes_on_pod_security
 from gxsim.plan.edits import Documents, Edit, edits, next_edit, nodes_as_documents
-from gxsim.plan.keep_placement import Key, rolled_out_from
 from gxsim.plan.place import Placed, place_case
-from gxsim.plan.rollouts import RolledOut, in_the_end
+from gxsim.plan.rolled_out import RolledOut
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -114,11 +114,14 @@ class Revision:
         return replace(placed, case=replace(case, removed=removed, notes=(*case.notes, *notes)))
 
     @cached_property
+    @collector_paused()
     def _outcome(self) -> tuple[RolledOut, Mapping[Key, RefusedUpdate]]:
         if self.earlier is None:
             if not self.loaded.cluster.nodes:
                 raise ScenarioError("what-if", "the input has no node; add some, for example ", EXAMPLE)
             return RolledOut(placed=place_case(self.loaded)), {}
+        from gxsim.plan.keep_placement import rolled_out_from  # start-up time: only a change needs the clock
+
         placed, before, after = self.earlier._going_on, self.earlier.documents, self.documents
         with equal_parts_read_once(dict(self.read)):
             cluster = edited_cluster(placed.state.cluster, before, after, strict=self.strict)
@@ -139,6 +142,8 @@ def changed_case(
 
 def as_one(revisions: Sequence[Revision]) -> RolledOut:
     """What happens on the way through *revisions*, which follow each other, as one change."""
+    from gxsim.plan.rollouts import in_the_end  # start-up time, as above
+
     steps = in_the_end([revision.rolled_out for revision in revisions])
     rows: dict[str, Any] = {
         name: tuple(row for step in steps for row in getattr(step, name))

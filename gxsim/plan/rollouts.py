@@ -1,7 +1,7 @@
 """What happens on the way to a changed cluster: rollouts that get stuck, and Services without a ready endpoint."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -13,12 +13,11 @@ from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.drain import drain
 from gxsim.plan.drain_obstacles import OUT_OF_MEMORY
 from gxsim.plan.place import Placed
+from gxsim.plan.rolled_out import RolledOut
 from gxsim.state import PENDING, kind_of, top_owner, workload_of
 from gxsim.study.beginning import pending_pods, unready_services
-from gxsim.study.play import Start
 from gxsim.study.rollout import APPLIED_S, Rollout
 
-Rows = tuple[dict[str, Any], ...]
 MOST_DRAINS = 10  # nodes that go in one change and whose drains are played
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
 REFUSED_UPDATES = TableSchema(
@@ -111,26 +110,6 @@ class Lack(NamedTuple):
 
 
 NOTHING = Lack(0, "")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RolledOut:
-    """A cluster after a change, and rows of the tables above on the way to it, which took ``took_s``.
-
-    Where the cluster ``is_given`` with its pods, nothing is known of the way. ``start`` is where a rollout began.
-    """
-
-    placed: Placed
-    start: Start | None = None
-    is_given: bool = False
-    took_s: float = 0.0
-    rolled_out: bool = False
-    unready: Rows = ()
-    held: Rows = ()
-    preempted: Rows = ()
-    interrupted: Rows = ()
-    drain_obstacles: Rows = ()
-    drain_gaps: Rows = ()
 
 
 def effects(before: Placed, run: Rollout | None, placed: Placed) -> RolledOut:

@@ -19,7 +19,6 @@ from gxsim.observe.expectations import Verdict
 from gxsim.observe.table import Table
 from gxsim.report.footer import footer_document
 from gxsim.report.printable import OBEYED, printable
-from gxsim.report.story import answer_sentences, headline
 from gxsim.study.result import SCHEMA_VERSION, Result
 from gxsim.version import VERSION
 
@@ -31,6 +30,8 @@ AS_THEY_ARE = frozenset({str, int, bool, type(None)})
 
 def document(result: Result) -> dict[str, Any]:
     """The result as plain dicts, lists, strings and numbers that JSON can hold."""
+    from gxsim.report.story import answer_sentences, headline  # start-up time: only a run has a story
+
     case = result.case
     return plain(
         {

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 from gxsim.dependencies.graph import SERVICE, Graph, service_vertex
 from gxsim.dependencies.graph import UNKNOWN as UNKNOWN_NEEDS
 from gxsim.dependencies.states import FAILS, failing_without
+from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.loader.case import Case, only_namespaces
 from gxsim.loader.file_names import note_in_documents
 from gxsim.model.cluster import Cluster, Service, Unmodelled
@@ -20,7 +21,6 @@ from gxsim.model.names import is_in
 from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, UNKNOWN, Note, unknown_without
 from gxsim.model.pod import PodTemplate
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.observe.unrecovered import TO_AN_END
 from gxsim.scheduler import Framework, Profile
 from gxsim.state import PENDING, PHASE_RUNNING, ClusterState, roots, workload_of
 from gxsim.state.columns import NOT_CREATED, ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
