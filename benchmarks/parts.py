@@ -12,7 +12,6 @@ import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 from unittest import mock
 
 import numpy as np
@@ -67,44 +66,6 @@ def load_and_start(file: str) -> Figures:
     from gxsim.study.start import started
 
     return {"cpu_s": _cpu_s(lambda: started(case_of(file), None), 1)}
-
-
-def notebook(file: str, line: str) -> Figures:
-    """Run one *line* of the example in docs/notebooks.md after those before it, with its imports and display."""
-    import gxsim
-
-    gc.set_threshold(700, 10, 10)  # Python's own
-    values: dict[str, Any] = {}
-
-    def changed() -> Any:
-        workload, nodes = values["workload"], values["nodes"]
-        return values["cluster"].scale(workload, 12).add_nodes("m6i.xlarge", 2).remove(nodes[3])
-
-    def chosen(widget: str, value: object) -> Callable[[], None]:
-        return lambda: setattr(getattr(values["explore"], widget), "value", value)
-
-    lines: dict[str, Callable[[], Any]] = {
-        "cluster": lambda: gxsim.cluster(file),
-        "show": lambda: values["cluster"]._repr_html_(),
-        "headroom": lambda: values["cluster"].headroom()._repr_html_(),
-        "change": changed,
-        "diff": lambda: values["cluster"].diff(values["change"])._repr_html_(),
-        "lose": lambda: values["change"].lose(values["nodes"][5], hours=1).services,
-        "explore": lambda: values["cluster"].explore(),
-        "explore-lose": lambda: chosen("lost", (values["nodes"][5],))(),
-        "explore-scale": chosen("replicas", 12),
-        "explore-grow": chosen("growth", 20),
-    }
-    for name, work in lines.items():
-        began_s = time.process_time()
-        values[name] = work()
-        if name == line:
-            return {"cpu_s": time.process_time() - began_s}
-        if name == "cluster":
-            loaded = values[name].case.cluster
-            values["nodes"] = [node.name for node in loaded.nodes]
-            values["workload"] = next(one.key for one in loaded.workloads if one.kind == "Deployment")
-    raise KeyError(line)
 
 
 def placing(file: str) -> Figures:
@@ -177,7 +138,7 @@ def path(servers: str, feeds_back: str) -> Figures:
     return {"cpu_s": _cpu_s(play), "count": requests, "peer_per_s": _simpy_per_s(5, int(servers))}
 
 
-PARTS = (inputs, changes, load, load_and_start, notebook, placing, templates, kernel, path)
+PARTS = (inputs, changes, load, load_and_start, placing, templates, kernel, path)
 
 if __name__ == "__main__":
     gc.set_threshold(100_000, 20, 20)  # as the command line does

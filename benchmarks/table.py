@@ -31,12 +31,13 @@ SCHEDULER_SPREAD_PODS_PER_S = {100: 1_900, 1_000: 240, 5_000: 106}
 SIZES = (10, 100, 1_000, 5_000)
 MOST_ROUNDS, ENOUGH_S = 5, 4.0
 LOOP_REQUESTS, LOOP_EVERY_S = 1_500, 0.2
+PARTS = {"part": "benchmarks.parts", "notebook": "benchmarks.notebook"}  # which print their own time
 COLUMNS = {"work": -37, "nodes": 5, "CPU s": 6, "ref. s": 6, "MiB": 5, "growth": 6, "× peer": 6, "goal": -19}
 
 
 @dataclass(frozen=True)
 class Work:
-    """A row of the table: a *command* of gxsim, or one of `parts.py` with ``part`` before it, and its goals."""
+    """A row of the table: a *command* of gxsim, or of one of PARTS with its word before it, and its goals."""
 
     name: str
     command: str
@@ -60,12 +61,14 @@ REALISTIC = {
 }
 NOTEBOOK_NODES = 100
 NOTEBOOK = {
+    "import": "`import gxsim`",
     "cluster": "`gxsim.cluster`",
     "show": "`c`",
     "headroom": "`c.headroom()`",
     "change": "three changes",
     "diff": "`c.diff(d)`",
     "lose": "`d.lose(…)`",
+    "explore": "`c.explore()`",
     "explore-lose": "`explore`, lose a node",
     "explore-scale": "`explore`, scale",
     "explore-grow": "`explore`, grow",
@@ -107,8 +110,8 @@ def works(sizes: list[int]) -> Iterator[Work]:
             if nodes <= MOST_NODES.get(name, nodes):
                 yield Work(name, command, nodes, **GOALS.get((name, nodes), {}))
     for line, name in NOTEBOOK.items() if NOTEBOOK_NODES in sizes else ():
-        most_s = 5 if line == "diff" else 1
-        yield Work(f"notebook: {name}", f"part notebook snapshot.json {line}", NOTEBOOK_NODES, most_s=most_s)
+        most_s = {"import": 0.05, "diff": 5}.get(line, 1)
+        yield Work(f"notebook: {name}", f"notebook snapshot.json {line}", NOTEBOOK_NODES, most_s=most_s)
     yield from (work for work in _diffs() if work.nodes in (0, *sizes))
     yield from (work for work in OTHERS if work.nodes in (0, *sizes))
 
@@ -126,8 +129,8 @@ def _diffs() -> Iterator[Work]:
 def measure(command: str, folder: Path) -> dict[str, float]:
     """Run *command* in *folder*: ``cpu_s`` of it and its workers, ``mib`` of the largest, and what a part prints."""
     words = command.split()
-    is_part = words[0] == "part"
-    arguments = [sys.executable, "-m", *(["benchmarks.parts", *words[1:]] if is_part else ["gxsim", *words])]
+    is_part = words[0] in PARTS
+    arguments = [sys.executable, "-m", *([PARTS[words[0]], *words[1:]] if is_part else ["gxsim", *words])]
     environment = os.environ | {"PYTHONPATH": str(ROOT), "OPENBLAS_NUM_THREADS": "1", "GXSIM_PROGRESS": "0"}
     environment.pop("PYTHONDONTWRITEBYTECODE", None)
     with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
@@ -225,7 +228,8 @@ def main() -> None:
             folder = Path(temporary, str(work.nodes))
             folder.mkdir(exist_ok=True)
             is_diff = work.command.startswith("diff")
-            if (work.name in REALISTIC or (is_diff and work.nodes)) and not (folder / "cluster.yaml").exists():
+            needs_cluster = work.name in REALISTIC or work.command.startswith(("diff", "notebook"))
+            if needs_cluster and work.nodes and not (folder / "cluster.yaml").exists():
                 measure(f"part inputs . {work.nodes}", folder)
             if is_diff and not (folder / ".git").exists():
                 measure(f"part changes . {'' if work.nodes else 'gx'}", folder)
