@@ -4,11 +4,14 @@ import json
 import shlex
 from pathlib import Path
 
+import ipywidgets
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.notebook.cluster import Cluster
+from gxsim.notebook.explorer import BUSY
 from tests.test_cluster_object import CLUSTER
 
 
@@ -20,7 +23,12 @@ def explorer(tmp_path, monkeypatch):
 
 
 def shown(explorer):
-    return "".join(getattr(child, "value", "") for child in explorer.widget.children)
+    def html(widget):
+        return (
+            widget.value if isinstance(widget, ipywidgets.HTML) else "".join(map(html, getattr(widget, "children", ())))
+        )
+
+    return html(explorer.widget)
 
 
 @pytest.mark.parametrize(("lost", "table"), [(("node-1",), "services"), ((), "placement")])
@@ -38,7 +46,7 @@ def test_the_chosen_state_gives_the_answer_of_its_command(explorer, lost, table)
 
 
 def test_services_without_endpoints_and_pending_pods_follow_the_widgets(explorer):
-    assert shown(explorer).count("None.") == 2
+    assert shown(explorer).count(": none</h4>") == 2
     explorer.lost.value = ("node-1",)
     assert "both replicas run on node-1" in shown(explorer)
     explorer.workload.value = "shop/web"
@@ -54,3 +62,40 @@ def test_each_workload_keeps_its_replicas(explorer):
     assert explorer.replicas.value == 3
     explorer.replicas.value = 5
     assert list(explorer.cluster.workloads.replicas) == [4, 5]
+
+
+def test_the_earlier_answer_is_marked_until_the_new_one_is_there(explorer, monkeypatch):
+    meanwhile, lose = [], Cluster.lose
+    monkeypatch.setattr(
+        Cluster, "lose", lambda *given, **more: meanwhile.append(shown(explorer)) or lose(*given, **more)
+    )
+    explorer.lost.value = ("node-1",)
+    assert [(BUSY in html, "opacity" in html) for html in (*meanwhile, shown(explorer))] == [
+        (True, True),
+        (False, False),
+    ]
+
+
+def test_an_interrupt_leaves_no_earlier_answer(explorer, monkeypatch):
+    def interrupted(*_, **__):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Cluster, "lose", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        explorer.lost.value = ("node-1",)
+    assert (explorer.answer, "<img" in shown(explorer), BUSY in shown(explorer)) == (None, False, False)
+
+
+def test_the_way_back_is_not_computed_again(explorer):
+    explorer.lost.value = ("node-1",)
+    first = explorer.answer
+    explorer.growth.value = 50
+    assert explorer.answer is not first
+    explorer.growth.value = 0
+    assert explorer.answer is first
+
+
+def test_the_list_of_nodes_is_as_wide_as_their_names(tmp_path):
+    name = "ip-10-100-100-100.eu-central-1.compute.internal"
+    (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("node-1", name))
+    assert int(gxsim.cluster(tmp_path / "cluster.yaml").explore().lost.layout.width.removesuffix("px")) > 420

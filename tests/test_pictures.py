@@ -6,6 +6,7 @@ import itertools
 import json
 import re
 from dataclasses import replace
+from datetime import date
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -14,12 +15,17 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
+from gxsim.notebook.html import answer_html
 from gxsim.notebook.pictures import cluster_picture, loss_picture, picture_of
+from gxsim.report.answer import Answer
+from gxsim.report.bar_rows import Bar, Row, count_scale, draw_rows
 from gxsim.report.node_blocks import nodes_picture
 from gxsim.report.node_contents import LOST, Block, Contents, NodeContents, contents_after
 from gxsim.report.shapes import Picture
-from gxsim.report.sheet import PAPERS, text_width, title_of
+from gxsim.report.sheet import PAPERS, Key, Sheet, text_width, title_of
 from gxsim.units import human_duration
+from tests.test_measured import cluster, written
+from tests.test_usage_files import history
 
 GI = 2**30
 
@@ -144,6 +150,61 @@ def test_headroom_names_the_worst_loss_and_does_not_draw_unknown_usage(shop: Any
     picture = picture_of(shop.headroom("shop/web").answer, PAPERS["notebook"])
     assert {"8, limited by CPU", "4 (any), limited by CPU", "by usage", "unknown"} <= {*texts(picture)}
     assert not any(area.hatched for area in picture.areas)
+
+
+def test_headroom_by_usage_has_the_count_at_the_percentile(tmp_path: Path) -> None:
+    files = history(written(tmp_path, cluster()), [0.5] * 20, [1.5 * GI] * 20)
+    for paper in PAPERS.values():
+        picture = picture_of(gxsim.headroom(files, workload="web", usage=True), paper)
+        lines = texts(picture)
+        assert lines[lines.index("now, requests at p95") + 1].startswith("8, limited by")
+        assert_texts_have_room(picture)
+
+
+def test_the_percentile_is_unknown_only_where_it_was_asked_for(shop: Any) -> None:
+    assert ["requests at p95" in drawn(shop.headroom(usage=usage).answer) for usage in (False, True)] == [False, True]
+
+
+def test_a_long_text_behind_a_bar_takes_two_lines() -> None:
+    sheet, text = Sheet(PAPERS["notebook"]), "a long reason " * 8 + "ends"
+    draw_rows(sheet, [Row("now", [Bar(0, 1, Key("bar", "warn"))], text)], lambda most: count_scale(most, "pods"))
+    assert text in " ".join(texts(sheet.picture()))
+
+
+def test_a_long_closing_line_is_folded_and_whole() -> None:
+    line = "Pending at the start: " + "a pod, " * 99 + "the last."
+    html = answer_html(Answer(sentences=["Yes."], document=dict, closing=["Short.", line]))
+    assert (html.count("<details>"), line in html) == (1, True)
+
+
+@pytest.fixture(scope="module")
+def forecast() -> Any:
+    """The picture of the example, in which one of three disks grows."""
+    example = Path(__file__).parent.parent / "docs" / "example"
+    return (
+        gxsim.cluster(example / "shop.yaml", example / "model.yaml").forecast(start=date(2027, 1, 1), paths=100).plot()
+    )
+
+
+def test_a_forecast_with_a_start_has_dates(forecast: Any) -> None:
+    assert forecast.axes[0].get_xticklabels()[0].get_text() == "2027-01"
+    assert "is full on 2028-" in forecast.texts[0].get_text()
+
+
+def test_a_forecast_counts_the_disks_whose_growth_is_unknown(forecast: Any) -> None:
+    assert forecast.texts[-1].get_text() == "Not drawn: 2 nodes for which the growth of the disk is unknown."
+    assert not any(axes.texts for axes in forecast.axes)
+
+
+def test_a_run_has_its_answer_as_title(shop: Any, tmp_path: Path) -> None:
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["n0"]}, "at": "1m"}
+    spec = {"horizon": "10m", "faults": [fault]}
+    file = tmp_path / "run.yaml"
+    file.write_text(
+        json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "a"}, "spec": spec})
+    )
+    reply = shop.run(file)
+    assert str(reply).startswith(reply.plot().texts[0].get_text())
 
 
 def test_a_search_that_was_limited_says_at_least(shop: Any) -> None:

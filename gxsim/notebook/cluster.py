@@ -302,7 +302,7 @@ class Cluster:
 
         check_options(forecast, options, ("start",))
         answer = forecast(self.case, **options)
-        return Reply(answer, partial(forecast_answer, answer, start))
+        return Reply(answer, partial(forecast_answer, answer, start), start=start)
 
     def diff(self, other: Cluster) -> Reply:
         """From this cluster to *other*: what moves, what waits, what fails when a node is lost, and what it costs?"""

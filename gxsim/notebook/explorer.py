@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import ipywidgets
 
@@ -18,15 +19,21 @@ from gxsim.plan.place import Placed
 from gxsim.report.footer import input_lines
 from gxsim.report.grid import Grid, Heading, row
 from gxsim.report.lose import ABOUT_LOSSES, failing_rows
+from gxsim.report.sheet import text_width
+from gxsim.units import counted
 
 if TYPE_CHECKING:
     from gxsim.notebook.cluster import Cluster
     from gxsim.notebook.reply import Reply
     from gxsim.notebook.source import Source
 
-MOST_GROWTH_PERCENT, MOST_KEPT = 300, 16  # chosen; so many changed clusters are kept for the way back
+MOST_GROWTH_PERCENT, MOST_KEPT = 300, 16  # chosen; so many changed clusters and answers are kept for the way back
+CONTROL_WIDTH, CONTROL_TYPE, AROUND_NAME = 300, 13, 120  # pixels: ipywidgets' own two; for label and arrow
+HINT = "Ctrl-click or ⌘-click adds a node to the lost ones, or takes it out."
+BUSY = "Computing… Below is the answer to the earlier choice."
 SCALED = ("Deployment", "StatefulSet")
 NO_COMMAND = "none: commands make changes in another order, or the cluster has no files"
+Kept = TypeVar("Kept")
 
 
 class Explorer:
@@ -43,15 +50,19 @@ class Explorer:
         self._replicas = _scalable(placed, {one.full_key for one in placed.state.cluster.workloads})
         self._scaled: dict[str, int] = {}  # in the order of the changes
         self._kept: dict[tuple[Any, ...], Cluster] = {}
+        self._answers: dict[tuple[Any, ...], Reply] = {}
         nodes = [node.name for node in placed.state.nodes]
-        self.lost = ipywidgets.SelectMultiple(options=nodes, description="Lose", rows=min(len(nodes), 6))
-        self.workload = ipywidgets.Dropdown(options=[*self._replicas], description="Workload")
-        self.replicas = ipywidgets.IntSlider(description="Replicas", continuous_update=False)
-        self.growth = ipywidgets.IntSlider(
-            max=MOST_GROWTH_PERCENT, step=5, description="Growth %", continuous_update=False
+        self.lost = ipywidgets.SelectMultiple(
+            options=nodes, description="Lose", rows=min(len(nodes), 6), layout=_wide_enough(nodes)
         )
-        self.reset = ipywidgets.Button(description="Reset")
-        self._sentence, self._picture, self._tables, self._lines = (ipywidgets.HTML() for _ in range(4))
+        layout = _wide_enough(self._replicas)
+        self.workload = ipywidgets.Dropdown(options=[*self._replicas], description="Workload", layout=layout)
+        self.replicas = ipywidgets.IntSlider(description="Replicas", continuous_update=False, layout=layout)
+        self.growth = ipywidgets.IntSlider(
+            max=MOST_GROWTH_PERCENT, step=5, description="Growth %", continuous_update=False, layout=layout
+        )
+        self.reset = ipywidgets.Button(description="Reset", layout={"width": "80px", "flex": "none"})
+        self._status, self._output = ipywidgets.HTML(), ipywidgets.HTML()
         self.workload.disabled = self.replicas.disabled = not self._replicas
         self._is_setting = False
         self._show_replicas()
@@ -60,11 +71,12 @@ class Explorer:
         self.workload.observe(lambda _: self._show_replicas(), "value")
         self.replicas.observe(lambda _: self._scale(), "value")
         self.reset.on_click(lambda _: self._reset())
-        controls = [self.lost, ipywidgets.VBox([self.workload, self.replicas, self.growth]), self.reset]
+        controls = [self.lost, ipywidgets.VBox([self.workload, self.replicas, self.growth])]
         self.widget = ipywidgets.VBox(
             [
                 ipywidgets.HBox(controls, layout={"flex_flow": "row wrap"}),
-                *(self._sentence, self._picture, self._tables, self._lines),
+                ipywidgets.HBox([self.reset, self._status]),
+                self._output,
             ]
         )
         self._update()
@@ -98,42 +110,66 @@ class Explorer:
         self._update()
 
     def _update(self) -> None:
+        """Answer the present choice. The earlier answer is pale meanwhile, and does not outlast a failure."""
         if self._is_setting:
             return
+        self._status.value = f"<strong>{BUSY}</strong>"
+        self._output.value = f'<div style="opacity:0.35">{self._output.value}</div>'
         try:
-            self.cluster, lost = self._changed(), self.lost.value
-            self.answer, self.error = self.cluster.lose(*lost, advise=False) if lost else self.cluster.place(), ""
-        except ScenarioError as error:  # a widget would only write it to the log
-            self.answer, self.python, self.command, self.error = None, "", "", str(error)
-            self._sentence.value = cell_html(paragraph([self.error]))
-            self._picture.value = self._tables.value = self._lines.value = ""
-            return
+            self._output.value = self._answered()
+        except BaseException as error:  # a widget would only write it to the log
+            is_foreseen = isinstance(error, ScenarioError)
+            self.answer, self.python, self.command = None, "", ""
+            self.error = str(error) if is_foreseen else f"No answer: {error!r}"
+            self._output.value = cell_html(paragraph([self.error]))
+            if not is_foreseen:
+                raise
+        finally:
+            self._status.value = f"<small>{HINT}</small>"
+
+    def _answered(self) -> str:
+        """Set the cluster, its answer and the lines that give it, and return them as HTML."""
+        changes: list[tuple[Any, ...]] = [("scale", *one) for one in self._scaled.items()]
+        changes += [("grow", f"{self.growth.value}%")] * bool(self.growth.value)
+        self.cluster, lost = self._first, self.lost.value
+        for count, (method, *arguments) in enumerate(changes, 1):  # what was rolled out before is not again
+            self.cluster = _kept(self._kept, (*changes[:count],), partial(getattr(self.cluster, method), *arguments))
+        ask = partial(self.cluster.lose, *lost, advise=False) if lost else self.cluster.place
+        self.answer, self.error = _kept(self._answers, (*changes, lost), ask), ""
         source, question = self._source_of(self.cluster), "lose" if lost else "place"
         self.python = f"{source.python}.{question}({', '.join(map(repr, lost))})"
         self.command = shlex.join(source.command(question, *lost))
-        self._show(self.answer)
+        return self._html(self.answer)
 
-    def _changed(self) -> Cluster:
-        """The cluster with the chosen replicas and growth; what was rolled out before is not again."""
-        changes: list[tuple[Any, ...]] = [("scale", *one) for one in self._scaled.items()]
-        changes += [("grow", f"{self.growth.value}%")] * bool(self.growth.value)
-        cluster = self._first
-        for count, (method, *arguments) in enumerate(changes, 1):
-            key = tuple(changes[:count])
-            cluster = self._kept.pop(key) if key in self._kept else getattr(cluster, method)(*arguments)
-            self._kept[key] = cluster
-        self._kept = dict([*self._kept.items()][-MOST_KEPT:])
-        return cluster
-
-    def _show(self, reply: Reply) -> None:
+    def _html(self, reply: Reply) -> str:
+        """The lines to copy stand before the tables, which can be longer than the screen."""
         answer = reply.answer
         assert isinstance(answer, Placed | LossAnswer)
-        lacking = input_lines(answer.beginning, about=ABOUT_LOSSES, option=".answer.notes")
-        self._sentence.value = cell_html(f"<strong>{paragraph([str(reply)])}</strong>")
-        self._picture.value = cluster_picture(answer) if isinstance(answer, Placed) else loss_picture(answer)
-        self._tables.value = cell_html(grid_html(_without_endpoints(answer)), grid_html(_pending(answer)))
-        lines = f"Python: {code(self.python)}<br>Command: {code(self.command) if self.command else NO_COMMAND}"
-        self._lines.value = cell_html(f"<p>{lines}</p>", paragraph(lacking, small=True))
+        waiting, sentences = _waiting(answer), [str(reply)]
+        if waiting and isinstance(answer, LossAnswer):
+            sentences.append(f"Pending or refused: {counted(waiting.total(), 'pod')}.")
+        return cell_html(
+            f"<strong>{paragraph(sentences)}</strong>",
+            paragraph(input_lines(answer.beginning, about=ABOUT_LOSSES, option=".answer.notes"), small=True),
+            cluster_picture(answer) if isinstance(answer, Placed) else loss_picture(answer),
+            f"<p>Python: {code(self.python)}<br>Command: {code(self.command) if self.command else NO_COMMAND}</p>",
+            grid_html(_without_endpoints(answer)),
+            grid_html(_pending(waiting)),
+        )
+
+
+def _kept(values: dict[tuple[Any, ...], Kept], key: tuple[Any, ...], make: Callable[[], Kept]) -> Kept:
+    """The value of *key*, made if it is not among the *values*, which are those that were used last."""
+    values[key] = values.pop(key) if key in values else make()
+    if len(values) > MOST_KEPT:
+        del values[next(iter(values))]
+    return values[key]
+
+
+def _wide_enough(names: Iterable[str]) -> ipywidgets.Layout:
+    """The layout of a control that shows the longest of *names* beside its label, and is no narrower than usual."""
+    widest = max((text_width(name, CONTROL_TYPE) for name in names), default=0)
+    return ipywidgets.Layout(width=f"{max(CONTROL_WIDTH, AROUND_NAME + widest):.0f}px", max_width="98%")
 
 
 def _scalable(placed: Placed, given: set[tuple[str, str, str]]) -> dict[str, int]:
@@ -153,22 +189,25 @@ def _without_endpoints(answer: Placed | LossAnswer) -> Grid:
     rows += [(name, "from the start", "it has no ready pod") for name in before]
     return Grid(
         name="services",
-        title="Services without endpoints",
-        note="" if rows else "None.",
+        title=f"Services that have no endpoint or fail: {len(rows) or 'none'}",
         columns=(Heading("Service"), Heading("For", stays=True), Heading("Why", stays=True)),
         rows=tuple(row(*one) for one in rows),
     )
 
 
-def _pending(answer: Placed | LossAnswer) -> Grid:
+def _waiting(answer: Placed | LossAnswer) -> Counter[tuple[str, str]]:
+    """The pods that are Pending or refused, by workload and reason."""
     waiting = Counter((one["workload"], one["diagnosis"]) for one in answer.beginning.pending.rows())
     waiting.update({(one["workload"], one["why"]): one["missing"] for one in answer.beginning.refused.rows()})
     if isinstance(answer, LossAnswer):
         waiting.update((one["workload"], one["why"]) for one in answer.pods.rows() if one["outcome"] == "Pending")
+    return waiting
+
+
+def _pending(waiting: Counter[tuple[str, str]]) -> Grid:
     return Grid(
         name="pods",
-        title="Pods that are Pending or refused",
-        note="" if waiting else "None.",
+        title=f"Pods that are Pending or refused: {waiting.total() or 'none'}",
         columns=(Heading("Workload"), Heading("Pods", True, stays=True), Heading("Why", stays=True)),
         rows=tuple(
             row(name, str(count), why.partition(" preemption:")[0]) for (name, why), count in waiting.most_common()

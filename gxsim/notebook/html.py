@@ -2,16 +2,22 @@
 
 from collections.abc import Iterable, Sequence
 from html import escape
+from itertools import groupby
+from textwrap import shorten
 
 from gxsim.report.advice_text import AdviceList
 from gxsim.report.answer import Answer
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.grid import Cell, Grid, telling
-from gxsim.report.markdown import SIGNS
+from gxsim.report.palette import LIGHT
 from gxsim.report.printable import printable
 
 MOST_ROWS = 30  # of a table; its DataFrame has all
-CELL = "padding:0.2em 0.6em;line-height:1.4;vertical-align:top"  # widgets have no style for tables
+# Widgets have no style for tables. The rule is a translucent grey, for light and dark themes.
+CELL = "padding:0.2em 0.6em;line-height:1.4;vertical-align:top;border-bottom:1px solid #8884"
+TABLE = "margin-left:0;border-collapse:collapse;table-layout:auto"
+SIGNS = {"bad": "×", "warn": "!"}  # which every font has; their colours can be read on light and on dark
+MOST_LETTERS, FIRST_LETTERS = 400, 120  # of a closing line that is not folded, and what is seen of one that is
 NOTES = ".notes"  # where a notebook has what the terminal has behind -v
 NO_FORMULAS = "tex2jax_ignore mathjax_ignore"  # the classes with which MathJax 2 and 3 leave dollar signs alone
 
@@ -36,8 +42,19 @@ def answer_html(answer: Answer, *, tables: Sequence[str] = (), picture: str = ""
         *(grid_html(grid) for grid in answer.grids() if grid.rows or grid.note),
         *map(_advice_html, answer.advice),
         f"<details><summary>More tables</summary>{''.join(details)}</details>" * bool(details),
-        paragraph(closing, small=True),
+        _closing_html(closing),
     )
+
+
+def _closing_html(lines: Sequence[str]) -> str:
+    """*lines* in small type; a long one is folded behind its beginning."""
+
+    def folded(line: str) -> str:
+        summary = f"<summary><small>{_text(shorten(line, FIRST_LETTERS, placeholder=' …'))}</small></summary>"
+        return f"<details>{summary}{paragraph([line], small=True)}</details>"
+
+    groups = groupby(lines, key=lambda line: len(line) > MOST_LETTERS)
+    return "".join("".join(map(folded, of)) if is_long else paragraph([*of], small=True) for is_long, of in groups)
 
 
 def paragraph(lines: Sequence[str], *, small: bool = False) -> str:
@@ -46,8 +63,9 @@ def paragraph(lines: Sequence[str], *, small: bool = False) -> str:
 
 
 def code(text: str) -> str:
-    """*text* to copy: one click selects all of it."""
-    return f'<code style="user-select:all;white-space:pre-wrap">{_text(text)}</code>'
+    """*text* to copy: one click selects all of it, and no line ends within an option such as ``--scale``."""
+    words = (f'<span style="white-space:pre">{_text(w)}</span>' if w[:1] == "-" else _text(w) for w in text.split(" "))
+    return f'<code style="user-select:all;white-space:pre-wrap;overflow-wrap:anywhere">{" ".join(words)}</code>'
 
 
 def grid_html(grid: Grid) -> str:
@@ -56,17 +74,22 @@ def grid_html(grid: Grid) -> str:
     sides = ["right" if column.numeric else "left" for column in grid.columns]
 
     def row(tag: str, cells: Iterable[Cell]) -> str:
-        texts = (f"{SIGNS.get(cell.tone, '')}{_text(cell.text)}" for cell in cells)
-        parts = (
-            f'<{tag} style="text-align:{side};{CELL}">{text}</{tag}>' for side, text in zip(sides, texts, strict=True)
-        )
-        return f"<tr>{''.join(parts)}</tr>"
+        return f"<tr>{''.join(_cell_html(tag, *one) for one in zip(cells, sides, strict=True))}</tr>"
 
     head = row("th", (Cell(column.title) for column in grid.columns))
     body = "".join(row("td", cells) for cells in grid.rows[:MOST_ROWS])
     cut = [f"The first {MOST_ROWS} of {len(grid.rows)} rows."] * (len(grid.rows) > MOST_ROWS)
-    table = f'<table style="margin-left:0"><thead>{head}</thead><tbody>{body}</tbody></table>' * bool(grid.rows)
-    return f"<h4>{_text(grid.title)}</h4>{paragraph([*grid.paragraphs, *cut], small=True)}{table}"
+    table = f'<table style="{TABLE}"><thead>{head}</thead><tbody>{body}</tbody></table>'
+    table = f'<div style="overflow-x:auto">{table}</div>' * bool(grid.rows)
+    title = f'<h4 style="margin:0.8em 0 0.3em">{_text(grid.title)}</h4>'
+    return f"{title}{paragraph([*grid.paragraphs, *cut], small=True)}{table}"
+
+
+def _cell_html(tag: str, cell: Cell, side: str) -> str:
+    """A name is not broken at its hyphens."""
+    whole = ";white-space:nowrap" * (" " not in cell.text)
+    sign = f'<b style="color:{LIGHT[cell.tone]}">{SIGNS[cell.tone]}</b>&nbsp;' if cell.tone in SIGNS else ""
+    return f'<{tag} style="text-align:{side};{CELL}{whole}">{sign}{_text(cell.text)}</{tag}>'
 
 
 def _advice_html(advice: AdviceList) -> str:

@@ -13,7 +13,7 @@ from gxsim.notebook.totals import totals_sentence
 from gxsim.observe.answer import Answer
 from gxsim.plan.loss_answer import LossAnswer
 from gxsim.plan.place import Placed
-from gxsim.report.node_blocks import nodes_picture
+from gxsim.report.node_blocks import FEW_NODES, MOST_NODES, nodes_picture
 from gxsim.report.node_contents import Contents, contents_after, contents_of, contents_of_change
 from gxsim.report.printable import printable_line
 from gxsim.report.shapes import Picture
@@ -22,26 +22,36 @@ from gxsim.report.svg_picture import svg_file
 from gxsim.units import counted, listed
 
 if TYPE_CHECKING:
+    from datetime import date
+
     from gxsim.report.notebook import ShownFigure
 
 Size = Literal["notebook", "slide"]
+NARROW = PAPERS["notebook"]._replace(width=660)  # of a cell: its type is not shrunk in a window of 800 pixels
 
 
-def figure_of(answer: Answer, *, size: Size = "notebook", sides: tuple[Placed, Placed] | None = None) -> ShownFigure:
-    """The picture of *answer*; *sides* are the clusters of a diff. Raises ScenarioError where it has none."""
+def figure_of(
+    answer: Answer, *, size: Size = "notebook", sides: tuple[Placed, Placed] | None = None, start: date | None = None
+) -> ShownFigure:
+    """The picture of *answer*. Raises ScenarioError where it has none.
+
+    *sides* are the clusters of a diff, and *start* is the first day of a forecast.
+    """
     from gxsim.plan.forecast import StorageForecast
     from gxsim.report import forecast_plot, plots
     from gxsim.report.forecast_opening import forecast_sentences
     from gxsim.report.notebook import sheet_figure
+    from gxsim.report.terminal import run_answer
     from gxsim.study.result import Result
 
     if not isinstance(size, str) or size not in PAPERS:
         raise ScenarioError(Argument("size", str(size)), f"there is no such size; {unknown_name(size, PAPERS)}")
     paper = PAPERS[size]
     if isinstance(answer, StorageForecast):
-        return forecast_plot.answer_figure(answer.levels, paper, title_of(forecast_sentences(answer, None), paper))
+        title = title_of(forecast_sentences(answer, start), paper)
+        return forecast_plot.answer_figure(answer.levels, paper, title, start)
     if isinstance(answer, Result) and not paper.is_fixed:
-        return plots.figure(answer)
+        return plots.figure(answer, title_of(run_answer(answer).sentences, paper))
     return sheet_figure(picture_of(answer, paper, sides), paper)
 
 
@@ -97,7 +107,8 @@ def loss_picture(answer: LossAnswer) -> str:
 
 def _image(contents: Contents) -> str:
     """An image that needs no script and no style sheet, and in which no name is markup."""
-    picture = nodes_picture([contents], PAPERS["notebook"])
+    has_columns = FEW_NODES < len(contents.nodes) <= MOST_NODES
+    picture = nodes_picture([contents], PAPERS["notebook"] if has_columns else NARROW)
     blocks = [block for node in contents.nodes for block in node.blocks]
     moved = sum(block.has_arrived for block in blocks)
     facts = [f"{counted(len(contents.nodes), 'node')} with {counted(len(blocks), 'pod')}"]

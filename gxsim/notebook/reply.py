@@ -13,6 +13,8 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
 
 if TYPE_CHECKING:
+    from datetime import date
+
     import pandas
 
     from gxsim.plan.place import Placed
@@ -38,9 +40,10 @@ class Reply:
         *,
         advice: Callable[[], Sequence[AdviceList]] = tuple,
         sides: tuple[Placed, Placed] | None = None,
+        start: date | None = None,
     ):
         self.answer = answer
-        self._show, self._advice, self._sides = show, advice, sides
+        self._show, self._advice, self._sides, self._start = show, advice, sides, start
 
     @property
     def tables(self) -> list[str]:
@@ -58,7 +61,7 @@ class Reply:
 
     def plot(self, size: Size = "notebook") -> ShownFigure:
         """The answer as a picture of the *size* for a "notebook" or a "slide"; its ``savefig`` writes a file."""
-        return figure_of(self.answer, size=size, sides=self._sides)
+        return figure_of(self.answer, size=size, sides=self._sides, start=self._start)
 
     @cached_property
     def _shown(self) -> Shown:

@@ -10,6 +10,7 @@ from gxsim.plan.damage import ONE_NODE, TWO_NODES, Damage, worst_first
 from gxsim.plan.drain import DrainPlan
 from gxsim.plan.free_capacity import SEARCH_LIMIT
 from gxsim.plan.headroom import Headroom
+from gxsim.plan.percentile_requests import P95
 from gxsim.plan.survive import Survival
 from gxsim.plan.upgrade import REPLACED, UpgradePlan
 from gxsim.report.bar_rows import Bar, Row, count_scale, draw_rows, rows_that_fit, time_scale
@@ -21,7 +22,11 @@ from gxsim.report.short_labels import short_labels
 from gxsim.units import counted, human_duration, listed
 
 SITUATIONS = {"now": "now", "peak": "at peak", "n-1": "one node less", "n-2": "two nodes less"}
-MEASURES = {"requests": Key("by requests", "answering"), "usage": Key("by usage", "arrived", hatched=True)}
+MEASURES = {
+    "requests": Key("by requests", "answering"),
+    "usage": Key("by usage", "arrived", hatched=True),
+    P95: Key("requests at p95", "warn"),
+}
 LASTING, PASSING = Key("down until the nodes are back", "bad"), Key("down for a while", "warn", hatched=True)
 DRAIN, BLOCKED = Key("drain", "answering"), Key("blocked", "bad", hatched=True)
 REST = Key("rest of its turn", "whole")
@@ -29,7 +34,7 @@ NAME_LETTERS = 44  # of the nodes of one loss
 
 
 def headroom_picture(answer: Headroom, paper: Paper, title: str) -> Picture:
-    """The copies that fit in each situation, by requests and by usage."""
+    """The copies that fit in each situation, by requests, by usage, and if requests followed its 95th percentile."""
     fits = {(fit["situation"], fit["counting"]): fit for fit in answer.fits.rows()}
     counts = [
         counting for counting in MEASURES if any(f["fits"] is not None for k, f in fits.items() if k[1] == counting)
@@ -38,8 +43,12 @@ def headroom_picture(answer: Headroom, paper: Paper, title: str) -> Picture:
     for situation, words in SITUATIONS.items():
         group = [row for one in counts if (fit := fits.get((situation, one))) for row in _fit_rows(fit, words, counts)]
         rows += [row._replace(begins_group=not index) for index, row in enumerate(group)]
-    rows += [Row(MEASURES[one].label, (), UNKNOWN, begins_group=True) for one in MEASURES if one not in counts]
+    unknown = [one for one in MEASURES if one not in counts and (one != P95 or answer.p95 is not None)]
+    rows += [Row(MEASURES[one].label, (), UNKNOWN, begins_group=True) for one in unknown]
     sheet = Sheet(paper, title)
+    if answer.p95 is not None and P95 in counts:
+        some = f" It is known for {answer.p95.known} of {counted(answer.p95.pods, 'pod')}." * answer.p95.is_partial
+        sheet.write(f"At p95: if pods requested the 95th percentile of their workload's usage.{some}")
     draw_rows(sheet, rows, partial(count_scale, title=f"more {answer.nouns[1]} that fit"))
     return sheet.picture()
 

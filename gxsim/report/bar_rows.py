@@ -5,11 +5,12 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from gxsim.report.shapes import Tick
-from gxsim.report.sheet import AXIS_HEIGHT, LINE, SMALL, TEXT, Box, Key, Sheet, cut, fitting_labels, text_width
+from gxsim.report.sheet import AXIS_HEIGHT, LINE, SMALL, TEXT, Box, Key, Sheet, fitting_labels, text_width, wrapped
 from gxsim.report.time_axis import STEPS_S
 from gxsim.report.words import DAY_S
 
 LEAST_ROW, MOST_ROW, MOST_ROWS = 17, 30, 40  # pixels of a row, and how many are drawn
+MOST_ROW_ON_SLIDE, LINE_IN_ROW = 52, 12  # pixels of a row where the height is fixed, and of a line of its text
 UNITS_S = {"days": DAY_S, "hours": 3600, "minutes": 60, "seconds": 1}
 
 
@@ -60,6 +61,11 @@ def rows_that_fit(sheet: Sheet, count: int, *, reserved: float = 0, least: float
     return count if count <= min(MOST_ROWS, height // least) else int(min(MOST_ROWS, (height - LINE) // least))
 
 
+def row_height(sheet: Sheet, height: float, count: int) -> float:
+    """The pixels of each of *count* rows within *height*; few rows are higher on a slide, which they are to fill."""
+    return min(MOST_ROW_ON_SLIDE if sheet.paper.is_fixed else MOST_ROW, height / count)
+
+
 def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]) -> None:
     """*rows* with their legend; *scale* gives the axis for the longest."""
     sheet.legend([*dict.fromkeys(bar.key for row in rows for bar in row.bars if bar.end > bar.start)])
@@ -69,7 +75,7 @@ def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]
     rows, room = rows[:count], sheet.free.below(6)
     if not rows:
         return
-    each = min(MOST_ROW, (room.height - AXIS_HEIGHT - gaps) / count)
+    each = row_height(sheet, room.height - AXIS_HEIGHT - gaps, count)
     size = TEXT if each >= 20 else SMALL
     labels = fitting_labels([row.label for row in rows], 0.3 * room.width, size)
     left = room.left + max(text_width(label, size) for label in labels) + 10
@@ -88,9 +94,11 @@ def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]
                 box = Box(left + start * pixels, y + 0.15 * each, max(1.5, (stop - start) * pixels), 0.7 * each)
                 sheet.fill(box, key.colour, hatched=key.hatched, layer=1)
         x = left + end * pixels + 6
-        text = cut(row.text, room.right - x, SMALL)
-        sheet.fill(Box(x - 2, y + each / 2 - 7, text_width(text, SMALL) + 4, 14), "paper")  # hides the grid
-        sheet.text(x, y + each / 2, text, size=SMALL)
+        lines = wrapped(row.text, room.right - x, SMALL, 2 if each >= 2 * LINE_IN_ROW else 1)
+        for index, text in enumerate(lines):
+            middle = y + each / 2 + (index - (len(lines) - 1) / 2) * LINE_IN_ROW
+            sheet.fill(Box(x - 2, middle - 7, text_width(text, SMALL) + 4, 14), "paper")  # hides the grid
+            sheet.text(x, middle, text, size=SMALL)
         y += each
     ticks = [tick._replace(x=left + tick.x * pixels) for tick in axis.ticks]
     sheet.axis(Box(left, room.top, width, y - room.top + 2), ticks, axis.title)

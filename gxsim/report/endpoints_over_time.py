@@ -7,7 +7,7 @@ import numpy as np
 
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series, service_series, since
 from gxsim.plan.loss_answer import LossAnswer
-from gxsim.report.bar_rows import MOST_ROW, rows_that_fit, time_scale
+from gxsim.report.bar_rows import row_height, rows_that_fit, time_scale
 from gxsim.report.node_contents import played
 from gxsim.report.shapes import Line, Picture
 from gxsim.report.sheet import AXIS_HEIGHT, SMALL, Box, Key, Paper, Sheet, fitting_labels, text_width
@@ -74,7 +74,7 @@ def course_picture(course: Course, paper: Paper, title: str) -> Picture:
             f"Drawn: {count} of {len(hurt)} Services and workloads that lose endpoints or pods, the worst first."
         )
     shown, room = hurt[:count], sheet.free.below(above + 2)
-    each = min(MOST_ROW, (room.height - AXIS_HEIGHT) / count)
+    each = row_height(sheet, room.height - AXIS_HEIGHT, count)
     labels = fitting_labels([one.name for one in shown], 0.26 * room.width, SMALL)
     left = room.left + max(text_width(label, SMALL) for label in labels) + 10
     box = Box(left, room.top, room.right - COUNTS - left, each * count + 2)

@@ -9,10 +9,11 @@ import numpy as np
 from gxsim.report.forecast import alike
 from gxsim.report.palette import LIGHT
 from gxsim.report.picture_file import drawing, write_picture
-from gxsim.report.sheet import MARGIN, MOST_TITLE_LINES, SMALL, TITLE, Paper, fitting_labels, wrapped
+from gxsim.report.sheet import MARGIN, MOST_TITLE_LINES, SMALL, TITLE, Paper, fitting_labels, text_width, wrapped
 from gxsim.report.short_labels import short_labels
 from gxsim.storage.amounts import decimal
 from gxsim.storage.forecast import ALERT_SHARE, Forecast
+from gxsim.units import counted
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 
 COLUMNS, MOST_NODES, MOST_VOLUMES = 3, 11, 6
 TITLE_LETTERS = 60
-LEGEND = "Bytes stored: P10 to P90 shaded, P50 as a line; dashed: 85 %, solid: full"
+LEGEND = "Bytes stored: P10 to P90 shaded, P50 as a line; dashed: 85 %, solid: the size"
 LEAST_DAYS_IN_MONTHS = 365  # a shorter horizon is labelled with days
 
 
@@ -54,8 +55,11 @@ def figure(forecast: Forecast, start: date | None = None) -> "Figure":
     return drawn
 
 
-def answer_figure(forecast: Forecast, paper: Paper, title: str) -> "ShownFigure":
-    """The fan charts that have room on *paper* under *title*, disks that get full first, then by their dates."""
+def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | None = None) -> "ShownFigure":
+    """The fan charts that have room on *paper* under *title*, disks that get full first, then by their dates.
+
+    Times are dates from *start* on. A disk whose growth is unknown is only counted, unless that holds for all.
+    """
     from gxsim.report.notebook import empty_figure  # start-up time
 
     def order(panel: tuple[int, str]) -> tuple[bool, list[float]]:
@@ -63,25 +67,30 @@ def answer_figure(forecast: Forecast, paper: Paper, title: str) -> "ShownFigure"
         return forecast.rows[panel[0]].kind != "node" or urgency[0] == np.inf, urgency
 
     panels = sorted(_panels(forecast), key=order)
-    shown = panels[: COLUMNS * (2 if paper.is_fixed else 3)]
+    known = [panel for panel in panels if not forecast.rows[panel[0]].is_growth_unknown]
+    shown = (known or panels)[: COLUMNS * (2 if paper.is_fixed else 3)]
+    unknown = sum(row.kind == "node" and row.is_growth_unknown for row in forecast.rows) if known else 0
+    notes = [f"{LEGEND}{'. Drawn: those that are full first' * (len(shown) + unknown < len(forecast.rows))}."]
+    notes += [f"Not drawn: {counted(unknown, 'node')} for which the growth of the disk is unknown."] * bool(unknown)
     columns = max(1, 2 if len(shown) == 4 else min(COLUMNS, len(shown)))
     lines, width = max(1, -(-len(shown) // columns)), paper.width - 2 * MARGIN
     heading = wrapped(title, width, TITLE, MOST_TITLE_LINES)
-    above = MARGIN + 1.4 * (TITLE * len(heading) + SMALL)
+    above = MARGIN + 1.4 * (TITLE * len(heading) + SMALL * len(notes))
     height = paper.height if paper.is_fixed else above + 190 * lines
-    titles = [f"{name} ({decimal(forecast.rows[row].size_bytes)})" for row, name in shown]
-    note = f"{LEGEND}{'. Drawn: those that are full first' * (len(shown) < len(forecast.rows))}."
+    sizes = [f" ({decimal(forecast.rows[row].size_bytes)})" for row, _ in shown]
+    ticks = 3 if start and forecast.shown_days[-1] < LEAST_DAYS_IN_MONTHS else 4  # days are wide
     with drawing():
         drawn = empty_figure(paper, height)
         drawn.set_layout_engine("constrained", rect=(0.01, 0, 0.98, 1 - above / height))
-        texts = [*((line, TITLE, "ink") for line in heading), (note, SMALL, "faint")]
+        texts = [*((line, TITLE, "ink") for line in heading), *((note, SMALL, "faint") for note in notes)]
         for index, (text, size, colour) in enumerate(texts):
-            y = 1 - (MARGIN + 1.4 * TITLE * index + 5) / height
+            y = 1 - (MARGIN + 1.4 * sum(one[1] for one in texts[:index]) + 5) / height
             drawn.text(MARGIN / paper.width, y, text, size=size * paper.points, color=LIGHT[colour], va="center")
-        labels = fitting_labels(titles, width / columns - 55, SMALL)
+        room = width / columns - 50 - max((text_width(size, SMALL) for size in sizes), default=0)
+        labels = fitting_labels([name for _, name in shown], room, SMALL)
         for index, ((row, _), label) in enumerate(zip(shown, labels, strict=True)):
             axes = drawn.add_subplot(lines, columns, index + 1, facecolor=LIGHT["paper"])
-            _fan(axes, forecast, row, label, None, size_pt=SMALL * paper.points - 0.5)
+            _fan(axes, forecast, row, label + sizes[index], start, size_pt=SMALL * paper.points - 0.5, ticks=ticks)
     return drawn
 
 
@@ -108,7 +117,9 @@ def _urgency(forecast: Forecast, i: int) -> list[float]:
     return [np.inf if np.isnan(key) else key for key in (forecast.dates[1, i, 1], forecast.dates[0, i, 0], -fullest)]
 
 
-def _fan(axes: "Axes", forecast: Forecast, row: int, title: str, start: date | None, *, size_pt: float = 8) -> None:
+def _fan(
+    axes: "Axes", forecast: Forecast, row: int, title: str, start: date | None, *, size_pt: float = 8, ticks: int = 4
+) -> None:
     days, levels = forecast.shown_days, forecast.levels_bytes[row]
     size = forecast.rows[row].size_bytes
     filled = float(np.max(np.nan_to_num(levels[:, 2])))
@@ -120,9 +131,9 @@ def _fan(axes: "Axes", forecast: Forecast, row: int, title: str, start: date | N
     axes.set_title(title, fontsize=size_pt + 0.5, loc="left", color=LIGHT["ink"])
     axes.set(xlim=(0, days[-1]), ylim=(0, (np.fmax(1.08 * size, 1.05 * filled) or scale) / scale))
     if forecast.rows[row].is_growth_unknown:
-        axes.text(0.5, 0.5, "unknown", transform=axes.transAxes, ha="center", color=LIGHT["faint"])
+        axes.text(0.5, 0.5, "unknown", transform=axes.transAxes, ha="center", size=size_pt + 2, color=LIGHT["faint"])
     axes.set_ylabel(unit, fontsize=size_pt, color=LIGHT["faint"])
-    positions = np.linspace(0, days[-1], 4)
+    positions = np.linspace(0, days[-1], ticks)
     axes.set_xticks(positions, [_label(day, float(days[-1]), start) for day in positions])
     axes.tick_params(labelsize=size_pt, colors=LIGHT["faint"])
     for side in ("top", "right"):

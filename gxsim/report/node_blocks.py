@@ -29,6 +29,7 @@ NAMESPACE_COLOURS = ("answering", "warn", "good", "arrived", "waiting")  # "bad"
 OTHERS = "down"
 MOST_NODES, FEW_NODES = 48, 12  # that are drawn one by one, and all of them beside those of another cluster
 GAP, LEAST_WIDTH, LEAST_HEIGHT, MOST_HEIGHT, PENDING_HEIGHT = 14, 175, 31, 72, 44  # pixels, of a node
+MOST_HEIGHT_ON_SLIDE = 110
 NAME, LABEL, FREE = 14, 28, 62  # pixels for the name of a node, and left and right of its bars
 MOST_RATIO = 8  # of the largest node to the smallest, up to which all have one scale
 LIMITS_PERCENT = (25, 50, 75, 90)
@@ -108,11 +109,13 @@ def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: st
     room = sheet.free.below(6 + (LINE + 2) * (len(sides) > 1))
     boxes, count = room.columns(len(sides), 2 * GAP), len(sides[0].nodes)
     height = room.height - PENDING_HEIGHT * any(side.pending for side in sides)
-    columns = _columns(count, boxes[0].width, height)
+    columns = _columns(count, boxes[0].width, height, 250 if len(sides) == 1 else 50 * FEW_NODES)
     if not columns:
         return False
     rows = math.ceil(count / columns)
-    each = min(height / max(rows, 1), MOST_HEIGHT if rows <= 6 else 50)
+    each = min(
+        height / max(rows, 1), MOST_HEIGHT_ON_SLIDE if sheet.paper.is_fixed else MOST_HEIGHT if rows <= 6 else 50
+    )
     for side, box in zip(sides, boxes, strict=True):
         sheet.text(box.left, box.top - 12, side.heading, size=TEXT + 2)
         places = box.columns(columns, GAP)
@@ -126,10 +129,13 @@ def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: st
     return True
 
 
-def _columns(count: int, width: float, height: float) -> int:
-    """The fewest columns in which *count* nodes are at ease, else the most, if they fit at all; else 0."""
+def _columns(count: int, width: float, height: float, usual_height: float) -> int:
+    """The fewest columns in which *count* nodes are at ease, else the most, if they fit at all; else 0.
+
+    Each column lets the picture be higher by the *usual_height*.
+    """
     most = int((width + GAP) // (LEAST_WIDTH + GAP))
-    at_ease = (n for n in range(1, most) if math.ceil(count / n) * 50 <= min(height, 250 * n))
+    at_ease = (n for n in range(1, most) if math.ceil(count / n) * 50 <= min(height, usual_height * n))
     return next(at_ease, most if math.ceil(count / most) * LEAST_HEIGHT <= height else 0)
 
 

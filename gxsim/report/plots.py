@@ -24,6 +24,7 @@ from gxsim.report.palette import LIGHT
 from gxsim.report.picture_file import drawing
 from gxsim.report.pods_over_time import DEAD, node_pods, places
 from gxsim.report.shapes import FONT_SIZE, HATCH_WIDTH, Picture
+from gxsim.report.sheet import MOST_TITLE_LINES, wrapped
 from gxsim.report.short_labels import with_fitting_texts
 from gxsim.report.svg_picture import Room, svg_element
 from gxsim.report.time_axis import Span, first_loss_s, spans
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 MOST_SERVICES, MOST_PLACES, MOST_GROUPS, MOST_CHANNELS, FEWEST_ROWS = 24, 40, 24, 8, 3
 WIDTH = 480  # of a panel; one unit of the picture is one pixel of a page at its natural size
 TITLE, ABOVE, BELOW, SIDE, MARGIN = 70, 24, 32, 6, 62
+HEADING, HEADING_LINE = 17, 24  # the type of a figure's title, and a line of it
 Draw = Callable[..., Picture]  # result, span, what is shown
 STYLE: dict[Any, Any] = {
     "svg.fonttype": "none",
@@ -65,6 +67,7 @@ class Chart:
     """Panels that share a legend (label, colour, whether hatched); what is no ``overview`` is for a page only.
 
     ``left_out`` says what it does not show, and ``table`` is the table of the result that has it.
+    ``selection`` says it instead in a figure, where a page has it in the caption.
     """
 
     name: str
@@ -75,6 +78,7 @@ class Chart:
     overview: bool = True
     left_out: str = ""
     table: str = ""
+    selection: str = ""
 
 
 class Extent(NamedTuple):
@@ -118,16 +122,21 @@ def page_charts(result: Result, most_bytes: float) -> list[tuple[Chart, list[str
     return drawn
 
 
-def figure(result: Result) -> ShownFigure:
-    """The overview of a run in one figure: a row per chart, its panels side by side."""
+def figure(result: Result, title: str = "") -> ShownFigure:
+    """The overview of a run in one figure, under its *title*: a row per chart, its panels side by side."""
     from gxsim.report.notebook import ShownFigure
 
     rows = [chart for chart in charts(result) if chart.overview]
     heights = [TITLE + ABOVE + max(panel.height for panel in chart.panels) + BELOW for chart in rows]
-    width, height = 2 * (WIDTH + SIDE), sum(heights) or TITLE
+    width, lines = 2 * (WIDTH + SIDE), wrapped(title, 2 * WIDTH, HEADING, MOST_TITLE_LINES)
+    above = HEADING_LINE * len(lines) + 2 * SIDE * bool(lines)
+    height = above + (sum(heights) or TITLE)
     with drawing({**STYLE, "figure.facecolor": "white"}):
         drawn = ShownFigure(figsize=(width / 72, height / 72), dpi=72)
-        top = height
+        for index, line in enumerate(lines):
+            y = 1 - (SIDE + HEADING_LINE * (index + 0.5)) / height
+            drawn.text(SIDE / width, y, line, size=HEADING, color=LIGHT["ink"], va="center")
+        top = height - above
         for chart, room in zip(rows, heights, strict=True):
             _draw_row(drawn, chart, top, (width, height))
             top -= room
@@ -143,6 +152,8 @@ def _draw_row(drawn: Figure, chart: Chart, top: int, size: tuple[int, int]) -> N
     width, height = size
     across = 2 * (WIDTH + SIDE) // len(chart.panels)
     drawn.text(SIDE / width, (top - 14) / height, chart.title, fontweight="bold", va="center")
+    if note := chart.left_out or chart.selection:
+        drawn.text(1 - SIDE / width, (top - 14) / height, note, color=LIGHT["faint"], ha="right", va="center")
     patches = [
         Patch(label=text, facecolor=LIGHT[c], hatch=HATCH if hatched else "") for text, c, hatched in chart.legend
     ]
@@ -250,7 +261,9 @@ def _load(result: Result, extent: Extent) -> Chart:
         return Panel(title, 84 * len(ranked.shown), lambda: load_picture(result, resource, ranked.shown), MARGIN)
 
     panels = (panel("CPU", "cpu"), panel("Memory", "memory"))
-    return Chart("load-chart", "Requests, limits and usage against what nodes offer", caption, legend, panels)
+    title = "Requests, limits and usage against what nodes offer"
+    selection = _left_out(len(ranked.shown), len(result.timeline.state.nodes), "nodes")
+    return Chart("load-chart", title, caption, legend, panels, selection=selection)
 
 
 BUILDERS = (_nodes, _services, _quorum, _ledger, _load, _places)

@@ -177,7 +177,7 @@ def cut(text: str, width: float, size: float) -> str:
 def wrapped(text: str, width: float, size: float, most_lines: int) -> list[str]:
     """The lines of *text*; the last is cut where they are too few."""
     lines: list[str] = []
-    for word in re.findall(r"\S+(?: %\S*)?", text):
+    for word in re.findall(r"\S+(?: (?:%|[kMGTP]B\b)\S*)?", text):
         if lines and (len(lines) == most_lines or text_width(f"{lines[-1]} {word}", size) <= width):
             lines[-1] += f" {word}"
         else:
