@@ -116,7 +116,8 @@ class Explorer:
         self._status.value = f"<strong>{BUSY}</strong>"
         self._output.value = f'<div style="opacity:0.35">{self._output.value}</div>'
         try:
-            self._output.value = self._answered()
+            # The width does not follow the content: a wide table scrolls alone, and texts still wrap in the window.
+            self._output.value = f'<div style="width:0;min-width:100%">{self._answered()}</div>'
         except BaseException as error:  # a widget would only write it to the log
             is_foreseen = isinstance(error, ScenarioError)
             self.answer, self.python, self.command = None, "", ""

@@ -243,9 +243,9 @@ def _draw_heat_map(sheet: Sheet, sides: Sequence[Contents], arrived: str) -> Non
     sheet.write("A square is a node, in the order of the table of nodes; its shade is the share that pods request.")
     lines = _heat_lines(sides[-1])
     room = sheet.free.below(4)
-    room = room._replace(height=min(room.height - (1.4 * SMALL) * len(lines) - 6, 440 * len(sides)))
+    width = room.columns(2, 2 * GAP)[0].width  # and no map is higher than that
+    room = room._replace(height=min(room.height - 1.4 * SMALL * len(lines) - 6, (width + LINE + 6) * len(sides)))
     count, each = len(sides[0].nodes), room.height / len(sides)
-    width = room.columns(2, 2 * GAP)[0].width
     cell, columns = max((min(width / n, (each - LINE - 6) / math.ceil(count / n)), n) for n in range(1, count + 1))
     cell = min(cell, MOST_CELL)
     columns = min(columns, int(width / cell + 1e-9))
