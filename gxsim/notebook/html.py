@@ -16,7 +16,7 @@ MOST_ROWS = 30  # of a table; its DataFrame has all
 # Widgets have no style for tables. The rule is a translucent grey, for light and dark themes.
 CELL = "padding:0.2em 0.6em;line-height:1.4;vertical-align:top;border-bottom:1px solid #8884"
 TABLE = "margin-left:0;border-collapse:collapse;table-layout:auto"
-SIGNS = {"bad": "×", "warn": "!"}  # which every font has; their colours can be read on light and on dark
+SIGNS = {"bad": "✗", "warn": "!"}  # which need no font of emoji; their colours can be read on light and on dark
 MOST_LETTERS, FIRST_LETTERS = 400, 120  # of a closing line that is not folded, and what is seen of one that is
 NOTES = ".notes"  # where a notebook has what the terminal has behind -v
 NO_FORMULAS = "tex2jax_ignore mathjax_ignore"  # the classes with which MathJax 2 and 3 leave dollar signs alone
@@ -86,8 +86,8 @@ def grid_html(grid: Grid) -> str:
 
 
 def _cell_html(tag: str, cell: Cell, side: str) -> str:
-    """A name is not broken at its hyphens."""
-    whole = ";white-space:nowrap" * (" " not in cell.text)
+    """A name is not broken at its hyphens, nor an amount at its spaces."""
+    whole = ";white-space:nowrap" * (" " not in cell.text or (tag, side) == ("td", "right"))
     sign = f'<b style="color:{LIGHT[cell.tone]}">{SIGNS[cell.tone]}</b>&nbsp;' if cell.tone in SIGNS else ""
     return f'<{tag} style="text-align:{side};{CELL}{whole}">{sign}{_text(cell.text)}</{tag}>'
 
