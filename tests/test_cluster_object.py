@@ -13,6 +13,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.notebook.showing import SHOWN_BY
+from gxsim.plan.increments import Tenant
 from tests.test_lose import deployment, node
 
 TYPED = ", node.kubernetes.io/instance-type: m5.xlarge}"
@@ -183,3 +184,23 @@ def test_each_way_to_show_an_answer_takes_the_answer_of_that_name():
 def test_a_growth_that_may_mean_two_things_is_refused(growth, hint):
     with pytest.raises(gxsim.ScenarioError, match=hint):
         gxsim.cluster("gx").grow(growth)
+
+
+def test_a_finding_in_an_applied_file_names_its_line(tmp_path):
+    example, file = Path(__file__).parent.parent / "docs/example/shop.yaml", tmp_path / "web.yaml"
+    web = next(
+        text for text in example.read_text().split("---\n") if "kind: Deployment" in text and "name: web" in text
+    )
+    file.write_text(text := re.sub(r"replicas: \d+", "replicas: 1", web))
+    shop = gxsim.cluster(example)
+    applied, scaled = (shop.diff(one).findings.iloc[0] for one in (shop.apply(file), shop.scale("shop/web", 1)))
+    assert (applied["file"], applied["line"]) == (str(file), text[: text.index("replicas:")].count("\n") + 1)
+    assert scaled["file"] == ""
+
+
+def test_the_quotas_of_a_tenant_are_asked_about_two_copies_for_all(monkeypatch):
+    numbers, create = [], Tenant.create
+    monkeypatch.setattr(Tenant, "create", lambda *given: numbers.append(given[3]) or create(*given))
+    fits = gxsim.cluster("gx").headroom(tenant="backend-mainnet").headroom
+    assert fits.query("counting == 'quota'")["fits"].tolist() == [1000, 1000]
+    assert max(numbers) < 10

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.small_runs import app, node, write
 
-UNNEEDED = ("pandas", "matplotlib", "networkx", "gxsim.plan.drain", "gxsim.report.story")
+UNNEEDED = ("simpy", "pandas", "matplotlib", "networkx", "gxsim.plan.drain", "gxsim.report.story")
 PROGRAM = f"""
 import sys, gxsim
 print("numpy" in sys.modules)

@@ -142,7 +142,8 @@ def diff_of_revisions(old: Revision, new: Revision) -> Review:
     before = replace(old.case, objects=tuple(old.documents))
     sides = Sides(old=before, new=replace(new.case, objects=tuple(new.documents)), file_names=old.case.file_names)
     review = _reviewed(sides, "error", None, (replace(old.placed, case=old.case), rollout))
-    rows = (row | {"file": "", "line": None} for row in review.findings.rows())  # no file holds these edits
+    applied = {one.file for one in new.documents} - {one.file for one in old.documents}  # no file holds other edits
+    rows = (row if row["file"] in applied else row | {"file": "", "line": None} for row in review.findings.rows())
     return replace(review, findings=FINDINGS.table(rows))
 
 

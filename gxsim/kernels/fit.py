@@ -78,9 +78,9 @@ def balanced_allocation(requested: Ints, capacity: Floats, weights: Weights) -> 
     """(nodes,) ``(1 − std) · 100`` of the used fractions, truncated; fractions are capped at 1, weights are 0 or 1."""
     fraction = requested.astype(np.float64) / capacity
     np.minimum(fraction, _ONE, out=fraction)
-    if weights.each.ndim == 1 and fraction.shape[1] == 2:
+    if fraction.shape[1] == 2:
         spread = np.abs(fraction[:, 0] - fraction[:, 1])
-        spread *= _HALF
+        spread *= _HALF if weights.each.ndim == 1 else (weights.total == 2) * _HALF  # none where a node lacks one
     else:
         spread = _standard_deviation(fraction, np.broadcast_to(weights.each > 0, fraction.shape))
     score = _ONE - spread

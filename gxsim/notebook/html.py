@@ -1,5 +1,6 @@
 """An Answer as the HTML of a notebook's cell: sentences, advice, tables, and folded details. Texts stay text."""
 
+import re
 from collections.abc import Iterable, Sequence
 from html import escape
 from itertools import groupby
@@ -19,6 +20,7 @@ TABLE = "margin-left:0;border-collapse:collapse;table-layout:auto"
 SIGNS = {"bad": "✗", "warn": "!"}  # which need no font of emoji; their colours can be read on light and on dark
 MOST_LETTERS, FIRST_LETTERS = 400, 120  # of a closing line that is not folded, and what is seen of one that is
 NOTES = ".notes"  # where a notebook has what the terminal has behind -v
+_OF_COMMANDS = re.compile("-v shows all|-o json has all")  # where sentences and notes leave rows out
 NO_FORMULAS = "tex2jax_ignore mathjax_ignore"  # the classes with which MathJax 2 and 3 leave dollar signs alone
 
 
@@ -105,4 +107,4 @@ def _lines(lines: Iterable[str]) -> str:
 
 
 def _text(text: str) -> str:
-    return escape(printable(text))
+    return escape(_OF_COMMANDS.sub("its DataFrame has all", printable(text)))

@@ -38,10 +38,12 @@ def figure_of(
     *sides* are the clusters of a diff, and *start* is the first day of a forecast.
     """
     from gxsim.plan.forecast import StorageForecast
-    from gxsim.report import forecast_plot, plots
+    from gxsim.plan.graph import GraphAnswer
+    from gxsim.report import forecast_plot, graph_plot, paths_plot, plots
     from gxsim.report.forecast_opening import forecast_sentences
     from gxsim.report.notebook import sheet_figure
     from gxsim.report.terminal import run_answer
+    from gxsim.study.paths import PathsAnswer
     from gxsim.study.result import Result
 
     if not isinstance(size, str) or size not in PAPERS:
@@ -52,6 +54,10 @@ def figure_of(
         return forecast_plot.answer_figure(answer.levels, paper, title, start)
     if isinstance(answer, Result) and not paper.is_fixed:
         return plots.figure(answer, title_of(run_answer(answer).sentences, paper))
+    if isinstance(answer, PathsAnswer):
+        return paths_plot.figure(answer.traffic, answer.tables)
+    if isinstance(answer, GraphAnswer):
+        return graph_plot.figure(graph_plot.drawing_of(answer))
     return sheet_figure(picture_of(answer, paper, sides), paper)
 
 

@@ -298,6 +298,8 @@ def admitted(state: ClusterState, increment: Increment, *, most: int = MOST) -> 
         spaces = {trial.templates[index].namespace for index in trial.pod_template[rows]}
         if not any(admission.quotas.get(space) for space in spaces):
             return None
+        if number > 1 and isinstance(increment, Tenant):  # each further copy has new namespaces, as this one has
+            break
     return Room(fits=most, by_node=nowhere, codes=nowhere - 1, limited=True)
 
 

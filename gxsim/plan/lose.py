@@ -275,6 +275,7 @@ class _Answer:
         jobs, cron_jobs = jobs_after(self.loss, self.loss.future)
         unknown, as_placed = self._on_unknown_nodes({*members, *alone})
         return LossAnswer(
+            health=self.loss.health,
             on_unknown_nodes=unknown,
             down_as_placed=tuple(row["service"] for row in as_placed),
             outages_as_placed=as_placed,

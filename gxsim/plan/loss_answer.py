@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from gxsim.dependencies.health import Health
 from gxsim.loader.case import Case
 from gxsim.loader.targets import Target
 from gxsim.observe.answer import Answer
@@ -77,6 +78,7 @@ class LossAnswer(Answer):
     partly_evicted: bool  # whether evictions ended when some of the lost nodes were emptied, and others not yet
     on_new_nodes: frozenset[str]  # those whose new pods only wait for nodes that start with them
     beginning: Beginning
+    health: Health  # what worked when, with the timeline
     stopped: tuple[str, ...]  # workloads without a Service that manifests beside the snapshot leave without a pod
     starting: frozenset[str]  # Services and workloads that would have been ready a moment later
     on_unknown_nodes: tuple[str, ...]  # Services and workloads with pods whose nodes the snapshot does not tell

@@ -9,7 +9,7 @@ from gxsim.plan.headroom import DOMAINS, FITS, FREE_ON_NODES, Headroom
 from gxsim.plan.peak import AUTOSCALERS
 from gxsim.plan.percentile_requests import P95
 from gxsim.plan.request_advice import RAISE, REQUESTS_AND_USAGE, needed
-from gxsim.plan.shapes import SHAPES
+from gxsim.plan.shapes import SHAPES, SMALLEST
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
 from gxsim.report.headroom_sentences import binds_of
 from gxsim.report.limits import short_limits
@@ -232,6 +232,7 @@ def _shapes(answer: Headroom) -> list[Grid]:
             *[shape["machine_type"] or "–", money(shape["cost_per_month"], shape["currency"])] * is_priced,
         )
         for shape in answer.shapes.rows()
+        if shape["more"] or shape["like"] != SMALLEST  # where one node of its size is no help, it is not the smallest
     )
     columns = headings(SHAPES, "like", "cpu_milli", "memory_bytes", "disk_bytes", *["extended"] * others, "more")
     columns += headings(SHAPES, "nodes_for_one") * takes_several

@@ -8,7 +8,6 @@ import numpy as np
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series, service_series, since
 from gxsim.plan.loss_answer import LossAnswer
 from gxsim.report.bar_rows import row_height, rows_that_fit, time_scale
-from gxsim.report.node_contents import played
 from gxsim.report.shapes import Line, Picture
 from gxsim.report.sheet import AXIS_HEIGHT, SMALL, Box, Key, Paper, Sheet, fitting_labels, text_width
 from gxsim.report.time_axis import CLOSE_S, all_marks, first_loss_s
@@ -33,7 +32,7 @@ class Course(NamedTuple):
 
 def course_of_loss(answer: LossAnswer) -> Course:
     """The Services of *answer*, and its workloads that no Service selects."""
-    health = played(answer)
+    health = answer.health
     alone = workloads_without_service(health.timeline.state)
     names = {*answer.services.columns["service"], *answer.workloads.columns["workload"]} - {*answer.anyway}
     series = [since(one, answer.lost_s) for one in (*health.services, *ready_series(health.timeline, alone))]

@@ -21,7 +21,8 @@ from gxsim.report.printable import printable_line
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
+
+    from gxsim.report.notebook import ShownFigure
 
 MOST_BOXES, MOST_LETTERS = 400, 34
 WIDTH, HEIGHT, COLUMN, ROW, LANE = 2.3, 0.4, 3.1, 0.52, 0.12  # inches: a box, the grid, the room of a passing arrow
@@ -120,9 +121,9 @@ def _quoted(*lines: str) -> str:
 # ---- picture --------------------------------------------------------------------------------------------------------
 
 
-def figure(drawing: Drawing) -> Figure:
+def figure(drawing: Drawing) -> ShownFigure:
     """The picture; raises ScenarioError where it has too many boxes to be read."""
-    from matplotlib.figure import Figure  # after the handler in picture_file
+    from gxsim.report.notebook import ShownFigure  # after the handler in picture_file
 
     if len(drawing.boxes) > MOST_BOXES:
         problem = f"{len(drawing.boxes)} objects are more than a picture shows ({MOST_BOXES})"
@@ -130,7 +131,7 @@ def figure(drawing: Drawing) -> Figure:
     places, routes = _layout(drawing)
     width = max((x for x, _ in places.values()), default=0.0) + WIDTH + 0.4
     width, height = max(width, 9.0), max((y for _, y in places.values()), default=0.0) + 1.3
-    drawn = Figure(figsize=(width, height), facecolor=LIGHT["paper"])
+    drawn = ShownFigure(figsize=(width, height), facecolor=LIGHT["paper"])
     axes = drawn.add_axes((0, 0, 1, 1), xlim=(-0.2, width - 0.2), ylim=(height - 0.9, -0.9))
     axes.set_axis_off()
     axes.text(0, -0.65, drawing.title, fontsize=11, color=LIGHT["ink"])

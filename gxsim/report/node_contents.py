@@ -5,9 +5,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.dependencies.health import Health
 from gxsim.observe.pods import key_of_pod
-from gxsim.plan.advice_tables import AdviceTables
 from gxsim.plan.loss_answer import LossAnswer
 from gxsim.state import CPU, MEMORY, PENDING, PHASE_RUNNING, READY, ClusterState, kind_of
 
@@ -78,18 +76,12 @@ def _condition(state: ClusterState, node: int, conditions: Mapping[str, str]) ->
     return NOT_READY if state.node_ready[node] != READY else CORDONED if state.unschedulable[node] else given
 
 
-def played(answer: LossAnswer) -> Health:
-    """What worked when in the run behind *answer*, with its timeline."""
-    assert isinstance(answer.advice, AdviceTables)
-    return answer.advice.health
-
-
 def contents_after(answer: LossAnswer) -> Contents:
     """The nodes at the end of the time for which the loss was followed.
 
     An evicted pod stays Terminating on a node that is down. It is left out, unless a StatefulSet waits for it to go.
     """
-    state = played(answer).timeline.state
+    state = answer.health.timeline.state
     evicted = np.flatnonzero(state.pod_exists & state.pod_terminating & (state.node_down[state.pod_node] > 0)).tolist()
     replaced = [pod for pod in evicted if kind_of(state, pod) != "StatefulSet"]
     moved = {

@@ -18,7 +18,8 @@ from gxsim.traffic.run import Traffic
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from matplotlib.figure import Figure
+
+    from gxsim.report.notebook import ShownFigure
 
 HUES = ("answering", "warn", "good", "waiting", "bad", "arrived")
 PARTS = {"travel_s": ("on the way", "arrived"), "wait_s": ("waiting", "bad"), "service_s": ("served", "answering")}
@@ -29,11 +30,11 @@ def draw(traffic: Traffic, tables: Mapping[str, Table], file: Path) -> None:
     write_picture(lambda: figure(traffic, tables), file)
 
 
-def figure(traffic: Traffic, tables: Mapping[str, Table]) -> Figure:
+def figure(traffic: Traffic, tables: Mapping[str, Table]) -> ShownFigure:
     """Four panels; the last one only where the load has been raised."""
-    from matplotlib.figure import Figure  # after the handler in picture_file
+    from gxsim.report.notebook import ShownFigure  # after the handler in picture_file
 
-    drawn = Figure(figsize=(13, 8.5), layout="constrained", facecolor=LIGHT["paper"])
+    drawn = ShownFigure(figsize=(13, 8.5), layout="constrained", facecolor=LIGHT["paper"])
     panels = drawn.subplots(2, 2)
     _distribution(panels[0, 0], traffic)
     _over_time(panels[0, 1], tables["traffic_over_time"])
