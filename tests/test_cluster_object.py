@@ -14,6 +14,9 @@ import gxsim
 from gxsim.cli import app
 from gxsim.notebook.showing import SHOWN_BY
 from gxsim.plan.increments import Tenant
+from tests.test_diff_beside_snapshot import deployment as manifest_of
+from tests.test_diff_beside_snapshot import running
+from tests.test_diff_beside_snapshot import write as write_items
 from tests.test_lose import deployment, node
 
 TYPED = ", node.kubernetes.io/instance-type: m5.xlarge}"
@@ -204,3 +207,17 @@ def test_the_quotas_of_a_tenant_are_asked_about_two_copies_for_all(monkeypatch):
     fits = gxsim.cluster("gx").headroom(tenant="backend-mainnet").headroom
     assert fits.query("counting == 'quota'")["fits"].tolist() == [1000, 1000]
     assert max(numbers) < 10
+
+
+def test_nodes_that_are_added_one_by_one_go_to_the_zones_of_those_added_at_once(cluster):
+    c = cluster()
+    at_once, in_turn = c.add_nodes("m6i.xlarge", 3), c.add_nodes("m6i.xlarge").add_nodes("m6i.xlarge", 2)
+    assert sorted(in_turn.nodes.zone) == sorted(at_once.nodes.zone) == [*"aaabbb"]
+    assert c.add_nodes("cpu=8,memory=32Gi").notes.reason.str.startswith("in no zone").any()
+
+
+def test_a_namespace_stays_known_when_the_node_of_all_its_pods_is_removed(tmp_path):
+    tool = json.loads(json.dumps(running([manifest_of("tool", 1)])[3:]).replace('"shop"', '"tools"'))
+    c = gxsim.cluster(write_items(tmp_path / "c.json", [*running([manifest_of()]), *tool])).remove("a")
+    answer = c.lose(c.pods.set_index("workload").node["tools/tool"])
+    assert (answer.answer.on_unknown_nodes, "tools/tool" in str(answer)) == ((), True)

@@ -16,25 +16,31 @@ from gxsim.loader.servers import ROLES
 from gxsim.model.node import Node
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.volume_drivers import ZONE
-from gxsim.units import human_bytes, human_cpu
+from gxsim.units import human_bytes, human_cpu, listed
 
 
 class Present(NamedTuple):
-    """A node that is there already; one that is not *plain* has a taint or a cordon, or is not Ready."""
+    """A node that is there already; one that is not *plain* has a taint or a cordon, or is not Ready.
+
+    One that *is_shaped* was made from a shape, and tells nothing of the cluster's node pools.
+    """
 
     name: str
     labels: Mapping[str, str]
     is_plain: bool
+    is_shaped: bool
 
     @classmethod
     def of(cls, node: Node) -> "Present":
-        return cls(node.name, node.labels, node.ready and not (node.taints or node.unschedulable))
+        return cls(
+            node.name, node.labels, node.ready and not (node.taints or node.unschedulable), node.source == SOURCE
+        )
 
     @classmethod
     def written(cls, name: str, document: Document) -> "Present":
         labels = document.value["metadata"].get("labels")
         is_barred = any(value_at(document.value, ("spec", field)) for field in ("taints", "unschedulable"))
-        return cls(name, labels if isinstance(labels, dict) else {}, not is_barred)
+        return cls(name, labels if isinstance(labels, dict) else {}, not is_barred, document.file == SOURCE)
 
 
 def without_types(shape: Argument, nodes: Sequence[Present]) -> list[str]:
@@ -49,7 +55,7 @@ def without_types(shape: Argument, nodes: Sequence[Present]) -> list[str]:
     name = fields[TYPE]
     if any(node.name == name.removeprefix("node/") for node in nodes) and len(fields) == 1:
         return [f"like={name},count={count}"]
-    alike = [node for node in nodes if machine_type_of(node.labels).lower() == name.lower()]
+    alike = [node for node in nodes if machine_type_of(node.labels).lower() == name.lower() and not node.is_shaped]
     known = machine_types().get(name.lower())
     if not (alike or known):
         names = [*(machine_type_of(node.labels) for node in nodes), *(one.type for one in machine_types().values())]
@@ -78,6 +84,14 @@ def _spread(zones: Iterable[str], nodes: Sequence[Present], count: int) -> Count
     for _ in range(count):
         added[min(names, key=lambda zone: have[zone] + added[zone])] += 1
     return added
+
+
+def notes_on_zones(nodes: Sequence[Node]) -> Iterator[Note]:
+    """That those of *nodes* which are made from a shape have no zone, where others have one."""
+    without = [node.name for node in nodes if node.source == SOURCE and ZONE not in node.labels]
+    if without and any(ZONE in node.labels for node in nodes):
+        reason = "in no zone, so without pods that need one or a volume in one; zone= in the shape gives it"
+        yield Note(category=ASSUMED, subject=listed(without), reason=reason)
 
 
 def notes_on_types(nodes: Iterable[Node]) -> Iterator[Note]:

@@ -147,8 +147,9 @@ class Cluster:
 
     # ---- changes ----------------------------------------------------------------------------------------------------
 
-    def scale(self, workload: str, replicas: int) -> Cluster:
+    def scale(self, workload: str, replicas: float) -> Cluster:
         """With so many *replicas* of *workload*, such as ``shop/web``; its autoscaler keeps it within its bounds."""
+        replicas = int(replicas) if isinstance(replicas, float) and replicas.is_integer() else replicas  # of a table
         return self._with(f".scale({workload!r}, {replicas})", "scale", f"{workload}={replicas}")
 
     def set(self, name: str, field: str | Mapping[str, Any] = "", value: Any = None) -> Cluster:

@@ -20,10 +20,11 @@ from gxsim.loader.precedence import is_live
 from gxsim.loader.priorities import notes_on_priorities
 from gxsim.loader.required_objects import with_required_objects
 from gxsim.loader.service_lb import served_by
-from gxsim.loader.typed_nodes import notes_on_types
+from gxsim.loader.typed_nodes import notes_on_types, notes_on_zones
 from gxsim.model.autoscaler import Autoscaler
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.model.notes import ASSUMED, Note
+from gxsim.state.selection import shown_namespaces
 from gxsim.units import counted
 
 Key = tuple[str, str, str]  # kind, namespace, name
@@ -39,11 +40,18 @@ def edited_cluster(
     an API server refuses.
     """
     edited = _edited(before, after)
-    cluster = replace(_with_usage(present, before, after, strict=strict), partial_kinds=present.partial_kinds)
+    cluster = _with_usage(present, before, after, strict=strict)
+    cluster = replace(  # what the snapshot showed stays known, also where its last pods go with a node
+        cluster,
+        partial_kinds=present.partial_kinds,
+        shown_namespaces=shown_namespaces(present),
+        exported_kinds=cluster.exported_kinds | present.exported_kinds,
+    )
     edited |= _balancers(edited, (*present.workloads, *cluster.workloads))
     nodes = (replace(node, source=SOURCE) if node.source == f"{SOURCE}:1" else node for node in cluster.nodes)
     cluster, notes = with_missing_storage(replace(cluster, nodes=tuple(nodes)))
     notes += [*notes_on_priorities(cluster), *notes_on_fractional_bytes(cluster), *notes_on_types(cluster.nodes)]
+    notes += notes_on_zones(cluster.nodes)
     if cluster.runtime_classes is None:
         notes += _notes_on_runtime_classes(before, after)
     now = {workload.full_key: workload for workload in present.workloads}

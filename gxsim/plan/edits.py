@@ -167,6 +167,8 @@ def _scale(text: str, documents: Documents) -> Documents:
     if not equals or not count.isdecimal():
         raise ScenarioError(Argument("scale", text), "expected a workload and a number, for example deploy/web=5")
     index = _index_of(documents, name, Argument("scale", text))
+    if documents[index].kind == "DaemonSet":
+        raise ScenarioError(Argument("scale", text), "a DaemonSet has no replicas: it runs one pod on each node")
     return _with_change(
         documents, index, _with_field(documents[index], [("spec", None), ("replicas", None)], int(count))
     )

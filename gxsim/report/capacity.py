@@ -103,7 +103,7 @@ def _source(answer: Headroom) -> str:
     sources = {
         source if source.startswith(MEASURED) else "as the Model says" for source in answer.requests.columns["source"]
     }
-    return " or ".join(sorted(sources))
+    return " or ".join(sorted(sources)) or "of nodes only"
 
 
 def _autoscalers(answer: Headroom) -> list[Grid]:

@@ -41,13 +41,15 @@ def headroom_sentences(answer: Headroom, namespace: str = "") -> list[str]:
 
 
 def headroom_lines(answer: Headroom, namespace: str = "") -> list[str]:
-    """Pods that lack a node even without a copy, counts below that by requests, and what a further node gives."""
+    """Pods that lack a node even without a copy, counts below that by requests, and autoscalers that do not fit."""
     fits = _by(answer)
     lower = _lower_counts(answer, fits["now"]["fits"])
-    lines = [*_pending(fits), *lower, *_autoscalers(answer, namespace), *_new_node(answer)]
-    if answer.p95 is not None and (further := [*_new_node(answer)]):
-        lines[-1] = f"By requests: {further[0]}"
-    return lines
+    return [*_pending(fits), *lower, *_autoscalers(answer, namespace)]
+
+
+def purchase_lines(answer: Headroom) -> list[str]:
+    """What a further node gives; beside an answer by usage it says that this counts requests."""
+    return [f"{'By requests: ' * (answer.p95 is not None)}{line}" for line in _new_node(answer)]
 
 
 def _now(answer: Headroom, now: Row) -> str:
