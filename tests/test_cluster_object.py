@@ -14,8 +14,8 @@ import gxsim
 from gxsim.cli import app
 from gxsim.notebook.showing import SHOWN_BY
 from gxsim.plan.increments import Tenant
+from tests.test_diff_beside_snapshot import SCALER, running
 from tests.test_diff_beside_snapshot import deployment as manifest_of
-from tests.test_diff_beside_snapshot import running
 from tests.test_diff_beside_snapshot import write as write_items
 from tests.test_lose import deployment, node
 
@@ -221,3 +221,15 @@ def test_a_namespace_stays_known_when_the_node_of_all_its_pods_is_removed(tmp_pa
     c = gxsim.cluster(write_items(tmp_path / "c.json", [*running([manifest_of()]), *tool])).remove("a")
     answer = c.lose(c.pods.set_index("workload").node["tools/tool"])
     assert (answer.answer.on_unknown_nodes, "tools/tool" in str(answer)) == ((), True)
+
+
+def test_growth_starts_from_the_replicas_that_an_autoscaler_has_set(tmp_path):
+    file = write_items(tmp_path / "m.json", [manifest_of(replicas=None), SCALER])
+    c = gxsim.cluster(file, node_shapes="cpu=4,memory=8Gi")
+    sizes = [one.workloads.replicas[0] for one in (c, c.grow("100%"), c.grow("100%").grow("50%"), c.grow("900%"))]
+    assert sizes == [2, 4, 6, 9]
+
+
+def test_a_node_that_two_snapshots_have_is_removed_from_both(tmp_path):
+    files = [write_items(tmp_path / name, running([manifest_of()])) for name in ("old.json", "new.json")]
+    assert list(gxsim.cluster(files).remove("a").nodes.node) == ["b", "c"]

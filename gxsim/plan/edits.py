@@ -35,12 +35,14 @@ _STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
 class Edit:
     """One change under its name; ``apply`` returns new documents and raises ScenarioError.
 
-    ``assignment`` is the text of a change that sets a field; empty for any other.
+    ``assignment`` is the text of a change that sets a field; empty for any other. One that ``is_relative`` is also
+    given ``autoscaled``: the replicas that autoscalers have set, which no document need show.
     """
 
     name: str
-    apply: Callable[[Documents], Documents]
+    apply: Callable[..., Documents]
     assignment: str = ""
+    is_relative: bool = False
 
 
 class Changes(TypedDict, total=False):
@@ -64,7 +66,7 @@ def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None
     if unknown is not None:
         names = [*Changes.__annotations__, "node_shapes", "scheduler", "variables", "strict"]
         raise TypeError(f"whatif() got an unexpected keyword argument {unknown!r}; {unknown_name(unknown, names)}")
-    functions: dict[str, Callable[[str, Documents], Documents]] = {
+    functions: dict[str, Callable[..., Documents]] = {
         "apply": partial(_apply, variables),
         "set": _set,
         "sets": _set,
@@ -78,6 +80,7 @@ def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None
             name=f"{name.removesuffix('s').replace('_', ' ')} {text}",
             apply=partial(function, str(text)),
             assignment=str(text) if function is _set else "",
+            is_relative=function is _grow,
         )
         for name, function in functions.items()
         for text in items_of(changes.get(name, ()))
@@ -154,9 +157,10 @@ def _manifest(node: Node) -> dict[str, Any]:
 
 def _remove_node(name: str, documents: Documents) -> Documents:
     """Without the Node; pods that were bound to it are left to their controllers, bare ones are gone."""
-    gone = _index_of(documents, name, Argument("remove_node", name), kind="Node")
-    node = documents[gone].value["metadata"]["name"]
-    return [d for i, d in enumerate(documents) if i != gone and _spec(d).get("nodeName") != node]
+    last = _index_of(documents, name, Argument("remove_node", name), kind="Node")
+    node = documents[last].value["metadata"]["name"]
+    gone = next(indexes for indexes in _indexes(documents, "Node").values() if last in indexes)  # of several snapshots
+    return [d for i, d in enumerate(documents) if i not in gone and _spec(d).get("nodeName") != node]
 
 
 # ---- workloads ------------------------------------------------------------------------------------------------------
@@ -174,7 +178,7 @@ def _scale(text: str, documents: Documents) -> Documents:
     )
 
 
-def _grow(text: str, documents: Documents) -> Documents:
+def _grow(text: str, documents: Documents, autoscaled: Mapping[tuple[str, str, str], int]) -> Documents:
     """With more replicas by ``20%`` or ``1.5x``, rounded up as an autoscaler does.
 
     They are those of the Deployments outside kube-system; with ``NAME=20%`` those of a namespace, or of one workload.
@@ -194,9 +198,9 @@ def _grow(text: str, documents: Documents) -> Documents:
     if not chosen:
         raise ScenarioError(where, f"the input has no Deployment outside {SYSTEM}; name a workload, as in shop/db=20%")
     grown = dict[int, Document]()
-    for indexes in (known[one] for one in chosen):
+    for one, indexes in ((one, known[one]) for one in chosen):
         given = [count for index in indexes if isinstance(count := _spec(documents[index]).get("replicas"), int)]
-        replicas = math.ceil(factor * (given[-1] if given else 1))
+        replicas = math.ceil(factor * autoscaled.get((one.kind, one.namespace, one.name), given[-1] if given else 1))
         grown[indexes[-1]] = _with_field(documents[indexes[-1]], [("spec", None), ("replicas", None)], replicas)
     largest = max(grown, key=lambda index: _spec(grown[index])["replicas"])
     check_change(documents[largest], grown[largest])  # all are of one kind, and differ in nothing else

@@ -9,6 +9,7 @@ from gxsim.errors import ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import FINISHED, Case
 from gxsim.loader.gated_fields import without_gated_fields
+from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.loader.manifests import GIVEN_TWICE
 from gxsim.loader.node_shape import EXAMPLE
 from gxsim.loader.read_once import equal_parts_read_once
@@ -49,8 +50,17 @@ class Revision:
         revision = self
         while waiting:
             edit, waiting = next_edit(waiting, revision.documents)
-            revision = replace(self, documents=edit.apply(revision.documents), earlier=revision, name=edit.name)
+            documents = edit.apply(revision.documents, *([revision._autoscaled()] if edit.is_relative else []))
+            revision = replace(self, documents=documents, earlier=revision, name=edit.name)
         return revision
+
+    def _autoscaled(self) -> dict[Key, int]:
+        """The replicas of the workloads that have an autoscaler."""
+        if not any(document.kind == AUTOSCALER for document in self.documents):
+            return {}
+        cluster = self.case.cluster if self.has_nodes else self.loaded.cluster
+        targets = {autoscaler.target for autoscaler in cluster.autoscalers}
+        return {one.full_key: one.replicas for one in cluster.workloads if one.full_key in targets}
 
     def since(self, first: "Revision") -> "list[Revision] | None":
         """The revisions after *first* up to this one; None where this one does not come of it."""
