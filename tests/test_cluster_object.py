@@ -233,3 +233,12 @@ def test_growth_starts_from_the_replicas_that_an_autoscaler_has_set(tmp_path):
 def test_a_node_that_two_snapshots_have_is_removed_from_both(tmp_path):
     files = [write_items(tmp_path / name, running([manifest_of()])) for name in ("old.json", "new.json")]
     assert list(gxsim.cluster(files).remove("a").nodes.node) == ["b", "c"]
+
+
+def test_the_workload_is_named_for_which_no_further_node_helps(tmp_path):
+    file = write_items(
+        tmp_path / "m.json",
+        [manifest_of(replicas=1, resources={"requests": {"nvidia.com/gpu": 1}, "limits": {"nvidia.com/gpu": 1}})],
+    )
+    answer = gxsim.cluster(file, node_shapes="cpu=4,memory=8Gi").headroom(tenant="shop", buy="m6i.large")
+    assert "With nodes like m6i.large, none takes the api of a copy: nvidia.com/gpu" in str(answer)

@@ -19,7 +19,7 @@ from gxsim.plan.resource_measures import REQUESTS, Amounts, Counted, Recount, Re
 from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
 from gxsim.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.scheduler.registry import filters_of
-from gxsim.state import PENDING, ClusterState
+from gxsim.state import PENDING, ClusterState, workload_of
 from gxsim.study.node_loss_headroom import Loss
 
 RESOURCES_FIT, VOLUME_LIMITS = "NodeResourcesFit", "NodeVolumeLimits"
@@ -36,7 +36,7 @@ class Room:
 
     ``codes`` (nodes,) point into ``reasons``, those of each node against the next copy; −1 where there is nothing to
     tell. ``denial`` is the decision of admission where that stopped it. ``limited`` says that only the bound on the
-    search did.
+    search did. ``workload`` names the one whose pod found no node, where copies were placed one by one.
     """
 
     fits: int
@@ -45,6 +45,7 @@ class Room:
     reasons: tuple[Reasons, ...] = ()
     denial: Denial | None = None
     limited: bool = False
+    workload: str = ""
 
     def against(self, node: int) -> Reasons:
         """Why *node* does not take the next copy; empty where it was not asked."""
@@ -412,7 +413,8 @@ def _place_copies(
             decision = framework.decide(pod)
             if not decision.scheduled or decision.node in lost:  # what tolerates everything goes to a dead node, too
                 reasons, codes = _reasons_against(decision, nothing, lost)
-                return Room(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons)
+                workload = workload_of(trial, pod).partition("/")[2]
+                return Room(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons, workload=workload)
             framework.bind(pod, decision.node)
             if trial.templates[trial.pod_template[pod]].claims and holders().take(pod) is not None:
                 codes = np.where(np.arange(len(nothing)) == decision.node, 0, nothing)

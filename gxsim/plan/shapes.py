@@ -55,6 +55,8 @@ SHAPES = TableSchema(
             f"How many such nodes one more copy takes; empty: over {MOST_FURTHER}, or over one and not asked for",
             "Nodes for one copy",
         ),
+        Column("blocked", str, f"The workload of a copy that has no node even with {MOST_FURTHER} such nodes"),
+        Column("blocked_by", str, "Why the nodes refuse it"),
     ),
     given_by=("gxsim headroom",),
 )
@@ -93,7 +95,9 @@ def shape_table(
         amounts, cost = larger.allocatable[-1], cost_of([node])
         more = max(0, fits - now.fits)
         is_asked = isinstance(increment, Tenant) or like in dict(offers)
-        needed = 1 if more else _nodes_for_one(larger, increment, (like, node), now, search) if is_asked else None
+        needed, last = 1 if more else None, None
+        if is_asked and not more:
+            needed, last = _nodes_for_one(larger, increment, (like, node), now, search)
         rows.append(
             {
                 "like": like,
@@ -104,6 +108,8 @@ def shape_table(
                 "extended": _extended(larger),
                 "more": more,
                 "nodes_for_one": needed,
+                "blocked": last.workload if last else "",
+                "blocked_by": last.binds if last else "",
                 "machine_type": machine_type_of(node.labels),
                 "cost_per_month": cost["cost_per_month"],
                 "currency": cost["currency"],
@@ -112,17 +118,20 @@ def shape_table(
     return SHAPES.table(rows)
 
 
-def _nodes_for_one(larger: ClusterState, increment: Increment, added: Offer, now: Room, search: Search) -> int | None:
-    """How many nodes like the one *added* to make *larger* let one more copy in; None: more than MOST_FURTHER."""
+def _nodes_for_one(
+    larger: ClusterState, increment: Increment, added: Offer, now: Room, search: Search
+) -> tuple[int, None] | tuple[None, Room]:
+    """How many nodes like the one *added* to make *larger* let one more copy in; else the room with MOST_FURTHER."""
     like, node = added
     for count in range(2, MOST_FURTHER + 1):
         name = f"{node.name}-{count}"
         twin = replace(node, name=name, labels=labels_of_twin(node.labels, node.name, name))
         larger = with_node(larger, twin, like=like, profile=search.profile)
         place(larger, profile=search.profile)
-        if room(larger, increment, REQUESTS, replace(search, most=now.fits + 1, by_node=False)).fits > now.fits:
-            return count
-    return None
+        last = room(larger, increment, REQUESTS, replace(search, most=now.fits + 1, by_node=False))
+        if last.fits > now.fits:
+            return count, None
+    return None, last
 
 
 def _extended(state: ClusterState) -> str:

@@ -193,6 +193,9 @@ def _new_node(answer: Headroom) -> Iterator[str]:
         yield f"{_further_nodes(best)}."
     elif answer.is_of_tenant:
         yield f"Up to {MOST_FURTHER} further nodes of any one shape that was compared make no room."
+        for shape in [shape for shape in answer.shapes.rows() if shape["blocked"]][-1:]:
+            limits = short_limits(shape["blocked_by"])
+            yield f"With nodes like {shape['like']}, none takes the {shape['blocked']} of a copy: {limits}."
 
 
 def _further_nodes(shape: Mapping[str, Any]) -> str:
