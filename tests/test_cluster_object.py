@@ -14,6 +14,7 @@ import gxsim
 from gxsim.cli import app
 from gxsim.notebook.showing import SHOWN_BY
 from gxsim.plan.increments import Tenant
+from gxsim.plan.shapes import offer
 from tests.test_diff_beside_snapshot import SCALER, running
 from tests.test_diff_beside_snapshot import deployment as manifest_of
 from tests.test_diff_beside_snapshot import write as write_items
@@ -242,3 +243,22 @@ def test_the_workload_is_named_for_which_no_further_node_helps(tmp_path):
     )
     answer = gxsim.cluster(file, node_shapes="cpu=4,memory=8Gi").headroom(tenant="shop", buy="m6i.large")
     assert "With nodes like m6i.large, none takes the api of a copy: nvidia.com/gpu" in str(answer)
+
+
+def test_a_copy_of_a_tenant_has_the_sidecars_of_its_running_pods(tmp_path):
+    items = running([manifest_of()])
+    for pod in (one for one in items if one["kind"] == "Pod"):
+        proxy = {"name": "proxy", "image": "proxy", "resources": {"requests": {"cpu": "400m"}}}
+        pod["spec"] = pod["spec"] | {"containers": [*pod["spec"]["containers"], proxy]}
+    answer = gxsim.cluster(write_items(tmp_path / "c.json", items)).headroom(tenant="shop")
+    assert answer.headroom.fits[0] == 7  # 21 more pods of 500m
+
+
+def test_a_node_like_one_that_is_down_is_healthy(tmp_path):
+    items = running([manifest_of(replicas=1)])
+    taints = [{"key": key, "effect": "NoSchedule"} for key in ("node.kubernetes.io/unreachable", "pool")]
+    items[2] |= {"spec": {"taints": taints}}
+    items[2]["status"] = items[2]["status"] | {"conditions": [{"type": "Ready", "status": "Unknown"}]}
+    c = gxsim.cluster(write_items(tmp_path / "c.json", items))
+    for twin in (c.add_nodes("c").case.cluster.nodes[-1], offer(c.place().answer.state, "c")[1]):
+        assert (twin.ready, [taint.key for taint in twin.taints]) == (True, ["pool"])

@@ -17,6 +17,14 @@ from gxsim.model.limits import at_most
 from gxsim.model.node import labels_of_twin
 
 CORDON = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
+# Keys of taints that say how one node is doing: conditions and the cordon (kubernetes.io, "Taints and Tolerations"),
+# a shutdown (k8s.io/cloud-provider api/well_known_taints.go), and Karpenter's (pkg/apis/v1/taints.go).
+_PASSING = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "karpenter.sh/disrupt", *TAINTS)
+
+
+def is_lasting(key: str) -> bool:
+    """Whether a taint with this *key* is one of the node's pool, which a further node has, too."""
+    return not key.startswith(_PASSING)
 
 
 def with_twins(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[list[Document], list[str]]:
@@ -110,7 +118,8 @@ def _twin(value: Mapping[str, Any], name: str) -> dict[str, Any]:
         spec = twin.get("spec") or {}
         spec.pop("providerID", None)
         spec.pop("unschedulable", None)
-        spec["taints"] = [taint for taint in spec.get("taints") or () if taint.get("key") not in (CORDON, *TAINTS)]
+        spec["taints"] = [taint for taint in spec.get("taints") or () if is_lasting(str(taint.get("key")))]
+        (twin.get("status") or {}).pop("conditions", None)  # a new machine is healthy
         if network := spec.pop("podCIDR", None):  # podCIDRs stay: its pods get a network of the same size
             spec["podCIDRs"] = spec.get("podCIDRs") or [network]
     return twin

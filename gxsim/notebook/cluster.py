@@ -317,7 +317,7 @@ class Cluster:
 
         def shown() -> Answer:
             answer = diff_answer(review)
-            return replace(answer, lines=[*answer.lines, *cost_lines(review.cost)])
+            return replace(answer, sentences=[*answer.sentences, *cost_lines(review.cost)])
 
         return Reply(review, shown, sides=(self._placed, other._placed))
 

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from gxsim.api.context import namespace_of
+from gxsim.controllers.admitted_pods import admitted
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.fields import unknown_name
 from gxsim.model.cluster import Cluster, Workload
@@ -55,7 +56,8 @@ def _lasting(state: ClusterState) -> tuple[list[Workload], list[Pod]]:
         if owner.kind in LEFT_OUT or owner.full_key in given:
             rows.pop(row, None)
         if owner.kind not in LEFT_OUT and owner.full_key in given and owner.replicas:
-            workloads.append(replace(owner.workload, replicas=owner.replicas, uid=""))
+            template = admitted(state, row, owner.workload.template)  # with the sidecars that its pods were given
+            workloads.append(replace(owner.workload, template=template, replicas=owner.replicas, uid=""))
     others = sorted(pod for own in rows.values() for pod in own if state.pod_active[pod] and not state.pod_static[pod])
     return workloads, [
         Pod(name=state.pod_names[pod], template=state.templates[state.pod_template[pod]]) for pod in others

@@ -15,6 +15,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.csi_nodes import with_csi_nodes
 from gxsim.loader.machine_types import machine_type_of
 from gxsim.loader.node_shape import LEAST_CPU_MILLI, LEAST_MEMORY_BYTES, SOURCE, nodes_of_shape, written_fields
+from gxsim.loader.twin_nodes import is_lasting
 from gxsim.loader.typed_nodes import Present, without_types
 from gxsim.model.node import HOSTNAME, HUGE_PAGES, Node, is_extended, labels_of_twin
 from gxsim.observe.nodes import has_disk_size
@@ -167,7 +168,7 @@ def _existing(state: ClusterState) -> list[tuple[str, Node]]:
     shapes: dict[tuple, list[int]] = {}
     for node in np.flatnonzero(state.node_exists).tolist():
         labels = {k: v for k, v in state.nodes[node].labels.items() if k != HOSTNAME}
-        key = (tuple(state.allocatable[node]), tuple(sorted(labels.items())), state.nodes[node].taints)
+        key = (tuple(state.allocatable[node]), tuple(sorted(labels.items())), _twin(state.nodes[node]).taints)
         shapes.setdefault(key, []).append(node)
     commonest = sorted(shapes.values(), key=lambda nodes: (-len(nodes), nodes[0]))[:MOST_SHAPES]
     return [(state.nodes[nodes[0]].name, _twin(state.nodes[nodes[0]])) for nodes in commonest]
@@ -176,7 +177,8 @@ def _existing(state: ClusterState) -> list[tuple[str, Node]]:
 def _twin(node: Node) -> Node:
     name = f"{node.name}-twin"
     labels = labels_of_twin(node.labels, node.name, name)
-    return replace(node, name=name, uid="", labels=labels, unschedulable=False, condition="True")
+    taints = tuple(taint for taint in node.taints if is_lasting(taint.key))
+    return replace(node, name=name, uid="", labels=labels, taints=taints, unschedulable=False, condition="True")
 
 
 def _least(state: ClusterState, increment: Increment) -> list[tuple[str, Node]]:

@@ -5,13 +5,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gxsim.consensus.members import member_nodes
-from gxsim.loader.autoscalers import TAINTS
+from gxsim.loader.twin_nodes import is_lasting
 from gxsim.model.cluster import Cluster
 from gxsim.model.node import Node, labels_of_twin
 from gxsim.study.play import Start
 
 SERVER_ROLES = tuple(f"node-role.kubernetes.io/{role}" for role in ("control-plane", "master", "etcd"))
-OF_CONDITIONS = "node.kubernetes.io/"  # begins the taints that tell the state of one node
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -85,7 +84,7 @@ def _replacement(node: Node, name: str) -> Node:
         annotations=node.annotations,
         allocatable=node.allocatable,
         capacity=node.capacity,
-        taints=tuple(one for one in node.taints if not one.key.startswith(OF_CONDITIONS) and one.key not in TAINTS),
+        taints=tuple(one for one in node.taints if is_lasting(one.key)),
         kubelet_version=node.kubelet_version,
         pod_networks=node.pod_networks,
         source=node.source,

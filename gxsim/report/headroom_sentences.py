@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from gxsim.loader.machine_types import machine_types
 from gxsim.loader.prices import money
 from gxsim.model.measured import LEAST_MOMENTS, MEASURED
 from gxsim.model.names import is_in
@@ -201,6 +202,8 @@ def _new_node(answer: Headroom) -> Iterator[str]:
 def _further_nodes(shape: Mapping[str, Any]) -> str:
     count, cost = shape["nodes_for_one"], shape["cost_per_month"]
     facts = [shape["machine_type"]] * (shape["machine_type"].lower() not in shape["like"].lower())
+    known = machine_types().get(shape["machine_type"].lower())
+    facts += ["needs images for arm64"] if known and known.arch == "arm64" else []
     facts += [f"{money(count * cost, shape['currency'])} a month"] if cost is not None else []
     like = f"like {shape['like']}" + f" ({', '.join(facts)})" * bool(facts)
     if count > 1:
