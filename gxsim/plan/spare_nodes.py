@@ -6,16 +6,17 @@ from dataclasses import replace
 from gxsim.controllers.named_node import allowed_nodes
 from gxsim.controllers.node_lifecycle import UNSCHEDULABLE_KEY
 from gxsim.loader.servers import ROLES
+from gxsim.loader.twin_nodes import is_lasting
 from gxsim.model.cluster import Cluster
 from gxsim.model.node import Node
 from gxsim.model.pod import PodTemplate, Toleration
-from gxsim.plan.upgrade_nodes import OF_CONDITIONS, with_twins
+from gxsim.plan.upgrade_nodes import with_twins
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
 
 
 def untolerated_keys(template: PodTemplate, node: Node) -> list[str]:
     """The keys of the taints that keep pods of *template* off *node*, without those that tell its state."""
-    own = (taint for taint in node.taints if not taint.key.startswith(OF_CONDITIONS))
+    own = (taint for taint in node.taints if is_lasting(taint.key))
     return sorted({taint.key for taint in own if first_untolerated([taint], template.tolerations)})
 
 

@@ -7,6 +7,7 @@ from gxsim.loader.machine_types import machine_types
 from gxsim.loader.prices import money
 from gxsim.model.measured import LEAST_MOMENTS, MEASURED
 from gxsim.model.names import is_in
+from gxsim.model.notes import UNKNOWN
 from gxsim.plan.free_capacity import SEARCH_LIMIT
 from gxsim.plan.headroom import QUOTA, Headroom
 from gxsim.plan.percentile_requests import P95
@@ -34,7 +35,8 @@ def headroom_sentences(answer: Headroom, namespace: str = "") -> list[str]:
     if answer.p95 is None:
         return [f"{_now(answer, fits['now'])}.", *_one_node_less(fits)]
     if answer.usage.is_unknown:
-        return [UNKNOWN_USAGE]
+        halves = [note.reason for note in answer.notes if (note.category, note.subject) == (UNKNOWN, "usage")]
+        return [f"How many more fit by usage is unknown: {halves[0]}." if halves else UNKNOWN_USAGE]
     used = _by(answer, USAGE)
     now = _now(answer, used["now"])
     first = " ".join([f"By usage{_aside(answer)}, {now[0].lower()}{now[1:]}.", *_one_node_less(used)])
