@@ -262,3 +262,18 @@ def test_a_node_like_one_that_is_down_is_healthy(tmp_path):
     c = gxsim.cluster(write_items(tmp_path / "c.json", items))
     for twin in (c.add_nodes("c").case.cluster.nodes[-1], offer(c.place().answer.state, "c")[1]):
         assert (twin.ready, [taint.key for taint in twin.taints]) == (True, ["pool"])
+
+
+def test_copies_get_volumes_where_the_snapshot_has_neither_claims_nor_classes(tmp_path):
+    claimed = manifest_of(replicas=1, resources={"requests": {"cpu": "1"}})
+    claimed["spec"]["template"]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    items = [one for one in running([claimed]) if one["kind"] in ("Node", "Pod")]
+    answer = gxsim.cluster(write_items(tmp_path / "c.json", items)).headroom(tenant="shop")
+    assert (answer.headroom.fits[0], "StorageClass default" in list(answer.notes.subject)) == (11, True)
+
+
+def test_a_further_node_is_a_change_with_an_effect(cluster):
+    c = cluster()
+    review = c.diff(c.add_nodes("cpu=1,memory=8Gi"))
+    assert (review.findings.empty, "no effect" in str(review)) == (True, False)
+    assert "25 → 35; with one node less: 15 → 25" in str(review)

@@ -64,7 +64,7 @@ def fits(reply, counting: str) -> dict[str, int | None]:
         (f"POD NAME CPU(cores) MEMORY(bytes)\n{CONTAINERS}", "utf-8"),
         (CONTAINERS, "utf-8"),
         (CONTAINERS.replace("web-", "shop web-"), "utf-8"),
-        ("pod,cpu,memory\nshop/web-5d9c-0,200m,5Gi\nshop/web-5d9c-1,0.1,3221225472\n", "utf-8"),
+        ("pod,cpu,memory\nshop/web-5d9c-0,200m,5 GiB\nshop/web-5d9c-1,0.1,3221225472\n", "utf-8"),
         (
             "Time;Pod;CPU (cores);memory_gib\r\n2026-03-09 21:00;web-5d9c-0;0,2;5\r\n1773090000;web-5d9c-1;0,1;3",
             "utf-16",

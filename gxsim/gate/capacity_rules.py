@@ -1,6 +1,8 @@
 """Findings about the whole cluster: what is requested, and what room is left, also with one node less."""
 
 from collections.abc import Iterator
+from operator import lt
+from typing import NamedTuple
 
 import numpy as np
 
@@ -59,24 +61,41 @@ def _of_waiting(change: Change, side: Side) -> np.ndarray | int:
     return sum(replicas * side.state.requests_of(one, one.requests) for replicas, one in templates)
 
 
-def headroom_findings(change: Change) -> Iterator[Finding]:
-    """Less headroom, where more is requested or nodes change."""
+class Rooms(NamedTuple):
+    """How many pods of a *size* fit, now and with one node less, on the *old* side and on the *new* one."""
+
+    size: str
+    old: tuple[int, int]
+    new: tuple[int, int]
+
+    @property
+    def gain(self) -> str:
+        """The sentence on more room; empty where there is none, or less of one kind."""
+        if self.new == self.old or any(map(lt, self.new, self.old)):
+            return ""
+        changes = [f"{old} → {new}" for old, new in zip(self.old, self.new, strict=True)]
+        return f"Room for pods {self.size}: {changes[0]}; with one node less: {changes[1]}"
+
+
+def rooms_of(change: Change) -> Rooms | None:
+    """The room for pods of the median size before the change; None unless more is requested or nodes change."""
     if change.is_restart:
-        return
-    if _more_requested(change) or change.has_other_nodes or _pods(change.new) > _pods(change.restarted):
-        yield from _less_headroom(change)
+        return None
+    if not (_more_requested(change) or change.has_other_nodes or _pods(change.new) > _pods(change.restarted)):
+        return None
+    pod = median_pod(change.old.state, change.new.state)
+    return Rooms(pod.size, *(_headroom(side, pod) for side in (change.restarted, change.new)))
 
 
 def _pods(side: Side) -> int:
     return int(side.state.pod_active.sum()) - len(side.surplus)
 
 
-def _less_headroom(change: Change) -> Iterator[Finding]:
-    """That fewer pods of the median size before the change fit."""
-    pod = median_pod(change.old.state, change.new.state)
-    old, new = (_headroom(side, pod) for side in (change.restarted, change.new))
+def headroom_findings(rooms: Rooms) -> Iterator[Finding]:
+    """That fewer pods fit."""
+    size, old, new = rooms
     if new[0] < old[0] or new[1] < old[1]:
-        summary = f"room for {counted(new[0], 'more pod')} {pod.size}"
+        summary = f"room for {counted(new[0], 'more pod')} {size}"
         yield Finding(
             object=CLUSTER,
             rule="headroom",

@@ -9,7 +9,7 @@ from typing import Any
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.gate.bench_suite import Policy, has_policy, is_suite, read_policy
-from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes, headroom_findings
+from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes, headroom_findings, rooms_of
 from gxsim.gate.change import Change, played_change
 from gxsim.gate.chart_releases import Releases, chart_release
 from gxsim.gate.cost_rules import cost_findings
@@ -66,6 +66,7 @@ class Review(Difference):
     replaced: tuple[str, ...] = ()
     rollout_s: float = 0.0
     has_effect: bool = True
+    gain: str = ""  # the sentence on more headroom
     unjudged: tuple[str, ...] = ()
     lacking: tuple[str, ...] = ()
     expected: Table = field(default_factory=lambda: EXPECTED.table(()))
@@ -152,7 +153,8 @@ def _reviewed(
 ) -> Review:
     change = played_change(sides, played)
     before, after, losses = change.old.placed, change.new.placed, Losses.of(change)
-    headroom = [*headroom_findings(change)]  # first, as its losses of nodes are those of the table survival
+    rooms = rooms_of(change)  # first, as its losses of nodes are those of the table survival
+    headroom, gain = ([*headroom_findings(rooms)], rooms.gain) if rooms else ([], "")
     known = change.old.pending, change.new.pending
     found = difference(before, after, [change.rollout], [*change.refused.values()], pending=known)
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
@@ -160,7 +162,7 @@ def _reviewed(
     findings, notes = _findings(change, losses, moved, _survival_beside_restart(change, found.survival))
     references = References(change)
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
-    has_effect, of_suite = bool(findings or moved), dict[str, Any]()
+    has_effect, of_suite = bool(findings or moved or gain), dict[str, Any]()
     if policy:
         concerned = moved.union(*(finding.workloads for finding in findings))
         judged = judge_change(policy, losses, concerned, has_effect=has_effect)
@@ -180,6 +182,7 @@ def _reviewed(
         replaced=tuple(map(name_of, change.replaced)),
         rollout_s=change.rollout.took_s,
         has_effect=has_effect,
+        gain=gain,
         **of_suite,
     )
 

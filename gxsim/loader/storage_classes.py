@@ -42,11 +42,11 @@ def with_storage_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
     cluster, notes = _with_shown_classes(cluster)
     if not _IS_PART.get() or "StorageClass" in cluster.exported_kinds:
         return cluster, notes
-    cluster, assumed = _with_platform_classes(cluster)
+    cluster, assumed = with_platform_classes(cluster)
     return cluster, [*(note for note in notes if note is not NO_CLASS), *map(note_on_class, assumed)]
 
 
-def _with_platform_classes(cluster: Cluster) -> tuple[Cluster, list[StorageClass]]:
+def with_platform_classes(cluster: Cluster) -> tuple[Cluster, list[StorageClass]]:
     """*cluster* with the classes that are needed and that neither it nor a volume made by hand has, and these."""
     known = {one.name for one in cluster.storage_classes}
     by_hand = {volume.storage_class for volume in cluster.volumes if not volume.csi_driver or not volume.claim}

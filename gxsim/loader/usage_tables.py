@@ -140,6 +140,7 @@ def _amount(cell: str, scale: int) -> float:
     """A number or a quantity times *scale*; NaN where it is not known."""
     if cell.lower() in NOT_KNOWN:
         return math.nan
+    cell = re.sub(r" ?([KMGT]i)B$", r"\1", cell) if cell.endswith("iB") else cell  # as Grafana exports them
     try:
         amount = float(cell)
     except ValueError:

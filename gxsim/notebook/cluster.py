@@ -317,7 +317,9 @@ class Cluster:
 
         def shown() -> Answer:
             answer = diff_answer(review)
-            return replace(answer, sentences=[*answer.sentences, *cost_lines(review.cost)])
+            gain = [f"{review.gain}."] * bool(review.gain)
+            lines = [line for line in answer.lines if line not in gain]
+            return replace(answer, sentences=[*answer.sentences, *gain, *cost_lines(review.cost)], lines=lines)
 
         return Reply(review, shown, sides=(self._placed, other._placed))
 

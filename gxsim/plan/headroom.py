@@ -15,6 +15,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.costs import ADMITTED_POD_S, LONG_S, warn_of_cost
 from gxsim.loader.inputs import items_of
+from gxsim.loader.storage_classes import NO_CLASS
 from gxsim.loader.typed_nodes import notes_on_types
 from gxsim.model.model import Model
 from gxsim.model.notes import ASSUMED, Note
@@ -24,7 +25,7 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.contention import UNREACHABLE
 from gxsim.plan.free_capacity import DEFAULT_SEARCH, Room, RoomsAfterLosses, Search, admitted, plain_pod, room
 from gxsim.plan.increments import Increment, OnePod, OneReplica, Tenant
-from gxsim.plan.own_tenant import own_tenant
+from gxsim.plan.own_tenant import own_tenant, with_lacking_classes
 from gxsim.plan.peak import AUTOSCALERS, Peak, peak
 from gxsim.plan.percentile_requests import P95, percentile_coverage, resized
 from gxsim.plan.place import place
@@ -208,7 +209,11 @@ def headroom(
         raise ScenarioError(Argument("tenant"), "says already what to copy; leave out the pod, workload or mix")
     if tenant:
         objects, size = own_tenant(placed, items_of(tenant))
-        notes = (*notes, size)
+        objects, of_classes = with_lacking_classes(objects, placed.state.cluster)
+        notes = (*notes, size, *of_classes)
+        if of_classes:
+            cluster = replace(case.cluster, storage_classes=(*classes, *objects.storage_classes))
+            placed = place(replace(case, cluster=cluster, notes=tuple(one for one in case.notes if one != NO_CLASS)))
     if podspec:
         increment: Increment = pod_of(objects)
     elif mix or tenant:

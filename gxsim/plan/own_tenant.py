@@ -7,6 +7,7 @@ from gxsim.api.context import namespace_of
 from gxsim.controllers.admitted_pods import admitted
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.fields import unknown_name
+from gxsim.loader.storage_classes import note_on_class, with_platform_classes
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.pod import Pod
@@ -31,10 +32,11 @@ def own_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, Note
     pods = [_unbound(pod) for pod in pods if pod.template.namespace in namespaces]
     templates = [*(one.template for one in workloads for _ in range(one.replicas)), *(pod.template for pod in pods)]
     used = {f"{template.namespace}/{name}" for template in templates for name in template.claims}
+    claims = (claim for claim in state.storage.claims.values() if claim.key in used)  # also those that pods prove
     tenant = Cluster(
         workloads=tuple(workloads),
         pods=tuple(pods),
-        claims=tuple(replace(claim, selected_node="", uid="") for claim in cluster.claims if claim.key in used),
+        claims=tuple(replace(claim, selected_node="", uid="", volume="", bound=False) for claim in claims),
         quotas=tuple(quota for quota in cluster.quotas if namespace_of(quota) in namespaces),
         autoscalers=tuple(one for one in cluster.autoscalers if one.target[1] in namespaces),
     )
@@ -44,6 +46,15 @@ def own_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, Note
         "without DaemonSets, Jobs and CronJobs"
     )
     return tenant, Note(category=ASSUMED, subject=f"tenant {', '.join(namespaces)}", reason=reason, first=True)
+
+
+def with_lacking_classes(tenant: Cluster, cluster: Cluster) -> tuple[Cluster, list[Note]]:
+    """*tenant* with the StorageClasses that its copies need and *cluster* lacks, unless that lists its classes."""
+    if "StorageClass" in cluster.exported_kinds:
+        return tenant, []
+    beside = replace(tenant, nodes=cluster.nodes, volumes=cluster.volumes, storage_classes=cluster.storage_classes)
+    beside, assumed = with_platform_classes(beside)
+    return replace(tenant, claims=beside.claims, storage_classes=tuple(assumed)), [*map(note_on_class, assumed)]
 
 
 def _lasting(state: ClusterState) -> tuple[list[Workload], list[Pod]]:

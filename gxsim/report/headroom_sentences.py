@@ -193,7 +193,8 @@ def _new_node(answer: Headroom) -> Iterator[str]:
         yield f"{_further_nodes(best)}, at the lowest list or given price for each."
     elif shapes:
         best = max(shapes, key=lambda shape: (shape["more"], -shape["nodes_for_one"], shape in priced))
-        yield f"{_further_nodes(best)}."
+        mixed = len({shape["currency"] for shape in priced}) > 1
+        yield f"{_further_nodes(best)}{'; prices in several currencies are not compared' * mixed}."
     elif answer.is_of_tenant:
         yield f"Up to {MOST_FURTHER} further nodes of any one shape that was compared make no room."
         for shape in [shape for shape in answer.shapes.rows() if shape["blocked"]][-1:]:

@@ -139,6 +139,8 @@ def finding_lines(review: Review, *, full: bool) -> Iterator[str]:
         yield f"{sentence}."
     if held := _held(review):
         yield f"{held}."
+    if review.gain:
+        yield f"{review.gain}."
     yield from _remarks(review)
 
 
@@ -178,7 +180,8 @@ def comment(review: Review, *, grids: Sequence[Grid], first: Sequence[str], clos
     else:
         title = f"with this change, {worst['summary']}" if worst else f"with this change, {moves_phrase(review)}"
     lines = [_marked(line) for line in _lines(review)]
-    lines += [f"{SIGNS['']} {escaped(sentence)}" for sentence in (rollout_sentence(review), _held(review)) if sentence]
+    good = (rollout_sentence(review), _held(review), review.gain)
+    lines += [f"{SIGNS['']} {escaped(sentence)}" for sentence in good if sentence]
     text = f"### gxsim: {escaped(title)}"
     first = [*_remarks(review), *first]
     for done, line in enumerate([*lines, *map(escaped, first)]):
