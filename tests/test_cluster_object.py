@@ -242,7 +242,14 @@ def test_the_workload_is_named_for_which_no_further_node_helps(tmp_path):
         [manifest_of(replicas=1, resources={"requests": {"nvidia.com/gpu": 1}, "limits": {"nvidia.com/gpu": 1}})],
     )
     answer = gxsim.cluster(file, node_shapes="cpu=4,memory=8Gi").headroom(tenant="shop", buy="m6i.large")
-    assert "With nodes like m6i.large, none takes the api of a copy: nvidia.com/gpu" in str(answer)
+    assert "A node like m6i.large does not take the api of a copy: nvidia.com/gpu" in str(answer)
+
+
+def test_the_reason_against_a_further_node_is_its_own(tmp_path):
+    api = manifest_of(replicas=1, resources={"requests": {"cpu": "3"}})
+    api["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "arm64"}
+    c = gxsim.cluster(write_items(tmp_path / "m.json", [api]), node_shapes="m7g.xlarge")
+    assert str(c.headroom(tenant="shop", buy="m6i.xlarge")).endswith("the api of a copy: node affinity.")
 
 
 def test_a_copy_of_a_tenant_has_the_sidecars_of_its_running_pods(tmp_path):
@@ -277,3 +284,13 @@ def test_a_further_node_is_a_change_with_an_effect(cluster):
     review = c.diff(c.add_nodes("cpu=1,memory=8Gi"))
     assert (review.findings.empty, "no effect" in str(review)) == (True, False)
     assert "25 → 35; with one node less: 15 → 25" in str(review)
+
+
+def test_what_a_further_node_gives_does_not_depend_on_the_limit_of_the_search(cluster):
+    c = cluster()
+    few, many = (c.headroom(tenant="shop", max_limit=most).shapes for most in (1, 100))
+    assert few.equals(many)
+
+
+def test_a_removed_node_is_among_those_to_buy(cluster):
+    assert "node-2" in list(cluster().remove("node-2").headroom(tenant="shop").shapes.like)

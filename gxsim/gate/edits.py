@@ -54,7 +54,8 @@ class Edits(dict[Key, Edit]):
         if cause not in self:
             others = (by_workload[key] for key in finding.workloads if key in by_workload)
             cause, path = next(((other.cause, other.path) for other in others), (self.first(finding.workloads), ()))
-        cause = cause or self.first(key for kind in FAR_REACHING for key in self if key[0] == kind)
+        far = [key for kind in FAR_REACHING for key in self if key[0] == kind]
+        cause = cause or min(far, key=lambda key: key[0] == "Node" and self[key].old is None, default=None)
         if cause is None:
             growing = sorted(known, key=lambda other: other.rule != "requests")
             any_workload = self.first(key for key in self if key[0] in WORKLOADS)

@@ -143,7 +143,8 @@ def diff_of_revisions(old: Revision, new: Revision) -> Review:
     before = replace(old.case, objects=tuple(old.documents))
     sides = Sides(old=before, new=replace(new.case, objects=tuple(new.documents)), file_names=old.case.file_names)
     review = _reviewed(sides, "error", None, (replace(old.placed, case=old.case), rollout))
-    applied = {one.file for one in new.documents} - {one.file for one in old.documents}  # no file holds other edits
+    added = {one.file for one in new.documents} - {one.file for one in old.documents}
+    applied = {file for file in added if Path(file).is_file()}  # no file holds the other edits
     rows = (row if row["file"] in applied else row | {"file": "", "line": None} for row in review.findings.rows())
     return replace(review, findings=FINDINGS.table(rows))
 

@@ -32,7 +32,7 @@ from gxsim.plan.place import place
 from gxsim.plan.request_advice import REQUESTS_AND_USAGE, request_advice
 from gxsim.plan.requested_increment import median_pod, pod_of, replica_of, requested_objects, tenant_of
 from gxsim.plan.resource_measures import REQUESTS, USAGE, VOLUMES, Recount, ResourceMeasure, free, resource_measures
-from gxsim.plan.shapes import Offer, offer, shape_table
+from gxsim.plan.shapes import Offer, offer, replacements, shape_table
 from gxsim.plan.situations import NodeLosses, node_losses
 from gxsim.plan.webhook_losses import WebhookLosses
 from gxsim.state import CPU, MEMORY, PENDING, PODS, READY, STORAGE, ClusterState
@@ -222,7 +222,7 @@ def headroom(
     else:
         increment = replica_of(placed.state, workload) if workload else median_pod(placed.state, namespace=namespace)
     search = Search(profile=placed.framework.profile, most=max_limit, quotas=quotas)
-    offers = [offer(placed.state, shape) for shape in items_of(buy)]
+    offers = [*replacements(case.removed.nodes), *(offer(placed.state, shape) for shape in items_of(buy))]
     notes = (*notes, *notes_on_types(node for _, node in offers))
     answer = headroom_of(placed.state, increment, placed.case.model, search, label=by, offers=offers, usage=usage)
     new_volumes = notes_on_new_volumes(placed.case.cluster, _with_copy(placed.state, increment))

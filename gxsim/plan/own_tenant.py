@@ -26,8 +26,8 @@ def own_tenant(placed: Placed, namespaces: Sequence[str]) -> tuple[Cluster, Note
     pods += placed.case.removed.pods
     known = sorted({one.namespace for one in workloads} | {pod.template.namespace for pod in pods})
     if absent := next((name for name in namespaces if name not in known), None):
-        problem = f"no such namespace has pods but those of DaemonSets and Jobs; {unknown_name(absent, known)}"
-        raise ScenarioError(Argument("tenant", absent), problem)
+        problem = "no such namespace has pods but static ones and those of DaemonSets and Jobs"
+        raise ScenarioError(Argument("tenant", absent), f"{problem}; {unknown_name(absent, known)}")
     workloads = [one for one in workloads if one.namespace in namespaces]
     pods = [_unbound(pod) for pod in pods if pod.template.namespace in namespaces]
     templates = [*(one.template for one in workloads for _ in range(one.replicas)), *(pod.template for pod in pods)]

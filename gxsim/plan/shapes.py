@@ -57,7 +57,7 @@ SHAPES = TableSchema(
             "Nodes for one copy",
         ),
         Column("blocked", str, f"The workload of a copy that has no node even with {MOST_FURTHER} such nodes"),
-        Column("blocked_by", str, "Why the nodes refuse it"),
+        Column("blocked_by", str, "Why the last of these nodes refuses it"),
     ),
     given_by=("gxsim headroom",),
 )
@@ -79,14 +79,21 @@ def offer(state: ClusterState, shape: str) -> Offer:
         raise ScenarioError(where, *error.args[1:]) from None
 
 
+def replacements(removed: Sequence[Node]) -> list[Offer]:
+    """New nodes like the first that a change has *removed*."""
+    return [(node.name, _twin(node)) for node in removed[:MOST_SHAPES]]
+
+
 def shape_table(
     state: ClusterState, increment: Increment, now: Room, search: Search, offers: Sequence[Offer] = ()
 ) -> Table:
     """One row per node to add: the smallest that lets one more copy in, the commonest shapes, and the *offers*.
 
     ``more`` copies fit with it than now, its DaemonSet pods and the Pending pods that it takes deducted;
-    0 where no node of this shape helps.
+    0 where no node of this shape helps. There is no row where more fit now than are ever counted.
     """
+    if now.limited and (now := room(state, increment, REQUESTS, replace(search, most=MOST, by_node=False))).limited:
+        return SHAPES.table(())
     candidates = [*_least(state, increment), *_existing(state), *offers]
     rows = []
     for like, node in dict(candidates).items():
@@ -110,7 +117,7 @@ def shape_table(
                 "more": more,
                 "nodes_for_one": needed,
                 "blocked": last.workload if last else "",
-                "blocked_by": last.binds if last else "",
+                "blocked_by": _against_newest(last) if last else "",
                 "machine_type": machine_type_of(node.labels),
                 "cost_per_month": cost["cost_per_month"],
                 "currency": cost["currency"],
@@ -133,6 +140,11 @@ def _nodes_for_one(
         if last.fits > now.fits:
             return count, None
     return None, last
+
+
+def _against_newest(last: Room) -> str:
+    """``binds`` of the node that was added last; of all nodes where that one was not asked."""
+    return ", ".join(f"1 {reason}" for reason in last.against(-1)) or last.binds
 
 
 def _extended(state: ClusterState) -> str:

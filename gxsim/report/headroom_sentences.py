@@ -37,9 +37,10 @@ def headroom_sentences(answer: Headroom, namespace: str = "") -> list[str]:
     if answer.usage.is_unknown:
         halves = [note.reason for note in answer.notes if (note.category, note.subject) == (UNKNOWN, "usage")]
         return [f"How many more fit by usage is unknown: {halves[0]}." if halves else UNKNOWN_USAGE]
-    used = _by(answer, USAGE)
+    used, known = _by(answer, USAGE), answer.usage
+    some = f" (known for {known.known} of {counted(known.pods, 'pod')})" * known.is_partial
     now = _now(answer, used["now"])
-    first = " ".join([f"By usage{_aside(answer)}, {now[0].lower()}{now[1:]}.", *_one_node_less(used)])
+    first = " ".join([f"By usage{some}{_aside(answer)}, {now[0].lower()}{now[1:]}.", *_one_node_less(used)])
     return [first, f"By requests, {_in_short(fits)}.", _by_percentile(answer), *_far_requests(answer, namespace)]
 
 
@@ -195,11 +196,12 @@ def _new_node(answer: Headroom) -> Iterator[str]:
         best = max(shapes, key=lambda shape: (shape["more"], -shape["nodes_for_one"], shape in priced))
         mixed = len({shape["currency"] for shape in priced}) > 1
         yield f"{_further_nodes(best)}{'; prices in several currencies are not compared' * mixed}."
-    elif answer.is_of_tenant:
+    elif answer.is_of_tenant and len(answer.shapes):
         yield f"Up to {MOST_FURTHER} further nodes of any one shape that was compared make no room."
-        for shape in [shape for shape in answer.shapes.rows() if shape["blocked"]][-1:]:
-            limits = short_limits(shape["blocked_by"])
-            yield f"With nodes like {shape['like']}, none takes the {shape['blocked']} of a copy: {limits}."
+    last = [*answer.shapes.rows()][-1:]  # the last that the user asks to buy, if he does
+    for shape in (shape for shape in last if shape["blocked"] and shape["like"] != SMALLEST):
+        limits = short_limits(shape["blocked_by"])
+        yield f"A node like {shape['like']} does not take the {shape['blocked']} of a copy: {limits}."
 
 
 def _further_nodes(shape: Mapping[str, Any]) -> str:
