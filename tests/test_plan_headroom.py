@@ -21,6 +21,7 @@ from gxsim.plan.place import place
 from gxsim.plan.requested_increment import median_pod, pod_of, replica_of, tenant_of
 from gxsim.plan.resource_measures import REQUESTS, Recount, free, resource_measures
 from gxsim.scheduler import DEFAULT_PROFILE, Framework
+from gxsim.scheduler import place as place_pending
 from gxsim.state import PENDING, ClusterState
 from gxsim.study.node_loss_headroom import lose, losses
 from tests.plan_clusters import LOCAL_PATH, apart, clusters, deployment, node, running, template, templates
@@ -76,7 +77,10 @@ def test_other_countings_place_pods_as_if_they_requested_that(cluster: Cluster, 
     state = running(cluster)
     increment = OnePod(name="more", single=pod)
     recount = Recount(counting)
-    fits, _ = placed_one_by_one(recount.state(state), recount.template(state, pod, "default/more"))
+    twin = recount.state(state)
+    if name == "usage":
+        place_pending(twin, profile=dataclasses.replace(DEFAULT_PROFILE, preemption=False))
+    fits, _ = placed_one_by_one(twin, recount.template(state, pod, "default/more"))
     assert room(state, increment, counting, Search(most=BOUND)).fits == min(fits, BOUND)
 
 

@@ -157,6 +157,17 @@ def test_pods_that_no_node_holds_at_the_percentile_are_pending(snapshot: Path) -
     assert "1 pod would be Pending; the loss of a node would leave up to 2 pods Pending" in str(reply)
 
 
+def test_pods_that_are_pending_by_requests_take_their_usage_first(snapshot: Path) -> None:
+    full = gxsim.cluster(history(snapshot, [0.25] * 20, [GI] * 20)).scale("shop/web", 10).headroom("web", usage=True)
+    assert fits(full.answer, "requests")["now"] == 0
+    assert {key: fits(full.answer, "usage")[key] for key in ("now", "n-1")} == {"now": 6, "n-1": 0}
+
+
+def test_usage_of_nodes_alone_is_said_to_stay_with_them(snapshot: Path) -> None:
+    notes = gxsim.load([snapshot, beside(snapshot, NODES)]).notes
+    assert [note.first for note in notes if "does not move when a node is lost" in note.reason] == [True]
+
+
 def test_usage_survives_changes(snapshot: Path) -> None:
     changed = gxsim.cluster(history(snapshot, [0.25] * 20, [GI] * 20)).scale("shop/web", 3).remove("b")
     assert changed.workloads["usage_cpu_milli"].tolist() == [750]

@@ -26,7 +26,7 @@ from gxsim.model.measured import GROUP, MEASURED, NODE_METRICS, POD_METRICS, Mea
 from gxsim.model.model import HostUsage, Usage
 from gxsim.model.notes import ABOUT_USAGE, ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.pod import VPA_UPDATES, Pod
-from gxsim.units import counted, listed, parse_quantity
+from gxsim.units import counted, human_bytes, human_cpu, listed, parse_quantity
 
 
 class _Amount(float):
@@ -120,6 +120,7 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) 
     memory = {key: {part.name: part.usage.memory for part in one.containers or ()} for key, one in of_pods.items()}
     containers = _most_memory(cluster, running, {**memory, **sampled.containers})
     measured = _measured(cluster, running, pods=pods, means=means, nodes=nodes, source=source)
+    flaws.notes += _notes_on_hosts(cluster, running, measured)
     p95 = _entries(_completed(sampled.p95, {}), source)
     return replace(cluster, measured=replace(measured, containers=containers, p95=p95))
 
@@ -136,6 +137,21 @@ def _notes_on_halves(workloads: Mapping[str, Amounts]) -> Iterator[Note]:
         if lacking := sorted(key for key, amounts in workloads.items() if np.isnan(amounts[resource])):
             reason = f"it takes CPU and memory; add the {name} of {listed(lacking, MOST_LISTED // 3)}"
             yield Note(category=UNKNOWN, subject="usage", reason=reason, first=True)
+
+
+def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: Measured) -> Iterator[Note]:
+    """That usage is put down to hosts which may be that of pods without a measurement."""
+    parents = parents_of(cluster)
+    nodes = {pod.node_name for pod in running if workloads_of(pod, parents)[0] not in measured.workloads}
+    hosts = [host for node, host in measured.hosts.items() if node in nodes and (host.cpu_milli or host.memory_bytes)]
+    if hosts:
+        cpu, memory = sum(host.cpu_milli for host in hosts), sum(host.memory_bytes for host in hosts)
+        subject = f"{human_cpu(cpu)} CPU and {human_bytes(memory)} used on {counted(len(hosts), 'node')}"
+        reason = (
+            "taken as the hosts' own, so that it does not move when a node is lost; it may be of pods that are not "
+            "measured, which kubectl top pods -A tells"
+        )
+        yield Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_USAGE, first=not measured.workloads)
 
 
 def _top_workloads(cluster: Cluster) -> set[str]:

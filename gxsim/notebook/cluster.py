@@ -206,13 +206,13 @@ class Cluster:
         """On which node does each pod run? *seed* breaks ties at random."""
         from gxsim.plan.place import place
 
-        return reply_to(self._placed if seed is None else place(self.case, seed=seed))
+        return reply_to(self._placed if seed is None else place(self._with_nodes, seed=seed))
 
     def explain(self, name: str, node: str = "", *, at: str | float = "") -> Reply:
         """Why is this pod or workload there, or Pending, or not on *node*? Why does ``svc/NAME`` fail *at* a time?"""
         from gxsim.plan.explain import explain
 
-        return reply_to(explain(self.case, name, node, at=at))
+        return reply_to(explain(self._with_nodes, name, node, at=at))
 
     @collector_paused()
     def lose(self, *targets: Names, hours: float = 0, minutes: float = 0, **options: Any) -> Reply:
@@ -224,7 +224,7 @@ class Cluster:
         check_options(lose, options, ("hours", "minutes"))
         if (hours or minutes) and options.setdefault("duration_s", seconds := 3600 * hours + 60 * minutes) != seconds:
             raise ScenarioError(Argument("duration_s"), "says another time than hours and minutes; give one of them")
-        answer = lose(self.case, names := _flat(targets), **options)
+        answer = lose(self._with_nodes, names := _flat(targets), **options)
         lasting = ["--for", _duration(answer.duration_s)] if answer.duration_s else []
         command = self._source.command("lose", *names, *lasting) if options.keys() <= {"duration_s", "advise"} else ()
         shown = partial(lose_answer, answer, with_lines=True)
@@ -255,7 +255,7 @@ class Cluster:
         from gxsim.report.commands.headroom import headroom_answer
 
         check_options(headroom, options)
-        answer = headroom(self.case, workload=workload, **options)
+        answer = headroom(self._with_nodes, workload=workload, **options)
         by_domain, buys = bool(options.get("by")), bool(options.get("buy"))
         return Reply(
             answer, partial(headroom_answer, answer, options.get("namespace", ""), by_domain=by_domain, buys=buys)
@@ -291,9 +291,9 @@ class Cluster:
         check_options(upgrade if all else drain, options, ("all",))
         advice, namespace = partial(advice_lists, command=(), endless="to the end"), options.get("namespace", "")
         if all:
-            whole = upgrade(self.case, **options)
+            whole = upgrade(self._with_nodes, **options)
             return Reply(whole, partial(upgrade_answer, whole, namespace), advice=lambda: advice(whole.advice))
-        plan = drain(self.case, names, **options)
+        plan = drain(self._with_nodes, names, **options)
         return Reply(plan, partial(drain_answer, plan, namespace), advice=lambda: advice(plan.advice))
 
     def forecast(self, *, start: date | None = None, **options: Any) -> Reply:
@@ -302,7 +302,7 @@ class Cluster:
         from gxsim.report.commands.forecast import forecast_answer
 
         check_options(forecast, options, ("start",))
-        answer = forecast(self.case, **options)
+        answer = forecast(self._with_nodes, **options)
         return Reply(answer, partial(forecast_answer, answer, start), start=start)
 
     def diff(self, other: Cluster) -> Reply:
@@ -354,8 +354,14 @@ class Cluster:
     # ---- how it is shown --------------------------------------------------------------------------------------------
 
     @property
+    def _with_nodes(self) -> Case:
+        if not self._revision.has_nodes:
+            raise ScenarioError("cluster", 'the input has no node; add some, for example add_nodes("m6i.xlarge", 3)')
+        return self.case
+
+    @property
     def _placed(self) -> Placed:
-        case = self.case
+        case = self._with_nodes
         return replace(self._revision.placed, case=case)
 
     def __getattr__(self, name: str) -> Any:

@@ -15,7 +15,17 @@ from gxsim.model.denial import Denial
 from gxsim.model.pod import PodTemplate
 from gxsim.plan.alike_copies import attachable_copies, stands_for_all
 from gxsim.plan.increments import Increment, Tenant
-from gxsim.plan.resource_measures import REQUESTS, Amounts, Counted, Recount, ResourceMeasure, free, only_moves_pods
+from gxsim.plan.resource_measures import (
+    REQUESTS,
+    Amounts,
+    Counted,
+    Recount,
+    ResourceMeasure,
+    free,
+    only_moves_pods,
+    pending_pods,
+    with_pending_bound,
+)
 from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
 from gxsim.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.scheduler.registry import filters_of
@@ -116,6 +126,8 @@ def room(
     Nothing goes to *lost* nodes. Quotas hold in a real counting only. *held* are the volumes that lost nodes keep,
     with these.
     """
+    if counting.counts_pending:
+        state = with_pending_bound(state, counting, search.profile, lost)
     single = plain_pod(increment, search.profile)
     if single is None:
         recount = Recount(counting)
@@ -139,6 +151,14 @@ class RoomsAfterLosses:
 
     def after(self, loss: Loss) -> list[Room]:
         """The room by each of the measures in the state of *loss*."""
+        rooms = self._without_pending(loss)
+        for index, counting in enumerate(counted.counting for counted in self._counted):
+            if counting.counts_pending and pending_pods(loss.state):
+                held = held_by(self._state, loss.nodes)
+                rooms[index] = room(loss.state, self._increment, counting, self._search, lost=loss.nodes, held=held)
+        return rooms
+
+    def _without_pending(self, loss: Loss) -> list[Room]:
         single, rules, allowance, search = self._single, self._rules, self._allowance, self._search
         if single is None or rules is None or allowance is None:
             return self._of_copies(loss)

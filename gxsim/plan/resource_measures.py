@@ -1,7 +1,7 @@
 """What a pod counts for: its requests, its limits, its usage, or the disk behind its claims."""
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
@@ -13,7 +13,7 @@ from gxsim.model.cluster import Cluster
 from gxsim.model.model import Model, Usage
 from gxsim.model.node import Node
 from gxsim.model.pod import PodTemplate
-from gxsim.scheduler import provisioned_volume, trial_state
+from gxsim.scheduler import Profile, place, provisioned_volume, trial_state
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, workload_of
 from gxsim.state.usage import PodUsage, host_usage
 from gxsim.state.volume_nodes import disk_nodes
@@ -35,7 +35,8 @@ class ResourceMeasure:
     """One way to count pods against what nodes offer; ``of_nodes`` is what no pod accounts for.
 
     ``of_pods`` is how much more single pods count for than the ``amounts`` of their workload; it may be negative.
-    A ``real`` one is what the scheduler itself counts: quotas and requests hold as they are written.
+    A ``real`` one is what the scheduler itself counts: quotas and requests hold as they are written. With
+    ``counts_pending``, pods that find no node by their requests take their room before anything further does.
     """
 
     name: str
@@ -43,6 +44,7 @@ class ResourceMeasure:
     of_nodes: ByNode
     of_pods: ByPod = _nothing
     real: bool = False
+    counts_pending: bool = False
 
     def beside_amounts(self, state: ClusterState) -> Mapping[int, Amounts]:
         """What is taken of each node beside the ``amounts`` of its pods."""
@@ -77,7 +79,7 @@ def resource_measures(model: Model) -> tuple[ResourceMeasure, ...]:
     return (
         REQUESTS,
         ResourceMeasure(name="limits", amounts=_limits, of_nodes=_nothing),
-        ResourceMeasure(name=USAGE, amounts=usage, of_nodes=hosts, of_pods=measured),
+        ResourceMeasure(name=USAGE, amounts=usage, of_nodes=hosts, of_pods=measured, counts_pending=True),
         ResourceMeasure(name=VOLUMES, amounts=_disk, of_nodes=_unclaimed_disk),
     )
 
@@ -237,6 +239,30 @@ def free(state: ClusterState, counting: ResourceMeasure) -> NDArray[np.int64]:
     for node, own in counting.of_nodes(state).items():
         free_amounts[node] -= state.vector(own)
     return free_amounts
+
+
+def pending_pods(state: ClusterState) -> list[int]:
+    """The rows of the pods that wait for a node."""
+    return np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
+
+
+def with_pending_bound(
+    state: ClusterState, counting: ResourceMeasure, profile: Profile, lost: Collection[int] = ()
+) -> ClusterState:
+    """*state* with its Pending pods where the scheduler puts them by *counting*, as far as they then fit."""
+    if not (waiting := pending_pods(state)):
+        return state
+    trial, result, recount = trial_state(state), trial_state(state), Recount(counting)
+    trial.allocatable[:] = np.maximum(trial.requested + free(state, counting), 0)
+    trial.allocatable[[*lost]] = 0
+    twins = {}
+    for pod in waiting:
+        template = recount.template(state, state.templates[state.pod_template[pod]], workload_of(state, pod))
+        twins[trial.create(state.pod_names[pod], template, owner=int(state.pod_owner[pod]))] = pod
+    for decision in place(trial, twins, profile=replace(profile, preemption=False)):
+        if decision.scheduled:
+            result.bind(twins[decision.pod], decision.node)
+    return result
 
 
 def _taken_by_pods(state: ClusterState, counting: ResourceMeasure, pods: NDArray[np.intp]) -> NDArray[np.int64]:

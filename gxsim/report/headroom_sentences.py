@@ -113,7 +113,11 @@ def _by_percentile(answer: Headroom) -> str:
     """What fits if requests followed the 95th percentile, or what would make that known."""
     if answer.p95 is None or answer.p95.is_unknown:
         is_stated = any(not source.startswith(MEASURED) for source in answer.requests.columns["source"])
-        reason = "the Model states usage without its spread" if is_stated else "one kubectl top is a moment"
+        reason = (
+            "the Model states usage without its spread"
+            if is_stated
+            else "a measurement such as one kubectl top is a moment"
+        )
         return (
             f"What fits if requests followed the 95th percentile is unknown: {reason}. "
             f"It takes {LEAST_MOMENTS} measurements or more, as from Prometheus or a CSV file."
