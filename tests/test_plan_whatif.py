@@ -19,7 +19,7 @@ from gxsim.model.scenario import Scenario
 from gxsim.plan.diff import difference
 from gxsim.plan.keep_placement import rolled_out_from
 from gxsim.plan.place import Placed, place
-from gxsim.plan.quality import fragmentation_percent, quality, skews
+from gxsim.plan.quality import fragmentation_percent, gpu_fragmentation_percent, quality, skews
 from gxsim.plan.whatif import WhatIf, whatif
 from gxsim.state import PENDING
 from gxsim.study.start import started
@@ -270,6 +270,20 @@ def test_free_cpu_that_no_pod_can_use_is_fragmented() -> None:
     )
     state = running(cluster)
     assert fragmentation_percent(state) == 100.0
+
+
+def test_free_memory_and_gpus_that_no_pod_can_use_are_fragmented(tmp_path: Path) -> None:
+    path = tmp_path / "web.yaml"
+    gpus = "requests: {memory: 1Gi}, limits: {nvidia.com/gpu: 2}"
+    path.write_text(MANIFESTS.split("---")[2].replace('requests: {cpu: "1", memory: 1Gi}', gpus))
+    shapes = ["name=a,cpu=4,memory=2Gi,gpu=3", "name=b,cpu=4,memory=4Gi,gpu=5"]
+    figures = quality(place(path, shapes)).figures
+    names = ("fragmentation_percent", "memory_fragmentation_percent", "gpu_fragmentation_percent")
+    assert [figures[name] for name in names] == [50.0, 25.0, 25.0]  # with one pod on each, a takes no other
+
+
+def test_without_gpus_none_is_fragmented(file: Path) -> None:
+    assert gpu_fragmentation_percent(place(file).state) == 0.0
 
 
 def test_manifests_from_standard_input_are_read_once(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -25,6 +25,14 @@ def forecast(
             help="Date of day 0; absent: times are ahead.",
         ),
     ] = None,
+    growth: Annotated[
+        str | None,
+        typer.Option(
+            "--growth",
+            metavar="RATE",
+            help="Growth of replicas, such as 3%/month, 1%/week or shop=40%/year: in which month do pods lack room?",
+        ),
+    ] = None,
     traffic: Annotated[
         bool,
         typer.Option("--traffic", help="Take growth per write, where it is given, in place of that per day."),
@@ -42,6 +50,7 @@ def forecast(
 ) -> None:
     """When are disks, volumes and nodes full?
 
+    With --growth, in which month CPU, memory or pods run out, now and with one node less.
     Also what to resize by when; with -v what a loss of data costs, and which documented figures the model contradicts.
     """
     from gxsim.cli.answers import show_answer
@@ -51,7 +60,15 @@ def forecast(
 
     case, first_day = case_from(scenario, filename, node_shape, set_var, strict=strict), start.date() if start else None
     with step(SIMULATE, "growth"):
-        answer = ask(case, horizon_days=horizon, from_traffic=traffic, paths=paths, seed=seed, namespace=view.namespace)
+        answer = ask(
+            case,
+            horizon_days=horizon,
+            from_traffic=traffic,
+            paths=paths,
+            seed=seed,
+            namespace=view.namespace,
+            growth=growth,
+        )
     if plot is not None:
         from gxsim.report.forecast_plot import draw
 

@@ -11,7 +11,9 @@ from gxsim.loader.bounds import check_forecast
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.scope import Scope, scope_of
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.growth import Growth, growth_of, rate_of
 from gxsim.plan.place import place_case
+from gxsim.plan.revisions import Revision
 from gxsim.rng import Streams
 from gxsim.storage import forecast as storage
 from gxsim.storage.assumptions import deciding_inputs, left_out, without_store
@@ -207,7 +209,8 @@ class StorageForecast(Answer):
     ``growth`` compares what the traffic writes with what is stated per day; ``from_traffic`` says which was taken.
     ``assumes`` has the inputs that decide the dates of the headline, by row; ``left_out`` what is not counted;
     ``without_store`` the workloads of which it is unknown what a loss costs; ``pairs_left_out`` how many pairs of
-    nodes with volumes ``second_losses`` does not have.
+    nodes with volumes ``second_losses`` does not have. ``pod_growth`` says when growing workloads lack room, if
+    that was asked; then ``levels`` has no row where no Model says how data grows.
     """
 
     levels: Forecast
@@ -225,10 +228,12 @@ class StorageForecast(Answer):
     left_out: Sequence[str] = ()
     without_store: Sequence[str] = ()
     pairs_left_out: int = 0
+    pod_growth: Growth | None = None
 
     @property
     def tables(self) -> Mapping[str, Table]:
         return by_name(
+            *(self.pod_growth.tables.values() if self.pod_growth else ()),
             _disks(self.levels, self.assumes),
             _levels(self.levels),
             _purchases(self.purchases),
@@ -251,19 +256,25 @@ def forecast(
     paths: int = 10_000,
     seed: int | None = None,
     namespace: str = "",
+    growth: str | None = None,
 ) -> StorageForecast:
     """How disks and volumes of *case* fill over *horizon_days* (or ``3y``), and what a loss of their data costs.
 
     The model's ranges are drawn *paths* times. *from_traffic* takes growth per write, where the model gives it, in
     place of growth per day. With *namespace* the answer is about its volumes and Services, the volumes with which
-    these fail, and the disks of nodes. Raises ScenarioError.
+    these fail, and the disks of nodes. *growth*, such as ``3%/month``, also asks in which month the whole cluster lacks
+    room for more replicas, which grow as by ``grow`` of ``whatif``; that needs no Model. Raises ScenarioError.
     """
     whole_days = days("horizon_days", horizon_days)
     check_forecast(whole_days, paths)
+    rate = None if growth is None else rate_of(growth)
     case = case_of(case).with_seed(seed)
     scope = scope_of(case, namespace)
-    placed, model, streams = place_case(case), case.model, Streams(case.scenario.seed)
-    state = placed.state
+    today, model, streams = Revision.first(case), case.model, Streams(case.scenario.seed)
+    placed = today.placed if rate and today.has_nodes else place_case(case)
+    state, pod_growth = placed.state, growth_of(today, rate, whole_days) if rate else None
+    if pod_growth and not (model.growth or model.host_growth):
+        return _without_disks(pod_growth, placed.beginning, whole_days)
     levels = storage.forecast(state, model, streams, horizon_days=whole_days, paths=paths, from_traffic=from_traffic)
     restarts = restarts_s(state, model)
     exposed = exposures(state, model, Draws(streams, paths), levels.claim_levels_bytes())
@@ -285,11 +296,37 @@ def forecast(
         ),
         left_out=left_out(state, model),
         without_store=without_store(state, model),
+        pod_growth=pod_growth,
     )
     answer = _of_scope(answer, scope) if namespace else answer
     rows, first = answer.levels.rows, answer.levels.headline_rows()
     return replace(
         answer, assumes={i: deciding_inputs(rows[i], state, model, from_traffic=from_traffic) for i in first}
+    )
+
+
+def _without_disks(pod_growth: Growth, beginning: Beginning, horizon_days: int) -> StorageForecast:
+    """The answer where nothing says how data grows."""
+    levels = Forecast(
+        rows=(),
+        horizon_days=horizon_days,
+        paths=0,
+        shown_days=np.array([0, horizon_days]),
+        levels_bytes=np.empty((0, 2, len(QUANTILES))),
+        dates=np.empty((2, 0, len(QUANTILES))),
+        reached=np.empty((2, 0)),
+    )
+    return StorageForecast(
+        levels=levels,
+        purchases=(),
+        moves=(),
+        exposures=(),
+        second_losses=(),
+        statements=(),
+        growth=(),
+        from_traffic=False,
+        beginning=beginning,
+        pod_growth=pod_growth,
     )
 
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.consensus.members import nodes_of_voters
 from gxsim.kernels.quorum import tolerated_nodes
@@ -35,6 +36,8 @@ FIGURES: Mapping[str, tuple[str, str]] = {
     "fullest_percent": (LOWER, "requested on the fullest node, %"),
     "imbalance_percent": (LOWER, "imbalance of nodes, % points"),
     "fragmentation_percent": (LOWER, "free cpu a typical pod cannot use, %"),
+    "memory_fragmentation_percent": (LOWER, "free memory a typical pod cannot use, %"),
+    "gpu_fragmentation_percent": (LOWER, "free GPUs a typical GPU pod cannot use, %"),
     "spread_violations": (LOWER, "spread constraints violated"),
     "replicas_together": (LOWER, "replicas beside one of their own"),
     "on_one_node": (LOWER, "workloads with all pods on one node"),
@@ -81,6 +84,8 @@ def quality(placed: Placed, typical: OnePod | None = None, *, most_losses: int =
         "refused": sum(placed.refused().columns["missing"]),
         **_shares(state),
         "fragmentation_percent": fragmentation_percent(state),
+        "memory_fragmentation_percent": fragmentation_percent(state, MEMORY),
+        "gpu_fragmentation_percent": gpu_fragmentation_percent(state),
         "spread_violations": sum(skew > most for _, skew, most in skews(state)),
         "replicas_together": _together(state),
         "on_one_node": _on_one_node(state),
@@ -119,21 +124,35 @@ def _shares(state: ClusterState) -> dict[str, float]:
     }
 
 
-def fragmentation_percent(state: ClusterState) -> float:
-    """Free cpu on nodes where a pod drawn from the cluster's own does not fit, as a share of all free cpu.
+def fragmentation_percent(state: ClusterState, resource: int = CPU) -> float:
+    """What is free of *resource* on nodes where a pod drawn from the cluster's own does not fit, of all that is free.
 
     The measure of Weng et al., "Beware of Fragmentation" (USENIX ATC 2023), for cpu and memory.
     """
+    return _stranded_percent(state, np.flatnonzero(state.pod_active), resource)
+
+
+def gpu_fragmentation_percent(state: ClusterState) -> float:
+    """The same of GPUs, for a pod drawn from those that request some; 0 without any.
+
+    A GPU is an extended resource with ``gpu`` in its name. Of several, whose units may differ, the worst counts.
+    """
     pods = np.flatnonzero(state.pod_active)
+    requests = state.template_requests[state.pod_template[pods]]
+    gpus = (column for name, column in state.resource_index.items() if "/" in name and "gpu" in name.lower())
+    return max((_stranded_percent(state, pods[requests[:, gpu] > 0], gpu) for gpu in gpus), default=0.0)
+
+
+def _stranded_percent(state: ClusterState, pods: NDArray[np.intp], resource: int) -> float:
     requests, count = np.unique(state.template_requests[state.pod_template[pods]], axis=0, return_counts=True)
     free = (state.allocatable - state.requested)[state.node_exists]
-    total = float(np.maximum(free[:, CPU], 0).sum())
+    total = float(np.maximum(free[:, resource], 0).sum())
     if not len(pods) or total <= 0:
         return 0.0
     stranded = 0.0
     for request, times in zip(requests, count.tolist(), strict=True):
         fits = ((free >= request) | (request == 0)).all(axis=1)
-        stranded += times * float(np.maximum(free[~fits, CPU], 0).sum())
+        stranded += times * float(np.maximum(free[~fits, resource], 0).sum())
     return 100.0 * stranded / (len(pods) * total)
 
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from gxsim.errors import ScenarioError
 from gxsim.report.forecast import alike
 from gxsim.report.palette import LIGHT
 from gxsim.report.picture_file import drawing, write_picture
@@ -95,6 +96,8 @@ def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | No
 
 
 def _panels(forecast: Forecast) -> list[tuple[int, str]]:
+    if not forecast.rows:
+        raise ScenarioError("plot", "the picture shows disks and volumes; growth in a Model says what they hold")
     nodes = [i for i, row in enumerate(forecast.rows) if row.kind == "node"]
     if len(nodes) > MOST_NODES:
         nodes.sort(key=lambda i: _urgency(forecast, i))
