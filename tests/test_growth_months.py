@@ -77,6 +77,12 @@ def test_the_answer_says_what_limits_growth(tmp_path: Path, more: tuple[str], sh
     assert words in str(forecast(written(tmp_path, *more, **shape), growth="100%/month"))
 
 
+def test_a_limit_of_several_workloads_is_named_once(tmp_path: Path) -> None:
+    api = (WEB % (4, "cpu: 1, memory: 7Gi", "")).replace("web", "api")
+    answer = forecast(written(tmp_path, api), growth="500%/month")
+    assert str(answer).partition(". ")[0].count("CPU") == 1
+
+
 def test_an_autoscaler_caps_growth_in_the_first_month_that_asks_for_more(tmp_path: Path) -> None:
     answer = forecast(written(tmp_path, AUTOSCALER), growth="web=10%/month")
     cap = {"workload": "default/web", "replicas": 4, "max_replicas": 6, "month": 5}

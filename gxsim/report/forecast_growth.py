@@ -5,7 +5,7 @@ from datetime import date
 
 from gxsim.plan.growth import AUTOSCALER_CAPS, MONTHS, NOW, ONE_LESS, Growth, Shortage
 from gxsim.report.grid import Grid, Heading, headings, row
-from gxsim.report.limits import short_limits
+from gxsim.report.limits import COUNT_OF_NODES, short_limits
 from gxsim.units import counted, listed
 
 MOST = 3  # names in a sentence
@@ -89,7 +89,9 @@ def _runs_out(growth: Growth, shortage: Shortage, start: date | None) -> str:
     if shortage.month is None:
         until = f"by {_calendar_month(growth.months, start)}" if start else f"within {counted(growth.months, 'month')}"
         return f"does not run out {until}"
-    limits = dict.fromkeys(short_limits(lack.limited_by) for lack in shortage.lacks)
+    reasons = [lack.limited_by for lack in shortage.lacks]
+    of_nodes = short_limits(", ".join(filter(COUNT_OF_NODES.match, reasons)))  # together, so that each is named once
+    limits = dict.fromkeys(of_nodes if COUNT_OF_NODES.match(reason) else reason for reason in reasons)
     when = f"runs out {_when(shortage.month, start)}" if shortage.month else "has run out already"
     return f"{when}, limited by {listed([*limits], MOST)}"
 
