@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from gxsim.plan.paths import paths
     from gxsim.plan.place import place
     from gxsim.plan.run import run
+    from gxsim.plan.size import size
     from gxsim.plan.survive import survive
     from gxsim.plan.upgrade import upgrade
     from gxsim.plan.whatif import whatif
@@ -77,6 +78,7 @@ __all__ = [
     "run",
     "scenarios",
     "simulate",
+    "size",
     "survive",
     "upgrade",
     "validate",
@@ -110,6 +112,7 @@ _MODULES = {
     "run": "plan.run",
     "scenarios": "study.bundled",
     "simulate": "study.simulate",
+    "size": "plan.size",
     "survive": "plan.survive",
     "upgrade": "plan.upgrade",
     "validate": "recordings",

@@ -15,12 +15,13 @@ PACKAGE = ROOT / "gxsim"
 FILES = sorted(PACKAGE.rglob("*.py"))
 ORDER = (
     "version errors units garbage progress whole_files kernels rng model api state timeline scheduler loader "
-    "controllers nodes consensus dependencies engine traffic storage observe fabric study plan gate recordings export "
-    "report notebook cli"
+    "controllers nodes consensus dependencies engine traffic storage observe fabric study packing plan gate "
+    "recordings export report notebook cli"
 ).split()
 FREE = ("__init__", "__main__")  # the public surface, which imports lazily, and the entry point
 ONLY_IN = {
     "simpy": "engine",
+    "highspy": "packing",
     "yaml": "loader",
     "typer": "cli",
     "jinja2": "report",

@@ -34,6 +34,7 @@ from gxsim.cli.progress import shown_progress
 from gxsim.cli.quorum import quorum
 from gxsim.cli.run import run
 from gxsim.cli.scenarios import scenarios
+from gxsim.cli.size import size
 from gxsim.cli.snapshot import snapshot
 from gxsim.cli.survive import survive
 from gxsim.cli.validate import validate
@@ -150,7 +151,7 @@ COMMANDS: dict[str, Any] = {
     verb.__name__: verb
     for verb in (
         *(bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
-        *(paths, place, quorum, run, scenarios, snapshot, survive, validate, whatif),
+        *(paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )
 }
 for group, entries in GROUPS.items():

@@ -20,6 +20,10 @@ GROUPS = {
             "How many more pods, replicas or tenants fit, also with one node less?",
             ("-f cluster.json", "-f cluster.json --workload shop/web"),
         ),
+        "size": Entry(
+            "How many nodes do I need, and which are cheapest?",
+            ("-f apps --shape m6i.xlarge --shape m6i.2xlarge --survive node", "-f cluster.json --growth 30%"),
+        ),
         "diff": Entry(
             "Is this change safe?", ("--base origin/main -f cluster -f apps", "old.yaml new.yaml -o markdown")
         ),

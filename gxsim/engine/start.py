@@ -71,13 +71,19 @@ from gxsim.units import counted
 
 
 @collector_paused()
-def start(state: ClusterState, framework: Framework, placement: Placement | None = None) -> None:
+def start(
+    state: ClusterState, framework: Framework, placement: Placement | None = None, *, schedules: bool = True
+) -> None:
     """Create owners and pods: those of a snapshot as they are, others where *placement* or else the scheduler says.
 
     Refused pods are missing, pods that fit nowhere stay Pending; Events say why. What is assumed about a snapshot is in
-    ``state.notes``. Raises ScenarioError for a placement that names a pod or node that is not there.
+    ``state.notes``. Raises ScenarioError for a placement that names a pod or node that is not there. Unless it
+    *schedules*, it ends when all pods are created.
     """
-    Start(state, framework, placement or Placement()).run()
+    steps = Start(state, framework, placement or Placement())
+    steps.create()
+    if schedules:
+        steps.finish()
 
 
 class Start:
@@ -96,8 +102,8 @@ class Start:
         self.of_owner: dict[int, list[int]] = defaultdict(list)  # rows of pods of the input
         self.templates: dict[int, list[PodTemplate]] = defaultdict(list)  # that differ, of each owner's pods
 
-    def run(self) -> None:
-        """Do all steps, each of which rests on those before it."""
+    def create(self) -> None:
+        """Make owners, pods and claims; each step rests on those before it."""
         restore_nodes(self.state)
         delete_ownerless_claims(self.state)
         owners = Owners(self.state, LONG_AGO_S)
@@ -117,6 +123,9 @@ class Start:
                 self._fill(owner)
         self._check_places()
         bind_immediately(self.state)
+
+    def finish(self) -> None:
+        """Place and start the pods that wait, and say what is assumed."""
         self._schedule()
         self._settle_in()
         self._note_overdue()

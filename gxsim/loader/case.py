@@ -431,7 +431,7 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str]) -> tuple[Cluster, 
         raise ScenarioError(first.source, f"{problem}; {remedy}, or place such pods anew with ", EXAMPLE)
     notes = [*_notes_on_pods(cluster), *notes_on_types(added)]
     if strangers:
-        moved = {id(pod): _without_node(pod) for pod in strangers}
+        moved = {id(pod): without_node(pod) for pod in strangers}
         pods = (moved.get(id(pod), pod) for pod in cluster.pods)
         cluster = replace(cluster, pods=tuple(pod for pod in pods if pod is not None))
     notes += [
@@ -452,7 +452,7 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str]) -> tuple[Cluster, 
 def _of_their_nodes(pods: Iterable[Pod], cluster: Cluster) -> Iterator[Pod]:
     """Those of *pods* that belong to their node, and of which no DaemonSet of *cluster* makes the like on others."""
     makers = {workload.full_key for workload in cluster.workloads}
-    return (pod for pod in pods if _without_node(pod) is None and pod.owner_key not in makers)
+    return (pod for pod in pods if without_node(pod) is None and pod.owner_key not in makers)
 
 
 def _notes_on_capacity(cluster: Cluster) -> Iterator[Note]:
@@ -466,7 +466,7 @@ def _notes_on_capacity(cluster: Cluster) -> Iterator[Note]:
             yield unknown_without("CSIStorageCapacity", "CSIStorageCapacities", taken)
 
 
-def _without_node(pod: Pod) -> Pod | None:
+def without_node(pod: Pod) -> Pod | None:
     """*pod* as it was before it had a node; None for one that belonged to its node, or was being deleted."""
     if pod.phase in FINISHED:
         return replace(pod, node_name="")

@@ -106,7 +106,8 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) 
         for first, second in ((own, of_pods), (sampled.nodes, of_nodes))
     )
     means = _completed(sampled.workloads, _means(cluster, running, pods))
-    flaws.notes += _notes_on_halves({key: one for key, one in sampled.workloads.items() if key not in means})
+    halves = sampled.workloads.keys() & _top_workloads(cluster) - means.keys() if sampled.workloads else ()
+    flaws.notes += _notes_on_halves({key: sampled.workloads[key] for key in halves})
     if not (pods or nodes or means):
         return cluster
     whole = {*_completed(own, {}), *_completed(sampled.nodes, {})}

@@ -85,8 +85,8 @@ class Cluster:
     Changes, which return a new cluster: ``scale``, ``set``, ``apply``, ``grow``, ``add_nodes``, ``remove``. Each is
     rolled out before the next; pods that it does not concern stay where they are.
     Questions: ``place``, ``explain``, ``lose``, ``run``, ``headroom``, ``whatif``, ``survive``, ``drain``,
-    ``forecast``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``. They take the keywords of the functions of the
-    same names, and raise ScenarioError.
+    ``forecast``, ``size``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``. They take the keywords of the
+    functions of the same names, and raise ScenarioError.
     ``plot`` draws it, and ``explore`` gives widgets.
     """
 
@@ -297,7 +297,7 @@ class Cluster:
         return Reply(plan, partial(drain_answer, plan, namespace), advice=lambda: advice(plan.advice))
 
     def forecast(self, *, start: date | None = None, **options: Any) -> Reply:
-        """When are disks, volumes and nodes full, by the growth in the Model? With *start* as dates."""
+        """When are disks, volumes and nodes full, by the Model or ``growth="3%/month"``? With *start* as dates."""
         from gxsim.plan.forecast import forecast
         from gxsim.report.commands.forecast import forecast_answer
 
@@ -322,6 +322,13 @@ class Cluster:
             return replace(answer, sentences=[*answer.sentences, *gain, *cost_lines(review.cost)], lines=lines)
 
         return Reply(review, shown, sides=(self._placed, other._placed))
+
+    def size(self, *shapes: Names, **options: Any) -> Reply:
+        """How many nodes of these *shapes* are needed, or which can go? ``survive="node"`` leaves room for a loss."""
+        from gxsim.plan.size import size
+
+        check_options(size, options)
+        return reply_to(size(self.case, _flat(shapes), **options))
 
     def graph(self, **options: Any) -> Reply:
         """What does each workload need?"""

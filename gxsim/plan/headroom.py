@@ -35,6 +35,7 @@ from gxsim.plan.resource_measures import REQUESTS, USAGE, VOLUMES, Recount, Reso
 from gxsim.plan.shapes import Offer, offer, replacements, shape_table
 from gxsim.plan.situations import NodeLosses, node_losses
 from gxsim.plan.webhook_losses import WebhookLosses
+from gxsim.scheduler import Profile
 from gxsim.state import CPU, MEMORY, PENDING, PODS, READY, STORAGE, ClusterState
 from gxsim.state.usage import UsageCoverage, has_pod_usage, usage_coverage
 from gxsim.study.arguments import no_label, takes_case
@@ -235,6 +236,12 @@ def headroom(
     return replace(answer, beginning=started.with_notes((*notes, *new_volumes)))
 
 
+def without_stranded(state: ClusterState, profile: Profile) -> ClusterState:
+    """*state* once the pods of nodes that are not Ready are made anew on the others."""
+    stranded = _stranded_pods(state)
+    return lose(state, _nodes_of(state, stranded), profile, moving=stranded).state if stranded else state
+
+
 def _stranded_pods(state: ClusterState) -> list[int]:
     """The pods of nodes that are not Ready which will be evicted and made anew."""
     away = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
@@ -274,8 +281,7 @@ def headroom_of(
     *usage* adds the counting ``p95``. Raises ScenarioError for a *label* no node has.
     """
     model = model or Model()
-    if stranded := _stranded_pods(state):
-        state = lose(state, _nodes_of(state, stranded), search.profile, moving=stranded).state
+    state = without_stranded(state, search.profile)
     measures, profile, at_peak = resource_measures(model), search.profile, peak(state, search.profile)
     worst: dict[tuple[str, str], _Worst] = {}
     single = plain_pod(increment, profile)

@@ -72,7 +72,7 @@ def offer(state: ClusterState, shape: str) -> Offer:
     plain = without_types(where, [*map(Present.of, state.nodes)])[0]
     like = dict(written_fields(plain)).get("like", "").removeprefix("node/")
     if like in state.node_index:
-        return like, _twin(state.nodes[state.node_index[like]])
+        return like, new_node_like(state.nodes[state.node_index[like]])
     try:
         return shape, nodes_of_shape(plain, state.node_index)[0]
     except ScenarioError as error:
@@ -81,7 +81,7 @@ def offer(state: ClusterState, shape: str) -> Offer:
 
 def replacements(removed: Sequence[Node]) -> list[Offer]:
     """New nodes like the first that a change has *removed*."""
-    return [(node.name, _twin(node)) for node in removed[:MOST_SHAPES]]
+    return [(node.name, new_node_like(node)) for node in removed[:MOST_SHAPES]]
 
 
 def shape_table(
@@ -180,13 +180,14 @@ def _existing(state: ClusterState) -> list[tuple[str, Node]]:
     shapes: dict[tuple, list[int]] = {}
     for node in np.flatnonzero(state.node_exists).tolist():
         labels = {k: v for k, v in state.nodes[node].labels.items() if k != HOSTNAME}
-        key = (tuple(state.allocatable[node]), tuple(sorted(labels.items())), _twin(state.nodes[node]).taints)
+        key = (tuple(state.allocatable[node]), tuple(sorted(labels.items())), new_node_like(state.nodes[node]).taints)
         shapes.setdefault(key, []).append(node)
     commonest = sorted(shapes.values(), key=lambda nodes: (-len(nodes), nodes[0]))[:MOST_SHAPES]
-    return [(state.nodes[nodes[0]].name, _twin(state.nodes[nodes[0]])) for nodes in commonest]
+    return [(state.nodes[nodes[0]].name, new_node_like(state.nodes[nodes[0]])) for nodes in commonest]
 
 
-def _twin(node: Node) -> Node:
+def new_node_like(node: Node) -> Node:
+    """A healthy node of the same pool and zone as *node*."""
     name = f"{node.name}-twin"
     labels = labels_of_twin(node.labels, node.name, name)
     taints = tuple(taint for taint in node.taints if is_lasting(taint.key))

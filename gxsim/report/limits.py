@@ -43,10 +43,10 @@ def short_limits(reasons: str, *, all_nodes: bool = False) -> str:
     return listed(limits if all_nodes else of_open_nodes or limits)
 
 
-def short_refusal(message: str) -> str:
+def short_refusal(message: str, *, all_nodes: bool = True) -> str:
     """``no node fits (CPU and taints)`` for the scheduler's *message*; any other text stays, less its full stop."""
     match = NO_NODE.fullmatch(message)
-    return f"no node fits ({short_limits(match[1], all_nodes=True)})" if match else message.rstrip(".")
+    return f"no node fits ({short_limits(match[1], all_nodes=all_nodes)})" if match else message.rstrip(".")
 
 
 def _short_reason(reason: str) -> str:

@@ -20,6 +20,14 @@ def tie_breaker(case: Case, streams: Streams) -> Streams | None:
     return streams if case.scenario.ties == "random" else None
 
 
+def unscheduled(case: Case) -> ClusterState:
+    """The cluster of *case* with all its pods, before the scheduler has placed any."""
+    state = ClusterState(case.cluster)
+    with case.located():
+        start(state, Framework(state, case.profile), case.placement, schedules=False)
+    return state
+
+
 @step(PLACE)
 def started(
     case: Case, placement: Placement | None, ties: Streams | None = None, *, absent: Sequence[int] = ()

@@ -1,0 +1,151 @@
+"""What is proven about numbers of nodes of a few kinds: whether any placement fits them, also after a loss."""
+
+from collections.abc import Hashable, Iterator, Sequence
+from itertools import combinations_with_replacement
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.model.volume_drivers import ZONE
+from gxsim.packing.assignment import assignment
+from gxsim.packing.binding import Shares, packed
+from gxsim.packing.groups import Group, Waiting
+from gxsim.packing.mixes import Mixes
+from gxsim.packing.patterns import Cut, Ints, Pattern, Patterns
+from gxsim.state import CPU, MEMORY, ClusterState
+
+MOST_KINDS = 24  # for patterns, and for trying the loss of each
+MOST_SIZES = 200  # for patterns
+MOST_FOR_GREEDY = 2000  # pods, with which a simple packing is tried first
+
+
+class Survive(NamedTuple):
+    """The loss after which every pod is to have a node: of any so many *nodes*, or of any *zone*."""
+
+    nodes: int = 0
+    zone: bool = False
+
+
+class Remainder(NamedTuple):
+    """The *counts* (kinds,) of nodes that a loss leaves: that of the nodes *lost* (kinds,), or of a *zone*."""
+
+    counts: Ints
+    lost: Ints
+    zone: str = ""
+
+
+def tied_pods(state: ClusterState, group: Group) -> bool:
+    """Whether the pods of *group* have a volume already, and so wait for the nodes that reach it."""
+    claims = (state.storage.claims.get(f"{group.template.namespace}/{name}") for name in group.template.lasting_claims)
+    return any(claim and claim.bound for claim in claims)
+
+
+class Kinds:
+    """The pods of *probe* on any number of nodes like those in its rows *nodes*, which are to *survive* a loss."""
+
+    def __init__(self, probe: Waiting, nodes: Sequence[int], survive: Survive):
+        self.survive, self.zones = survive, [probe.state.nodes[node].labels.get(ZONE, "") for node in nodes]
+        sizes, self._size_of, self._apart = dict[Hashable, int](), dict[str, int](), list[tuple[int, int]]()
+        rows, demand = list[tuple[Ints, NDArray[np.bool_], bool]](), list[int]()
+        for group in probe.groups:
+            row = group.requests, group.allowed[nodes], tied_pods(probe.state, group)
+            size = sizes.setdefault((row[0].tobytes(), row[1].tobytes(), row[2]), len(sizes))
+            if size == len(rows):
+                rows.append(row)
+                demand.append(0)
+            demand[size] += len(group.pods)
+            self._size_of |= dict.fromkeys(map(probe.state.pod_key, group.pods), size)
+            self._apart += [(size, len(group.pods))] * probe.is_alone(group)
+        requests, allowed, self._is_tied = map(np.array, zip(*rows, strict=True))
+        self._patterns, self._demand = Patterns(requests, allowed, probe.free[nodes]), np.array(demand)
+        self.free = self._patterns.free
+        self._is_small = len(nodes) <= MOST_KINDS and len(demand) <= MOST_SIZES
+        self._covers: dict[bytes, list[tuple[Ints, Cut | list[tuple[Pattern, float]]]]] = {}
+
+    def allowed_for(self, pod: str) -> NDArray[np.bool_]:
+        """(kinds,) where the pod ``namespace/name`` fits an empty node; all for one that is not known."""
+        size = self._size_of.get(pod)
+        return np.ones(len(self.zones), bool) if size is None else np.asarray(self._patterns.allowed[size], bool)
+
+    def remainders(self, counts: Ints) -> Iterator[Remainder]:
+        """What each loss leaves of *counts* (kinds,); of too many kinds only the largest are lost."""
+        there, zones = np.flatnonzero(counts).tolist(), np.array(self.zones)
+        for zone in sorted({self.zones[kind] for kind in there} - {""}) if self.survive.zone else ():
+            yield Remainder(counts * (zones != zone), np.zeros_like(counts), zone)
+        if len(there) > MOST_KINDS:
+            there = sorted({max(there, key=lambda kind: self.free[kind, resource]) for resource in (CPU, MEMORY)})
+        for kinds in combinations_with_replacement(there, self.survive.nodes):
+            if ((lost := np.bincount(np.array(kinds, np.intp), minlength=len(counts))) <= counts).all():
+                yield Remainder(counts - lost, lost)
+        if self.survive.nodes:
+            yield Remainder(counts, np.zeros_like(counts))
+
+    def rules_out(self, counts: Ints, mixes: Mixes | None = None, *, by_patterns: bool = False) -> bool:
+        """Whether sums show that *counts* (kinds,) of nodes are too few, or *by_patterns*; *mixes* gets the cut."""
+        if counts.sum() <= self.survive.nodes:
+            if mixes:
+                mixes.require(Cut(np.ones(len(counts)), self.survive.nodes + 1))
+            return True
+        for left in self.remainders(counts):
+            demand = self._demand_on(left.counts, counts)
+            cuts = [cut for cut in self._sums(demand) if cut.is_broken_by(left.counts)]
+            if not cuts and by_patterns and isinstance(cover := self._cover(demand, left.counts), Cut):
+                cuts = [cover]
+            for weights, least in cuts if mixes else ():
+                assert mixes is not None
+                weights = weights * (np.array(self.zones) != left.zone) if left.zone else weights
+                mixes.require(Cut(weights, least + float(weights @ left.lost)), given=left.lost)
+            if cuts:
+                return True
+        return False
+
+    def packing(self, waiting: Waiting, kinds: Ints) -> ClusterState | bool:
+        """The state of *waiting* with a node for every pod; *kinds* (nodes,) has that of each node, −1 of none.
+
+        False where no placement exists, True where that stays open.
+        """
+        if not all(group.allowed.any() for group in waiting.groups):
+            return False
+        is_few = sum(len(group.pods) for group in waiting.groups) <= MOST_FOR_GREEDY
+        if is_few and (state := packed(waiting) or packed(waiting, evenly=True)):
+            return state
+        if (shares := self._shares(waiting, kinds)) and (state := packed(waiting, shares)):
+            return state
+        exact = assignment(waiting)
+        return exact if isinstance(exact, bool) else packed(waiting, exact) or True
+
+    def _demand_on(self, left: Ints, counts: Ints) -> Ints:
+        """(sizes,) the pods that need one of the nodes *left* of *counts*."""
+        allowed = self._patterns.allowed
+        waits = self._is_tied & allowed[:, counts > 0].any(axis=1) & ~allowed[:, left > 0].any(axis=1)
+        return np.asarray(self._demand * ~waits, np.int64)
+
+    def _sums(self, demand: Ints) -> Iterator[Cut]:
+        yield from self._patterns.sums(demand)
+        for size, pods in dict(sorted(self._apart)).items():
+            yield Cut(self._patterns.allowed[size].astype(float), min(pods, int(demand[size])))
+
+    def _cover(self, demand: Ints, counts: Ints) -> Cut | list[tuple[Pattern, float]]:
+        """As ``Patterns.cover``; one that fewer nodes had is kept, so that the others are free for what it leaves."""
+        known = self._covers.setdefault(demand.tobytes(), [])
+        for fewer, cover in known:
+            if (fewer == counts).all() or ((fewer <= counts).all() and not isinstance(cover, Cut)):
+                return cover
+        known.append((counts, self._patterns.cover(demand, counts) if self._is_small and demand.any() else []))
+        return known[-1][1]
+
+    def _shares(self, waiting: Waiting, kinds: Ints) -> Shares | None:
+        """The whole numbers of patterns that cover most pods, given to nodes of their kinds."""
+        rows = [self._size_of.get(waiting.state.pod_key(group.pods[0]), -1) for group in waiting.groups]
+        if -1 in rows:
+            return None
+        demand = np.bincount(rows, [len(group.pods) for group in waiting.groups], len(self._demand)).astype(np.int64)
+        cover = self._cover(demand, np.bincount(kinds[kinds >= 0], minlength=len(self.zones)))
+        if isinstance(cover, Cut) or not cover:
+            return None
+        pods, is_open = np.zeros((len(demand), len(kinds)), np.int64), np.ones(len(kinds), bool)
+        for pattern, times in cover:
+            nodes = np.flatnonzero(is_open & (kinds == pattern.kind))[: int(times + 1e-6)]
+            pods[:, nodes], is_open[nodes] = pattern.pods[:, None], False
+        return Shares(rows, pods)

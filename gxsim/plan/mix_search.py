@@ -1,0 +1,275 @@
+"""The cheapest further nodes on which the scheduler places every pod, and how far that is from the best packing."""
+
+import math
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from gxsim.loader.bounds import MOST_NODES
+from gxsim.packing.groups import Waiting, waiting_in
+from gxsim.packing.kinds import MOST_KINDS, Kinds, Survive
+from gxsim.packing.mixes import SAME_COST, Mixes
+from gxsim.packing.patterns import Floats, Ints
+from gxsim.plan.headroom import without_stranded
+from gxsim.plan.place import place_case
+from gxsim.plan.pools import Pools
+from gxsim.plan.repacking import alike_nodes, unbound, waiting_without
+from gxsim.plan.resource_measures import pending_pods
+from gxsim.plan.scheduled import Shortage, shortage_of
+from gxsim.progress import SIMULATE, step
+from gxsim.state import CPU, ClusterState
+
+Counts = tuple[int, ...]  # nodes of each pool
+# Chosen, so that an answer takes a second or two for some hundred pods:
+PODS_BY_TRIALS = 2400  # pods of the cluster times mixes that the scheduler is given only as they are cheaper
+MOST_MIXES = 60  # that are looked at in the order of their costs
+FINEST_SHARE = 0.005  # of all nodes, to which their number is sought
+LARGER_PACKINGS = 3  # that are tried, each with that share more, where none was found on the cheapest mix
+
+
+@dataclass(slots=True, kw_only=True)
+class Findings:
+    """``scheduled`` is the cheapest mix found that the scheduler fills, ``packed`` a cheaper one with its ``packing``.
+
+    No mix costs less than ``bound``, which is inf where none is enough. ``runner_up`` is the next cheapest without all
+    nodes of the first. ``shortage`` is what the scheduler leaves of ``packed``, else of the largest mix that it got.
+    """
+
+    scheduled: Counts | None = None
+    packed: Counts | None = None
+    packing: ClusterState | None = None
+    bound: float = 0.0
+    runner_up: Counts | None = None
+    shortage: Shortage | None = None
+    is_interrupted: bool = False
+
+
+class MixSearch:
+    """Among *pools* with *costs* (pools,); *probe* has one node of each, and the pods *left_out* do not count."""
+
+    def __init__(self, pools: Pools, probe: Waiting, *, costs: Floats, survive: Survive, left_out: Collection[str]):
+        self.pools, self.costs, self.survive, self.left_out = pools, costs, survive, left_out
+        self._present = alike_nodes(probe, range(pools.present))
+        new = range(pools.present, len(probe.free))
+        self._kinds = Kinds(probe, [*(nodes[0] for nodes in self._present), *new], survive)
+        self._given = [len(nodes) for nodes in self._present]
+        self._most = np.array(
+            [pool.most * any(g.allowed[n] for g in probe.groups) for pool, n in zip(pools.pools, new, strict=True)]
+        )
+        homeless = (pod for group in probe.groups if not group.allowed.any() for pod in group.pods)
+        self._homeless = set(map(probe.state.pod_key, homeless))
+        self._pods = sum(len(group.pods) for group in probe.groups)
+        self._most = np.minimum(self._most, self._pods + survive.nodes + survive.zone)
+        sizes = np.ones(len(new)) if np.ptp(costs) else probe.free[new, CPU] / max(probe.free[new, CPU].max(), 1)
+        none = np.zeros(len(self._given))
+        self._mixes = Mixes(
+            costs=np.append(none, costs),
+            least=self._whole([0] * len(new)),
+            most=self._whole(self._most.tolist()),
+            sizes=np.append(none, sizes),
+            zones=self._kinds.zones,
+        )
+        self._shortages: dict[Counts, Shortage | None] = {}
+        self._trials = PODS_BY_TRIALS // (self._pods * (1 + any(survive)))
+
+    def findings(self) -> Findings:
+        """Ctrl-C ends the search with the best answer so far, if there is one."""
+        found = Findings()
+        with step(SIMULATE, "mixes of nodes") as self._step:
+            try:
+                self._search(found)
+            except KeyboardInterrupt:
+                if found.scheduled is None:
+                    raise
+                found.is_interrupted = True
+        return found
+
+    def _search(self, found: Findings) -> None:
+        first = self._next()
+        found.bound = math.inf if first is None else self._cost(first)
+        if self._homeless:
+            ones = tuple(min(1, pool.most) for pool in self.pools.pools)
+            case = self.pools.case(ones)
+            state = unbound(case, self.left_out)
+            pods = [pod for pod in pending_pods(state) if state.pod_key(pod) in self._homeless]
+            found.bound, found.shortage = math.inf, Shortage(state, case.profile, pods) if pods else None
+            return
+        self._grow(found, tuple(self._most.tolist()) if first is None else first)
+        if found.scheduled is not None:
+            self._shrink(found)
+        if first is not None:
+            self._go_through_cheaper(found, first)
+        if found.packed is not None:
+            found.shortage = self._shortage(found.packed)
+        elif found.scheduled is not None and not self._is_below(found.bound, found.scheduled) and np.ptp(self.costs):
+            found.runner_up = self._runner_up(found.scheduled)
+
+    # ---- the scheduler ----------------------------------------------------------------------------------------------
+
+    def _shortage(self, counts: Counts) -> Shortage | None:
+        if counts not in self._shortages:
+            case = self.pools.case(counts)
+            state = without_stranded(place_case(case).state, case.profile)
+            self._shortages[counts] = shortage_of(state, case.profile, self.survive, self.left_out)
+        return self._shortages[counts]
+
+    def _is_scheduled(self, counts: Counts) -> bool:
+        return not self._kinds.rules_out(self._whole(counts)) and self._shortage(counts) is None
+
+    def _take(self, found: Findings, counts: Counts) -> None:
+        found.scheduled, found.shortage = counts, None
+        self._step.subject = f"mixes of nodes, gap {max(0, 1 - found.bound / (self._cost(counts) or 1)):.1%}"
+
+    def _grow(self, found: Findings, counts: Counts) -> None:
+        """Add nodes for the Pending pods: of the cheapest pool for them, then of all, until more do not help."""
+        seen = list[tuple[str, int]]()
+        while sum(counts) + self.pools.present and (shortage := self._shortage(counts)):
+            found.shortage, tries = shortage, len(seen)
+            seen.append((shortage.workload, len(shortage.pods)))
+            needed = np.minimum(self._needed(shortage) * 2 ** max(0, tries - 1), self._most - counts)
+            if not needed.any() or (tries > 4 and len(set(seen[-3:])) == 1) or sum(counts) >= MOST_NODES:
+                return
+            if tries < 3:
+                best = min(np.flatnonzero(needed), key=lambda pool: needed[pool] * self.costs[pool])
+                counts = self._with_more(
+                    counts, [pool for pool in self._alike(best) if needed[pool]], int(needed[best])
+                )
+            else:
+                counts = tuple((needed + counts).tolist())
+        if sum(counts) + self.pools.present:
+            self._take(found, counts)
+
+    def _needed(self, shortage: Shortage) -> Ints:
+        """(pools,) the nodes of each that hold the Pending pods; 0 of those that cannot help."""
+        state, first = shortage.state, len(self._given)
+        requests = state.template_requests[state.pod_template[shortage.pods]].sum(axis=0)
+        nodes = np.ceil(requests / np.maximum(self._kinds.free[first:, : len(requests)], 1)).max(axis=1)
+        helps = self._kinds.allowed_for(state.pod_key(shortage.pods[0]))[first:]
+        helps = helps & [not shortage.zone or pool.zone != shortage.zone for pool in self.pools.pools]
+        return np.asarray(np.clip(nodes, 1, self._pods) * helps, np.int64)
+
+    def _alike(self, pool: int | np.integer) -> list[int]:
+        """The pools of the same shape as *pool*, in any zone."""
+        label = self.pools.pools[int(pool)].label
+        return [number for number, other in enumerate(self.pools.pools) if other.label == label]
+
+    def _with_more(self, counts: Counts, pools: Sequence[int], more: int) -> Counts:
+        """*counts* with *more* nodes of *pools*, or fewer, so that these get as even as they can."""
+        result = [*counts]
+        for _ in range(abs(more)):
+            if more < 0:
+                result[max(pools[::-1], key=result.__getitem__)] -= 1
+            elif open_pools := [pool for pool in pools if result[pool] < self._most[pool]]:
+                result[min(open_pools, key=result.__getitem__)] += 1
+        return tuple(result)
+
+    def _shrink(self, found: Findings) -> None:
+        """Take nodes out again, of the dearest shape first; their number is found by halving."""
+        for pools in dict.fromkeys(tuple(self._alike(pool)) for pool in np.argsort(-self.costs, kind="stable")):
+            start = found.scheduled
+            assert start is not None
+            possible, too_many = 0, sum(start[pool] for pool in pools) + 1
+            while too_many - possible > max(1, FINEST_SHARE * sum(start)):
+                fewer = (possible + too_many) // 2
+                if self._is_scheduled(counts := self._with_more(start, pools, -fewer)):
+                    possible = fewer
+                    self._take(found, counts)
+                else:
+                    too_many = fewer
+
+    # ---- the proof --------------------------------------------------------------------------------------------------
+
+    def _go_through_cheaper(self, found: Findings, counts: Counts | None) -> None:
+        """Try the mixes in the order of their costs; the bound rises with each that no placement fits."""
+        is_proving = True
+        for _ in range(MOST_MIXES):
+            if is_proving:
+                found.bound = math.inf if counts is None else self._cost(counts)
+            if counts is None or not self._is_below(self._cost(counts), found.scheduled):
+                break
+            self._trials -= counts not in self._shortages
+            if (self._trials >= 0 or counts in self._shortages) and self._is_scheduled(counts):
+                self._take(found, counts)
+                break
+            if not (is_proving and self._kinds.rules_out(self._whole(counts), self._mixes, by_patterns=True)):
+                if is_proving and (packing := self._packing(counts)):
+                    is_proving = False
+                    self._take_packing(found, counts, packing)
+                if self._trials <= 0 and not is_proving:
+                    break
+                self._mixes.exclude(self._whole(counts))
+            counts = self._next()
+        if found.packed is not None and not self._is_below(self._cost(found.packed), found.scheduled):
+            found.packed = found.packing = None
+        if found.scheduled is not None:
+            found.bound = min(found.bound, self._cost(found.scheduled))
+
+    def _take_packing(self, found: Findings, counts: Counts, packing: ClusterState | bool) -> None:
+        """Note the *packing* of *counts*; where none was found, look for one on a few nodes more."""
+        for _ in range(LARGER_PACKINGS):
+            if isinstance(packing, ClusterState):
+                break
+            larger = self._with_more(counts, self._alike(np.argmax(counts)), max(1, int(FINEST_SHARE * sum(counts))))
+            if larger == counts or not self._is_below(self._cost(counts := larger), found.scheduled):
+                return
+            packing = self._packing(counts)
+        if isinstance(packing, ClusterState):
+            found.packed, found.packing = counts, packing
+
+    def _packing(self, counts: Counts) -> ClusterState | bool:
+        """As ``Kinds.packing`` of *counts*, if each loss leaves one, too."""
+        case, whole = self.pools.case(counts), self._whole(counts)
+        waiting = waiting_in(unbound(case, self.left_out), case.profile)
+        kinds = np.append(
+            np.zeros(self.pools.present, np.int64), np.repeat(np.arange(len(counts)) + len(self._given), counts)
+        )
+        for kind, nodes in enumerate(self._present):
+            kinds[nodes] = kind
+        results = []
+        for left in self._kinds.remainders(whole):
+            lost = [
+                node
+                for kind, count in enumerate(whole - left.counts)
+                for node in np.flatnonzero(kinds == kind)[:count].tolist()
+            ]
+            results.append(
+                self._kinds.packing(
+                    waiting_without(waiting, lost), np.where(np.isin(range(len(kinds)), lost), -1, kinds)
+                )
+            )
+            if results[-1] is False:
+                return False
+        is_open = True in results or (self.survive.nodes and np.count_nonzero(whole) > MOST_KINDS)
+        return True if is_open else results[-1]
+
+    def _runner_up(self, best: Counts) -> Counts | None:
+        """The next mix after *best*, where no doubt is left that it is the next."""
+        self._mixes.exclude_larger(self._whole(best))
+        while self._trials > 0 and (counts := self._next()) is not None:
+            self._trials -= 1
+            if not self._is_below(self._cost(best), counts):
+                self._mixes.exclude_larger(self._whole(counts))
+            elif self._is_scheduled(counts):
+                return counts
+            elif not self._kinds.rules_out(self._whole(counts), self._mixes, by_patterns=True):
+                if self._packing(counts):
+                    return None
+                self._mixes.exclude(self._whole(counts))
+        return None
+
+    def _next(self) -> Counts | None:
+        """The cheapest mix that is left, and whose sums suffice."""
+        while (whole := self._mixes.cheapest()) is not None and self._kinds.rules_out(whole, self._mixes):
+            pass
+        return None if whole is None else tuple(whole[len(self._given) :].tolist())
+
+    def _whole(self, counts: Collection[int]) -> Ints:
+        """(kinds,) the nodes of the input and *counts*."""
+        return np.array([*self._given, *counts], np.int64)
+
+    def _cost(self, counts: Counts) -> float:
+        return float(self.costs @ counts)
+
+    def _is_below(self, cost: float, counts: Counts | None) -> bool:
+        return counts is None or cost < self._cost(counts) - SAME_COST * self.costs.max()

@@ -1,0 +1,225 @@
+"""The nodes that ``size`` may buy, and a cluster with any numbers of them."""
+
+import csv
+import io
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import count as counting
+from pathlib import Path
+from typing import NamedTuple
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.bounds import MOST_NODES
+from gxsim.loader.case import Case, without_node
+from gxsim.loader.files import text_of
+from gxsim.loader.machine_types import machine_type_of
+from gxsim.loader.missing_claims import with_missing_storage
+from gxsim.loader.node_shape import TYPE, nodes_of_shape, written_fields
+from gxsim.loader.prices import Price, checked_price
+from gxsim.loader.servers import ROLES
+from gxsim.loader.storage_classes import NO_CLASS
+from gxsim.loader.typed_nodes import Present, notes_on_types, without_types
+from gxsim.model.cluster import Cluster
+from gxsim.model.node import HOSTNAME, Node, labels_of_twin
+from gxsim.model.notes import ASSUMED, Note
+from gxsim.model.volume_drivers import ZONE
+from gxsim.plan.shapes import new_node_like
+from gxsim.state import ClusterState
+from gxsim.state.selection import shown_namespaces
+from gxsim.state.volume_nodes import disk_nodes
+from gxsim.units import counted, human_bytes, human_cpu
+
+ZONES = ("a", "b", "c")  # where zones matter and nothing names any
+MOST_OWN = 5  # shapes of the cluster's own workers that are offered where the user names none
+# The columns of a file of shapes, which are those of gxsim's own table of machine types, as fields of a shape.
+COLUMNS = {
+    "type": "name={}",
+    "allocatable_cpu_milli": "cpu={}m",
+    "allocatable_memory_mib": "memory={}Mi",
+    "max_pods": "pods={}",
+    "attach_limit": "volumes={}",
+    "price_per_hour": "price={}",
+}
+
+
+class Pool(NamedTuple):
+    """Up to *most* nodes like *node*, which the user calls *label*; *shape* gives them to ``--node-shape``.
+
+    *like* is the node of the input that they are copies of; empty for a shape.
+    """
+
+    label: str
+    shape: str
+    node: Node
+    most: int
+    like: str = ""
+
+    @property
+    def zone(self) -> str:
+        return self.node.labels.get(ZONE, "")
+
+    @property
+    def price(self) -> Price | None:
+        return checked_price(self.node)
+
+
+def shapes_in(file: str | Path) -> dict[str, str]:
+    """The shapes in a CSV *file* by their names in lower case. Raises ScenarioError."""
+    text = text_of(Path(file))
+    delimiter = max(",;\t", key=text.partition("\n")[0].count)
+    reader, shapes = csv.DictReader(io.StringIO(text, newline=None), delimiter=delimiter, restval=""), {}
+    if lacking := [name for name in [*COLUMNS][:3] if name not in (reader.fieldnames or ())]:
+        raise ScenarioError(f"{file}:1", f"the column {lacking[0]} is missing; expected {', '.join(COLUMNS)}")
+    for row in reader:
+        cells = {name: row.get(name, "").strip().replace(",", ".") for name in (*COLUMNS, "currency")}
+        cells["price_per_hour"] += cells["currency"] * bool(cells["price_per_hour"])
+        shape = ",".join(form.format(cells[name]) for name, form in COLUMNS.items() if cells[name])
+        try:
+            nodes_of_shape(shape)
+        except ScenarioError as error:
+            raise ScenarioError(f"{file}:{reader.line_num}", *error.args[1:]) from None
+        shapes[cells["type"].lower()] = shape
+    return shapes
+
+
+def pools_of(shapes: Sequence[str], cluster: Cluster, *, needs_zones: bool) -> tuple[list[Pool], list[Note]]:
+    """A pool for each of *shapes* in its zone, else in each zone of *cluster*; and what is assumed.
+
+    Without shapes the commonest workers are offered. Raises ScenarioError.
+    """
+    present = cluster.nodes
+    zones, notes = sorted({node.labels[ZONE] for node in present if ZONE in node.labels}), list[Note]()
+    named = sorted({fields["zone"] for fields in map(dict, map(written_fields, shapes)) if "zone" in fields})
+    if needs_zones and not (zones or named or present):
+        zones = [*ZONES]
+        notes.append(
+            Note(category=ASSUMED, subject="zones", reason="a, b and c; zone= in a shape names one", first=True)
+        )
+    pools = [pool for shape in shapes or _own_shapes(cluster) for pool in _pools(shape, present, zones or named)]
+    pools = [*{pool.shape: pool for pool in pools}.values()]
+    labels = Counter((pool.label, pool.zone) for pool in pools)
+    pools = [pool._replace(label=_amounts(pool.node)) if labels[pool.label, pool.zone] > 1 else pool for pool in pools]
+    return _with_own_names(pools), [*notes, *notes_on_types(pool.node for pool in pools)]
+
+
+def _own_shapes(cluster: Cluster) -> list[str]:
+    """A worker of each of the commonest shapes, in each zone that has it; labels that pods select tell shapes apart."""
+    templates = [one.template for one in cluster.workloads] + [pod.template for pod in cluster.pods]
+    terms = (term for one in templates if one.node_affinity for term in one.node_affinity.terms)
+    keys = {key for one in templates for key in one.node_selector} | {one.key for t in terms for one in t.expressions}
+    selected = sorted(keys - {ZONE, HOSTNAME})
+    workers = [node for node in cluster.nodes if node.labels.keys().isdisjoint(ROLES) or not node.taints]
+    workers = workers or [*cluster.nodes]
+    workers.sort(key=lambda node: not node.labels.keys().isdisjoint(ROLES))
+    shapes = [
+        (*sorted(node.allocatable.items()), new_node_like(node).taints, *map(node.labels.get, selected))
+        for node in workers
+    ]
+    common = {shape for shape, _ in Counter(shapes).most_common(MOST_OWN)}
+    firsts = {(shape, node.labels.get(ZONE)): node for shape, node in [*zip(shapes, workers, strict=True)][::-1]}
+    return sorted(f"like={node.name}" for (shape, _), node in firsts.items() if shape in common)
+
+
+def _pools(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterator[Pool]:
+    where, fields = Argument("shape", shape), dict(written_fields(shape))
+    most = fields.pop("max", None) or fields.pop("count", None) or str(MOST_NODES)
+    if not most.isdecimal():
+        raise ScenarioError(where, f"expected a number of nodes such as max=10, got {most!r}")
+    by_name = {node.name: node for node in present}
+    is_one = "zone" in fields or "like" in fields or fields.get(TYPE) in by_name or not zones
+    for zone in [""] if is_one else zones:
+        text = ",".join(
+            f"{name}={value}" if value else name
+            for name, value in (fields | {"zone": zone} if zone else fields).items()
+        )
+        try:
+            plain = without_types(Argument("shape", text), [*map(Present.of, present)])[0]
+            own = {name: value for name, value in written_fields(plain) if name != "count"}
+            if (like := own.get("like", "").removeprefix("node/")) and like not in by_name:
+                raise ScenarioError(where, f"there is no node {like!r}")
+            node = new_node_like(by_name[like]) if like else nodes_of_shape(plain)[0]
+        except ScenarioError as error:
+            raise ScenarioError(where, *error.args[1:]) from None
+        label = machine_type_of(node.labels) or fields.get("name") or (f"like {like}" if like else _cpu(node))
+        yield Pool(
+            label, ",".join(f"{name}={value}" for name, value in own.items()), node, min(int(most), MOST_NODES), like
+        )
+
+
+def _cpu(node: Node) -> str:
+    return f"cpu={human_cpu(node.allocatable['cpu'])}"
+
+
+def _amounts(node: Node) -> str:
+    return f"{_cpu(node)},memory={human_bytes(node.allocatable['memory'])}"
+
+
+def _with_own_names(pools: Sequence[Pool]) -> list[Pool]:
+    """*pools* whose nodes have the names that ``--node-shape`` gives them, and no two the same."""
+    result, taken = list[Pool](), Counter[str]()
+    for pool in pools:
+        stem = (
+            f"{pool.like}-twin" if pool.like else re.sub("[^a-z0-9]+", "-", pool.node.name.rpartition("-")[0].lower())
+        )
+        stem += f"-{pool.zone}" * bool(pool.zone and not pool.like and not stem.endswith(f"-{pool.zone}"))
+        taken[stem] += 1
+        stem += f"{taken[stem]}" * (taken[stem] > 1)
+        fields = ",".join(f"{name}={value}" for name, value in written_fields(pool.shape) if name != "name")
+        shape = pool.shape if pool.like else f"{fields.removeprefix(f'{TYPE}=')},name={stem}"
+        result.append(pool._replace(shape=shape, node=_renamed(pool.node, stem)))
+    return result
+
+
+def _renamed(node: Node, name: str) -> Node:
+    return replace(node, name=name, labels=labels_of_twin(node.labels, node.name, name))
+
+
+def without_nodes(case: Case) -> Case:
+    """*case* with no node, and its pods as before they had one; volumes on the disks of nodes are made anew."""
+    cluster, state = case.cluster, ClusterState(case.cluster)
+    local = {volume.name for volume in cluster.volumes if disk_nodes(state, volume)}
+    claims = (
+        replace(one, volume="", bound=False, selected_node="") if one.volume in local else one for one in cluster.claims
+    )
+    pods = (without_node(pod) if pod.node_name else replace(pod, unschedulable="") for pod in cluster.pods)
+    cluster = replace(
+        cluster,
+        nodes=(),
+        shown_namespaces=shown_namespaces(cluster),
+        pods=tuple(pod for pod in pods if pod),
+        claims=tuple(claims),
+        volumes=tuple(volume for volume in cluster.volumes if volume.name not in local),
+    )
+    reason = "on the disks of nodes, and taken to be made anew; their data has to be copied"
+    notes = [Note(category=ASSUMED, subject=counted(len(local), "volume"), reason=reason, first=True)] * bool(local)
+    return replace(case, cluster=cluster, placement=None, notes=(*case.notes, *notes))
+
+
+class Pools:
+    """The *case* with further nodes of its *pools*; its own nodes come first."""
+
+    def __init__(self, case: Case, pools: Sequence[Pool]):
+        self.pools, self.present = pools, len(case.cluster.nodes)
+        given = {csi.name: csi for csi in case.cluster.csi_nodes}
+        twins = [replace(given[pool.like], name=pool.node.name) for pool in pools if pool.like in given]
+        nodes = (*case.cluster.nodes, *(pool.node for pool in pools))
+        cluster, notes = with_missing_storage(replace(case.cluster, nodes=nodes, csi_nodes=(*given.values(), *twins)))
+        had = [note for note in case.notes if self.present or note != NO_CLASS]
+        self._case = replace(case, cluster=cluster, notes=tuple(dict.fromkeys((*had, *notes))))
+
+    def case(self, counts: Sequence[int]) -> Case:
+        """The case with so many nodes of each pool."""
+        cluster: Cluster = self._case.cluster
+        nodes, csi_nodes = [*cluster.nodes[: self.present]], {csi.name: csi for csi in cluster.csi_nodes}
+        taken = {node.name for node in nodes}
+        for pool, node, count in zip(self.pools, cluster.nodes[self.present :], counts, strict=True):
+            names = (name for number in counting(bool(pool.like)) if (name := f"{node.name}-{number:d}") not in taken)
+            csi = csi_nodes.pop(node.name, None)
+            for _, name in zip(range(count), names, strict=False):
+                nodes.append(_renamed(node, name))
+                csi_nodes |= {name: replace(csi, name=name)} if csi else {}
+        applied = cluster.applied_kinds | ({"Node"} if any(counts) else set())
+        cluster = replace(cluster, nodes=tuple(nodes), csi_nodes=tuple(csi_nodes.values()), applied_kinds=applied)
+        return replace(self._case, cluster=cluster)

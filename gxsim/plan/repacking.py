@@ -1,0 +1,53 @@
+"""A cluster in which every pod that could run elsewhere waits for a node, so that a packing may give it any."""
+
+from collections.abc import Collection, Hashable, Sequence
+
+import numpy as np
+
+from gxsim.loader.case import Case
+from gxsim.model.volume_drivers import ZONE
+from gxsim.packing.groups import Waiting, waiting_in
+from gxsim.packing.kinds import tied_pods
+from gxsim.plan.resource_measures import pending_pods
+from gxsim.plan.scheduled import belongs_to_node
+from gxsim.scheduler import place, trial_state
+from gxsim.state import PENDING, ClusterState
+from gxsim.study.node_loss_headroom import may_move, recreate
+from gxsim.study.start import unscheduled
+
+
+def unbound(case: Case, left_out: Collection[str] = ()) -> ClusterState:
+    """The state of *case* in which only those pods have a node that cannot leave it; those *left_out* are gone."""
+    state = unscheduled(case)
+    for pod in np.flatnonzero(state.pod_active).tolist():
+        node = int(state.pod_node[pod])
+        if node == PENDING and state.pod_key(pod) in left_out:
+            state.delete(pod)
+        elif node != PENDING and not state.pod_static[pod] and may_move(state, pod, [node]):
+            recreate(state, pod)
+    place(state, [pod for pod in pending_pods(state) if belongs_to_node(state, pod)], profile=case.profile)
+    return state
+
+
+def waiting_without(waiting: Waiting, nodes: Sequence[int]) -> Waiting:
+    """*waiting* once *nodes* are gone with their pods, and with those whose volumes only they reach."""
+    if not nodes:
+        return waiting
+    state = trial_state(waiting.state)
+    is_left = state.node_exists & ~np.isin(np.arange(len(state.nodes)), nodes)
+    tied = [group for group in waiting.groups if tied_pods(state, group) and not (group.allowed & is_left).any()]
+    there = np.flatnonzero(state.pod_exists & np.isin(state.pod_node, nodes)).tolist()
+    for pod in (*there, *(pod for group in tied for pod in group.pods)):
+        state.delete(pod)
+    for node in nodes:
+        state.remove_node(node)
+    return waiting_in(state, waiting.profile)
+
+
+def alike_nodes(waiting: Waiting, nodes: Sequence[int], marks: Sequence[Hashable] | None = None) -> list[list[int]]:
+    """*nodes* in kinds: the same room, the same pods allowed, the same zone, and the same of *marks*."""
+    allowed, kinds = np.unique([group.allowed for group in waiting.groups], axis=0), dict[Hashable, list[int]]()
+    for place_of_node, node in enumerate(nodes):
+        key = waiting.free[node].tobytes(), allowed[:, node].tobytes(), waiting.state.nodes[node].labels.get(ZONE)
+        kinds.setdefault((key, marks and marks[place_of_node]), []).append(node)
+    return [*kinds.values()]

@@ -1,0 +1,62 @@
+"""Whether the scheduler by itself finds a node for every pod, now and after each loss that is to be survived."""
+
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.model.volume_drivers import ZONE
+from gxsim.packing.kinds import Survive
+from gxsim.plan.resource_measures import pending_pods
+from gxsim.scheduler import Framework, Profile
+from gxsim.state import ClusterState, kind_of, workload_of
+from gxsim.study.node_loss_headroom import lose, losses
+
+Nodes = tuple[int, ...]
+
+
+class Shortage(NamedTuple):
+    """The Pending *pods* of a *state*, without the nodes or the *zone* that are *lost*; empty: nothing is."""
+
+    state: ClusterState
+    profile: Profile
+    pods: list[int]
+    lost: str = ""
+    zone: str = ""
+
+    @property
+    def workload(self) -> str:
+        """That of the first pod."""
+        return workload_of(self.state, self.pods[0])
+
+    @property
+    def refusal(self) -> str:
+        """What the scheduler says of the first pod."""
+        return Framework(self.state, self.profile).decide(self.pods[0]).message()
+
+
+def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, str]]:
+    """The nodes of each loss that is played, and its zone if it is one."""
+    zones = np.array([node.labels.get(ZONE, "") for node in state.nodes])
+    for zone in sorted(set(zones[state.node_exists].tolist()) - {""}) if survive.zone else ():
+        yield tuple(np.flatnonzero(state.node_exists & (zones == zone)).tolist()), zone
+    if survive.nodes:
+        everything = tuple(np.flatnonzero(state.node_exists).tolist())
+        yield from ((nodes, "") for nodes in losses(state, survive.nodes) or [everything])
+
+
+def shortage_of(state: ClusterState, profile: Profile, survive: Survive, left_out: Collection[str]) -> Shortage | None:
+    """The first case in which pods of *state* have no node, but for those *left_out*, by ``namespace/name``."""
+    if pods := [pod for pod in pending_pods(state) if state.pod_key(pod) not in left_out]:
+        return Shortage(state, profile, pods)
+    for nodes, zone in losses_of(state, survive):
+        loss = lose(state, nodes, profile)
+        if loss.pending:
+            lost = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
+            return Shortage(loss.state, profile, [decision.pod for decision in loss.pending], lost, zone)
+    return None
+
+
+def belongs_to_node(state: ClusterState, pod: int) -> bool:
+    """Whether *pod* comes and goes with its node."""
+    return kind_of(state, pod) == "DaemonSet" or bool(state.pod_static[pod])

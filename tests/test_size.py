@@ -1,0 +1,221 @@
+"""``gxsim size``: its answers against an exhaustive search, against ``place`` and ``whatif``, and in words."""
+
+import itertools
+import json
+import math
+import os
+import shlex
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.plan.repacking import unbound
+from gxsim.plan.resource_measures import pending_pods
+from gxsim.scheduler import Framework
+from tests.test_diff_beside_snapshot import deployment, running, write
+
+HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
+RULES = (
+    "none",
+    "apart",
+    "zones apart",
+    "away",
+    "near",
+    "together",
+    "spread",
+    "host spread",
+    "port",
+    "zone a",
+    "volume",
+)
+FOUR = "cpu=4,memory=16Gi"
+
+
+def workload(name, replicas, cpu, rule="none", other="a"):
+    def term(kind, app, key):
+        required = [{"topologyKey": key, "labelSelector": {"matchLabels": {"app": app}}}]
+        return {"affinity": {kind: {"requiredDuringSchedulingIgnoredDuringExecution": required}}}
+
+    def spread(key):
+        rule = {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule"}
+        return {"topologySpreadConstraints": [rule | {"labelSelector": {"matchLabels": {"app": name}}}]}
+
+    claim = {"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
+    more = {
+        "apart": term("podAntiAffinity", name, HOST),
+        "zones apart": term("podAntiAffinity", name, ZONE),
+        "away": term("podAntiAffinity", other, HOST),
+        "near": term("podAffinity", other, HOST),
+        "together": term("podAffinity", name, ZONE),
+        "spread": spread(ZONE),
+        "host spread": spread(HOST),
+        "zone a": {"nodeSelector": {ZONE: "a"}},
+        "volume": {"volumes": [{"name": "data", "ephemeral": {"volumeClaimTemplate": claim}}]},
+    }
+    container = {"name": "main", "image": "a", "resources": {"requests": {"cpu": str(cpu), "memory": "1Gi"}}}
+    container |= {"ports": [{"containerPort": 80, "hostPort": 80}]} if rule == "port" else {}
+    template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [container], **more.get(rule, {})}}
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template}
+    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec}
+
+
+def written(folder, *objects):
+    disks = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "ebs.csi.aws.com"}
+    default = {"name": "disk", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
+    disks |= {"metadata": default, "volumeBindingMode": "WaitForFirstConsumer"}
+    (folder / "apps.json").write_text(json.dumps([disks, *objects]))
+    return folder / "apps.json"
+
+
+@pytest.fixture
+def asked():
+    def ask(file, words):
+        result = CliRunner().invoke(app, ["size", "-f", str(file), *shlex.split(words)])
+        if isinstance(result.exception, gxsim.ScenarioError):
+            return 2, str(result.exception)
+        return result.exit_code, " ".join(result.output.split())
+
+    return ask
+
+
+def fits_somehow(case):
+    """Whether the filters of the scheduler let all pods in, in any order and on any nodes."""
+    seen = set()
+
+    def search(state):
+        framework, pods = Framework(state, case.profile), pending_pods(state)
+        for pod in {int(state.pod_owner[pod]): pod for pod in pods}.values():
+            for node in framework.feasible(pod).nonzero()[0].tolist():
+                places = [*zip(state.pod_owner.tolist(), state.pod_node.tolist(), strict=True)]
+                places[pod] = places[pod][0], node
+                if (key := tuple(sorted(places))) not in seen:
+                    seen.add(key)
+                    Framework(after := state.copy(), case.profile).bind(pod, node)
+                    if search(after):
+                        return True
+        return not pods
+
+    return search(unbound(case))
+
+
+@pytest.mark.slow
+@settings(max_examples=int(os.environ.get("GXSIM_SIZE_EXAMPLES", "25")), deadline=None)
+@given(st.lists(st.tuples(st.integers(1, 2), st.integers(1, 3), st.sampled_from(RULES)), min_size=2, max_size=3))
+def test_the_best_packing_is_that_of_an_exhaustive_search(tmp_path_factory, workloads):
+    file = written(
+        tmp_path_factory.mktemp("size"), *(workload(*one[:1], *one[1]) for one in zip("abc", workloads, strict=False))
+    )
+    shapes = {"cpu=3,memory=8Gi,zone=a,volumes=1,name=small": 3, "cpu=5,memory=8Gi,zone=b,volumes=2,name=large": 4}
+    costs = {counts: 3 * counts[0] + 4 * counts[1] for counts in itertools.product(range(3), repeat=2) if any(counts)}
+
+    def case_with(counts):
+        return gxsim.load(
+            file, [f"{shape},count={count}" for shape, count in zip(shapes, counts, strict=True) if count]
+        )
+
+    least = next(
+        (costs[counts] for counts in sorted(costs, key=costs.get) if fits_somehow(case_with(counts))), math.inf
+    )
+    answer = gxsim.size(file, [f"{shape},price={price},max=2" for shape, price in shapes.items()])
+    plans = {plan: [row for row in answer.mixes.rows() if row["plan"] == plan] for plan in ("scheduler", "packing")}
+    found = sum(row["cost_per_month"] for row in plans["packing"] or plans["scheduler"]) / 730 or math.inf
+    assert (answer.bound, found) == pytest.approx((least, least))
+    if answer.passed:
+        assert gxsim.place(file, [row["option"].split()[1] for row in plans["scheduler"]]).waiting == 0
+
+
+def test_the_cheapest_mix_is_proven_and_has_a_runner_up(asked, tmp_path):
+    shapes = "--shape cpu=8,memory=32Gi,price=0.38 --shape cpu=16,memory=64Gi,price=0.64"
+    code, text = asked(written(tmp_path, workload("web", 20, 2)), f"{shapes} -q")
+    assert (code, text) == (
+        0,
+        "2 nodes cpu=16 and 1 node cpu=8: 1.66 an hour, 1,212 a month, the cheapest of all mixes that fit "
+        "(proven; next best 1.78).",
+    )
+
+
+def test_where_the_scheduler_needs_more_than_a_packing_both_are_said(tmp_path):
+    answer = gxsim.size(written(tmp_path, workload("a", 4, 1), workload("b", 1, 4)), FOUR)
+    assert [(row["plan"], row["nodes"]) for row in answer.mixes.rows()] == [("scheduler", 5), ("packing", 2)]
+    assert "With the best packing, 2 nodes cpu=4 would do (proven)" in str(answer)
+    assert sorted(answer.table("packing").node.value_counts()) == [1, 4]
+
+
+@pytest.mark.parametrize(
+    ("options", "nodes"),
+    [
+        ({}, 3),
+        ({"survive": "node"}, 4),
+        ({"survive": "node=2"}, 5),
+        ({"survive": "zone"}, 5),
+        ({"growth": "50%"}, 5),
+        ({"scale": "web=4"}, 1),
+        ({"max_replicas": True}, 6),
+    ],
+)
+def test_losses_and_growth_take_nodes(tmp_path, options, nodes):
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    scaler = {"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": {"name": "web"}}
+    file = written(tmp_path, workload("web", 12, 1), scaler | {"spec": {"maxReplicas": 24, "scaleTargetRef": target}})
+    answer = gxsim.size(file, FOUR, **options)
+    assert (sum(answer.mixes.columns["nodes"]), answer.bound) == (nodes, nodes)
+
+
+def test_daemon_sets_take_their_part_of_each_node(tmp_path):
+    agent = workload("agent", 1, 1) | {"kind": "DaemonSet"}
+    del agent["spec"]["replicas"]
+    assert gxsim.size(written(tmp_path, agent, workload("web", 12, 1)), FOUR).mixes.columns["nodes"] == [4]
+
+
+def test_nodes_of_the_input_stay_or_can_go(tmp_path):
+    case = gxsim.load(written(tmp_path, workload("web", 6, 1)), f"{FOUR},count=5,price=0.1EUR")
+    fewer = gxsim.size(case)
+    assert "2 of 5 nodes can go (node-4 and node-3), which saves 0.20 EUR an hour, 146 EUR a month" in str(fewer)
+    assert gxsim.whatif(case, remove_node=fewer.mixes.columns["shape"]).after.waiting == 0
+    assert str(gxsim.size(case, scale="web=22")).startswith("Add 1 node like node-0")
+    assert str(gxsim.size(case, "cpu=8,memory=32Gi", new_nodes=True)).startswith("1 node cpu=8")
+
+
+def test_a_pod_that_is_pending_for_good_in_a_snapshot_needs_no_node(tmp_path):
+    spec = {"containers": [{"name": "a", "image": "a"}], "nodeSelector": {"pool": "gone"}}
+    stuck = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "stuck", "namespace": "shop", "uid": "1"}}
+    file = write(
+        tmp_path / "c.json", [*running([deployment()]), stuck | {"spec": spec, "status": {"phase": "Pending"}}]
+    )
+    for answer in (gxsim.size(file), gxsim.size(file, FOUR, new_nodes=True)):
+        assert answer.passed
+        assert [note.reason.endswith("shop/stuck") for note in answer.notes if note.first] == [True]
+
+
+def test_shapes_come_from_a_file_too(asked, tmp_path):
+    (tmp_path / "own.csv").write_text(
+        "type;allocatable_cpu_milli;allocatable_memory_mib;price_per_hour\r\nS;4000;8192;0,5\r\n"
+    )
+    assert asked(written(tmp_path, workload("web", 6, 1)), f"--shapes {tmp_path / 'own.csv'}")[1].startswith(
+        "2 nodes S: 1.00"
+    )
+
+
+@pytest.mark.parametrize(
+    ("objects", "words", "code", "said"),
+    [
+        (
+            [workload("web", 1, 5)],
+            FOUR,
+            1,
+            "is enough: kube-scheduler leaves 1 pod Pending; for default/web no node fits (CPU)",
+        ),
+        ([workload("web", 9, 1)], f"{FOUR},max=2", 1, "No number of these nodes is enough"),
+        ([workload("web", 4, 1, "zones apart")], FOUR, 1, "for default/web no node fits (anti-affinity)"),
+        ([], FOUR, 2, "the input has no pods"),
+        ([workload("web", 1, 1)], "m6i.xlarg", 2, "did you mean 'm6i.xlarge'"),
+        ([workload("web", 1, 1)], f"{FOUR} --survive rack", 2, "expected node, node=2"),
+    ],
+)
+def test_what_cannot_be_is_named(asked, tmp_path, objects, words, code, said):
+    result = asked(written(tmp_path, *objects), f"--shape {words}")
+    assert (result[0], said in result[1]) == (code, True), result
