@@ -33,6 +33,7 @@ RULES = (
     "volume",
 )
 FOUR = "cpu=4,memory=16Gi"
+QUOTA = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q"}, "spec": {"hard": {"pods": "4"}}}
 
 
 def workload(name, replicas, cpu, rule="none", other="a"):
@@ -209,8 +210,17 @@ def test_shapes_come_from_a_file_too(asked, tmp_path):
             1,
             "is enough: kube-scheduler leaves 1 pod Pending; for default/web no node fits (CPU)",
         ),
-        ([workload("web", 9, 1)], f"{FOUR},max=2", 1, "No number of these nodes is enough"),
-        ([workload("web", 4, 1, "zones apart")], FOUR, 1, "for default/web no node fits (anti-affinity)"),
+        ([workload("web", 9, 1)], f"{FOUR},max=2", 1, "No number of these nodes up to their max is enough"),
+        (
+            [workload("web", 4, 1, "zones apart")],
+            FOUR,
+            1,
+            "is enough: kube-scheduler leaves 1 pod Pending; for default/web no node fits (anti-affinity)",
+        ),
+        ([workload("web", 4, 1, "zone a")], FOUR, 1, f"label:{ZONE}=a in a shape gives them"),
+        ([workload("web", 4, 1, "zone a")], f"{FOUR},label:{ZONE}=a", 0, "1 node cpu=4"),
+        ([workload("web", 9, 1), QUOTA], FOUR, 1, "Not planned for: 5 pods that admission refuses"),
+        ([workload("web", 6, 1, "host spread")], f"{FOUR} --survive node", 0, "No packing takes less than 3 nodes"),
         ([], FOUR, 2, "the input has no pods"),
         ([workload("web", 1, 1)], "m6i.xlarg", 2, "did you mean 'm6i.xlarge'"),
         ([workload("web", 1, 1)], f"{FOUR} --survive rack", 2, "expected node, node=2"),

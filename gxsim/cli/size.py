@@ -14,7 +14,7 @@ def size(
     filename: Files,
     shape: Annotated[
         list[str] | None,
-        typer.Option(help="What to buy: m6i.xlarge, or cpu=8,memory=32Gi,price=0.38; also zone, max. Repeatable."),
+        typer.Option(help="What to buy: m6i.xlarge, or cpu=8,memory=32Gi,price=0.38; also zone, max, label:KEY."),
     ] = None,
     shapes: Annotated[Path | None, typer.Option(metavar="FILE", help="A CSV file with shapes of your own.")] = None,
     survive: Annotated[

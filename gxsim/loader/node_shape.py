@@ -20,6 +20,7 @@ DEFAULTS = {"count": "1", "name": "node", "pods": "110", "storage": "100Gi", "zo
 GPUS = "nvidia.com/gpu"  # what ``gpu`` means
 REQUIRED = ("cpu", "memory")
 TYPE = "type"
+LABEL = "label:"  # begins the name of a field that is a label of the nodes
 VOLUMES = "volumes"  # that a node attaches, of each driver
 ATTACH_LIMIT = "gxsim/attach-limit"  # the annotation that has them, also in the manifest of such a node
 EXAMPLE = Argument("node_shapes", "count=4,cpu=16,memory=64Gi", "gxsim.load")
@@ -34,13 +35,14 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
 
     Fields: ``cpu`` and ``memory`` must be given; ``count`` 1, ``name`` node, ``pods`` 110, ``storage`` 100Gi, ``zone``
     none unless given; ``gpu``, any resource with its domain, such as ``amd.com/gpu``, and huge pages, such as
-    ``hugepages-2Mi``, none; ``volumes`` that it attaches as many as the other nodes; ``price`` for an hour unknown.
-    A machine ``type``, which may stand first without its name, gives what is not given. Raises ScenarioError.
+    ``hugepages-2Mi``, none; ``volumes`` that it attaches as many as the other nodes; ``price`` for an hour unknown;
+    ``label:KEY`` is a label. A machine ``type``, which may stand first without its name, gives what is not given.
+    Raises ScenarioError.
     """
     given = _fields(shape)
     known = _machine_type(shape, given)
     fields = {**DEFAULTS, **_fields_of(known), **given}
-    extended = {name: amount for name, amount in fields.items() if is_extended(name)}
+    extended = {name: amount for name, amount in fields.items() if is_extended(name) and not name.startswith(LABEL)}
     missing = [name for name in REQUIRED if name not in fields]
     if missing:
         raise ScenarioError(
@@ -65,6 +67,7 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
     labels = {ZONE: fields["zone"]} if fields["zone"] else {}
     if known:
         labels |= {TYPE_LABELS[0]: known.type, "kubernetes.io/arch": known.arch, "beta.kubernetes.io/arch": known.arch}
+    labels |= {name.removeprefix(LABEL): value for name, value in fields.items() if name.startswith(LABEL)}
     return tuple(
         _node(name, labels, amounts=allocatable, annotations=annotations)
         for name in itertools.islice(names, numbers["count"])
@@ -98,7 +101,7 @@ def _fields_of(known: MachineType | None) -> dict[str, str]:
 def written_fields(shape: str) -> list[tuple[str, str]]:
     """Name and value of each field of *shape*, unchecked; a first one without a name is the machine type."""
     parts = (part.partition("=") for part in _with_named_type(shape).split(","))
-    return [(name.strip().lower(), value.strip()) for name, _, value in parts]
+    return [(name.strip() if LABEL in name else name.strip().lower(), value.strip()) for name, _, value in parts]
 
 
 def _with_named_type(shape: str) -> str:
@@ -140,12 +143,14 @@ def _fields(shape: str) -> dict[str, str]:
     fields = dict[str, str]()
     for part in _with_named_type(shape).split(","):
         name, equals, value = (text.strip() for text in part.partition("="))
-        name = GPUS if name.lower() == "gpu" else name if name.startswith(HUGE_PAGES) else name.lower()
+        name = GPUS if name.lower() == "gpu" else name if name.startswith((HUGE_PAGES, LABEL)) else name.lower()
         if not equals or not value:
             raise ScenarioError(
                 Argument("node_shapes", shape), f"expected name=value, got {part!r}; for example {EXAMPLE.value}"
             )
-        if name not in (*DEFAULTS, *REQUIRED, VOLUMES, "price", TYPE) and not is_extended(name):
+        if name not in (*DEFAULTS, *REQUIRED, VOLUMES, "price", TYPE) and not (
+            is_extended(name) or name.startswith(LABEL)
+        ):
             problem = f"unknown field {name!r}; {unknown_name(name, [*REQUIRED, *DEFAULTS, 'gpu', VOLUMES, 'price'])}"
             raise ScenarioError(Argument("node_shapes", shape), problem)
         if fields.setdefault(name, value) != value:

@@ -32,11 +32,13 @@ class Group(NamedTuple):
     @property
     def has_rules(self) -> bool:
         """Whether other pods can keep these off a node that has room."""
-        template = self.template
-        spreads = any(rule.when_unsatisfiable == "DoNotSchedule" for rule in template.topology_spread_constraints)
-        return bool(
-            spreads or template.host_ports or template.pod_affinity.required or template.pod_anti_affinity.required
-        )
+        own = self.template
+        return bool(self.has_spread or own.host_ports or own.pod_affinity.required or own.pod_anti_affinity.required)
+
+    @property
+    def has_spread(self) -> bool:
+        """Whether these have a spread constraint that must hold."""
+        return any(rule.when_unsatisfiable == "DoNotSchedule" for rule in self.template.topology_spread_constraints)
 
 
 class Waiting(NamedTuple):
@@ -53,13 +55,11 @@ class Waiting(NamedTuple):
         is_there = other.namespace in term.namespaces or (selector is not None and selector.matches(labels))
         return is_there and term.selects(own.labels, other.labels)
 
-    def is_alone(self, group: Group) -> bool:
-        """Whether no node takes two pods of *group*."""
+    def is_alone(self, group: Group, key: str = HOSTNAME) -> bool:
+        """Whether no two pods of *group* share a node, or a domain of *key*."""
         own = group.template
-        terms = own.pod_anti_affinity.required
-        return bool(own.host_ports) or any(
-            term.topology_key == HOSTNAME and self.means(term, own, own) for term in terms
-        )
+        terms = (term for term in own.pod_anti_affinity.required if term.topology_key == key)
+        return (bool(own.host_ports) and key == HOSTNAME) or any(self.means(term, own, own) for term in terms)
 
 
 def waiting_in(state: ClusterState, profile: Profile) -> Waiting:

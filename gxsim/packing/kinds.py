@@ -1,7 +1,7 @@
 """What is proven about numbers of nodes of a few kinds: whether any placement fits them, also after a loss."""
 
 from collections.abc import Hashable, Iterator, Sequence
-from itertools import combinations_with_replacement
+from itertools import combinations, combinations_with_replacement
 from typing import NamedTuple
 
 import numpy as np
@@ -16,6 +16,7 @@ from gxsim.packing.patterns import Cut, Ints, Pattern, Patterns
 from gxsim.state import CPU, MEMORY, ClusterState
 
 MOST_KINDS = 24  # for patterns, and for trying the loss of each
+MOST_ZONES = 6  # of which all sets are asked for a node
 MOST_SIZES = 200  # for patterns
 MOST_FOR_GREEDY = 2000  # pods, with which a simple packing is tried first
 
@@ -41,12 +42,18 @@ def tied_pods(state: ClusterState, group: Group) -> bool:
     return any(claim and claim.bound for claim in claims)
 
 
+def _distinct(cuts: Sequence[Cut]) -> list[Cut]:
+    """The strongest of those *cuts* that have the same weights."""
+    return [*{cut.weights.tobytes(): cut for cut in sorted(cuts, key=lambda cut: cut.least)}.values()]
+
+
 class Kinds:
     """The pods of *probe* on any number of nodes like those in its rows *nodes*, which are to *survive* a loss."""
 
     def __init__(self, probe: Waiting, nodes: Sequence[int], survive: Survive):
         self.survive, self.zones = survive, [probe.state.nodes[node].labels.get(ZONE, "") for node in nodes]
-        sizes, self._size_of, self._apart = dict[Hashable, int](), dict[str, int](), list[tuple[int, int]]()
+        sizes, self._size_of = dict[Hashable, int](), dict[str, int]()
+        self._apart, self._apart_after_loss = list[Cut](), list[Cut]()
         rows, demand = list[tuple[Ints, NDArray[np.bool_], bool]](), list[int]()
         for group in probe.groups:
             row = group.requests, group.allowed[nodes], tied_pods(probe.state, group)
@@ -56,7 +63,10 @@ class Kinds:
                 demand.append(0)
             demand[size] += len(group.pods)
             self._size_of |= dict.fromkeys(map(probe.state.pod_key, group.pods), size)
-            self._apart += [(size, len(group.pods))] * probe.is_alone(group)
+            apart = [*self._own_nodes(probe, group, row[1])]
+            self._apart += apart
+            self._apart_after_loss += () if group.template.lasting_claims else apart  # others may wait for their node
+        self._apart, self._apart_after_loss = (_distinct(cuts) for cuts in (self._apart, self._apart_after_loss))
         requests, allowed, self._is_tied = map(np.array, zip(*rows, strict=True))
         self._patterns, self._demand = Patterns(requests, allowed, probe.free[nodes]), np.array(demand)
         self.free = self._patterns.free
@@ -89,7 +99,8 @@ class Kinds:
             return True
         for left in self.remainders(counts):
             demand = self._demand_on(left.counts, counts)
-            cuts = [cut for cut in self._sums(demand) if cut.is_broken_by(left.counts)]
+            apart = self._apart if (left.counts == counts).all() else self._apart_after_loss
+            cuts = [cut for cut in (*self._patterns.sums(demand), *apart) if cut.is_broken_by(left.counts)]
             if not cuts and by_patterns and isinstance(cover := self._cover(demand, left.counts), Cut):
                 cuts = [cover]
             for weights, least in cuts if mixes else ():
@@ -121,10 +132,14 @@ class Kinds:
         waits = self._is_tied & allowed[:, counts > 0].any(axis=1) & ~allowed[:, left > 0].any(axis=1)
         return np.asarray(self._demand * ~waits, np.int64)
 
-    def _sums(self, demand: Ints) -> Iterator[Cut]:
-        yield from self._patterns.sums(demand)
-        for size, pods in dict(sorted(self._apart)).items():
-            yield Cut(self._patterns.allowed[size].astype(float), min(pods, int(demand[size])))
+    def _own_nodes(self, probe: Waiting, group: Group, allowed: NDArray[np.bool_]) -> Iterator[Cut]:
+        """That each pod of *group* has a node or a zone of its own, if it needs one; it is *allowed* (kinds,)."""
+        if probe.is_alone(group):
+            yield Cut(allowed.astype(float), len(group.pods))
+        zones = sorted(set(np.array(self.zones)[allowed].tolist()))
+        if probe.is_alone(group, ZONE) and "" not in zones and len(zones) <= MOST_ZONES:
+            for some in combinations(zones, max(0, len(zones) - len(group.pods) + 1)):
+                yield Cut((allowed & np.isin(self.zones, some)).astype(float), 1)
 
     def _cover(self, demand: Ints, counts: Ints) -> Cut | list[tuple[Pattern, float]]:
         """As ``Patterns.cover``; one that fewer nodes had is kept, so that the others are free for what it leaves."""

@@ -28,13 +28,14 @@ MOST_REFUSALS = 8  # of nodes in a row that cannot be emptied for lack of room, 
 class Removal(NamedTuple):
     """The rows of the *nodes* that go, in their order, and the *state* then; *shortage* is why no further one does.
 
-    No packing saves more than *bound*. *is_played* says that ``whatif`` has confirmed it.
+    No packing saves more than *bound*, which is None where the cluster lacks room for a loss as it is.
+    *is_played* says that ``whatif`` has confirmed it.
     """
 
     nodes: list[int]
     state: ClusterState
     shortage: Shortage | None
-    bound: float
+    bound: float | None
     is_played: bool
 
 
@@ -45,6 +46,8 @@ def removal(
 
     Servers stay, and so do nodes that are not Ready, and those with a volume or a pod that cannot leave.
     """
+    if lacking := shortage_of(state, case.profile, survive, left_out):
+        return Removal([], state, lacking, None, is_played=False)
     with_data = {
         node for volume in state.storage.volumes.values() if volume.claim for node in disk_nodes(state, volume)
     }

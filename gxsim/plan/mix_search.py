@@ -23,7 +23,7 @@ from gxsim.state import CPU, ClusterState
 Counts = tuple[int, ...]  # nodes of each pool
 # Chosen, so that an answer takes a second or two for some hundred pods:
 PODS_BY_TRIALS = 2400  # pods of the cluster times mixes that the scheduler is given only as they are cheaper
-MOST_MIXES = 60  # that are looked at in the order of their costs
+MOST_MIXES = 12  # that are looked at in the order of their costs
 FINEST_SHARE = 0.005  # of all nodes, to which their number is sought
 LARGER_PACKINGS = 3  # that are tried, each with that share more, where none was found on the cheapest mix
 
@@ -33,7 +33,7 @@ class Findings:
     """``scheduled`` is the cheapest mix found that the scheduler fills, ``packed`` a cheaper one with its ``packing``.
 
     No mix costs less than ``bound``, which is inf where none is enough. ``runner_up`` is the next cheapest without all
-    nodes of the first. ``shortage`` is what the scheduler leaves of ``packed``, else of the largest mix that it got.
+    nodes of the first. ``shortage`` is what the scheduler leaves of ``packed``, else of the ``largest`` mix it got.
     """
 
     scheduled: Counts | None = None
@@ -42,6 +42,7 @@ class Findings:
     bound: float = 0.0
     runner_up: Counts | None = None
     shortage: Shortage | None = None
+    largest: Counts | None = None
     is_interrupted: bool = False
 
 
@@ -59,6 +60,9 @@ class MixSearch:
         )
         homeless = (pod for group in probe.groups if not group.allowed.any() for pod in group.pods)
         self._homeless = set(map(probe.state.pod_key, homeless))
+        # A lost node stays an empty domain of a spread, and a pod that waits for its volume keeps no other away:
+        ruled = (group for group in probe.groups if group.has_rules)
+        self._is_open = any(survive) and any(group.has_spread or group.template.lasting_claims for group in ruled)
         self._pods = sum(len(group.pods) for group in probe.groups)
         self._most = np.minimum(self._most, self._pods + survive.nodes + survive.zone)
         sizes = np.ones(len(new)) if np.ptp(costs) else probe.free[new, CPU] / max(probe.free[new, CPU].max(), 1)
@@ -71,7 +75,7 @@ class MixSearch:
             zones=self._kinds.zones,
         )
         self._shortages: dict[Counts, Shortage | None] = {}
-        self._trials = PODS_BY_TRIALS // (self._pods * (1 + any(survive)))
+        self._trials = min(MOST_MIXES, PODS_BY_TRIALS // (self._pods * (1 + any(survive))))
 
     def findings(self) -> Findings:
         """Ctrl-C ends the search with the best answer so far, if there is one."""
@@ -89,7 +93,7 @@ class MixSearch:
         first = self._next()
         found.bound = math.inf if first is None else self._cost(first)
         if self._homeless:
-            ones = tuple(min(1, pool.most) for pool in self.pools.pools)
+            found.largest = ones = tuple(min(1, pool.most) for pool in self.pools.pools)
             case = self.pools.case(ones)
             state = unbound(case, self.left_out)
             pods = [pod for pod in pending_pods(state) if state.pod_key(pod) in self._homeless]
@@ -100,6 +104,8 @@ class MixSearch:
             self._shrink(found)
         if first is not None:
             self._go_through_cheaper(found, first)
+        elif found.scheduled is not None:  # as pods wait for lost nodes, for which the bound asks room
+            found.bound = 0.0
         if found.packed is not None:
             found.shortage = self._shortage(found.packed)
         elif found.scheduled is not None and not self._is_below(found.bound, found.scheduled) and np.ptp(self.costs):
@@ -125,7 +131,7 @@ class MixSearch:
         """Add nodes for the Pending pods: of the cheapest pool for them, then of all, until more do not help."""
         seen = list[tuple[str, int]]()
         while sum(counts) + self.pools.present and (shortage := self._shortage(counts)):
-            found.shortage, tries = shortage, len(seen)
+            found.shortage, found.largest, tries = shortage, counts, len(seen)
             seen.append((shortage.workload, len(shortage.pods)))
             needed = np.minimum(self._needed(shortage) * 2 ** max(0, tries - 1), self._most - counts)
             if not needed.any() or (tries > 4 and len(set(seen[-3:])) == 1) or sum(counts) >= MOST_NODES:
@@ -219,6 +225,8 @@ class MixSearch:
 
     def _packing(self, counts: Counts) -> ClusterState | bool:
         """As ``Kinds.packing`` of *counts*, if each loss leaves one, too."""
+        if self._is_open:
+            return True
         case, whole = self.pools.case(counts), self._whole(counts)
         waiting = waiting_in(unbound(case, self.left_out), case.profile)
         kinds = np.append(

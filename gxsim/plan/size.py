@@ -26,14 +26,14 @@ from gxsim.plan.edits import edits
 from gxsim.plan.fewer_nodes import Removal, removal
 from gxsim.plan.headroom import without_stranded
 from gxsim.plan.mix_search import Counts, Findings, MixSearch
-from gxsim.plan.place import place_case
+from gxsim.plan.place import TO_AN_END, Placed, place_case
 from gxsim.plan.pools import Pool, Pools, pools_of, shapes_in, without_nodes
 from gxsim.plan.repacking import unbound
 from gxsim.plan.resource_measures import pending_pods
 from gxsim.plan.revisions import Revision, changed_case
 from gxsim.plan.scheduled import Shortage, belongs_to_node, shortage_of
-from gxsim.state import PENDING, ClusterState
-from gxsim.study.beginning import Beginning
+from gxsim.state import PENDING, ClusterState, workload_of
+from gxsim.study.beginning import Beginning, refused_pods
 from gxsim.study.case import Input, case_of
 from gxsim.units import counted, listed
 
@@ -86,13 +86,15 @@ class Sizing(Answer):
     price_dates: tuple[str, ...] = ()
     bound: float = 0.0
     most_saved: float | None = None
+    is_enough: bool = False  # whether the nodes of the input are
+    is_at_most: bool = False  # whether a shape has all the nodes that it may have, and too few
     shortage: Shortage | None = None
     is_interrupted: bool = False
 
     @property
     def passed(self) -> bool:
-        """Whether nodes were found on which the scheduler places every pod."""
-        return self.state is not None
+        """Whether nodes were found on which the scheduler places every pod, and admission refuses none."""
+        return self.state is not None and not len(self.beginning.refused)
 
 
 @collector_paused()
@@ -131,7 +133,7 @@ def size(
     pools, notes = pools_of(texts, case.cluster, needs_zones=loss.zone or _has_zone_rules(case))
     if loss.zone and not any(pool.zone for pool in pools):
         raise ScenarioError(Argument("survive", "zone"), "no node and no shape has a zone; give one, such as zone=a")
-    stuck = {pod.key for pod in case.cluster.pods if pod.uid and not pod.node_name}
+    stuck = {pod.key for pod in case.cluster.pods if (pod.uid or pod.unschedulable) and not pod.node_name}
     case = without_nodes(case) if new_nodes else case
     market = Pools(replace(case, notes=(*case.notes, *notes)), pools)
     probe, left_out, notes = _probe(market, stuck)
@@ -142,7 +144,7 @@ def size(
             spare = loss._replace(nodes=max(loss.nodes, 1))
             costs, prices = _costs(given, notes)
             gone = removal(case, state, probe, costs=costs, survive=spare, left_out=left_out)
-            return _with_fewer(gone, given, spare, placed.beginning.with_notes(notes), prices)
+            return _with_fewer(gone, given, spare, _beginning(placed, notes), prices)
     costs, prices = _costs([pool.node for pool in pools], notes)
     found = MixSearch(market, probe, costs=costs, survive=loss, left_out=left_out).findings()
     return _with_more(found, market, loss, notes, prices)
@@ -203,6 +205,10 @@ def _probe(market: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[st
     for pod in (pod for pod in pending_pods(state) if belongs_to_node(state, pod) and not is_old[pod]):
         for group in waiting.groups:  # a node that its DaemonSets do not fit is of no use
             group.allowed[state.pod_ordinal[pod]] = False
+    if not waiting.groups and (refused := next(refused_pods(state).rows(), None)):
+        raise ScenarioError(
+            "size", f"admission refuses all pods, such as those of {refused['workload']}: {refused['why']}"
+        )
     if not waiting.groups:
         raise ScenarioError("size", "the input has no pods that could run on other nodes; give manifests or a snapshot")
     subject, reason = counted(len(names), "pod"), f"Pending for a reason that no such node ends: {listed(names, 3)}"
@@ -255,6 +261,7 @@ def _with_fewer(
         is_priced=bool(prices),
         price_dates=_dates(prices),
         most_saved=gone.bound,
+        is_enough=True,
         shortage=gone.shortage,
     )
 
@@ -269,8 +276,8 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
             if count
         ]
 
-    placed = place_case(market.case(found.scheduled or [1] * len(market.pools)))
-    beginning = placed.beginning if found.scheduled else _of_input(placed.beginning)
+    placed = place_case(market.case(found.scheduled or found.largest or [1] * len(market.pools)))
+    tried = zip(market.pools, found.largest or (), strict=False)
     packing = found.packing
     bound = np.flatnonzero(packing.pod_active & (packing.pod_node != PENDING)).tolist() if packing else []
     places = sorted((packing.pod_key(pod), packing.nodes[packing.pod_node[pod]].name) for pod in bound if packing)
@@ -279,7 +286,7 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
             [*rows(SCHEDULED, found.scheduled), *rows(PACKED, found.packed), *rows(NEXT, found.runner_up)]
         ),
         packing=PACKING.table({"pod": pod, "node": node} for pod, node in places),
-        beginning=beginning.with_notes(notes),
+        beginning=_beginning(placed, notes),
         survive=survive,
         present=market.present,
         state=without_stranded(placed.state, placed.case.profile) if found.scheduled else None,
@@ -287,13 +294,19 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
         price_dates=_dates(prices),
         bound=found.bound,
         shortage=found.shortage,
+        is_at_most=any(count == pool.most for pool, count in tried),
         is_interrupted=found.is_interrupted,
     )
 
 
-def _of_input(probe: Beginning) -> Beginning:
-    """*probe* without what is said of the few nodes that it was placed on."""
-    return replace(probe, pending=probe.pending.where(lambda _: False), unready_services=())
+def _beginning(placed: Placed, notes: Sequence[Note]) -> Beginning:
+    """That of *placed* with *notes*, and with one on the Jobs that have no pods."""
+    running = {workload_of(placed.state, pod) for pod in np.flatnonzero(placed.state.pod_active).tolist()}
+    jobs = (one for one in placed.case.cluster.workloads if one.kind in TO_AN_END and not one.finished)
+    names = sorted({one.key for one in jobs if one.owner is None} - running)
+    reason = f"no node is planned for pods that run to an end and do not run now: {listed(names, 3)}"
+    of_jobs = [Note(category=LEFT_OUT, subject="Jobs and CronJobs", reason=reason, first=True)] * bool(names)
+    return placed.beginning.with_notes([*notes, *of_jobs])
 
 
 def _dates(prices: Sequence[Price]) -> tuple[str, ...]:

@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.loader.node_shape import LABEL
 from gxsim.loader.prices import HOURS_PER_MONTH, money
 from gxsim.plan.scheduled import belongs_to_node, losses_of
 from gxsim.plan.size import MIXES, NEXT, PACKED, REMOVED, SCHEDULED, Sizing
@@ -25,10 +26,9 @@ RESOURCES = {"cpu": "CPU", "ephemeral-storage": "disk", "pods": "pods per node"}
 
 def size_answer(answer: Sizing) -> Answer:
     """The nodes to add or to remove, how far that is from the best packing, and what limits it."""
-    if answer.most_saved is not None:
-        sentences = [*_fewer(answer)]
-    else:
-        sentences = [*(_more(answer) if answer.passed else _not_enough(answer))]
+    first = _fewer if answer.is_enough else _not_enough if answer.state is None else _more
+    sentences = [*first(answer), *_refused(answer)]
+    sentences += ["The search was stopped; this is the best answer so far."] * answer.is_interrupted
     bound = answer.bound if math.isfinite(answer.bound) else None
     return Answer(
         sentences=sentences,
@@ -90,12 +90,20 @@ def _more(answer: Sizing) -> Iterator[str]:
     yield f"{first} found on which kube-scheduler places every pod."
     least = f"{_hourly(answer.bound)} an hour" if answer.is_priced else counted(round(answer.bound), "node")
     if not len(answer.packing):
-        yield f"No packing takes less than {least} (a gap of {1 - answer.bound / cost:.1%})."
+        if answer.bound:
+            yield f"No packing takes less than {least} (a gap of {1 - answer.bound / cost:.1%})."
         return
     tight = _cost(answer, packed)
     proof = "proven" if _is_at(tight, answer.bound) else f"within {1 - answer.bound / tight:.1%} of the bound, {least}"
-    what = f"{_nodes(packed)} would do" if packed else "the present nodes would do"
+    what = f"{_nodes(packed)} {'more ' * bool(answer.present)}would do" if packed else "the present nodes would do"
+    what += " if all pods may move after a loss" * any(answer.survive)
     yield f"With the best packing, {what} ({'; '.join(filter(None, (_price(packed), proof)))}). There {_short(answer)}."
+
+
+def _refused(answer: Sizing) -> Iterator[str]:
+    if rows := [*answer.beginning.refused.rows()]:
+        pods = counted(sum(one["missing"] for one in rows), "pod")
+        yield f"Not planned for: {pods} that admission refuses, such as of {rows[0]['workload']} ({rows[0]['why']})."
 
 
 def _short(answer: Sizing) -> str:
@@ -112,14 +120,25 @@ def _not_enough(answer: Sizing) -> Iterator[str]:
     if answer.shortage is None or not answer.shortage.refusal:
         yield "No number of these nodes is enough: none of them has room beside the pods of its DaemonSets."
     elif len(answer.packing):
-        yield f"Only a packing fits these nodes, {_nodes(_of(answer, PACKED)) or 'as they are'}: {_short(answer)}."
+        nodes = f"{_nodes(_of(answer, PACKED)) or 'no node'}{' more' * bool(answer.present)}"
+        yield f"The pods fit only if they are moved into the best packing, with {nodes}: {_short(answer)}."
     else:
         verb = "is enough" if math.isinf(answer.bound) else "was found to be enough"
-        yield f"No number of these nodes {verb}: {_short(answer)}."
+        yield f"No number of these nodes{' up to their max' * answer.is_at_most} {verb}: {_short(answer)}."
+        state, pod = answer.shortage.state, answer.shortage.pods[0]
+        if "node affinity" in answer.shortage.refusal and (
+            selector := state.templates[state.pod_template[pod]].node_selector
+        ):
+            fields = ",".join(f"{LABEL}{key}={value}" for key, value in selector.items())
+            yield f"Its pods select labels; {fields} in a shape gives them."
 
 
 def _fewer(answer: Sizing) -> Iterator[str]:
     rows, most = _of(answer, REMOVED), answer.most_saved or 0.0
+    if answer.most_saved is None:
+        yield f"No node is needed now, but there is no room for a loss: {_short(answer)}."
+        yield "--survive node says what to add."
+        return
     if rows:
         saved = f", which saves {price}" if (price := _price(rows)) else "; what that saves is unknown without prices"
         names = listed([one["shape"] for one in rows], MOST_NAMED)
@@ -141,8 +160,6 @@ def _after(answer: Sizing) -> str:
 
 
 def _lines(answer: Sizing) -> Iterator[str]:
-    if answer.is_interrupted:
-        yield "The search was stopped; this is the best answer so far."
     if (state := answer.state) is None:
         return
     there = state.node_exists
@@ -157,7 +174,7 @@ def _lines(answer: Sizing) -> Iterator[str]:
         for pod in np.flatnonzero(state.pod_active & np.isin(state.pod_node, nodes)).tolist()
         if not belongs_to_node(state, pod) and not may_move(state, pod, nodes)
     }
-    if after and not (answer.most_saved is not None and not len(answer.mixes)):
+    if after and not (answer.is_enough and answer.most_saved is None):
         fullest += f"; {after} every {'other ' * bool(waiting)}pod still has a place"
     is_all = len(running) == int(np.count_nonzero(state.pod_active))
     yield f"{fullest}. {'All ' * is_all}{counted(len(running), 'pod')} {'has' if len(running) == 1 else 'have'} a node."
@@ -173,6 +190,9 @@ def _closing(answer: Sizing) -> Iterator[str]:
         nodes = int(np.count_nonzero(answer.state.node_exists))
         played = sum(not zone for _, zone in losses_of(answer.state, answer.survive))
         some = f" The {played} largest were played." * (0 < played < math.comb(nodes, answer.survive.nodes))
+        rules = (rule for one in answer.state.templates for rule in one.topology_spread_constraints)
+        if any(rule.when_unsatisfiable == "DoNotSchedule" and rule.node_taints_policy != "Honor" for rule in rules):
+            yield "A lost node still counts as an empty domain of a spread, unless that has nodeTaintsPolicy: Honor."
         yield f"Losses are judged by room alone; gxsim survive tells of outages and the control plane.{some}"
 
 
