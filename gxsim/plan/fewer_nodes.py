@@ -29,14 +29,12 @@ class Removal(NamedTuple):
     """The rows of the *nodes* that go, in their order, and the *state* then; *shortage* is why no further one does.
 
     No packing saves more than *bound*, which is None where the cluster lacks room for a loss as it is.
-    *is_played* says that ``whatif`` has confirmed it.
     """
 
     nodes: list[int]
     state: ClusterState
     shortage: Shortage | None
     bound: float | None
-    is_played: bool
 
 
 def removal(
@@ -47,7 +45,7 @@ def removal(
     Servers stay, and so do nodes that are not Ready, and those with a volume or a pod that cannot leave.
     """
     if lacking := shortage_of(state, case.profile, survive, left_out):
-        return Removal([], state, lacking, None, is_played=False)
+        return Removal([], state, lacking, None)
     with_data = {
         node for volume in state.storage.volumes.values() if volume.claim for node in disk_nodes(state, volume)
     }
@@ -79,9 +77,9 @@ def removal(
         for count in sorted(kept, reverse=True)[:-1]:
             current = revisions[count - 1].placed.state if is_played else kept[count]
             if not (failure := shortage_of(current, case.profile, survive, left_out)):
-                return Removal(gone[:count], current, shortage, bound, is_played)
+                return Removal(gone[:count], current, shortage, bound)
             shortage = failure
-    return Removal([], state, shortage, bound, is_played)
+    return Removal([], state, shortage, bound)
 
 
 def _may_go(state: ClusterState, node: int) -> bool:

@@ -90,8 +90,6 @@ class MixSearch:
         return found
 
     def _search(self, found: Findings) -> None:
-        first = self._next()
-        found.bound = math.inf if first is None else self._cost(first)
         if self._homeless:
             found.largest = ones = tuple(min(1, pool.most) for pool in self.pools.pools)
             case = self.pools.case(ones)
@@ -99,6 +97,8 @@ class MixSearch:
             pods = [pod for pod in pending_pods(state) if state.pod_key(pod) in self._homeless]
             found.bound, found.shortage = math.inf, Shortage(state, case.profile, pods) if pods else None
             return
+        first = self._next()
+        found.bound = math.inf if first is None else self._cost(first)
         self._grow(found, tuple(self._most.tolist()) if first is None else first)
         if found.scheduled is not None:
             self._shrink(found)
