@@ -14,7 +14,6 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.plan.repacking import unbound
-from gxsim.plan.resource_measures import pending_pods
 from gxsim.scheduler import Framework
 from tests.test_diff_beside_snapshot import deployment, running, write
 
@@ -88,7 +87,7 @@ def fits_somehow(case):
     seen = set()
 
     def search(state):
-        framework, pods = Framework(state, case.profile), pending_pods(state)
+        framework, pods = Framework(state, case.profile), state.pending_pods()
         for pod in {int(state.pod_owner[pod]): pod for pod in pods}.values():
             for node in framework.feasible(pod).nonzero()[0].tolist():
                 places = [*zip(state.pod_owner.tolist(), state.pod_node.tolist(), strict=True)]
@@ -190,6 +189,14 @@ def test_a_pod_that_is_pending_for_good_in_a_snapshot_needs_no_node(tmp_path):
     for answer in (gxsim.size(file), gxsim.size(file, FOUR, new_nodes=True)):
         assert answer.passed
         assert [note.reason.endswith("shop/stuck") for note in answer.notes if note.first] == [True]
+
+
+def test_the_architecture_in_a_file_of_shapes_counts(tmp_path):
+    web = workload("web", 1, 1)
+    web["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "amd64"}
+    headings = "type,arch,allocatable_cpu_milli,allocatable_memory_mib,price_per_hour"
+    (tmp_path / "own.csv").write_text(f"{headings}\ncheap,arm64,4000,8192,1\ndear,amd64,4000,8192,2\n")
+    assert gxsim.size(written(tmp_path, web), shapes_file=tmp_path / "own.csv").mixes.columns["shape"][0] == "dear"
 
 
 def test_shapes_come_from_a_file_too(asked, tmp_path):

@@ -19,7 +19,7 @@ from gxsim.loader.objects import NAMED_ONLY, POLICIES, READ_ERRORS, WORKLOADS
 from gxsim.loader.precedence import as_manifest, identity_of, is_live
 from gxsim.model.cluster import CONFIGURING_KINDS, Cluster, Service
 from gxsim.model.notes import NOT_MODELLED, Note
-from gxsim.model.pod import UNCONFIGURED, PodTemplate
+from gxsim.model.pod import UNCONFIGURED
 from gxsim.model.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 
 Object = dict[str, Any]
@@ -143,7 +143,7 @@ def _own(labels: Mapping[str, str]) -> dict[str, str]:
 
 
 def _selects_namespaces(cluster: Cluster) -> bool:
-    templates: list[PodTemplate] = [*(w.template for w in cluster.workloads), *(p.template for p in cluster.pods)]
+    templates = cluster.templates
     affinities = (affinity for t in templates for affinity in (t.pod_affinity, t.pod_anti_affinity))
     terms = (term for affinity in affinities for term in (*affinity.required, *affinity.preferred))
     return any(term.namespace_selector is not None and term.namespace_selector.requirements for term in terms)

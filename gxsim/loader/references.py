@@ -223,7 +223,7 @@ def _unmatched_steps(model: Model) -> Iterator[WrongName]:
 def _is_present(group: ConsensusGroup, cluster: Cluster) -> bool:
     """Whether *cluster* has a member of *group*, or the group names its members."""
     if group.namespace:
-        pods = [*(workload.template for workload in cluster.workloads), *(pod.template for pod in cluster.pods)]
+        pods = cluster.templates
         return any(group.selects_pod(pod.namespace, pod.labels) for pod in pods)
     return bool(group.nodes or group.outside) or any(group.selects_node(node.labels) for node in cluster.nodes)
 

@@ -120,7 +120,7 @@ def _of_claims(cluster: Cluster, known: Collection[str]) -> dict[str, StorageCla
 
 def _has_local_path(cluster: Cluster) -> bool:
     """Whether Rancher's local-path-provisioner makes volumes: K3s and kind install it, and nothing else for disks."""
-    templates = (*(pod.template for pod in cluster.pods), *(workload.template for workload in cluster.workloads))
+    templates = cluster.templates
     runs = any(
         container.image_name == "local-path-provisioner" for template in templates for container in template.containers
     )

@@ -466,6 +466,11 @@ class Cluster:
     has_new_defaults: bool = False
 
     @property
+    def templates(self) -> list[PodTemplate]:
+        """Those of all workloads, then of all pods."""
+        return [*(workload.template for workload in self.workloads), *(pod.template for pod in self.pods)]
+
+    @property
     def changes_snapshot(self) -> bool:
         """Whether manifests beside a snapshot change which pods run, or which of them a Service has."""
         if any(workload.live or workload.added for workload in self.workloads):

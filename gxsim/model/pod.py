@@ -50,6 +50,11 @@ class PodAffinityTerm:
     match_label_keys: tuple[str, ...] = ()
     mismatch_label_keys: tuple[str, ...] = ()
 
+    def covers(self, namespace: str, labels: Mapping[str, str]) -> bool:
+        """Whether the term is about pods of the *namespace* with these *labels*."""
+        selector = self.namespace_selector
+        return namespace in self.namespaces or (selector is not None and selector.matches(labels))
+
     def selects(self, own: Mapping[str, str], labels: Mapping[str, str]) -> bool:
         """Whether the term of a pod with *own* labels means one with these *labels*, whatever its namespace.
 

@@ -16,7 +16,7 @@ from gxsim.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.scheduler.plugins.node_volume_limits import NodeVolumeLimits
 from gxsim.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.scheduler.registry import filters_of
-from gxsim.state import NO_OWNER, PENDING, ClusterState
+from gxsim.state import NO_OWNER, ClusterState
 
 NO_LIMIT = 2**30  # of the volumes of a driver on a node
 
@@ -51,9 +51,8 @@ class Waiting(NamedTuple):
 
     def means(self, term: PodAffinityTerm, own: PodTemplate, other: PodTemplate) -> bool:
         """Whether the *term* of pods like *own* is about those like *other*."""
-        labels, selector = self.state.cluster.namespaces.get(other.namespace, {}), term.namespace_selector
-        is_there = other.namespace in term.namespaces or (selector is not None and selector.matches(labels))
-        return is_there and term.selects(own.labels, other.labels)
+        labels = self.state.cluster.namespaces.get(other.namespace, {})
+        return term.covers(other.namespace, labels) and term.selects(own.labels, other.labels)
 
     def is_alone(self, group: Group, key: str = HOSTNAME) -> bool:
         """Whether no two pods of *group* share a node, or a domain of *key*."""
@@ -64,7 +63,7 @@ class Waiting(NamedTuple):
 
 def waiting_in(state: ClusterState, profile: Profile) -> Waiting:
     """The Pending pods of *state*; where they are allowed is what the scheduler's own filters say."""
-    pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
+    pods = state.pending_pods()
     filters = [name for name in filters_of(profile) if name != PodTopologySpread.name]
     plain = Framework(state, replace(profile, filters=tuple(filters)))
     near = Framework(state, replace(profile, filters=tuple(name for name in filters if name != InterPodAffinity.name)))

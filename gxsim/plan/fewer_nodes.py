@@ -14,7 +14,8 @@ from gxsim.packing.patterns import Floats
 from gxsim.plan.edits import edits
 from gxsim.plan.repacking import alike_nodes
 from gxsim.plan.revisions import Revision
-from gxsim.plan.scheduled import Shortage, belongs_to_node, shortage_of
+from gxsim.plan.scale_down import belongs_to_node
+from gxsim.plan.scheduled import Shortage, shortage_of
 from gxsim.progress import SIMULATE, step
 from gxsim.scheduler import Profile
 from gxsim.state import CPU, MEMORY, READY, ClusterState

@@ -23,7 +23,6 @@ from gxsim.plan.resource_measures import (
     ResourceMeasure,
     free,
     only_moves_pods,
-    pending_pods,
     with_pending_bound,
 )
 from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
@@ -153,7 +152,7 @@ class RoomsAfterLosses:
         """The room by each of the measures in the state of *loss*."""
         rooms = self._without_pending(loss)
         for index, counting in enumerate(counted.counting for counted in self._counted):
-            if counting.counts_pending and pending_pods(loss.state):
+            if counting.counts_pending and loss.state.pending_pods():
                 held = held_by(self._state, loss.nodes)
                 rooms[index] = room(loss.state, self._increment, counting, self._search, lost=loss.nodes, held=held)
         return rooms

@@ -24,7 +24,7 @@ from gxsim.plan.revisions import Revision
 from gxsim.plan.situations import NodeLosses, node_losses
 from gxsim.plan.webhook_losses import WebhookLosses
 from gxsim.scheduler import Decision
-from gxsim.state import PENDING, ClusterState, top_owner, workload_of
+from gxsim.state import ClusterState, top_owner, workload_of
 from gxsim.state.columns import NOT_CREATED
 from gxsim.storage.drivers import MONTH_DAYS
 from gxsim.study.each_loss import Nodes, for_each_loss
@@ -280,7 +280,7 @@ def _most_first(lacks: Iterable[Lack]) -> list[Lack]:
 def _waiting(placed: Placed) -> list[Lack]:
     """One Lack for each workload with pods that are Pending or refused; a refusal is named first."""
     state = placed.state
-    pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
+    pods = state.pending_pods()
     lacks = {lack.workload: lack for lack in _pending(state, pods, placed.framework.decide)}
     denials = {event.name: event.denial for event in state.events if event.reason in NOT_CREATED}
     owners = {(owner.kind, f"{owner.namespace}/{owner.name}"): index for index, owner in enumerate(state.owners)}

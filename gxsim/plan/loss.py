@@ -21,7 +21,7 @@ from gxsim.observe.pods import key_of_pod
 from gxsim.plan.contention import UNREACHABLE, contending
 from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.plan.refusals import gets_own_node
-from gxsim.state import PENDING, ClusterState, kind_of, roots, workload_of
+from gxsim.state import ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import pods_on_unknown_nodes
 from gxsim.study.node_loss_headroom import may_move
@@ -184,7 +184,7 @@ class PlayedLoss:
         count = len(then.pod_names)
         evicted = (self.state.pod_terminating | ~self.state.pod_exists)[:count] & ~self.ready[:count]
         unready = np.flatnonzero(then.pod_active & evicted & np.isin(then.pod_node, self.nodes)).tolist()
-        waiting = np.flatnonzero(then.pod_active & (then.pod_node == PENDING)).tolist()
+        waiting = then.pending_pods()
         return waiting + [
             pod for pod in unready if may_move(then, pod, self.nodes) and kind_of(then, pod) != "StatefulSet"
         ]

@@ -19,7 +19,7 @@ from gxsim.plan.explain_pods import what_holds
 from gxsim.plan.loss import LOOK_S, RECOVERY_S, PlayedLoss
 from gxsim.plan.lost_data import LostData, claims_of
 from gxsim.plan.refusals import new_node, who_refuses, why_no_node_fits
-from gxsim.state import PENDING, kind_of, roots, workload_of
+from gxsim.state import kind_of, roots, workload_of
 from gxsim.units import human_duration, listed
 
 AT_ONCE_S = 2.0  # what stops within this time of the loss stopped because of it
@@ -199,7 +199,7 @@ class Reasons:
     def _no_node(self, pods: Sequence[int]) -> str:
         """Why the scheduler finds no node for what takes the place of *pods*."""
         state, workloads = self.loss.until_end.state, {workload_of(self.state, pod) for pod in pods}
-        waiting = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
+        waiting = state.pending_pods()
         row = next(pod for pod in waiting if workload_of(state, pod) in workloads)
         lost = {self.state.nodes[node].name for node in self.loss.nodes}
         why, helps = why_no_node_fits(state, self.loss.start.case.profile, row, lost), new_node(state, row)

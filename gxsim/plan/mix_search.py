@@ -15,7 +15,6 @@ from gxsim.plan.headroom import without_stranded
 from gxsim.plan.place import place_case
 from gxsim.plan.pools import Pools
 from gxsim.plan.repacking import alike_nodes, unbound, waiting_without
-from gxsim.plan.resource_measures import pending_pods
 from gxsim.plan.scheduled import Shortage, shortage_of
 from gxsim.progress import SIMULATE, step
 from gxsim.state import CPU, ClusterState
@@ -94,7 +93,7 @@ class MixSearch:
             found.largest = ones = tuple(min(1, pool.most) for pool in self.pools.pools)
             case = self.pools.case(ones)
             state = unbound(case, self.left_out)
-            pods = [pod for pod in pending_pods(state) if state.pod_key(pod) in self._homeless]
+            pods = [pod for pod in state.pending_pods() if state.pod_key(pod) in self._homeless]
             found.bound, found.shortage = math.inf, Shortage(state, case.profile, pods) if pods else None
             return
         first = self._next()

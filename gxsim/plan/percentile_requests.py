@@ -8,7 +8,7 @@ from gxsim.model.model import Model
 from gxsim.model.pod import PodTemplate
 from gxsim.plan.resource_measures import Amounts, Recount, ResourceMeasure
 from gxsim.scheduler import Profile
-from gxsim.state import CPU, MEMORY, PENDING, ClusterState, workload_of
+from gxsim.state import CPU, MEMORY, ClusterState, workload_of
 from gxsim.state.usage import PodUsage, UsageCoverage
 from gxsim.study.node_loss_headroom import lose, may_move
 
@@ -46,6 +46,6 @@ def resized(state: ClusterState, model: Model, profile: Profile) -> Resized:
     there = np.flatnonzero(twin.pod_active & np.isin(twin.pod_node, too_full)).tolist()
     moving = [pod for pod in there if may_move(twin, pod, ())]
     moving.sort(key=lambda pod: may_move(twin, pod, [int(twin.pod_node[pod])]))  # first those with a volume there
-    moving += np.flatnonzero(twin.pod_active & (twin.pod_node == PENDING)).tolist()
+    moving += twin.pending_pods()
     placed = lose(twin, (), profile, moving=moving)
     return Resized(placed.state, counting, len(placed.pending))

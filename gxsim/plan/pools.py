@@ -17,7 +17,6 @@ from gxsim.loader.files import text_of
 from gxsim.loader.machine_types import machine_type_of
 from gxsim.loader.missing_claims import with_missing_storage
 from gxsim.loader.node_shape import TYPE, nodes_of_shape, written_fields
-from gxsim.loader.prices import Price, checked_price
 from gxsim.loader.servers import ROLES
 from gxsim.loader.storage_classes import NO_CLASS
 from gxsim.loader.typed_nodes import Present, notes_on_types, without_types
@@ -41,6 +40,7 @@ COLUMNS = {
     "max_pods": "pods={}",
     "attach_limit": "volumes={}",
     "price_per_hour": "price={}",
+    "arch": "label:kubernetes.io/arch={}",
 }
 
 
@@ -59,10 +59,6 @@ class Pool(NamedTuple):
     @property
     def zone(self) -> str:
         return self.node.labels.get(ZONE, "")
-
-    @property
-    def price(self) -> Price | None:
-        return checked_price(self.node)
 
 
 def shapes_in(file: str | Path) -> dict[str, str]:
@@ -106,7 +102,7 @@ def pools_of(shapes: Sequence[str], cluster: Cluster, *, needs_zones: bool) -> t
 
 def _own_shapes(cluster: Cluster) -> list[str]:
     """A worker of each of the commonest shapes, in each zone that has it; labels that pods select tell shapes apart."""
-    templates = [one.template for one in cluster.workloads] + [pod.template for pod in cluster.pods]
+    templates = cluster.templates
     terms = (term for one in templates if one.node_affinity for term in one.node_affinity.terms)
     keys = {key for one in templates for key in one.node_selector} | {one.key for t in terms for one in t.expressions}
     selected = sorted(keys - {ZONE, HOSTNAME})

@@ -9,8 +9,6 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import NamedTuple
 
-import numpy as np
-
 from gxsim.controllers.ephemeral_claims import trial_pod
 from gxsim.controllers.node_lifecycle import NO_EXECUTE, NO_SCHEDULE, TAINT_KEYS, UNSCHEDULABLE_KEY
 from gxsim.loader.case import only_namespaces
@@ -166,7 +164,7 @@ def _waiting(runs: Runs, state: ClusterState, pods: Sequence[int]) -> dict[int, 
     """The choices for those of *pods* that are still Pending: right if no node fits them with all others in place."""
     choices, keys = dict[int, Choice](), {runs.pair.after.cluster.pods[pod].key: pod for pod in pods}
     framework = Framework(state, runs.start.case.profile)
-    for row in np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist():
+    for row in state.pending_pods():
         pod = keys.get(state.pod_key(row))
         if pod is not None:
             best = _names(state, framework.explain(row))

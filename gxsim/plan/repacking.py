@@ -8,8 +8,7 @@ from gxsim.loader.case import Case
 from gxsim.model.volume_drivers import ZONE
 from gxsim.packing.groups import Waiting, waiting_in
 from gxsim.packing.kinds import tied_pods
-from gxsim.plan.resource_measures import pending_pods
-from gxsim.plan.scheduled import belongs_to_node
+from gxsim.plan.scale_down import belongs_to_node
 from gxsim.scheduler import place, trial_state
 from gxsim.state import PENDING, ClusterState
 from gxsim.study.node_loss_headroom import may_move, recreate
@@ -25,7 +24,7 @@ def unbound(case: Case, left_out: Collection[str] = ()) -> ClusterState:
             state.delete(pod)
         elif node != PENDING and not state.pod_static[pod] and may_move(state, pod, [node]):
             recreate(state, pod)
-    place(state, [pod for pod in pending_pods(state) if belongs_to_node(state, pod)], profile=case.profile)
+    place(state, [pod for pod in state.pending_pods() if belongs_to_node(state, pod)], profile=case.profile)
     return state
 
 

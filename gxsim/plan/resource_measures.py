@@ -241,16 +241,11 @@ def free(state: ClusterState, counting: ResourceMeasure) -> NDArray[np.int64]:
     return free_amounts
 
 
-def pending_pods(state: ClusterState) -> list[int]:
-    """The rows of the pods that wait for a node."""
-    return np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
-
-
 def with_pending_bound(
     state: ClusterState, counting: ResourceMeasure, profile: Profile, lost: Collection[int] = ()
 ) -> ClusterState:
     """*state* with its Pending pods where the scheduler puts them by *counting*, as far as they then fit."""
-    if not (waiting := pending_pods(state)):
+    if not (waiting := state.pending_pods()):
         return state
     trial, result, recount = trial_state(state), trial_state(state), Recount(counting)
     trial.allocatable[:] = np.maximum(trial.requested + free(state, counting), 0)

@@ -14,7 +14,7 @@ from gxsim.plan.drain import drain
 from gxsim.plan.drain_obstacles import OUT_OF_MEMORY
 from gxsim.plan.place import Placed
 from gxsim.plan.rolled_out import RolledOut
-from gxsim.state import PENDING, kind_of, top_owner, workload_of
+from gxsim.state import kind_of, top_owner, workload_of
 from gxsim.study.beginning import pending_pods, unready_services
 from gxsim.study.rollout import APPLIED_S, Rollout
 
@@ -164,7 +164,7 @@ def _lacking(placed: Placed) -> dict[str, Lack]:
     reasons = {row["workload"]: row["diagnosis"] for row in pending_pods(state, placed.case.profile).rows()}
     found = [
         (f"{kind_of(state, pod)} {workload_of(state, pod)}", 1, reasons.get(workload_of(state, pod), ""), False)
-        for pod in np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
+        for pod in state.pending_pods()
     ]
     refused = placed.refused()
     owners = {f"{o.kind} {o.namespace}/{o.name}": i for i, o in enumerate(state.owners if len(refused) else ())}

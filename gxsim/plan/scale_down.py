@@ -43,7 +43,7 @@ def keeps_node(state: ClusterState, node: int) -> str:
     return ", ".join((*own, *(f"{counted(count, 'pod')} {reason}" for reason, count in pods.items())))
 
 
-def _stays(state: ClusterState, pod: int) -> bool:
+def belongs_to_node(state: ClusterState, pod: int) -> bool:
     """Whether *pod* belongs to its node and ends with it."""
     return kind_of(state, pod) == "DaemonSet" or bool(state.pod_static[pod])
 
@@ -52,7 +52,7 @@ def _reasons(state: ClusterState, pod: int) -> Iterator[str]:
     template = state.templates[state.pod_template[pod]]
     if template.annotations.get(DO_NOT_DISRUPT) == "true":
         yield UNDISRUPTED
-    if _stays(state, pod):
+    if belongs_to_node(state, pod):
         return
     marked = template.annotations.get(SAFE)
     if marked == "false":

@@ -7,9 +7,8 @@ import numpy as np
 
 from gxsim.model.volume_drivers import ZONE
 from gxsim.packing.kinds import Survive
-from gxsim.plan.resource_measures import pending_pods
 from gxsim.scheduler import Framework, Profile
-from gxsim.state import ClusterState, kind_of, workload_of
+from gxsim.state import ClusterState, workload_of
 from gxsim.study.node_loss_headroom import lose, losses
 
 Nodes = tuple[int, ...]
@@ -47,7 +46,7 @@ def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, st
 
 def shortage_of(state: ClusterState, profile: Profile, survive: Survive, left_out: Collection[str]) -> Shortage | None:
     """The first case in which pods of *state* have no node, but for those *left_out*, by ``namespace/name``."""
-    if pods := [pod for pod in pending_pods(state) if state.pod_key(pod) not in left_out]:
+    if pods := [pod for pod in state.pending_pods() if state.pod_key(pod) not in left_out]:
         return Shortage(state, profile, pods)
     for nodes, zone in losses_of(state, survive):
         loss = lose(state, nodes, profile)
@@ -55,8 +54,3 @@ def shortage_of(state: ClusterState, profile: Profile, survive: Survive, left_ou
             lost = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
             return Shortage(loss.state, profile, [decision.pod for decision in loss.pending], lost, zone)
     return None
-
-
-def belongs_to_node(state: ClusterState, pod: int) -> bool:
-    """Whether *pod* comes and goes with its node."""
-    return kind_of(state, pod) == "DaemonSet" or bool(state.pod_static[pod])

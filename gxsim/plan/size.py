@@ -29,9 +29,9 @@ from gxsim.plan.mix_search import Counts, Findings, MixSearch
 from gxsim.plan.place import TO_AN_END, Placed, place_case
 from gxsim.plan.pools import Pool, Pools, pools_of, shapes_in, without_nodes
 from gxsim.plan.repacking import unbound
-from gxsim.plan.resource_measures import pending_pods
 from gxsim.plan.revisions import Revision, changed_case
-from gxsim.plan.scheduled import Shortage, belongs_to_node, shortage_of
+from gxsim.plan.scale_down import belongs_to_node
+from gxsim.plan.scheduled import Shortage, shortage_of
 from gxsim.state import PENDING, ClusterState, workload_of
 from gxsim.study.beginning import Beginning, refused_pods
 from gxsim.study.case import Input, case_of
@@ -178,7 +178,7 @@ def _changed(case: Case, *, scale: Sequence[str], growth: Sequence[str], max_rep
 
 def _has_zone_rules(case: Case) -> bool:
     """Whether some pods get no node that has no zone, or are to be in different ones."""
-    templates = [one.template for one in case.cluster.workloads] + [pod.template for pod in case.cluster.pods]
+    templates = case.cluster.templates
     terms = (term for one in templates for term in (*one.pod_affinity.required, *one.pod_anti_affinity.required))
     rules = (rule for one in templates for rule in one.topology_spread_constraints)
     hard = (rule for rule in rules if rule.when_unsatisfiable == "DoNotSchedule")
@@ -193,8 +193,8 @@ def _probe(market: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[st
     case = market.case([1] * len(market.pools))
     state = unbound(case)
     is_old = state.pod_ordinal < market.present
-    rows = [pod for pod in pending_pods(state) if belongs_to_node(state, pod) and is_old[pod]]
-    rows += [pod for pod in pending_pods(state) if state.templates[state.pod_template[pod]].scheduling_gates]
+    rows = [pod for pod in state.pending_pods() if belongs_to_node(state, pod) and is_old[pod]]
+    rows += [pod for pod in state.pending_pods() if state.templates[state.pod_template[pod]].scheduling_gates]
     waiting = waiting_in(state, case.profile)
     hopeless = (pod for group in waiting.groups if not group.allowed.any() for pod in group.pods)
     rows += [pod for pod in hopeless if state.pod_key(pod) in stuck]
@@ -202,7 +202,7 @@ def _probe(market: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[st
     groups = (group._replace(pods=[pod for pod in group.pods if pod not in rows]) for group in waiting.groups)
     groups = (group for group in groups if group.pods)
     waiting = waiting._replace(groups=[group for group in groups if not belongs_to_node(state, group.pods[0])])
-    for pod in (pod for pod in pending_pods(state) if belongs_to_node(state, pod) and not is_old[pod]):
+    for pod in (pod for pod in state.pending_pods() if belongs_to_node(state, pod) and not is_old[pod]):
         for group in waiting.groups:  # a node that its DaemonSets do not fit is of no use
             group.allowed[state.pod_ordinal[pod]] = False
     if not waiting.groups and (refused := next(refused_pods(state).rows(), None)):

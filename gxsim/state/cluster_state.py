@@ -374,6 +374,10 @@ class ClusterState(PodColumns):
         """(pods,) True for objects that exist, are not over and are not being deleted."""
         return self.pod_exists & ~self.pod_terminating & (self.pod_phase <= PHASE_RUNNING)
 
+    def pending_pods(self) -> list[int]:
+        """The rows of the active pods that wait for a node."""
+        return np.flatnonzero(self.pod_active & (self.pod_node == PENDING)).tolist()
+
     @property
     def pod_serving(self) -> NDArray[np.bool_]:
         """(pods,) True where the containers truly run, have started up and answer, and their node is reachable."""

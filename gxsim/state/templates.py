@@ -52,7 +52,7 @@ def extended_resources(cluster: Cluster) -> Sequence[str]:
     """Names beyond the first four that any node offers or any pod wants, sorted."""
     names = {name for node in cluster.nodes for name in node.allocatable}
     for part in (cluster, *cluster.later_manifests.values()):
-        for template in (*(w.template for w in part.workloads), *(p.template for p in part.pods)):
+        for template in part.templates:
             names |= template.requests.keys()
         for limit_range in part.limit_ranges if part is not cluster else ():
             limits = (limit for limit in limit_range["spec"].get("limits") or () if limit.get("type") == "Container")

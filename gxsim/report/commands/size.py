@@ -9,7 +9,8 @@ import numpy as np
 
 from gxsim.loader.node_shape import LABEL
 from gxsim.loader.prices import HOURS_PER_MONTH, money
-from gxsim.plan.scheduled import belongs_to_node, losses_of
+from gxsim.plan.scale_down import belongs_to_node
+from gxsim.plan.scheduled import losses_of
 from gxsim.plan.size import MIXES, NEXT, PACKED, REMOVED, SCHEDULED, Sizing
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document

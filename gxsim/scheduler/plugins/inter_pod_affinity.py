@@ -69,10 +69,7 @@ class Terms:
         return weight if held.sign > 0 and weight > 0 else None
 
     def _in_namespaces(self, term: PodAffinityTerm, namespace: str) -> bool:
-        if namespace in term.namespaces:
-            return True
-        selector = term.namespace_selector
-        return selector is not None and selector.matches(self._nodes.state.cluster.namespaces.get(namespace, {}))
+        return term.covers(namespace, self._nodes.state.cluster.namespaces.get(namespace, {}))
 
 
 class DomainTally(Tally):
