@@ -15,6 +15,7 @@ from __future__ import annotations
 import importlib
 from typing import TYPE_CHECKING, Any
 
+from gxsim.garbage import collector_paused
 from gxsim.version import VERSION
 
 if TYPE_CHECKING:
@@ -125,7 +126,8 @@ def __getattr__(name: str) -> Any:
     """A public name, imported when it is first asked for: ``import gxsim`` alone costs nothing."""
     if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value = globals()[name] = getattr(importlib.import_module(f"gxsim.{_MODULES[name]}"), name)
+    with collector_paused():
+        value = globals()[name] = getattr(importlib.import_module(f"gxsim.{_MODULES[name]}"), name)
     return value
 
 

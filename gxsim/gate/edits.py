@@ -27,7 +27,8 @@ class Edits(dict[Key, Edit]):
 
     def __init__(self, sides: Sides):
         old, new = _by_key(sides.old.objects), _by_key(sides.new.objects)
-        pairs = ((key, Edit(old.get(key), new.get(key))) for key in sorted({*old, *new}))
+        keys = sorted(key for key in old | new if old.get(key) is not new.get(key))
+        pairs = ((key, Edit(old.get(key), new.get(key))) for key in keys)
         super().__init__(
             (key, one) for key, one in pairs if not (one.old and one.new and one.old.value == one.new.value)
         )

@@ -112,6 +112,18 @@ class ClusterFile:
             yield from (f"{name} {ip}" for name, ip in (self.host_ips | nodes).items())
 
 
+_NOTHING_SAID = ClusterFile("")
+
+
+def fits_any_cluster(document: Document) -> bool:
+    """Whether *document* says nothing by which a cluster is known, as most manifests do."""
+    file = ClusterFile("")
+    with suppress(*READ_ERRORS):  # what is wrong with an object is said where it is read
+        file.add(document.value)
+    file.workloads.clear()  # they count by their uids
+    return not document.is_live and file == _NOTHING_SAID
+
+
 def cluster_uid(document: Document) -> str:
     """The uid of kube-system that *document* gives: the header of its snapshot, or the Namespace itself."""
     if document.origin and document.origin.cluster:

@@ -25,6 +25,7 @@ from gxsim.loader.cluster_files import (
     cluster_uid,
     created,
     exists,
+    fits_any_cluster,
     internal_ip,
     made_s,
     owner_uids,
@@ -61,11 +62,12 @@ KERNELS_SHARE = 0.05  # the memory that another kernel may leave of the same mac
 _OF_ONE_REGION = ("aws", "gce", "azure")
 # Labels of AKS (learn.microsoft.com/azure/aks/use-labels) and eksctl (pkg/apis/eksctl.io/v1alpha5) for all nodes.
 _OF_CLUSTER = ("kubernetes.azure.com/cluster", "alpha.eksctl.io/cluster-name")
+_IN_EACH_CLUSTER = ("Node", "Pod", "Service", "Deployment", "DaemonSet")  # kinds that name what a cluster has once
 TO_APPLY = "ask about one of them, or apply the second by gxsim whatif --apply"
 
 
 def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> dict[str, ClusterFile]:
-    """What each file among *documents* says of its cluster, by the file's name; empty where there is one file only.
+    """What each file among *documents* says of its cluster, by the file's name; empty where only one says anything.
 
     Raises ScenarioError where they are of two clusters. *notes* receives which files are taken to be of one without
     anything that says so.
@@ -73,7 +75,9 @@ def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> di
     origins = _check_kube_system(documents)
     _check_repeated(documents, origins)
     _check_written_twice(documents, origins)
-    if len({document.file for document in documents}) < 2:
+    counts = Counter(document.file for document in documents)
+    largest = max(counts, key=counts.__getitem__, default="")
+    if all(fits_any_cluster(document) for document in documents if document.file != largest):
         return {}
     _check_replaced_names(documents)
     names = _names(documents)
@@ -166,7 +170,7 @@ def _have_replaced_names(one: Document, other: Document, snapshots: Collection[s
 def _check_repeated(documents: Sequence[Document], origins: Mapping[str, Origin]) -> None:
     """Raise ScenarioError where a file has two of what a cluster has once: it is of two contexts."""
     nodes, uids = dict[tuple[str, str], Object](), dict[tuple[str, str], str]()
-    for document in (document for document in documents if document.is_live):
+    for document in (document for document in documents if document.is_live and document.kind in _IN_EACH_CLUSTER):
         named = _in_each_cluster(document.value)
         if document.value["kind"] == "Node":
             subject = subject_of(document)

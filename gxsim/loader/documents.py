@@ -12,12 +12,14 @@ from typing import Any, NamedTuple
 import msgspec
 
 from gxsim.api.decoding import read_json
+from gxsim.api.identity import Identity, identity
 from gxsim.api.kinds import KINDS, kind_of
 from gxsim.api.live_types import wrong_type
+from gxsim.api.versions import in_current_version
 from gxsim.api.violations import Violation
 from gxsim.errors import ScenarioError
 from gxsim.loader.default_namespace import applied_namespace, in_namespace
-from gxsim.loader.files import LARGE_BYTES, STDIN, SUFFIXES, Passage, Text, skipped, texts
+from gxsim.loader.files import LARGE_BYTES, STDIN, SUFFIXES, Passage, Text, large_file, skipped, texts
 from gxsim.loader.origins import origin_of
 from gxsim.loader.pages import Pages
 from gxsim.loader.read_once import results_of
@@ -76,7 +78,7 @@ class Document:
     it names one, ``is_live`` whether it is as a server returned it.
     """
 
-    __slots__ = ("_node", "_raw", "file", "is_live", "kind", "line", "named", "origin", "value")
+    __slots__ = ("_identity", "_node", "_raw", "file", "is_live", "kind", "line", "named", "origin", "value")
 
     def __init__(
         self,
@@ -90,6 +92,7 @@ class Document:
         origin: Origin | None = None,
     ):
         self.value = value
+        self._identity: Identity | None = None
         self._node = node
         self._raw = raw
         self.file = file
@@ -109,9 +112,19 @@ class Document:
 
     def in_file(self, text: Text) -> "Document":
         """The same document in *text*, which has the content of its own file."""
+        if (text.name, text.named) == (self.file, self.named):
+            return self
         return Document(
             self.value, text.name, self._node, self.line, raw=self._raw, named=text.named, origin=self.origin
         )
+
+    @property
+    def identity(self) -> Identity | None:
+        """What tells the object from all others, in today's version of its kind; None where it is none."""
+        if self._identity is None and isinstance(self.value, dict):
+            is_object = all(isinstance(self.value.get(name), str) for name in ("apiVersion", "kind"))
+            self._identity = identity(in_current_version(self.value)) if is_object else None
+        return self._identity
 
     @property
     def source(self) -> str:
@@ -195,6 +208,13 @@ def read(
         if isinstance(path, QueriedUsage):
             documents.append(_usage_document(str(path), path.usage))
             continue
+        file_key = str(path), large_file(path), whole, *(variables or {}).items()
+        if known and file_key in known:
+            name, digest, of_file = known[file_key]
+            if digests is not None:
+                digests[name] = digest
+            documents += of_file
+            continue
         for text in texts(path, noted):
             if (not text.data or text.data.isspace()) and str(path) != os.devnull:
                 if text.named:
@@ -227,6 +247,8 @@ def read(
                 documents.append(document)
             if known is not None and remarks == (len(noted), len(damaged), pages.seen):  # which name their file
                 known[key] = documents[first:]
+                if text.stored and text.stored == file_key[1]:
+                    known[file_key] = text.name, digest, known[key]
     pages.check()
     for document, problem in damaged:
         reason, where = f"{problem}; {_DAMAGED}", document.at(steps(problem.path))
@@ -305,11 +327,12 @@ def _documents(text: Text, variables: Mapping[str, str], notes: list[Note], page
     data = text.data
     if variables:
         data = VARIABLE.sub(lambda match: _value_of(match, variables), data)
-    if b"\n====" in data or b"\nCluster" in data:
+    values = _if_json(data)
+    if not values and (b"\n====" in data or b"\nCluster" in data):
         data = _LOGS.sub(lambda match: b"\n" * match[0].count(b"\n"), data)
     if _JSON.match(data):
         try:
-            yield from _json(text, data, list(_json_values(data)), notes, pages)
+            yield from _json(text, data, values or list(_json_values(data)), notes, pages)
             return
         except RecursionError:
             raise ScenarioError(text.name, "nested too deeply") from None
@@ -367,9 +390,12 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
 def _yaml_documents(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[Document]:
     """The same; raises YamlError."""
     from gxsim.loader.yaml_lists import lists_without_items, read_items  # start-up time
+    from gxsim.loader.yaml_streams import manifests_read_once
     from gxsim.loader.yaml_values import yaml_documents
 
-    values, cut = lists_without_items(data) if len(data) >= LARGE_BYTES else (yaml_documents(data), {})
+    values, cut = manifests_read_once(data), dict[int, Any]()
+    if not values:
+        values, cut = lists_without_items(data) if len(data) >= LARGE_BYTES else (yaml_documents(data), {})
     if b"\n  creationTimestamp: " in data and not data.endswith(b"\n"):
         reason = "has no line end at its end, so that it may have been cut off; save it again if objects are missing"
         notes.append(Note(category=UNKNOWN, subject=text.name, reason=reason, files=(text.name,)))
@@ -483,6 +509,14 @@ _HEAD = msgspec.json.Decoder(_Head)
 _RAWS = msgspec.json.Decoder(list[msgspec.Raw])
 _RAW = msgspec.json.Decoder(msgspec.Raw)
 _VALUE = msgspec.json.Decoder()
+
+
+def _if_json(data: bytes) -> list[_JsonValue]:
+    """The values of *data*; none unless all of it is JSON."""
+    try:
+        return list(_json_values(data)) if _JSON.match(data) else []
+    except (_JsonError, RecursionError):
+        return []
 
 
 def _json_values(data: bytes) -> Iterator[_JsonValue]:

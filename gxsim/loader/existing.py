@@ -4,8 +4,9 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
+from gxsim.api.identity import Identity
 from gxsim.loader.documents import Document, subject_of
-from gxsim.loader.precedence import Identity, identity_of
+from gxsim.loader.precedence import identity_of
 from gxsim.model.notes import LEFT_OUT, Note
 
 _EXISTING: ContextVar[frozenset[Identity]] = ContextVar("existing", default=frozenset())

@@ -227,6 +227,14 @@ def _in_file(text: Text, file: Path, content: bytes) -> Text:
     return replace(text, stored=_stored(file.absolute()))
 
 
+def large_file(path: str | Path) -> StoredFile | None:
+    """The large file at *path* as it is now, which is not read; None for anything else."""
+    with suppress(OSError, ValueError):  # said where it is read
+        if str(path) != STDIN and (file := _stored(Path(path).absolute())).size_bytes >= LARGE_BYTES:
+            return file
+    return None
+
+
 def _stored(file: Path) -> StoredFile:
     status = file.stat()
     return StoredFile(file, status.st_size, status.st_mtime_ns)

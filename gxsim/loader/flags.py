@@ -1,7 +1,7 @@
 """Flags of the control plane, as its pods and the nodes of K3s show them in a snapshot."""
 
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -49,6 +49,18 @@ def _k3s_flag(processes: Collection[str]) -> re.Pattern[str]:
 
 
 K3S_FLAG = _k3s_flag(PROCESSES)
+
+
+def with_command_lines(
+    objects: Iterable[tuple[Document, Mapping[str, Any]]],
+) -> Iterator[tuple[Document, Mapping[str, Any]]]:
+    """Those of *objects* that may show flags: all Nodes, and few of the Pods."""
+    for document, obj in objects:
+        try:
+            if document.kind == "Node" or (document.kind == "Pod" and _may_be_of_control_plane(obj["metadata"])):
+                yield document, obj
+        except READ_ERRORS:  # listed where the object itself is read
+            continue
 
 
 def flags_of(objects: Iterable[tuple[Document, Mapping[str, Any]]]) -> tuple[Flag, ...]:
@@ -105,9 +117,12 @@ def _command_line(obj: Mapping[str, Any], processes: Collection[str]) -> str:
         arguments = annotations.get(K3S_ARGUMENTS)
         flags = _k3s_flag(processes).findall(arguments) if arguments else []
         return " ".join(f"--{flag.removeprefix('--')}" for flag in flags)
-    if metadata.get("namespace") != "kube-system" and MIRROR not in annotations:
-        return ""  # of another cluster, whose control plane runs here
-    return command_line(obj.get("spec") or {}, processes)
+    return command_line(obj.get("spec") or {}, processes) if _may_be_of_control_plane(metadata) else ""
+
+
+def _may_be_of_control_plane(pod_metadata: Mapping[str, Any]) -> bool:
+    """Whether a pod may be of this cluster's control plane; that of another cluster may run here, too."""
+    return pod_metadata.get("namespace") == "kube-system" or MIRROR in (pod_metadata.get("annotations") or {})
 
 
 def command_line(pod_spec: Mapping[str, Any], names: Collection[str]) -> str:

@@ -19,6 +19,7 @@ from gxsim.api.apply import refused_changes
 from gxsim.api.context import AdmissionContext, context_of, missing_priority_class, name_of, namespace_of
 from gxsim.api.decoding import readable, undecodable
 from gxsim.api.defaulting import default, default_fields
+from gxsim.api.identity import Identity
 from gxsim.api.kinds import KINDS, kind_of, mistaken_kind
 from gxsim.api.merge import last_applied
 from gxsim.api.rules.services import taken_node_port_violations
@@ -29,7 +30,7 @@ from gxsim.loader.bounds import check_size
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.existing import existing_objects
 from gxsim.loader.files import KUSTOMIZATIONS
-from gxsim.loader.flags import flags_of, notes_on_feature_gates, with_tolerations
+from gxsim.loader.flags import flags_of, notes_on_feature_gates, with_command_lines, with_tolerations
 from gxsim.loader.flaws import Flaws
 from gxsim.loader.hooks import HOOKS, remaking_tool
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
@@ -41,7 +42,7 @@ from gxsim.loader.object_quotas import over_quota
 from gxsim.loader.objects import READ_ERRORS, READERS, WORKLOADS, cluster, node, service, workload
 from gxsim.loader.pod_fields import assumed_runtime_classes
 from gxsim.loader.pods import WRITTEN
-from gxsim.loader.precedence import Identity, identity, is_live, is_returned, manifests_last
+from gxsim.loader.precedence import is_live, is_returned, manifests_last
 from gxsim.loader.priorities import notes_on_stated_priorities, refusal_of_stated, shown_priority_classes
 from gxsim.loader.read_once import results_of
 from gxsim.loader.releases import tolerates_extended_resources
@@ -59,6 +60,7 @@ STAYS = "the live object stays as it is"
 
 # What defaults other objects: judged first, so that a broken one has no part in it.
 _CONTEXT_KINDS = ("StorageClass", "PriorityClass", "RuntimeClass", "IngressClass", "LimitRange")
+_RUNNING_KINDS = (*WORKLOADS, "Pod")
 # Of annotations and labels: helm pkg/action/validate.go, argo-cd common/common.go, fluxcd.io/flux/components/kustomize.
 _TOOLS = ("meta.helm.sh/", "argocd.argoproj.io/", "kustomize.toolkit.fluxcd.io/", "helm.toolkit.fluxcd.io/")
 # The letters that an API server appends to a generateName (k8s.io/apimachinery/pkg/util/rand).
@@ -103,16 +105,21 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
     follow_services(applied, replaced)
     if any(is_live(obj) for _, obj in applied.values()):
         namespaces = {key[3] for key in applied if key[1] == "Namespace"}
-        applied = {key: entry for key, entry in applied.items() if _is_accepted(*entry, key[2], namespaces, flaws)}
-    context, stored, flags = AdmissionContext(), dict[Identity, Object](), flags_of(applied.values())
+        for key, entry in _written(applied, replaced).items():
+            if not _is_accepted(*entry, key[2], namespaces, flaws):
+                del applied[key]
+    written, servers = _written(applied, replaced), list(with_command_lines(applied.values()))
+    context, stored, flags = AdmissionContext(), dict[Identity, Object](), flags_of(servers)
     for defaulting in (True, False):
         for key, (document, obj) in applied.items():
-            if (key[1] in _CONTEXT_KINDS) == defaulting:
-                admitted = _stored(document, obj, context, flaws)
-                if admitted is not None:
-                    stored[key] = admitted
-                    if key[1] == "Service" and (ports := _node_ports([admitted])):
-                        context = replace(context, taken_node_ports=context.taken_node_ports | ports)
+            if (key[1] in _CONTEXT_KINDS) != defaulting:
+                continue
+            if key[1] not in WORKLOADS and key not in written:
+                stored[key] = obj
+            elif (admitted := _stored(document, obj, context, flaws)) is not None:
+                stored[key] = admitted
+                if key[1] == "Service" and (ports := _node_ports([admitted])):
+                    context = replace(context, taken_node_ports=context.taken_node_ports | ports)
         if defaulting:
             classes = [obj for obj in stored.values() if obj["kind"] == "PriorityClass"]
             shown = shown_priority_classes([obj for _, obj in applied.values()], classes)
@@ -120,17 +127,22 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
             context = replace(
                 context,
                 taken_node_ports=_taken_node_ports(applied),
-                tolerates_extended_resources=tolerates_extended_resources(obj for _, obj in applied.values()),
+                tolerates_extended_resources=tolerates_extended_resources(obj for _, obj in servers),
             )
-    _refuse_over_quota(applied, replaced, stored, flaws)
-    runs = [key for key, obj in stored.items() if key[1] in (*WORKLOADS, "Pod") and _is_modelled(obj)]
-    new = [key for key in runs if key in replaced or not is_returned(applied[key][1])]
-    ran = [obj for key, (_, obj) in (applied | replaced).items() if key[1] in (*WORKLOADS, "Pod") and is_live(obj)]
-    exported = _exported_kinds({**applied, **replaced})
+    _refuse_over_quota(written, replaced, stored, flaws)
+    runs = [
+        key
+        for key, obj in stored.items()
+        if (key[1] in WORKLOADS or (key[1] == "Pod" and key in written)) and _is_modelled(obj)
+    ]
+    new = [key for key in runs if key in replaced or (key in written and not is_returned(applied[key][1]))]
+    before, origins = applied | replaced, _origins(applied)
+    ran = [obj for document, obj in before.values() if document.is_live and document.kind in _RUNNING_KINDS]
+    exported = _exported_kinds(before)
     runtime_classes = frozenset(map(name_of, context.runtime_classes)) if "RuntimeClass" in exported else None
     if runtime_classes is None:
         flaws.notes += assumed_runtime_classes([stored[key] for key in new], context, ran)
-    flaws.notes += notes_on_feature_gates(applied.values())
+    flaws.notes += notes_on_feature_gates(servers)
     refusals = {
         key: why
         for key in new
@@ -166,12 +178,17 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
         runtime_classes=runtime_classes,
         accounts=frozenset(key[2:] for key in stored if key[1] == ACCOUNT),
         whole_lists=whole_lists(objects),
-        not_listed={kind: why for origin in _origins(applied) for kind, why in origin.not_listed.items()},
-        applied_kinds=_applied_kinds(applied, replaced),
+        not_listed={kind: why for origin in origins for kind, why in origin.not_listed.items()},
+        applied_kinds=_applied_kinds(applied, written, replaced),
         exported_namespaces=_exported_namespaces(applied),
-        has_all_pods=any("Pod" in origin.kinds and not origin.namespace for origin in _origins(applied)),
+        has_all_pods=any("Pod" in origin.kinds and not origin.namespace for origin in origins),
         notes=(*flaws.notes, *result.notes),
     )
+
+
+def _written(applied: Applied, replaced: Applied) -> Applied:
+    """The objects of *applied* that manifests add or change; all others are as a server returned them."""
+    return {key: entry for key, entry in applied.items() if not entry[0].is_live or (replaced and key in replaced)}
 
 
 def _with_refusals(read: Cluster, refusals: dict[Identity, str]) -> Cluster:
@@ -189,7 +206,7 @@ def _exported_kinds(objects: Applied) -> frozenset[str]:
 
     All that is in one file with an object that has been in a cluster counts: it may lack what only a server writes.
     """
-    files = {document.file for document, obj in objects.values() if _has_existed(obj)}
+    files = {document.file for document, obj in objects.values() if document.is_live or _has_existed(obj)}
     origins = _origins(objects)
     listed = {kind for origin in origins for kind in origin.kinds}
     listed |= {kind for origin in origins for kind, why in origin.not_listed.items() if why == UNKNOWN_KIND}
@@ -198,7 +215,7 @@ def _exported_kinds(objects: Applied) -> frozenset[str]:
 
 def _exported_namespaces(objects: Applied) -> frozenset[str]:
     """The namespaces that the snapshots with pods were limited to; empty where one was not, or does not say so."""
-    origins = (document.origin for document, obj in objects.values() if obj["kind"] == "Pod")
+    origins = (document.origin for document, _ in objects.values() if document.kind == "Pod")
     names = frozenset(origin.namespace if origin else "" for origin in origins)
     return frozenset() if "" in names else names
 
@@ -208,11 +225,11 @@ def _origins(objects: Applied) -> list[Origin]:
     return list({id(document.origin): document.origin for document, _ in objects.values() if document.origin}.values())
 
 
-def _applied_kinds(applied: Applied, replaced: Applied) -> frozenset[str]:
+def _applied_kinds(applied: Applied, written: Applied, replaced: Applied) -> frozenset[str]:
     """The kinds of objects that manifests add to a snapshot or change in it."""
     if not any(is_live(obj) for _, obj in applied.values()):
         return frozenset()
-    return frozenset(key[1] for key, (_, obj) in applied.items() if key in replaced or not _has_existed(obj))
+    return frozenset(key[1] for key, (_, obj) in written.items() if key in replaced or not _has_existed(obj))
 
 
 def _has_existed(obj: Object) -> bool:
@@ -241,7 +258,9 @@ def _with_live(
     workloads = []
     for new in cluster.workloads:
         known, same_pods = live.get(new.full_key, (None, False))
-        workloads.append(replace(new, live=replace(known, template=new.template) if known and same_pods else known))
+        if known and same_pods:
+            known = replace(known, template=new.template)
+        workloads.append(replace(new, live=known) if known else new)
     others = [
         (old, document.source)
         for key, (document, before) in replaced.items()
@@ -325,13 +344,15 @@ def _is_accepted(document: Document, obj: Object, namespace: str, namespaces: Co
     return not problems
 
 
-def _refuse_over_quota(applied: Applied, replaced: Applied, stored: dict[Identity, Object], flaws: Flaws) -> None:
+def _refuse_over_quota(written: Applied, replaced: Applied, stored: dict[Identity, Object], flaws: Flaws) -> None:
     """Leave out of *stored* the objects of manifests that a quota refuses."""
-    there = existing_objects().union(replaced)
-    new = {key: obj for key, obj in stored.items() if key not in there and not is_live(applied[key][1])}
+    if not any(key[1] == "ResourceQuota" for key in stored):
+        return
+    created = written.keys() - existing_objects() - replaced.keys()
+    new = {key: obj for key, obj in stored.items() if key in created and not is_live(written[key][1])}
     live = {key: obj for key, obj in stored.items() if key not in new}
     for key, reason in over_quota(live, new).items():
-        flaws.refuse(applied[key][0], [Violation("", reason, FORBIDDEN)])
+        flaws.refuse(written[key][0], [Violation("", reason, FORBIDDEN)])
         del stored[key]
 
 
@@ -366,7 +387,8 @@ def _applied(
         if obj is not document.value and _is_modelled(obj):
             reason = f"{document.value['apiVersion']} is read as {obj['apiVersion']}"
             converted[obj["kind"], reason].append(document)
-        key = identity(obj)
+        key = document.identity
+        assert key is not None
         if not key[3]:
             key, obj = _named(key, obj, objects) if _is_modelled(obj) else ((*key[:3], document.source), obj)
         before = objects.get(key)
@@ -563,7 +585,7 @@ def _conflicts(obj: Object, context: AdmissionContext) -> Sequence[Violation]:
 
 def _taken_node_ports(applied: Applied) -> frozenset[int]:
     """The node ports of the live Services."""
-    return _node_ports(obj for _, obj in applied.values() if obj["kind"] == "Service" and is_returned(obj))
+    return _node_ports(obj for key, (_, obj) in applied.items() if key[1] == "Service" and is_returned(obj))
 
 
 def _node_ports(services: Iterable[Object]) -> frozenset[int]:

@@ -5,9 +5,9 @@ from collections.abc import Mapping, Sequence
 from functools import reduce
 from typing import Any
 
+from gxsim.api.identity import Identity
 from gxsim.api.quota import Quota, Used, add_usage, demands, quota_of, refusal
 from gxsim.loader.objects import READ_ERRORS
-from gxsim.loader.precedence import Identity
 
 Object = dict[str, Any]
 

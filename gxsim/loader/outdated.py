@@ -13,12 +13,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.api.context import namespace_of
+from gxsim.api.identity import Identity, identity
 from gxsim.loader.applied import HASH_LABEL, OVER, REVISION_LABEL, Key, workload_key
 from gxsim.loader.clusters import ClusterFile
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.earlier_states import WITH_GENERATION, is_earlier, is_untouched
 from gxsim.loader.objects import READ_ERRORS, newest_unix_s
-from gxsim.loader.precedence import Identity, identity
 from gxsim.model.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.units import listed
 

@@ -10,32 +10,16 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from gxsim.api.default_values import DEFAULT_NAMESPACE
-from gxsim.api.kinds import kind_of
+from gxsim.api.identity import Identity, identity
 from gxsim.api.merge import without_identity
 from gxsim.api.versions import in_current_version
 from gxsim.loader.documents import Document
 from gxsim.model.notes import ASSUMED, Note
 
-Identity = tuple[str, str, str, str]  # group, kind, namespace, name
-
-
-def identity(obj: Mapping[str, Any]) -> Identity:
-    """What tells *obj* from all others."""
-    metadata, kind = obj.get("metadata"), kind_of(obj)
-    metadata = metadata if isinstance(metadata, dict) else {}
-    namespace = str(metadata.get("namespace") or "")
-    if kind is not None:
-        namespace = (namespace or DEFAULT_NAMESPACE) if kind.namespaced else ""
-    return obj["apiVersion"].rpartition("/")[0], obj["kind"], namespace, str(metadata.get("name") or "")
-
 
 def identity_of(document: Document) -> Identity | None:
     """What tells the object of *document* from all others; None where it is none."""
-    value = document.value
-    if not isinstance(value, dict) or not all(isinstance(value.get(name), str) for name in ("apiVersion", "kind")):
-        return None
-    return identity(in_current_version(value))
+    return document.identity
 
 
 def is_returned(obj: Mapping[str, Any]) -> bool:

@@ -10,10 +10,11 @@ from typing import Any
 
 from gxsim.api.context import name_of, namespace_of
 from gxsim.api.default_values import DEFAULTS
+from gxsim.api.identity import Identity
 from gxsim.loader.documents import Document
 from gxsim.loader.flags import K3S_ARGUMENTS
 from gxsim.loader.objects import READ_ERRORS
-from gxsim.loader.precedence import Identity, is_returned
+from gxsim.loader.precedence import is_returned
 from gxsim.model.notes import ASSUMED, Note
 
 Object = Mapping[str, Any]

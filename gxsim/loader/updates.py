@@ -11,6 +11,7 @@ from gxsim.api.apply import applied, refused_changes
 from gxsim.api.context import context_of
 from gxsim.api.decoding import readable
 from gxsim.api.defaulting import default
+from gxsim.api.identity import Identity, identity
 from gxsim.api.kinds import kind_of
 from gxsim.api.quota import Used, add_usage, charged, demands, exceeded, growth, quota_of
 from gxsim.api.rules.updates import resize_violations
@@ -21,7 +22,7 @@ from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.hooks import remaking_tool
 from gxsim.loader.manifests import STAYS
 from gxsim.loader.objects import READ_ERRORS
-from gxsim.loader.precedence import Identity, identity, is_live
+from gxsim.loader.precedence import is_live
 from gxsim.model.cluster import REPLACING_PODS
 from gxsim.model.notes import LEFT_OUT, Note
 

@@ -6,6 +6,7 @@ holds from there on.
 """
 
 import functools
+import operator
 import re
 from collections import Counter
 from collections.abc import Iterator
@@ -186,6 +187,10 @@ def _is_object(keys: set[str]) -> bool:
 
 class _KubernetesLoader(_Loader):
     """The safe loader, which leaves it to this module what a scalar without quotes means."""
+
+    # The parser calls both for each node, for tags by path, of which there are none: built-ins do nothing faster.
+    descend_resolver = staticmethod(operator.is_)
+    ascend_resolver = staticmethod(tuple)
 
     def resolve(self, kind: type[yaml.Node], value: Any, implicit: Any) -> str:
         if kind is yaml.ScalarNode:

@@ -259,6 +259,8 @@ class Service:
 
     def beside(self, live: "Service") -> "Service":
         """The Service as a change of *live*, which it names where that may reach other pods."""
+        if live is self and self.live is None:
+            return self
         same = live.selector == self.selector and live.headless == self.headless and live._targets == self._targets
         return replace(self, live=None if same else live)
 

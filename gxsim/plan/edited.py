@@ -6,6 +6,7 @@ from dataclasses import replace
 from itertools import filterfalse
 
 from gxsim.api.context import context_of
+from gxsim.api.identity import Identity
 from gxsim.loader.cluster_files import value_at
 from gxsim.loader.documents import Document
 from gxsim.loader.fractional_bytes import notes_on_fractional_bytes
@@ -16,7 +17,6 @@ from gxsim.loader.missing_claims import with_missing_storage
 from gxsim.loader.node_shape import SOURCE
 from gxsim.loader.objects import WORKLOADS
 from gxsim.loader.pod_fields import assumed_runtime_classes
-from gxsim.loader.precedence import is_live
 from gxsim.loader.priorities import notes_on_priorities
 from gxsim.loader.required_objects import with_required_objects
 from gxsim.loader.service_lb import served_by
@@ -96,10 +96,10 @@ def _with_usage(present: Cluster, before: Sequence[Document], after: Sequence[Do
 
 def as_edit_of(before: Sequence[Document], after: Sequence[Document]) -> list[Document]:
     """*after*, which was read by itself, with the documents of *before* in place of those that say the same."""
-    known = defaultdict[Key, list[Document]](list)
+    known = defaultdict[Identity | None, list[Document]](list)
     for document in before:
-        known[_key(document.value)].append(document)
-    return [next((old for old in known[_key(new.value)] if old.value == new.value), new) for new in after]
+        known[document.identity].append(document)
+    return [next((old for old in known[new.identity] if old is new or old.value == new.value), new) for new in after]
 
 
 def _balancers(edited: Container[Key], workloads: Iterable[Workload]) -> set[Key]:
@@ -125,8 +125,8 @@ def notes_on_pod_security(cluster: Cluster, before: Sequence[Document], after: S
 
 def _notes_on_runtime_classes(before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:
     """What is assumed of the RuntimeClasses that edited objects of a snapshot name."""
-    old, new = ([d.value for d in documents if is_live(d.value)] for documents in (before, {*after} - {*before}))
-    classes = [d.value for d in after if isinstance(d.value, dict) and d.value.get("kind") == "RuntimeClass"]
+    old, new = ([d.value for d in documents if d.is_live] for documents in (before, {*after} - {*before}))
+    classes = [d.value for d in after if d.kind == "RuntimeClass"]
     return assumed_runtime_classes(sorted(new, key=_key), context_of(classes), old)
 
 
