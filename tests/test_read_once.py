@@ -1,8 +1,14 @@
 """What two inputs have in common is read once, and each is the same as if it were read alone."""
 
+import json
+import os
+
 import pytest
 
 import gxsim
+from gxsim.errors import ScenarioError
+from gxsim.loader.documents import read
+from gxsim.loader.files import LARGE_BYTES
 from gxsim.loader.read_once import equal_parts_read_once
 from tests.test_findings import NODES, WEB
 
@@ -48,3 +54,65 @@ def test_equal_files_share_their_templates(tmp_path):
     with equal_parts_read_once():
         old, new = (gxsim.load(tmp_path / name).cluster.workloads[0] for name in ("old.yaml", "new.yaml"))
     assert old.template is new.template
+
+
+def write_large(file, name, *, written_s):
+    metadata = {"name": name, "annotations": {"text": "x" * LARGE_BYTES}}
+    file.write_text(json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}))
+    os.utime(file, (written_s, written_s))
+
+
+def test_a_large_file_is_read_once(tmp_path):
+    write_large(file := tmp_path / "large.json", "one", written_s=1)
+    digests = {}, {}
+    with equal_parts_read_once():
+        first, second = (read([file], one) for one in digests)
+    assert first[0] is second[0]
+    assert digests[0] == digests[1] != {}
+
+
+@pytest.mark.parametrize(("name", "written_s"), [("two", 2), ("three", 1)], ids=["as long", "at the same time"])
+def test_a_large_file_that_was_rewritten_is_read_anew(tmp_path, name, written_s):
+    write_large(file := tmp_path / "large.json", "one", written_s=1)
+    with equal_parts_read_once():
+        read([file])
+        write_large(file, name, written_s=written_s)
+        assert read([file])[0].value["metadata"]["name"] == name
+
+
+def documents_of(file):
+    notes = []
+    try:
+        documents = read([file], notes=notes)
+    except ScenarioError as error:
+        return str(error)
+    return [(one.value, one.source, one.at(["data", "b"])) for one in documents], notes
+
+
+MAP = "kind: ConfigMap\ndata:\n  a: x\n  b: y\n"
+STREAMS = {
+    "equal parts": f"{MAP}---\n{MAP}---\n{MAP}",
+    "empty parts": f"---\n# nothing\n---\n\n--- # a comment\n{MAP}---\n",
+    "a value after the marker": f"{MAP}--- {{data: {{a: x,\n  b: y}}}}\n",
+    "an alias": f"{MAP}---\ndata:\n  a: &x {{c: d}}\n  b: *x\n",
+    "an alias of another document": f"data: &x {{b: y}}\n---\n{MAP}other: *x\n",
+    "a version": f"{MAP}...\n%YAML 1.1\n---\n{MAP}",
+    "a tag": f"{MAP}...\n%TAG !k! tag:yaml.org,2002:\n---\ndata:\n  b: !k!int '1'\n",
+    "CRLF": f"{MAP}---\n{MAP}".replace("\n", "\r\n"),
+    "CR": f"{MAP}---\n".replace("\n", "\r") + f"{MAP}---\n{MAP}",
+    "a marker in a block": f"data:\n  a: |+\n    ---\n    x\n\n  b: |+\n    ---\n\n---\n{MAP}",
+    "a marker in quotes": f'data:\n  a: "x\n---\n  y"\n---\n{MAP}',
+    "a key of dashes": f"{MAP}---x: y\n",
+    "a key twice": f"{MAP}---\n{MAP}  b: z\n",
+    "an error": f"{MAP}---\n{MAP} c: [\n",
+}
+
+
+@pytest.mark.parametrize("text", STREAMS.values(), ids=STREAMS)
+def test_a_stream_that_is_read_in_parts_has_the_documents_and_lines_of_the_whole(tmp_path, text):
+    (tmp_path / "old.yaml").write_bytes(f"{MAP}---\n{MAP}".encode())
+    (file := tmp_path / "new.yaml").write_bytes(text.encode())
+    with equal_parts_read_once():
+        read([tmp_path / "old.yaml"])
+        in_parts = documents_of(file)
+    assert in_parts == documents_of(file)
