@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, cached_property, partial
 
@@ -19,10 +19,11 @@ from gxsim.plan.resource_measures import (
     REQUESTS,
     Amounts,
     Counted,
+    Moves,
     Recount,
     ResourceMeasure,
     free,
-    only_moves_pods,
+    moves_of,
     with_pending_bound,
 )
 from gxsim.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
@@ -63,7 +64,7 @@ class Room:
     def lacks(self, resource: str, nodes: NDArray[np.bool_]) -> bool:
         """Whether one of *nodes*, a mask, has too little of *resource* for the next copy."""
         codes = [code for code, reasons in enumerate(self.reasons) if _reason_of(resource) in reasons]
-        return bool(codes) and bool(np.isin(self.codes[nodes], codes).any())
+        return bool(codes) and not set(self.codes[nodes].tolist()).isdisjoint(codes)
 
     @property
     def is_unattached(self) -> bool:
@@ -150,37 +151,36 @@ class RoomsAfterLosses:
 
     def after(self, loss: Loss) -> list[Room]:
         """The room by each of the measures in the state of *loss*."""
-        rooms = self._without_pending(loss)
+        rooms = self._without_pending(loss, moves_of(self._state, loss))
         for index, counting in enumerate(counted.counting for counted in self._counted):
             if counting.counts_pending and loss.state.pending_pods():
                 held = held_by(self._state, loss.nodes)
                 rooms[index] = room(loss.state, self._increment, counting, self._search, lost=loss.nodes, held=held)
         return rooms
 
-    def _without_pending(self, loss: Loss) -> list[Room]:
+    def _without_pending(self, loss: Loss, moves: Moves | None) -> list[Room]:
         single, rules, allowance, search = self._single, self._rules, self._allowance, self._search
         if single is None or rules is None or allowance is None:
-            return self._of_copies(loss)
+            return self._of_copies(loss, moves)
         rules = rules if rules.fixed else rules_of(loss.state, single, search.profile)
-        if not only_moves_pods(self._state, loss):
+        if moves is None:
             allowance = _Allowance(loss.state, single)  # else what is made anew takes the quota of what is gone
         rooms = []
         for counted in self._counted:
             amounts = counted.counting.amounts(loss.state, single, f"{single.namespace}/{self._increment.name}")
-            capacity = _count_by_node(loss.state, single, amounts, counted.free_after(loss), rules, loss.nodes)
+            capacity = _count_by_node(loss.state, single, amounts, counted.free_after(loss, moves), rules, loss.nodes)
             rooms.append(allowance.cut(capacity) if counted.counting.real and search.quotas else capacity)
         return rooms
 
-    def _of_copies(self, loss: Loss) -> list[Room]:
+    def _of_copies(self, loss: Loss, moves: Moves | None) -> list[Room]:
         increment, search, lost = self._increment, self._search, loss.nodes
         held = held_by(self._state, lost)
 
         def let_in(*, most: int) -> Room | None:
-            same = only_moves_pods(self._state, loss)
-            return self._let_in if same else admitted(loss.state, increment, most=most)
+            return admitted(loss.state, increment, most=most) if moves is None else self._let_in
 
         return [
-            _copies(counted.state_after(loss), increment, counted.recount, search, lost=lost, held=held, let_in=let_in)
+            _copies(counted.state_after(loss, moves), increment, counted.recount, search, lost=lost, held=held, let_in=let_in)
             for counted in self._counted
         ]
 
@@ -257,25 +257,27 @@ def _count_by_node(
 ) -> Room:
     """How many pods of *template*, which count for *amounts*, fit into *free_amounts* (nodes, resources)."""
     request = state.requests_of(template, amounts)
-    asked = np.flatnonzero(request > 0)
-    times = np.maximum(free_amounts[:, asked] // request[asked], 0)
+    (asked,) = (request > 0).nonzero()
+    times = np.maximum(free_amounts.T[asked] // request[asked, None], 0)  # (asked, nodes)
     there = state.node_exists.copy()
     there[list(lost)] = False
     unknown = [name for name, amount in amounts.items() if amount and name not in state.resource_index]
-    fewest = times.min(axis=1) if not unknown else np.zeros(len(there), np.int64)
+    fewest = times.min(axis=0) if not unknown else np.zeros(len(there), np.int64)
     by_node = np.where(there & (rules.codes < 0), fewest, 0)
-    short = (times == fewest[:, None]).astype(np.int64) @ (1 << np.arange(len(asked)))
-    patterns, codes = np.unique(short, return_inverse=True)
-    lacks = tuple(
-        tuple(_reason_of(r) for r in (*unknown, *(state.resources[r] for k, r in enumerate(asked) if pattern >> k & 1)))
-        for pattern in patterns.tolist()
-    )
+    short = (1 << np.arange(len(asked))) @ (times == fewest)  # a bit for each resource that runs out first
+    patterns, names = sorted(set(short.tolist())), [state.resources[resource] for resource in asked.tolist()]
+    codes, lacks = np.array(patterns).searchsorted(short), [_lacking(unknown, names, bits) for bits in patterns]
     return Room(
         fits=int(by_node.sum()),
         by_node=by_node,
         codes=np.where(there, np.where(rules.codes >= 0, rules.codes, codes + len(rules.reasons)), -1),
         reasons=(*rules.reasons, *lacks),
     )
+
+
+def _lacking(unknown: Sequence[str], asked: Sequence[str], bits: int) -> Reasons:
+    """The reasons of a node without the *unknown* resources, and with too little of the *asked* ones in *bits*."""
+    return tuple(map(_reason_of, [*unknown, *[name for bit, name in enumerate(asked) if bits >> bit & 1]]))
 
 
 def _reason_of(resource: str) -> str:

@@ -44,7 +44,7 @@ from gxsim.study.case import Input, case_of
 from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.missing_kinds import with_missing_kinds
 from gxsim.study.new_volumes import notes_on_new_volumes
-from gxsim.study.node_loss_headroom import lose, may_move
+from gxsim.study.node_loss_headroom import lose, may_move, pods_on
 from gxsim.units import counted, listed
 
 MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
@@ -245,10 +245,9 @@ def without_stranded(state: ClusterState, profile: Profile) -> ClusterState:
 def _stranded_pods(state: ClusterState) -> list[int]:
     """The pods of nodes that are not Ready which will be evicted and made anew."""
     away = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
-    there = np.flatnonzero(state.pod_active & np.isin(state.pod_node, away)).tolist()
     return [
         pod
-        for pod in there
+        for pod in pods_on(state, away)
         if may_move(state, pod, away)
         and toleration_s(state.templates[state.pod_template[pod]].tolerations, [UNREACHABLE]) < np.inf
     ]

@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -233,12 +234,7 @@ def _copy_marks(twin: ClusterState, state: ClusterState, node: int) -> None:
 
 def free(state: ClusterState, counting: ResourceMeasure) -> NDArray[np.int64]:
     """(nodes, resources) what each node offers less what its pods and the node itself count for; may be negative."""
-    if counting.real:
-        return state.allocatable - state.requested
-    free_amounts = state.allocatable - _taken_by_pods(state, counting, _bound(state))
-    for node, own in counting.of_nodes(state).items():
-        free_amounts[node] -= state.vector(own)
-    return free_amounts
+    return Counted(state, counting).free
 
 
 def with_pending_bound(
@@ -260,50 +256,78 @@ def with_pending_bound(
     return result
 
 
-def _taken_by_pods(state: ClusterState, counting: ResourceMeasure, pods: NDArray[np.intp]) -> NDArray[np.int64]:
-    """(nodes, resources) what *pods*, which are bound, count for."""
-    total, bound = np.zeros_like(state.allocatable), _bound(state)
-    for pod, more in counting.of_pods(state, pods.tolist()).items():
-        total[state.pod_node[pod]] += state.vector(more)
-    first = np.full(len(state.templates), len(state.pod_names))  # the pod whose workload stands for each template
-    np.minimum.at(first, state.pod_template[bound], bound)
-    amounts = np.zeros_like(state.template_requests)
-    for index in np.unique(state.pod_template[pods]).tolist():
-        template, workload = state.templates[index], workload_of(state, int(first[index]))
-        amounts[index] = state.requests_of(template, counting.amounts(state, template, workload))
-    np.add.at(total, state.pod_node[pods], amounts[state.pod_template[pods]])
-    return total
+def _by_template(state: ClusterState, counting: ResourceMeasure) -> NDArray[np.int64]:
+    """(templates, resources) what a pod of each template counts for, as one of the workload of its first bound pod."""
+    bound, amounts = _bound(state), np.zeros_like(state.template_requests)
+    indices, firsts = np.unique(state.pod_template[bound], return_index=True)
+    for index, pod in zip(indices.tolist(), bound[firsts].tolist(), strict=True):
+        template = state.templates[index]
+        amounts[index] = state.requests_of(template, counting.amounts(state, template, workload_of(state, pod)))
+    return amounts
+
+
+class Moves(NamedTuple):
+    """The rows of the pods that a loss takes from their nodes, and of the ``new`` ones that it gives to nodes."""
+
+    gone: NDArray[np.intp]
+    new: NDArray[np.intp]
+
+
+def moves_of(state: ClusterState, loss: Loss) -> Moves | None:
+    """What *loss* does to *state*; None unless each pod that it deletes ran and is made anew, with the same volumes."""
+    after, rows = loss.state, len(state.pod_names)
+    gone = np.flatnonzero(state.pod_exists & ~after.pod_exists[:rows])
+    new = rows + np.flatnonzero(after.pod_exists[rows:])
+    is_same = sorted(state.pod_template[gone].tolist()) == sorted(after.pod_template[new].tolist())
+    ran = state.pod_active[gone] & (state.pod_node[gone] != PENDING)
+    if not (is_same and ran.all() and after.storage.revision == state.storage.revision):
+        return None
+    return Moves(gone, new[after.pod_node[new] != PENDING])
 
 
 class Counted:
     """*state* by one *counting*, from which that after a loss follows: only the pods that go and come are counted.
 
-    All are counted anew where the loss leaves other pods than before, or other claims or volumes.
+    All are counted anew where the loss has no *moves*: it leaves other pods than before, or other claims or volumes.
     """
 
     def __init__(self, state: ClusterState, counting: ResourceMeasure):
         self.state, self.counting, self.recount = state, counting, Recount(counting)
 
     @cached_property
-    def _free(self) -> NDArray[np.int64]:
-        return free(self.state, self.counting)
+    def free(self) -> NDArray[np.int64]:
+        """(nodes, resources) what each node offers less what its pods and the node itself count for."""
+        state = self.state
+        if self.counting.real:
+            return state.allocatable - state.requested
+        free_amounts, bound = state.allocatable.copy(order="K"), _bound(state)
+        np.subtract.at(free_amounts, state.pod_node[bound], self._of_pods(state, bound))
+        for node, own in self.counting.of_nodes(state).items():
+            free_amounts[node] -= state.vector(own)
+        return free_amounts
+
+    @cached_property
+    def _of_templates(self) -> NDArray[np.int64]:
+        return _by_template(self.state, self.counting)
 
     @cached_property
     def _twin(self) -> ClusterState:
         return self.recount.state(self.state)
 
-    def free_after(self, loss: Loss) -> NDArray[np.int64]:
+    def free_after(self, loss: Loss, moves: Moves | None) -> NDArray[np.int64]:
         """``free`` of the state of *loss*."""
-        if self.counting.real or not only_moves_pods(self.state, loss):
-            return free(loss.state, self.counting)
-        gone, new = self._changed_pods(loss)
-        freed = _taken_by_pods(self.state, self.counting, gone)
-        return self._free + freed - _taken_by_pods(loss.state, self.counting, new)
+        before, after = self.state, loss.state
+        if self.counting.real or moves is None:
+            return free(after, self.counting)
+        free_amounts = self.free.copy(order="K")
+        np.add.at(free_amounts, before.pod_node[moves.gone], self._of_pods(before, moves.gone))
+        np.subtract.at(free_amounts, after.pod_node[moves.new], self._of_pods(after, moves.new))
+        return free_amounts
 
-    def state_after(self, loss: Loss) -> ClusterState:
+    def state_after(self, loss: Loss, moves: Moves | None) -> ClusterState:
         """``Recount.state`` of the state of *loss*, but for the rows of its pods."""
         before, after = self.state, loss.state
-        if self.counting.real or not only_moves_pods(before, loss):
+        if self.counting.real or moves is None:
             return self.recount.state(after)
         twin = trial_state(self._twin)
         for row in np.flatnonzero(~after.pod_exists[np.flatnonzero(_holds_resources(before))]).tolist():
@@ -311,23 +335,16 @@ class Counted:
         populate(twin, after, partial(self.recount.template, after), first=len(before.pod_names))
         for node in loss.nodes:
             _copy_marks(twin, after, node)
-        for sign, state, pods in zip((1, -1), (before, after), self._changed_pods(loss), strict=True):
+        for sign, state, pods in ((1, before, moves.gone), (-1, after, moves.new)):
             for pod, more in self.counting.of_pods(state, pods.tolist()).items():
                 node = int(state.pod_node[pod])
                 offered = {name: amount for name, amount in more.items() if name in state.nodes[node].allocatable}
                 twin.allocatable[node] += sign * twin.vector(offered)
         return twin
 
-    def _changed_pods(self, loss: Loss) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
-        """The rows of the pods that *loss* takes from their nodes, and of those that it gives to nodes."""
-        before, after = _bound(self.state), _bound(loss.state)
-        return before[~loss.state.pod_exists[before]], after[after >= len(self.state.pod_names)]
-
-
-def only_moves_pods(state: ClusterState, loss: Loss) -> bool:
-    """Whether each pod that *loss* deletes from *state* was active and is made anew, with the same volumes."""
-    after, rows = loss.state, len(state.pod_names)
-    gone = np.flatnonzero(state.pod_exists & ~after.pod_exists[:rows])
-    new = rows + np.flatnonzero(after.pod_exists[rows:])
-    is_same = sorted(state.pod_template[gone].tolist()) == sorted(after.pod_template[new].tolist())
-    return is_same and bool(state.pod_active[gone].all()) and after.storage.revision == state.storage.revision
+    def _of_pods(self, state: ClusterState, pods: NDArray[np.intp]) -> NDArray[np.int64]:
+        """(pods, resources) what *pods*, ascending rows of *state*, count for; their templates are bound here."""
+        amounts = self._of_templates[state.pod_template[pods]]
+        for pod, more in self.counting.of_pods(state, pods.tolist()).items():
+            amounts[pods.searchsorted(pod)] += state.vector(more)
+        return amounts

@@ -8,6 +8,7 @@ with an entry for each pod has a method ``copy`` that shares the entries.
 import copy
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass
+from functools import cache
 from typing import Any, ClassVar, TypeVar
 
 from gxsim.state.columns import Event
@@ -49,19 +50,25 @@ def copied(value: Any) -> Any:
     if isinstance(value, list):
         return [item if type(item) in UNCHANGING else copied(item) for item in value]
     if isinstance(value, dict):
-        twin = copy.copy(value)  # of its own class
-        for key, item in value.items():
-            if type(item) not in UNCHANGING:
+        twin = value.copy() if type(value) is dict else copy.copy(value)  # of its own class
+        if not UNCHANGING.issuperset(map(type, value.values())):
+            for key, item in value.items():
                 twin[key] = copied(item)
         return twin
     if hasattr(value, "copy"):  # arrays and sets, too
         return value.copy()
-    if is_dataclass(value) and not isinstance(value, type) and value.__hash__ is None:  # one that can change
-        record = copy.copy(value)
-        for attribute in fields(value):
-            setattr(record, attribute.name, copied(getattr(value, attribute.name)))
+    if names := _changing_fields(type(value)):
+        record = copy.copy(value) if hasattr(value, "__dict__") else object.__new__(type(value))
+        for name in names:
+            setattr(record, name, copied(getattr(value, name)))
         return record
     return value
+
+
+@cache
+def _changing_fields(kind: type) -> tuple[str, ...]:
+    """The names of the fields of a dataclass that can change; none of any other class."""
+    return tuple(attribute.name for attribute in fields(kind)) if is_dataclass(kind) and kind.__hash__ is None else ()
 
 
 @dataclass(slots=True)

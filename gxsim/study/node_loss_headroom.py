@@ -80,7 +80,7 @@ def lose(
     """
     lost = tuple(nodes)
     trial = trial_state(state)
-    here = np.flatnonzero(trial.pod_active & np.isin(trial.pod_node, lost)).tolist()
+    here = pods_on(state, lost)
     leaving = [pod for pod in here if may_move(trial, pod, lost)] if moving is None else moving
     for node in lost:
         trial.cordon(node)
@@ -99,6 +99,13 @@ def lose(
         moved=tuple((renewed[row], row) for row in placed if row in renewed),
         pending=tuple(pending),
     )
+
+
+def pods_on(state: ClusterState, nodes: Iterable[int]) -> list[int]:
+    """The rows of the active pods on *nodes*."""
+    is_asked = np.zeros(len(state.nodes) + 1, bool)  # the last stands for PENDING
+    is_asked[list(nodes)] = True
+    return np.flatnonzero(state.pod_active & is_asked.take(state.pod_node)).tolist()
 
 
 def may_move(state: ClusterState, pod: int, lost: Iterable[int]) -> bool:
