@@ -26,11 +26,12 @@ from gxsim.plan import diff as diff_module
 from gxsim.plan.free_capacity import Room, RoomsAfterLosses, Search, held_by, room
 from gxsim.plan.headroom import headroom_of
 from gxsim.plan.increments import OneMember, OnePod
+from gxsim.plan.replacements import newly_refused_replacements, refused_replacements
 from gxsim.plan.requested_increment import median_pod, replica_of
 from gxsim.plan.resource_measures import Recount, resource_measures
 from gxsim.scheduler import Profile
 from gxsim.scheduler.signatures import Signatures
-from gxsim.state import ClusterState
+from gxsim.state import ClusterState, workload_of
 from gxsim.state.node_lookup import NodeLookup
 from gxsim.study import each_loss
 from gxsim.study.node_loss_headroom import lose, losses
@@ -253,3 +254,18 @@ def test_workers_give_the_same_headroom_as_one_process(monkeypatch: pytest.Monke
     monkeypatch.setattr("gxsim.study.workers.cpu_count", lambda: 2)
     assert each_loss.for_each_loss(lambda lost: os.getpid(), [(0,)] * 4)[-1] != os.getpid()
     assert list(headroom_of(state, median_pod(state), MODEL).fits.rows()) == list(alone.fits.rows())
+
+
+@settings(max_examples=25, deadline=None, derandomize=True)
+@given(clusters(), st.lists(st.sampled_from(["200m", "500m"]), min_size=2, max_size=2), templates("app-0"))
+def test_replacements_that_are_judged_alike_are_not_newly_refused(
+    cluster: Cluster, minima: list[str], edited: PodTemplate
+) -> None:
+    old = running(cluster)
+    new = old.copy()
+    new.roll(int(new.pod_owner[0]), edited)
+    for state, least in zip((old, new), minima, strict=True):
+        limits = {"metadata": QUOTA["metadata"], "spec": {"limits": [{"type": "Pod", "min": {"cpu": least}}]}}
+        state.cluster = dataclasses.replace(cluster, limit_ranges=(limits,))
+    before, after = ({workload_of(state, pod) for pod in refused_replacements(state)} for state in (old, new))
+    assert {row["workload"].split()[1] for row in newly_refused_replacements(old, new)} == after - before

@@ -28,6 +28,7 @@ from gxsim.state import PENDING, kind_of, workload_of
 from gxsim.study.beginning import Beginning
 from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.node_loss_headroom import lose, single_losses
+from gxsim.study.spare_nodes import SpareNodes
 
 NOWHERE = "Pending"
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
@@ -196,10 +197,17 @@ def _places(placed: Placed) -> dict[tuple[str, str, str], list[str]]:
     """Nodes by workload, kind and pod; pods that are interchangeable share the empty name."""
     state, places = placed.state, defaultdict[tuple[str, str, str], list[str]](list)
     pods = state.pod_active.nonzero()[0]
-    for pod, node in zip(pods.tolist(), state.pod_node[pods].tolist(), strict=True):
-        kind = kind_of(state, pod)
-        name = state.pod_key(pod) if kind in ("StatefulSet", "Pod") else ""
-        places[workload_of(state, pod), kind, name].append(NOWHERE if node == PENDING else state.nodes[node].name)
+    alike: dict[int, list[str]] = {}  # the lists of *places* by the owner of interchangeable pods
+    for pod, owner, node in zip(
+        pods.tolist(), state.pod_owner[pods].tolist(), state.pod_node[pods].tolist(), strict=True
+    ):
+        if (nodes := alike.get(owner)) is None:
+            kind = kind_of(state, pod)
+            name = state.pod_key(pod) if kind in ("StatefulSet", "Pod") else ""
+            nodes = places[workload_of(state, pod), kind, name]
+            if not name:
+                alike[owner] = nodes
+        nodes.append(NOWHERE if node == PENDING else state.nodes[node].name)
     return places
 
 
@@ -226,10 +234,11 @@ def pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int
     """Pods that would be Pending if a node were lost, by its name; those of some losses are *known*."""
     state, profile = placed.state, placed.framework.profile
     asked = single_losses(state)
-    others = [lost for lost in asked if lost not in known]
+    spare = SpareNodes(state, profile)
+    others = [lost for lost in asked if lost not in known and not spare.suffice(lost)]
     counts = for_each_loss(lambda lost: len(lose(state, lost, profile).pending), others)
     pending = {**known, **dict(zip(others, counts, strict=True))}
-    return {state.nodes[lost[0]].name: pending[lost] for lost in asked}
+    return {state.nodes[lost[0]].name: pending.get(lost, 0) for lost in asked}
 
 
 def survival_table(before: Mapping[str, int], after: Mapping[str, int]) -> Table:

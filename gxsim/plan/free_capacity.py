@@ -180,7 +180,15 @@ class RoomsAfterLosses:
             return admitted(loss.state, increment, most=most) if moves is None else self._let_in
 
         return [
-            _copies(counted.state_after(loss, moves), increment, counted.recount, search, lost=lost, held=held, let_in=let_in)
+            _copies(
+                counted.state_after(loss, moves),
+                increment,
+                counted.recount,
+                search,
+                lost=lost,
+                held=held,
+                let_in=let_in,
+            )
             for counted in self._counted
         ]
 

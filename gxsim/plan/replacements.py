@@ -1,18 +1,21 @@
 """Running pods whose replacements admission would refuse, as after a stricter LimitRange."""
 
 from collections import Counter
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Container, Iterator
+from typing import Any, NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.controllers.admission import Admission
 from gxsim.controllers.admitted_pods import admitted
 from gxsim.controllers.new_defaults import with_defaults
 from gxsim.model.denial import Denial
+from gxsim.model.pod import PodTemplate
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.refusals import who_refuses
 from gxsim.state import NO_OWNER, PENDING, ClusterState, kind_of, workload_of
+from gxsim.state.control_plane import QuotaBounds
 
 REFUSED_REPLACEMENTS = TableSchema(
     "refused_replacements",
@@ -26,23 +29,64 @@ REFUSED_REPLACEMENTS = TableSchema(
 )
 
 
-def refused_replacements(state: ClusterState) -> dict[int, Denial]:
-    """Why the replacement of a pod on a node is refused whatever is used of quotas, by the row of each such pod."""
-    if not (state.cluster.limit_ranges or state.cluster.quotas):
+class _Replacement(NamedTuple):
+    """A new pod of a *workload*: as its controller has *made* it, and as it is *stored* with what webhooks add."""
+
+    workload: str
+    made: PodTemplate
+    stored: PodTemplate
+
+
+def refused_replacements(state: ClusterState, *, but: Container[_Replacement] = ()) -> dict[int, Denial]:
+    """Why the replacement of a pod on a node is refused whatever is used of quotas, by the row of each such pod.
+
+    Those in *but* are not judged.
+    """
+    if not _has_policies(state):
         return {}
-    admission, denials = Admission(state), dict[int, Denial | None]()
-    running = state.pod_active & ~state.pod_static & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER)
-    for owner in np.unique(state.pod_owner[running]).tolist():
-        template = state.owners[owner].template
-        denials[owner] = admission.refusal(with_defaults(template, admitted(state, owner, template), admission.context))
-    return {pod: denial for pod in np.flatnonzero(running).tolist() if (denial := denials[int(state.pod_owner[pod])])}
+    admission = Admission(state)
+    denials = {
+        owner: denial
+        for owner, new in _replacements(state).items()
+        if new not in but and (denial := admission.refusal(with_defaults(new.made, new.stored, admission.context)))
+    }
+    pods = np.flatnonzero(_running(state) & np.isin(state.pod_owner, list(denials)))
+    return {pod: denials[int(state.pod_owner[pod])] for pod in pods.tolist()}
 
 
 def newly_refused_replacements(old: ClusterState, new: ClusterState) -> Iterator[dict[str, Any]]:
     """Rows of ``REFUSED_REPLACEMENTS`` for the workloads of *new* whose pods could be replaced in *old*."""
-    pods = Counter((_workload(new, pod), who_refuses(denial)) for pod, denial in refused_replacements(new).items())
+    judged_alike = set(_replacements(old).values()) if _has_policies(new) and _policies(old) == _policies(new) else ()
+    refused = refused_replacements(new, but=judged_alike)
+    pods = Counter((_workload(new, pod), who_refuses(denial)) for pod, denial in refused.items())
     known = {_workload(old, pod) for pod in (refused_replacements(old) if pods else ())}
     return ({"workload": name, "pods": count, "why": why} for (name, why), count in pods.items() if name not in known)
+
+
+def _has_policies(state: ClusterState) -> bool:
+    return bool(state.cluster.limit_ranges or state.cluster.quotas)
+
+
+def _policies(state: ClusterState) -> tuple[object, ...]:
+    """All that the refusal of a template depends on."""
+    cluster, bounds = state.cluster, state.records.take(QuotaBounds).hard
+    classes = [(priority_class.name, priority_class.manifest) for priority_class in cluster.priority_classes]
+    return cluster.limit_ranges, cluster.quotas, bounds, classes, cluster.runtime_classes
+
+
+def _running(state: ClusterState) -> NDArray[np.bool_]:
+    """(pods,) True for the pods on nodes that a controller replaces."""
+    return state.pod_active & ~state.pod_static & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER)
+
+
+def _replacements(state: ClusterState) -> dict[int, _Replacement]:
+    """What would replace the running pods, by the row of their owner."""
+    pods = np.flatnonzero(_running(state))
+    replacements = {}
+    for owner, pod in dict(zip(state.pod_owner[pods].tolist(), pods.tolist(), strict=True)).items():
+        template = state.owners[owner].template
+        replacements[owner] = _Replacement(_workload(state, pod), template, admitted(state, owner, template))
+    return replacements
 
 
 def _workload(state: ClusterState, pod: int) -> str:

@@ -57,8 +57,9 @@ def copied(value: Any) -> Any:
         return twin
     if hasattr(value, "copy"):  # arrays and sets, too
         return value.copy()
-    if names := _changing_fields(type(value)):
-        record = copy.copy(value) if hasattr(value, "__dict__") else object.__new__(type(value))
+    kind: type = type(value)
+    if names := _changing_fields(kind):
+        record = copy.copy(value) if hasattr(value, "__dict__") else object.__new__(kind)
         for name in names:
             setattr(record, name, copied(getattr(value, name)))
         return record
