@@ -115,6 +115,15 @@ def test_a_pod_whose_volume_lies_on_the_removed_node_is_pending(file: Path) -> N
     assert answer.difference.newly_pending == 1
 
 
+def test_a_field_is_set_in_one_of_two_containers_that_share_it(file: Path) -> None:
+    own = '{name: main, image: x, resources: {requests: {cpu: "1", memory: 1Gi}}}'
+    both = "{name: main, image: x, resources: &same {requests: {cpu: 100m}}}, {name: side, image: x, resources: *same}"
+    file.write_text(MANIFESTS.replace(own, both))
+    answer = whatif([file], sets=["deploy/web:spec.template.spec.containers[main].resources.requests.cpu=1"])
+    web = next(workload for workload in answer.after.state.cluster.workloads if workload.name == "web")
+    assert [container.requests["cpu"] for container in web.template.containers] == [1000, 100]
+
+
 def test_a_changed_template_is_rolled_out_and_the_rest_stays(file: Path) -> None:
     path = "spec.template.spec.containers[main].resources.requests.cpu"
     answer = whatif([file], sets=[f"deploy/web:{path}=1500m"])

@@ -189,11 +189,11 @@ def _grow(text: str, documents: Documents, autoscaled: Mapping[tuple[str, str, s
     factor = 1 + Fraction(match[1]) / 100 if match[2] == "%" else Fraction(match[1])
     if factor <= 0:
         raise ScenarioError(where, "that leaves no replica; expected more than -100%")
-    known = _indexes(documents)
-    chosen = [one for one in known if one.kind == "Deployment" and (one.namespace == name or not name)]
-    chosen = [one for one in chosen if name or one.namespace != SYSTEM]
+    known = _indexes(documents, "Deployment")
+    chosen = [one for one in known if (one.namespace == name if name else one.namespace != SYSTEM)]
     if name and not chosen:
         index = _index_of(documents, name, where)
+        known = _indexes(documents, documents[index].kind)
         chosen = [one for one, indexes in known.items() if index in indexes]
     if not chosen:
         raise ScenarioError(where, f"the input has no Deployment outside {SYSTEM}; name a workload, as in shop/db=20%")
@@ -252,13 +252,17 @@ def _value(text: str) -> Any:
 
 
 def _with_field(document: Document, steps: Steps, value: Any) -> Document:
-    """*document* with one field set; mappings on the way are made where they lack."""
-    changed = document.with_value(copy.deepcopy(document.value))
+    """*document* with one field set; mappings on the way are made where they lack.
+
+    Only the parts on the way are copied: equal parts, as the resources of two containers, may be one value.
+    """
+    changed = document.with_value(copy.copy(document.value))
     holder, path = changed.value, list[Any]()
     for field, item in steps[:-1]:
         key = _key(changed, holder, field, item, path)
         path.append(key)
-        holder = holder[key] if isinstance(holder, list) else holder.setdefault(key, {})
+        holder[key] = copy.copy(holder[key] if isinstance(holder, list) else holder.get(key, {}))
+        holder = holder[key]
     holder[_key(changed, holder, *steps[-1], path)] = value
     return changed
 
@@ -307,15 +311,14 @@ def _indexes(documents: Documents, kind: str = "") -> dict[Target, list[int]]:
     """Where the documents of each object are, of those of *kind* if it is given."""
     known: dict[Target, list[int]] = {}
     for index, document in enumerate(documents):
+        if kind and document.kind != kind:
+            continue
         value = document.value if isinstance(document.value, dict) else {}
         metadata = value.get("metadata")
         metadata = metadata if isinstance(metadata, dict) else {}
         own, space = str(value.get("kind", "")), "" if value.get("kind") == "Node" else "default"
-        if kind in ("", own):
-            namespace = str(metadata.get("namespace") or space)
-            known.setdefault(Target(kind=own, name=str(metadata.get("name", "")), namespace=namespace), []).append(
-                index
-            )
+        target = Target(kind=own, name=str(metadata.get("name", "")), namespace=str(metadata.get("namespace") or space))
+        known.setdefault(target, []).append(index)
     return known
 
 
