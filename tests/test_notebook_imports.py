@@ -11,6 +11,7 @@ PROGRAM = f"""
 import sys, gxsim
 print("numpy" in sys.modules)
 c = gxsim.cluster(sys.argv[1])
+print("gxsim.notebook.pictures" in sys.modules)
 c._repr_html_(), c.headroom()._repr_html_()
 print([name for name in {UNNEEDED} if name in sys.modules])
 """
@@ -19,4 +20,4 @@ print([name for name in {UNNEEDED} if name in sys.modules])
 def test_a_cluster_and_its_headroom_load_nothing_that_they_do_not_need(tmp_path: Path) -> None:
     write(tmp_path, [node("a"), node("b"), *app("web", 2)], [], "1h")
     ended = subprocess.run([sys.executable, "-c", PROGRAM, tmp_path / "cluster.yaml"], capture_output=True, text=True)
-    assert ended.stdout == "False\n[]\n", ended.stderr
+    assert ended.stdout == "False\nFalse\n[]\n", ended.stderr

@@ -7,6 +7,7 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
+from gxsim.loader import manifests
 from gxsim.loader.documents import read
 from gxsim.loader.files import LARGE_BYTES
 from gxsim.loader.read_once import equal_parts_read_once
@@ -54,6 +55,17 @@ def test_equal_files_share_their_templates(tmp_path):
     with equal_parts_read_once():
         old, new = (gxsim.load(tmp_path / name).cluster.workloads[0] for name in ("old.yaml", "new.yaml"))
     assert old.template is new.template
+
+
+def test_an_edit_in_a_notebook_admits_only_the_workloads_that_it_changes(tmp_path, monkeypatch):
+    (tmp_path / "cluster.yaml").write_text(f"{WEB}---\n{NODES}")
+    cluster, admitted = gxsim.cluster(tmp_path / "cluster.yaml"), []
+    admit = manifests.admitted_template
+    monkeypatch.setattr(manifests, "admitted_template", lambda obj, *rest: admitted.append(obj) or admit(obj, *rest))
+    assert cluster.add_nodes("m6i.xlarge", 1).case
+    assert not admitted
+    assert cluster.scale("web", 3).case
+    assert admitted
 
 
 def write_large(file, name, *, written_s):

@@ -510,7 +510,7 @@ def _stored(document: Document, obj: Object, context: AdmissionContext, flaws: F
     known = results_of("stored")
     if known is None:
         return _newly_stored(document, obj, context, flaws)
-    key, notes = _content(obj), len(flaws.notes)
+    key, notes = ("stored", _content(obj)), len(flaws.notes)
     if key in known and known[key][0] == context:
         return known[key][1]
     stored = _newly_stored(document, obj, context, flaws)

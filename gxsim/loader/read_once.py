@@ -6,6 +6,7 @@ from contextvars import ContextVar
 from typing import Any
 
 _KNOWN: ContextVar[dict[str, dict[Hashable, Any]] | None] = ContextVar("known", default=None)
+_OF_OBJECTS = ("stored", "objects")  # the steps that take one object each; no key of one is a key of the other
 
 
 @contextmanager
@@ -14,7 +15,7 @@ def equal_parts_read_once(objects: dict[Hashable, Any] | None = None) -> Iterato
 
     Those of objects are kept in *objects*, if that is given, for a later time.
     """
-    token = _KNOWN.set({} if objects is None else {"objects": objects})
+    token = _KNOWN.set({} if objects is None else dict.fromkeys(_OF_OBJECTS, objects))
     try:
         yield
     finally:

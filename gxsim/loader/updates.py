@@ -91,7 +91,8 @@ def _is_made_anew(old: Object, new: Object) -> bool:
 def _refused(before: Sequence[Document], after: Sequence[Document]) -> Iterator[tuple[Key, RefusedUpdate]]:
     known = {id(document) for document in before}
     changed = {key: document for document in after if id(document) not in known and (key := _key(document))}
-    old = {key: document.value for document in before if changed and (key := _key(document)) in changed}
+    kinds = {key[1] for key in changed}
+    old = {key: d.value for d in before if d.kind in kinds and (key := _key(d)) in changed}
     is_charged = any(key[1] in CHARGED and old[key] != changed[key].value for key in old)
     stored = {key: d.value for d in before if is_charged and d.kind in CHARGED and (key := _key(d))}
     policies = [*{key: d.value for d in after if is_charged and d.kind in POLICIES and (key := _key(d))}.values()]

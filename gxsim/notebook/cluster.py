@@ -15,7 +15,6 @@ from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.notebook.names import check_options, no_attribute
-from gxsim.notebook.pictures import Size, cluster_picture, figure_of
 from gxsim.notebook.reply import Reply, notes_frame
 from gxsim.notebook.showing import reply_to
 from gxsim.notebook.source import Prometheus, Snapshot, Source, Step
@@ -28,6 +27,7 @@ if TYPE_CHECKING:
     import pandas
 
     from gxsim.notebook.explorer import Explorer
+    from gxsim.notebook.pictures import Size
     from gxsim.plan.place import Placed
     from gxsim.report.notebook import ShownFigure
 
@@ -135,6 +135,8 @@ class Cluster:
 
     def plot(self, size: Size = "notebook") -> ShownFigure:
         """The pods as blocks in their nodes, of the *size* for a "notebook" or a "slide"."""
+        from gxsim.notebook.pictures import figure_of
+
         return figure_of(self._placed, size=size)
 
     def explore(self) -> Explorer:
@@ -381,6 +383,7 @@ class Cluster:
 
     def _repr_html_(self) -> str | None:
         from gxsim.notebook.html import answer_html, grid_html
+        from gxsim.notebook.pictures import cluster_picture
         from gxsim.notebook.totals import totals_grid
 
         if not self._revision.has_nodes:

@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from gxsim.notebook.names import no_attribute
-from gxsim.notebook.pictures import Size, figure_of
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
 
@@ -17,6 +16,7 @@ if TYPE_CHECKING:
 
     import pandas
 
+    from gxsim.notebook.pictures import Size
     from gxsim.plan.place import Placed
     from gxsim.report.advice_text import AdviceList
     from gxsim.report.answer import Answer as Shown
@@ -61,6 +61,8 @@ class Reply:
 
     def plot(self, size: Size = "notebook") -> ShownFigure:
         """The answer as a picture of the *size* for a "notebook" or a "slide"; its ``savefig`` writes a file."""
+        from gxsim.notebook.pictures import figure_of
+
         return figure_of(self.answer, size=size, sides=self._sides, start=self._start)
 
     @cached_property
