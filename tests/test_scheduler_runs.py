@@ -127,6 +127,29 @@ def test_pinned_pods_go_where_they_go_when_all_nodes_are_asked() -> None:
         assert_same_as_plainly(state, random)
 
 
+def test_pods_that_fit_nowhere_get_the_reasons_that_each_gets_alone() -> None:
+    shared = 0
+    for seed in range(SEEDS):
+        random = Random(seed)
+        own = world(random, volumes=True)
+        state = ClusterState(own.cluster)
+        for placed in own.pods:
+            state.bind(state.create("there", placed.template), placed.node)
+        framework, last = Framework(state), None
+        shapes = [template(random, volumes=True) for _ in range(2)]
+        shapes += [replace(shapes[0], priority=priority, labels={"app": "other"}) for priority in (0, 1000)]
+        for number in range(16):
+            pod = state.create(f"pod-{number}", random.choice(shapes))
+            decision, alone = framework.decide(pod), Framework(state).decide(pod)
+            assert (decision.node, decision.message()) == (alone.node, alone.message())
+            assert decision.nomination == alone.nomination
+            if decision.scheduled:
+                framework.bind(pod, decision.node)
+            else:
+                shared, last = shared + (decision.diagnosis is last), decision.diagnosis
+    assert shared > SEEDS
+
+
 # ---- work, counted ---------------------------------------------------------------------------------------------
 
 

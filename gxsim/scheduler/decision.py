@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 
 import numpy as np
 from numpy.typing import NDArray
@@ -11,7 +12,7 @@ from gxsim.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal
 from gxsim.state import PENDING
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Diagnosis:
     """The first refusal of each node: ``codes`` (nodes,) 0 where the pod fits, else k for ``refusals[k - 1]``.
 
@@ -26,7 +27,7 @@ class Diagnosis:
     def node_count(self) -> int:
         return int(np.count_nonzero(self.codes >= 0))
 
-    @property
+    @cached_property
     def plugins(self) -> frozenset[str]:
         """The plugins that refused the pod on some node or as a whole; their ``retry_on`` says when to try again."""
         if self.pod is not None:
@@ -58,6 +59,10 @@ class Diagnosis:
 
     def sentence(self) -> str:
         """``0/4 nodes are available: 1 Insufficient cpu, 3 Too many pods.`` as kube-scheduler writes it."""
+        return self._sentence
+
+    @cached_property
+    def _sentence(self) -> str:
         if self.node_count == 0:
             return "no nodes available to schedule pods"
         if self.pod is not None:

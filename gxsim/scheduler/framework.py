@@ -1,6 +1,6 @@
 """The scheduling framework: filters, scores, the choice among the best, and binding."""
 
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Any
 
@@ -69,6 +69,8 @@ class Framework:
         self._demands = Demands(self._plugins, self._requested_resources)
         self._pinned = PinnedPods(self._plugins, self.profile)
         self._preemption = DefaultPreemption(self.state)
+        self._failures: dict[Hashable, Decision] = {}
+        self._failures_at = -1, -1  # the length of the journal and the revision of volumes for which they hold
 
     # ---- one attempt -------------------------------------------------------------------------------------------
 
@@ -82,7 +84,7 @@ class Framework:
         demand, cached = self._look_up(pod)
         feasible = self._feasible(pod, demand, cached)
         if not np.count_nonzero(feasible):
-            return self._failed(pod, demand)
+            return self._failed_alike(pod, demand, cached)
         scores = self._plugins.relative_scores(demand, feasible)
         node = self._choose(pod, self._ranked(cached, feasible, scores))
         if node in cached.overrated:
@@ -288,6 +290,24 @@ class Framework:
 
     # ---- failures ----------------------------------------------------------------------------------------------
 
+    def _failed_alike(self, pod: int, demand: Demand, cached: CachedScores) -> Decision:
+        """``_failed``, worked out once for the pods that ask for the same while pods and volumes stay as they are.
+
+        Demands that share their scores differ only in what the filters on other pods make of them, and in priority.
+        """
+        if self._has_exceptions:
+            return self._failed(pod, demand)
+        if self._failures_at != (moment := (len(self.state.journal), self.state.storage.revision)):
+            self._failures_at, self._failures = moment, {}
+        template = demand.template
+        key = cached, template.priority, template.preemption_policy, (template, demand.owner) if demand.filters else ()
+        if known := self._failures.get(key):
+            return Decision(pod, PENDING, known.node_names, known.diagnosis, known.nomination)
+        decision = self._failed(pod, demand)
+        if self.preempt(pod, decision) is None:  # the choice of victims also depends on budgets and start times
+            self._failures[key] = decision
+        return decision
+
     def _failed(self, pod: int, demand: Demand) -> Decision:
         diagnosis = self._diagnose(pod, demand)
         decision = Decision(pod, PENDING, self._nodes.names, diagnosis)
@@ -332,4 +352,5 @@ class Framework:
         if (terms := len(self._requested_resources.signatures.terms)) != self._terms:
             self._terms = terms
             self._demands.forget(nodes_changed=False)
+            self._failures.clear()
             self._pinned.forget()

@@ -96,7 +96,8 @@ class Scheduler:
         """When it has something else to do than idle tries (``engine.stillness``)."""
         if not (self._aside or self._active or self._waiting):
             return math.inf
-        tried_s = [aside.tried_s for aside in self._aside.values() if not self._is_idle(aside, still_s)]
+        idle_s = self._idle_from_s(still_s)
+        tried_s = [aside.tried_s for aside in self._aside.values() if aside.tried_s <= idle_s or aside.failure is None]
         flush_s = self._flush_s(min(tried_s)) if tried_s else math.inf
         backoff_s = min((self._backoffs.until_s.get(pod, math.inf) for pod in self._active), default=math.inf)
         return min(flush_s, backoff_s, min((waiting.poll_s for waiting in self._waiting.values()), default=math.inf))
@@ -105,19 +106,20 @@ class Scheduler:
         """Count the idle tries before *until_s*."""
         period_s = self.control_plane.unschedulable_flush_period_s
         pause_s = math.ceil((self.control_plane.unschedulable_flush_s - TOLERANCE_S) / period_s) * period_s
+        idle_s = self._idle_from_s(still_s)
         for pod, aside in self._aside.items():
             tries = Tries.before(until_s, self._flush_s(aside.tried_s), pause_s)
-            if tries.times and aside.failure and self._is_idle(aside, still_s):
+            if tries.times and aside.failure and aside.tried_s > idle_s:
                 aside.tried_s = self._flush_s(tries.last_s - pause_s)  # as the flush computes it
                 state.emit(tries._replace(last_s=aside.tried_s).of(aside.failure))
                 for _ in range(min(tries.times, MOST_DOUBLINGS)):
                     self._back_off(pod, aside.tried_s)
 
-    def _is_idle(self, aside: Aside, still_s: float) -> bool:
-        """Whether a pod has failed after *still_s*, and is tried at the very time of a flush."""
+    def _idle_from_s(self, still_s: float) -> float:
+        """After when a pod has to have failed for its tries to be idle: *still_s*, if they come right at a flush."""
         parameters = self.control_plane
         is_prompt = not self.processes.written_s and parameters.pod_max_backoff_s <= parameters.unschedulable_flush_s
-        return aside.tried_s > still_s and aside.failure is not None and is_prompt
+        return still_s if is_prompt else math.inf
 
     # ---- pods to try --------------------------------------------------------------------------------------------
 
