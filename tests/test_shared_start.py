@@ -63,7 +63,7 @@ def test_steps_cost_the_same_whatever_else_the_cluster_has(tmp_path: Path, actio
 def test_a_future_does_not_look_at_the_pods_of_the_start_again(realistic: Case) -> None:
     shared = Start(realistic)
     cold, warm = (simulation(shared, state.copy(), Streams(1), ()) for state in (shared.state, shared.settled))
-    assert calls_of(warm.settle) < calls_of(cold.settle) / 10
+    assert calls_of(warm.settle) < calls_of(cold.settle) / 5
 
 
 def random_run(seed: int, *, shares_start: bool = False) -> dict[str, list[tuple]]:

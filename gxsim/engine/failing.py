@@ -6,7 +6,7 @@ import numpy as np
 
 from gxsim.controllers.failing import Failing, FailingTemplates
 from gxsim.controllers.names import REVISION_LABEL, revision_name
-from gxsim.engine.snapshot import BACK_OFF, is_looping
+from gxsim.engine.snapshot import BACK_OFF, is_looping, just_runs
 from gxsim.model.cluster import CONFIGURING_KINDS
 from gxsim.model.notes import ABOUT_START_UPS, ASSUMED, Note
 from gxsim.model.pod import STARTING, UNCONFIGURED, Pod
@@ -23,6 +23,8 @@ def restore_failing(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> N
     Kubernetes cannot know that, but an operator does: a new pod has the same image and configuration. Nor does a new
     revision work of which no pod has been Ready, although one has had longer than those before it took.
     """
+    if all(map(just_runs, pods.values())) and not any(pod.waiting for pod in pods.values()):
+        return
     owner = state.owners[row]
     live = {index: pod for index, pod in pods.items() if state.pod_phase[index] <= PHASE_RUNNING}
     labels = {index: pod.template.labels.get(REVISION_LABEL) for index, pod in live.items()}

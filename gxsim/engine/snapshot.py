@@ -75,6 +75,17 @@ def _time_s(state: ClusterState, unix_s: float | None) -> float | None:
     return None if unix_s is None or taken_s is None else min(0.0, unix_s - taken_s)
 
 
+def just_runs(pod: Pod) -> bool:
+    """Whether ``restore`` has no more to do for *pod* than to start it and mark it Ready."""
+    is_special = pod.terminating or pod.static or pod.disrupted or pod.waiting == BACK_OFF
+    return pod.ready and pod.phase == PHASES[PHASE_RUNNING] and not is_special
+
+
+def started_s(state: ClusterState, pod: Pod) -> float:
+    """When the containers of the running *pod* started."""
+    return known_s(state, pod.started_unix_s or pod.start_s)
+
+
 def restore(state: ClusterState, row: int, pod: Pod) -> None:
     """Let the bound pod in *row* be as the snapshot shows *pod*."""
     state.details.pod_static[row] = pod.static
@@ -352,7 +363,7 @@ def _is_stuck(state: ClusterState, pod: Pod, usual_s: float) -> bool:
 
 def _restore_running(state: ClusterState, row: int, pod: Pod) -> None:
     """Containers that run, or crash again and again; a pod that takes longer than others to be Ready stays as it is."""
-    state.start(row, known_s(state, pod.started_unix_s or pod.start_s))
+    state.start(row, started_s(state, pod))
     if is_looping(state, pod):
         exited_s = _time_s(state, pod.exited_unix_s)
         state.crash(row)

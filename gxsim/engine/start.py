@@ -5,8 +5,10 @@ by the scheduler, running and Ready since long.
 """
 
 from collections import defaultdict
+from collections.abc import Iterable
 from dataclasses import replace
 from itertools import groupby
+from operator import is_
 
 import numpy as np
 
@@ -33,6 +35,7 @@ from gxsim.engine.snapshot import (
     ShownVolumes,
     await_volumes,
     has_no_status,
+    just_runs,
     known_s,
     note_drivers,
     note_reach,
@@ -40,13 +43,14 @@ from gxsim.engine.snapshot import (
     restore,
     restore_nodes,
     restore_workload,
+    started_s,
 )
 from gxsim.engine.start_ups import restore_start_ups
 from gxsim.errors import ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.flaws import refuse_left_out
-from gxsim.model.cluster import ADMITTING_KINDS, PLACING_KINDS
+from gxsim.model.cluster import ADMITTING_KINDS, CONFIGURING_KINDS, PLACING_KINDS, Cluster
 from gxsim.model.denial import Denial
 from gxsim.model.job import COMPLETION_INDEX
 from gxsim.model.notes import ASSUMED, Note
@@ -66,7 +70,9 @@ from gxsim.state import (
     PHASE_RUNNING,
     ClusterState,
 )
+from gxsim.state.columns import ReadyPod
 from gxsim.state.selection import shown_namespaces
+from gxsim.state.templates import extended_resources
 from gxsim.units import counted
 
 
@@ -84,6 +90,20 @@ def start(
     steps.create()
     if schedules:
         steps.finish()
+
+
+def starts_alike(state: ClusterState, cluster: Cluster) -> bool:
+    """Whether a start of *cluster* gives what *state* is at its start, with the very same workloads in its owners."""
+    own = state.cluster
+    compared = ("notes", "applied_kinds", "shown_namespaces", "later_manifests")  # by what a start reads of them
+    return (
+        replace(cluster, **{name: getattr(own, name) for name in compared}) == own
+        and all(map(is_, cluster.workloads, own.workloads))
+        and cluster.configurations == own.configurations
+        and not (cluster.applied_kinds ^ own.applied_kinds) & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS)
+        and shown_namespaces(cluster) == shown_namespaces(own)
+        and extended_resources(cluster) == extended_resources(own)
+    )
 
 
 class Start:
@@ -109,8 +129,12 @@ class Start:
         owners = Owners(self.state, LONG_AGO_S)
         restore_start_ups(self.state, owners.of_pods)
         restore_run_times(self.state, owners.of_pods)
-        for pod, owner in zip(self.state.cluster.pods, owners.of_pods, strict=True):
-            self._adopt(pod, owner)
+        for is_plain, pods in groupby(zip(self.state.cluster.pods, owners.of_pods, strict=True), self._is_plain):
+            if is_plain:
+                self._adopt_plain(pods)
+            else:
+                for pod, owner in pods:
+                    self._adopt(pod, owner)
         self._create_ephemeral_claims()
         await_volumes(self.state)
         for owner in range(len(self.state.owners)):
@@ -146,9 +170,44 @@ class Start:
 
     # ---- pods of the input --------------------------------------------------------------------------------------
 
-    def _adopt(self, pod: Pod, owner: int) -> None:
-        """A pod of the input, on its node if it has one."""
-        state, namespace = self.state, pod.template.namespace
+    def _is_plain(self, owned: tuple[Pod, int]) -> bool:
+        """Whether a pod with its owner just runs, as nearly all do."""
+        pod, owner = owned
+        has_new_volumes = pod.template.ephemeral_volumes or (pod.placed and self.has_free_volumes)
+        return owner != NO_OWNER and pod.node_name in self.state.node_index and just_runs(pod) and not has_new_volumes
+
+    def _adopt_plain(self, pods: Iterable[tuple[Pod, int]]) -> None:
+        """``_adopt`` for many plain pods, which get their columns at once."""
+        state, names, ready = self.state, list[str](), list[ReadyPod]()
+        for row, (pod, owner) in enumerate(pods, len(state.pod_names)):
+            template, ordinal = self._as_owned(pod, owner)
+            node = state.node_index[pod.node_name]
+            if template.claims:
+                self.volumes.restore(pod, node)
+                self._provision(template, node)
+            self.places.pop((template.namespace, "Pod", pod.name), None)
+            self.of_owner[owner].append(row)
+            self.restored.add(row)
+            names.append(pod.name)
+            ready.append(
+                ReadyPod(
+                    pod_template=state.template(template),
+                    pod_owner=owner,
+                    pod_ordinal=ordinal,
+                    pod_node=node,
+                    pod_draw_key=_draw_key(pod),
+                    pod_created_s=known_s(state, pod.created_unix_s),
+                    pod_started_s=started_s(state, pod),
+                    pod_ready_since_s=known_s(state, pod.ready_since_unix_s),
+                    pod_restarts=pod.restarts,
+                    pod_origin=_origin(pod),
+                )
+            )
+        state.create_ready(names, ready)
+
+    def _as_owned(self, pod: Pod, owner: int) -> tuple[PodTemplate, int]:
+        """The template and the ordinal that *pod* has in the state."""
+        state = self.state
         kind = state.owners[owner].kind if owner != NO_OWNER else ""
         ordinal, template = -1, pod.template
         if kind == "DaemonSet":
@@ -159,12 +218,16 @@ class Start:
         elif kind == "Job" and (index := template.annotations.get(COMPLETION_INDEX, "")).isdecimal():
             ordinal = int(index)
         node_name = state.owners[owner].template.node_name if owner != NO_OWNER else ""
-        is_rejected = owner == NO_OWNER and self._is_rejected(pod)
-        node_name = pod.node_name if is_rejected else node_name
-        template = self._shared(owner, replace(template, node_name=node_name) if node_name else template)
-        key = object_key(pod.uid, "Pod", namespace, pod.name)
+        return self._shared(owner, replace(template, node_name=node_name) if node_name else template), ordinal
+
+    def _adopt(self, pod: Pod, owner: int) -> None:
+        """A pod of the input, on its node if it has one."""
+        state, namespace = self.state, pod.template.namespace
+        template, ordinal = self._as_owned(pod, owner)
+        if is_rejected := owner == NO_OWNER and self._is_rejected(pod):
+            template = replace(template, node_name=pod.node_name)
         created_s = known_s(state, pod.created_unix_s)
-        row = state.create(pod.name, template, now=created_s, owner=owner, ordinal=ordinal, draw_key=key)
+        row = state.create(pod.name, template, now=created_s, owner=owner, ordinal=ordinal, draw_key=_draw_key(pod))
         self.of_owner[owner].append(row)
         places = self.places.pop((namespace, "Pod", pod.name), [])
         if is_rejected:
@@ -176,7 +239,7 @@ class Start:
                 pod = replace(pod, template=pod.template.of_pod(pod.name))
             if pod.phase not in OVER and not has_no_status(pod):
                 self.volumes.restore(pod, state.node_index[pod.node_name])
-            self._bind(row, state.node_index[pod.node_name], ORIGIN_SCHEDULER if pod.placed else ORIGIN_SNAPSHOT)
+            self._bind(row, state.node_index[pod.node_name], _origin(pod))
             restore(state, row, pod)
             self.restored.add(row)
         elif pod.phase in OVER:  # the node may be gone for long
@@ -202,16 +265,17 @@ class Start:
             if pod.template.ephemeral_volumes and not pod.node_name and is_active(state, row):
                 self.admission.create_ephemeral_claims(state, row, LONG_AGO_S)
                 if state.pod_node[row] != PENDING:
-                    self._provision(row, int(state.pod_node[row]))
+                    self._provision(state.templates[state.pod_template[row]], int(state.pod_node[row]))
 
     def _shared(self, owner: int, template: PodTemplate) -> PodTemplate:
         """*template*, or an earlier one of the same ReplicaSet's pods that is alike: scheduler and budgets try each."""
         if owner == NO_OWNER or self.state.owners[owner].kind != "ReplicaSet":
             return template
-        known = next((other for other in self.templates[owner] if _alike(other, template)), None)
-        if known is None:
-            self.templates[owner].append(template)
-        return known or template
+        for other in self.templates[owner]:
+            if other is template or _alike(other, template):
+                return other
+        self.templates[owner].append(template)
+        return template
 
     def _learn_admission(self, owner: int) -> None:
         """Let new pods of *owner* get what its newest one got beyond its template."""
@@ -316,12 +380,11 @@ class Start:
         """Bind *pod*; its claims get the hand-made volumes that wait for them, or new ones where it runs."""
         if origin != ORIGIN_SNAPSHOT and self.has_free_volumes:
             bind_volumes(self.state, PodVolumes(matched=self.framework.volumes_for(pod, node).matched), node)
-        self._provision(pod, node)
+        self._provision(self.state.templates[self.state.pod_template[pod]], node)
         self.state.bind(pod, node)
         self.state.details.pod_origin[pod] = origin
 
-    def _provision(self, pod: int, node: int) -> None:
-        template = self.state.templates[self.state.pod_template[pod]]
+    def _provision(self, template: PodTemplate, node: int) -> None:
         for name in template.claims:
             claim = self.state.storage.claims.get(f"{template.namespace}/{name}")
             if claim is not None and not claim.bound and has_class(self.state, claim):
@@ -415,6 +478,14 @@ class Start:
             hint = "" if written in known else f"; {unknown_name(written, sorted(known))}"
             problem = f"{kind} {written} is not in the manifests, or has fewer replicas{hint}"
             raise ScenarioError(f"pods[{index}]", problem)
+
+
+def _draw_key(pod: Pod) -> int:
+    return object_key(pod.uid, "Pod", pod.template.namespace, pod.name)
+
+
+def _origin(pod: Pod) -> int:
+    return ORIGIN_SCHEDULER if pod.placed else ORIGIN_SNAPSHOT
 
 
 def _alike(template: PodTemplate, other: PodTemplate) -> bool:

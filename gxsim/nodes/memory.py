@@ -8,6 +8,7 @@ import math
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 
 import numpy as np
 from numpy.typing import NDArray
@@ -62,7 +63,12 @@ class Share:
     rate_bytes_per_s: float
     requested_bytes: int
     limit_bytes: float  # inf without one
-    service: int  # quality of service class by which the kernel spares it
+    template: PodTemplate
+
+    @property
+    def service(self) -> int:
+        """The quality of service class by which the kernel spares these pods."""
+        return GUARANTEED if self.template.priority_class_name == NODE_CRITICAL else service_of(self.template)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -302,10 +308,11 @@ def _share(template: PodTemplate, usage: Usage | None) -> Share:
         rate_bytes_per_s=0.0 if usage is None else usage.memory_per_day_bytes / DAY_S,
         requested_bytes=requested,
         limit_bytes=limit,
-        service=GUARANTEED if template.priority_class_name == NODE_CRITICAL else service_of(template),
+        template=template,
     )
 
 
+@lru_cache(maxsize=1 << 12)  # templates are compared by identity
 def service_of(template: PodTemplate) -> int:
     """The quality of service class of its pods."""
     return CLASSES[qos_class(template.manifest.get("spec", {}))]

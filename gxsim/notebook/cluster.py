@@ -226,7 +226,7 @@ class Cluster:
         check_options(lose, options, ("hours", "minutes"))
         if (hours or minutes) and options.setdefault("duration_s", seconds := 3600 * hours + 60 * minutes) != seconds:
             raise ScenarioError(Argument("duration_s"), "says another time than hours and minutes; give one of them")
-        answer = lose(self._with_nodes, names := _flat(targets), **options)
+        answer = lose(self._revision_with_nodes.start, names := _flat(targets), **options)
         lasting = ["--for", _duration(answer.duration_s)] if answer.duration_s else []
         command = self._source.command("lose", *names, *lasting) if options.keys() <= {"duration_s", "advise"} else ()
         shown = partial(lose_answer, answer, with_lines=True)
@@ -363,10 +363,14 @@ class Cluster:
     # ---- how it is shown --------------------------------------------------------------------------------------------
 
     @property
-    def _with_nodes(self) -> Case:
+    def _revision_with_nodes(self) -> Revision:
         if not self._revision.has_nodes:
             raise ScenarioError("cluster", 'the input has no node; add some, for example add_nodes("m6i.xlarge", 3)')
-        return self.case
+        return self._revision
+
+    @property
+    def _with_nodes(self) -> Case:
+        return self._revision_with_nodes.case
 
     @property
     def _placed(self) -> Placed:

@@ -1,7 +1,7 @@
 """A cluster that has changed, with every pod that the change does not concern where it was."""
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
-from dataclasses import replace
+from dataclasses import fields, replace
 from typing import Any, TypeVar
 
 import numpy as np
@@ -41,7 +41,7 @@ def rolled_out_from(before: Placed, cluster: Cluster, refused: Container[Key] = 
     old, new = ({node.name: node for node in side.nodes} for side in (state.cluster, cluster))
     gone = [name for name in old if name not in new]
     model = without_nodes(before.case.model, gone)[0] if gone else before.case.model
-    case, run = with_rollout(replace(before.case, cluster=after, model=model, placement=None))
+    case, run = with_rollout(replace(before.case, cluster=after, model=model, placement=None), state=state)
     change = effects(before, run, place_case(case))
     if gone:
         with_all = _going_on(state, replace(state.cluster, nodes=tuple((new | old).values())))
@@ -216,12 +216,22 @@ def _workloads(cluster: Cluster, state: ClusterState) -> Iterator[Workload]:
         if live is None:
             yield replace(workload, added=True)
             continue
-        same_pods = live.template.is_written_like(workload.template)
-        if not same_pods or live.replicas != workload.replicas:
-            template = workload.template if same_pods else live.template
-            yield replace(workload, live=replace(live, template=template))
+        own = _with_template_of(live, workload)
+        if own.template is not live.template and not live.template.is_written_like(own.template):
+            yield replace(own, live=live)
+        elif live.replicas != own.replicas:
+            yield replace(own, live=live if own.template is live.template else replace(live, template=own.template))
+        elif own.full_key in emptied:
+            yield replace(own, created_unix_s=None)
         else:
-            yield replace(workload, created_unix_s=None) if workload.full_key in emptied else workload
+            yield live if own is live or own == live else own
+
+
+def _with_template_of(live: Workload, workload: Workload) -> Workload:
+    """*workload* with the template of *live* if that is equal: templates are compared by identity."""
+    old, new = live.template, workload.template
+    is_copy = old is not new and all(getattr(old, one.name) == getattr(new, one.name) for one in fields(old))
+    return replace(workload, template=old) if is_copy else workload
 
 
 # ---- pods -----------------------------------------------------------------------------------------------------------

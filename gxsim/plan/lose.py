@@ -105,7 +105,7 @@ WORKLOADS_WITHOUT_SERVICE = TableSchema(
 
 
 def lose(
-    case: Case | str | Path | Sequence[str | Path],
+    case: Case | Start | str | Path | Sequence[str | Path],
     targets: str | Sequence[str],
     *,
     duration_s: float | str | None = None,
@@ -119,22 +119,23 @@ def lose(
 ) -> LossAnswer:
     """What happens if *targets* fail at once, for *duration_s* (seconds, or ``6h``) or until they are repaired.
 
-    *case* may be files of any kind. *targets* are named as in ``worker-2``, ``zone/a``, ``deploy/cart`` or
-    ``shop/svc/cart``; with *namespace* the answer is about its objects only. The loss begins at once, or the next
-    time the clock shows *at* (``22:10``, UTC). Further *runs* have the following seeds and give the table ``ranges``;
-    *progress* is called with the number of those that are done. *changes* and *advise* are those of ``run``.
-    Raises ScenarioError for what cannot be found.
+    *case* may be files of any kind, or a ``Start`` that several losses share. *targets* are named as in ``worker-2``,
+    ``zone/a``, ``deploy/cart`` or ``shop/svc/cart``; with *namespace* the answer is about its objects only. The loss
+    begins at once, or the next time the clock shows *at* (``22:10``, UTC). Further *runs* have the following seeds and
+    give the table ``ranges``; *progress* is called with the number of those that are done. *changes* and *advise* are
+    those of ``run``. Raises ScenarioError for what cannot be found.
     """
     check_runs(runs)
     lasting_s = None if duration_s is None else seconds("duration_s", duration_s)
     if lasting_s is not None and lasting_s <= 0:
         raise ScenarioError(Argument("duration_s"), "expected a duration above 0, such as 1h")
+    start, case = (case, case.case) if isinstance(case, Start) else (None, case)
     case = (case if isinstance(case, Case) else case_of(case)).with_seed(seed)
     made = changes_of(changes, case.cluster, namespace)
     changed = with_changes(case, made)
     once = partial(_played, targets=targets, lasting_s=lasting_s, at=at, namespace=namespace)
     with further_runs(partial(_measured, once, changed), case.scenario.seed, runs) as others:
-        loss = once(changed)
+        loss = once(start if start and start.case is changed else changed)
         answer = _Answer(loss).answer()
         answer = replace(answer, at=at, advice=_advice(answer, loss, case, made, advise))
         by_seed = {case.scenario.seed: (loss_figures(answer), answer.is_outage)} if runs > 1 else {}
@@ -171,9 +172,10 @@ def _measured(once: Callable[[Case], PlayedLoss], case: Case, seed: int) -> tupl
 
 
 def _played(
-    case: Case, *, targets: str | Sequence[str], lasting_s: float | None, at: str, namespace: str
+    case: Case | Start, *, targets: str | Sequence[str], lasting_s: float | None, at: str, namespace: str
 ) -> PlayedLoss:
-    start = Start(case)
+    start = case if isinstance(case, Start) else Start(case)
+    case = start.case
     if not start.state.nodes:
         raise ScenarioError("lose", f"the input has no node; save the cluster with {SNAPSHOT}")
     has_others = any(note.category in (LEFT_OUT, NOT_MODELLED) for note in case.notes)

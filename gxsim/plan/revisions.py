@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from gxsim.errors import ScenarioError
 from gxsim.garbage import collector_paused
@@ -22,6 +22,9 @@ from gxsim.plan.edited import Key, edited_cluster, notes_on_pod_security
 from gxsim.plan.edits import Documents, Edit, edits, next_edit, nodes_as_documents
 from gxsim.plan.place import Placed, place_case
 from gxsim.plan.rolled_out import RolledOut
+
+if TYPE_CHECKING:
+    from gxsim.study.play import Start
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -106,6 +109,13 @@ class Revision:
         )
         notes = tuple(dict.fromkeys((*case.notes, *case.cluster.notes, *refusals)))
         return replace(case, objects=tuple(self.documents), notes=notes)
+
+    @cached_property
+    def start(self) -> "Start":
+        """What the losses of this revision are played from."""
+        from gxsim.study.play import Start  # start-up time: only a loss needs the clock
+
+        return Start(self.case, state=self.placed.state)
 
     @cached_property
     def _going_on(self) -> Placed:

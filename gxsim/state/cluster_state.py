@@ -34,6 +34,7 @@ from gxsim.state.columns import (
     Event,
     Owner,
     PodColumns,
+    ReadyPod,
     Unmet,
     record,
     with_room,
@@ -157,12 +158,7 @@ class ClusterState(PodColumns):
         draw_key: int | None = None,
     ) -> int:
         """A new pod, bound nowhere; returns its row. *draw_key* is that of a pod of the input, None of a new one."""
-        pod = len(self.pod_names)
-        if pod >= len(self._columns["pod_node"]):
-            self._columns = with_room(self._columns, pod, 2 * pod)
-            self.details = self._details()
-        self.pod_names.append(name)
-        self._show(pod + 1)
+        pod = self._add_rows([name])
         self.pod_template[pod] = self.template(template.of_pod(name))
         self.pod_owner[pod] = owner
         self.pod_ordinal[pod] = ordinal
@@ -177,23 +173,43 @@ class ClusterState(PodColumns):
 
         Both states have the same owners and nodes in the same rows; *templates* are rows of this one.
         """
-        first, end = len(self.pod_names), len(self.pod_names) + len(pods)
-        if end > len(self._columns["pod_node"]):
-            self._columns = with_room(self._columns, first, 2 * end)
-            self.details = self._details()
-        self.pod_names += [other.pod_names[pod] for pod in pods.tolist()]
-        self._show(end)
+        first = self._add_rows([other.pod_names[pod] for pod in pods.tolist()])
         for name in ("pod_owner", "pod_ordinal", "pod_node", "pod_draw_key"):
-            self._columns[name][first:end] = other._columns[name][pods]
+            getattr(self, name)[first:] = other._columns[name][pods]
         self.pod_template[first:], self.pod_exists[first:], self.pod_created_s[first:] = templates, True, 0.0
         made = Counter(zip(self.pod_owner[first:].tolist(), self.pod_ordinal[first:].tolist(), strict=True))
         self._made |= {key: self._made.get(key, -1) + count for key, count in made.items() if key[0] != NO_OWNER}
+        self._take_in(first)
+
+    def create_ready(self, names: Sequence[str], pods: Sequence[ReadyPod]) -> None:
+        """``create``, ``bind``, ``start`` and ``mark_pod_ready`` at once, for *pods* with these *names*."""
+        first = self._add_rows(names)
+        for name, values in zip(ReadyPod._fields, zip(*pods, strict=True), strict=False):
+            getattr(self, name)[first:] = np.array(values, self._columns[name].dtype)
+        self.pod_exists[first:] = self.pod_running[first:] = self.pod_answering[first:] = self.pod_ready[first:] = True
+        self.pod_phase[first:] = PHASE_RUNNING
+        if not self.node_exists[self.pod_node[first:]].all():
+            raise InvariantError(f"a pod from {self.pod_key(first)} on is bound to a deleted node")
+        self._take_in(first)
+
+    def _add_rows(self, names: Sequence[str]) -> int:
+        """Blank rows for pods with these *names*; returns the first."""
+        first, end = len(self.pod_names), len(self.pod_names) + len(names)
+        if end > len(self._columns["pod_node"]):
+            self._columns = with_room(self._columns, first, 2 * end)
+            self.details = self._details()
+        self.pod_names += names
+        self._show(end)
+        return first
+
+    def _take_in(self, first: int) -> None:
+        """Let the new pods from the row *first* on take the resources of their nodes, and note them in the logs."""
         bound = first + np.flatnonzero(self.pod_node[first:] != PENDING)
         nodes = self.pod_node[bound]
         np.add.at(self.requested, nodes, self._templates.requests[self.pod_template[bound]])
         np.add.at(self.scored_requested, nodes, self._templates.scored[self.pod_template[bound]])
         self.journal += [Binding(pod, node, 1) for pod, node in zip(bound.tolist(), nodes.tolist(), strict=True)]
-        self.touched += range(first, end)
+        self.touched += range(first, len(self.pod_names))
 
     def uid_of_input(self, pod: int) -> str:
         """The ``metadata.uid`` that *pod* has in the input; empty for one that a run made."""

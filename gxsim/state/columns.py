@@ -158,6 +158,21 @@ def differ(column: NDArray, other: NDArray) -> bool:
     return column.tobytes() != other.tobytes()
 
 
+class ReadyPod(NamedTuple):
+    """A pod that runs and is Ready, as its values for the columns of these names."""
+
+    pod_template: int
+    pod_owner: int
+    pod_ordinal: int
+    pod_node: int
+    pod_draw_key: int
+    pod_created_s: float
+    pod_started_s: float
+    pod_ready_since_s: float
+    pod_restarts: int
+    pod_origin: int
+
+
 class Unmet(NamedTuple):
     """What a pod lacks: where it *waits* to start, and whether what its probes ask fails."""
 

@@ -44,7 +44,10 @@ class PodUsage:
 
     def of_pod(self, state: ClusterState, pod: int) -> Usage | None:
         """What *pod* uses; one that has the name of a measured pod, as in a StatefulSet, takes its place."""
-        workload, measured = workload_of(state, pod), state.cluster.measured
+        measured = state.cluster.measured
+        if not (self._entries or measured.pods or measured.workloads):
+            return None
+        workload = workload_of(state, pod)
         return self._in_model(workload) or measured.pods.get(state.pod_key(pod)) or measured.workloads.get(workload)
 
     def p95_of(self, state: ClusterState, workload: str) -> Usage | None:
@@ -53,6 +56,8 @@ class PodUsage:
 
     def exceeds_limit(self, state: ClusterState, pod: int) -> bool:
         """Whether a container of *pod* may use less memory than one of that name was measured to use."""
+        if not state.cluster.measured.containers:
+            return False
         workload = workload_of(state, pod)
         used = {} if self._in_model(workload) else state.cluster.measured.containers.get(workload, {})
         containers = state.templates[state.pod_template[pod]].containers

@@ -1,7 +1,7 @@
 """What manifests beside a snapshot change: applied, and rolled out as far as the controllers of the cluster get."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from operator import gt
@@ -14,6 +14,7 @@ from gxsim.controllers.names import CONTROLLER_LABELS, HASH_LABEL, REVISION_LABE
 from gxsim.controllers.stateful_set import revision_label
 from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.dependencies.build import graph_of
+from gxsim.engine.start import starts_alike
 from gxsim.loader.case import Case
 from gxsim.model.cluster import Claim, Cluster, Service, Volume, Workload
 from gxsim.model.node import Taint
@@ -28,6 +29,7 @@ from gxsim.state import (
     PHASE_PENDING,
     PHASES,
     ClusterState,
+    Event,
     Owner,
     kind_of,
     root_of,
@@ -55,12 +57,15 @@ def rolled_out(case: Case) -> Case:
     return with_rollout(case)[0]
 
 
-def with_rollout(case: Case, start: Start | None = None) -> "tuple[Case, Rollout | None]":
+def with_rollout(
+    case: Case, start: Start | None = None, *, state: ClusterState | None = None
+) -> "tuple[Case, Rollout | None]":
     """*case* with the cluster as it is when the rollouts of its manifests are over, or are stuck, and that run.
 
     Only the workloads that change, and those whose pods make room for them or are evicted by a new taint, are taken
     from the run. All others are as the snapshot has them, at its time. Without changes or nodes there is no run.
-    *start* is that of another run, whose changes were made to the same snapshot.
+    *start* is that of another run, whose changes were made to the same snapshot. *state* is that of the cluster that
+    was changed; it saves a start where only workloads differ.
     """
     cluster = case.cluster
     if not cluster.changes_snapshot:
@@ -69,7 +74,7 @@ def with_rollout(case: Case, start: Start | None = None) -> "tuple[Case, Rollout
     if not cluster.nodes:
         workloads = tuple(replace(workload, live=None, added=False) for workload in cluster.workloads)
         return replace(case, cluster=replace(cluster, workloads=workloads, services=services)), None
-    before = start or Start(replace(case, cluster=_before(cluster)))
+    before = start or _start(replace(case, cluster=_before(cluster)), state)
     graph_of(before.state, case.model)  # once for all runs from here
     run = Rollout(case, before)
     case = run.result()
@@ -90,6 +95,15 @@ def _before(cluster: Cluster) -> Cluster:
     )
     later = {**cluster.later_manifests, "": cluster}  # whose pods may request what nothing else knows
     return replace(cluster, workloads=workloads, services=services, nodes=nodes, later_manifests=later)
+
+
+def _start(case: Case, state: ClusterState | None) -> Start:
+    """The start of *case*; of *state*, if a new start would give the same."""
+    if state is None or not starts_alike(state, case.cluster):
+        return Start(case)
+    twin = state.copy(same_owners=True)
+    twin.cluster = case.cluster
+    return Start(case, state=twin)
 
 
 def _leaving(state: ClusterState, taints: Mapping[int, Sequence[Taint]]) -> dict[int, float]:
@@ -179,7 +193,7 @@ class Rollout:
     def __init__(self, case: Case, start: Start):
         self.case, self.cluster, self.start = case, case.cluster, start
         self.storage_before = start.state.storage
-        self.state = start.state.copy()
+        self.state = (start.state if case.model.populations else start.settled).copy()  # which has followed the load
         manifests = {id(workload.live): workload for workload in self.cluster.workloads if workload.live}
         self.changed: dict[int, Workload] = {
             row: manifests[id(owner.workload)]
@@ -274,9 +288,10 @@ class Rollout:
         made = [row for row in made if not self._is_cron_job(int(root[row]))]
         gone = [row for row in range(len(old)) if moved[row] and not there[row]]
         claims, volumes = self._storage()
+        places = {workload.full_key: place for place, workload in enumerate(self.cluster.workloads)}
         cluster = replace(
             self.cluster,
-            workloads=tuple(self._workloads()),
+            workloads=tuple(sorted(self._workloads(), key=lambda one: places.get(one.full_key, len(places)))),
             pods=(*remaining_pods, *self._pods(made, gone, root)),
             claims=tuple(claims),
             volumes=tuple(volumes),
@@ -516,29 +531,35 @@ class Rollout:
 
     def _unattached(self, pods: Sequence[int]) -> str:
         """That a volume keeps some of *pods* from starting; empty where none does."""
-        waiting = {self.state.pod_key(pod) for pod in pods if not self.state.pod_running[pod]}
-        if not waiting:
-            return ""
-        if any(event.reason == "FailedAttachVolume" and event.name in waiting for event in self.state.events):
+        events = self._events_of(pod for pod in pods if not self.state.pod_running[pod])
+        if any(event.reason == "FailedAttachVolume" for event in events):
             return "its volume is attached to another node"
-        return next((e.message for e in self.state.events if e.reason == "FailedMount" and e.name in waiting), "")
+        return next((event.message for event in events if event.reason == "FailedMount"), "")
 
     def _unscheduled(self, pods: Sequence[int]) -> str:
         """Why the scheduler last found no node for one of *pods*."""
-        pending = {self.state.pod_key(pod) for pod in pods if self.state.pod_node[pod] == PENDING}
-        events = reversed(self.state.events)
-        return next((e.message for e in events if e.reason == "FailedScheduling" and e.name in pending), "")
+        events = self._events_of(pod for pod in pods if self.state.pod_node[pod] == PENDING)
+        return next((event.message for event in reversed(events) if event.reason == "FailedScheduling"), "")
 
     def _out_of_memory(self, row: int, root: NDArray[np.int64]) -> str:
         """How a lack of memory last ended a new pod of the workload in *row*; empty where it ended none."""
-        pods = {
-            self.state.pod_key(pod) for pod in np.flatnonzero(root == row).tolist() if pod >= len(self.cluster.pods)
-        }
-        for event in reversed(self.state.events):
-            is_memory = event.reason == "OOMKilling" or (event.reason, event.resource) == ("Evicted", "memory")
-            if is_memory and event.name in pods:
+        pods = (pod for pod in np.flatnonzero(root == row).tolist() if pod >= len(self.cluster.pods))
+        for event in reversed(self._events_of(pods)):
+            if event.reason == "OOMKilling" or (event.reason, event.resource) == ("Evicted", "memory"):
                 return f"{'evicted' if event.reason == 'Evicted' else 'OOMKilled'}: {event.message}"
         return ""
+
+    def _events_of(self, pods: Iterable[int]) -> list[Event]:
+        """The Events with the names of *pods*, in their order."""
+        rows = {row for pod in pods for row in self._event_rows.get(self.state.pod_key(pod), ())}
+        return [self.state.events[row] for row in sorted(rows)]
+
+    @cached_property
+    def _event_rows(self) -> dict[str, list[int]]:
+        rows = defaultdict[str, list[int]](list)
+        for row, event in enumerate(self.state.events):
+            rows[event.name].append(row)
+        return rows
 
     @cached_property
     def _refused(self) -> dict[int, str]:
