@@ -64,22 +64,23 @@ def readable(obj: Mapping[str, Any]) -> tuple[dict[str, Any], list[Violation]]:
 
 def _known(value: Any, kind: str, path: str, dropped: list[Violation]) -> Any:
     """*value* without the fields that its *kind* does not have; *dropped* receives those."""
-    if kind.startswith("[") and isinstance(value, list):
+    if isinstance(value, list) and kind.startswith("["):
         return [_known(inner, kind[1:-1], f"{path}[{index}]", dropped) for index, inner in enumerate(value)]
-    if kind.startswith("{") and isinstance(value, dict):
+    if isinstance(value, dict) and kind.startswith("{"):
         return {key: _known(inner, kind[1:-1], f"{path}[{key}]", dropped) for key, inner in value.items()}
-    if kind in structs() and isinstance(value, dict):
-        fields = structs()[kind]
+    if isinstance(value, dict) and (fields := structs().get(kind)) is not None:
         result = {}
         for key, inner in value.items():
-            here = _join(path, str(key))
-            if key in fields:
-                result[key] = _known(inner, fields[key], here, dropped)
-            else:
+            if key not in fields:
                 near = difflib.get_close_matches(str(key), fields, n=1)
-                dropped.append(Violation(here, "unknown field", "", f"did you mean '{near[0]}'?" if near else ""))
+                hint = f"did you mean '{near[0]}'?" if near else ""
+                dropped.append(Violation(_join(path, str(key)), "unknown field", "", hint))
+            elif isinstance(inner, (dict, list, float)):
+                result[key] = _known(inner, fields[key], _join(path, key), dropped)
+            else:
+                result[key] = inner
         return result
-    if kind in (*_BOUNDS, "intOrString") and isinstance(value, float) and value.is_integer():
+    if isinstance(value, float) and value.is_integer() and kind in (*_BOUNDS, "intOrString"):
         return int(value)
     return value
 

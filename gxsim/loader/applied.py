@@ -55,7 +55,8 @@ def new_in_default(cluster: Cluster, unplaced: Collection[Key]) -> list[Note]:
 
     *unplaced* are the manifests without a namespace; kubectl apply without ``-n`` creates them in default as well.
     """
-    if not unplaced:
+    new = [one for one in cluster.workloads if not one.uid and not one.live and one.full_key in unplaced]
+    if not new:
         return []
     kinds = {kind for kind, _, _ in unplaced}
     live = {workload.full_key for workload in cluster.workloads if workload.uid and workload.kind in kinds}
@@ -65,11 +66,8 @@ def new_in_default(cluster: Cluster, unplaced: Collection[Key]) -> list[Note]:
     for kind, namespace, name in sorted(live):
         namespaces[kind, name].append(namespace)
     notes = []
-    for workload in cluster.workloads:
-        key = workload.full_key
-        if workload.uid or key not in unplaced or key in live or workload.live:
-            continue
-        if elsewhere := namespaces[workload.kind, workload.name]:
+    for workload in new:
+        if workload.full_key not in live and (elsewhere := namespaces[workload.kind, workload.name]):
             subject = f"{workload.kind} {workload.name} is new in namespace default"
             reason = f"the snapshot has it in {listed(elsewhere)}"
             notes.append(Note(category=ASSUMED, subject=subject, reason=reason, source=workload.source))

@@ -122,7 +122,7 @@ class Document:
     def identity(self) -> Identity | None:
         """What tells the object from all others, in today's version of its kind; None where it is none."""
         if self._identity is None and isinstance(self.value, dict):
-            is_object = all(isinstance(self.value.get(name), str) for name in ("apiVersion", "kind"))
+            is_object = isinstance(self.value.get("apiVersion"), str) and isinstance(self.value.get("kind"), str)
             self._identity = identity(in_current_version(self.value)) if is_object else None
         return self._identity
 
