@@ -294,3 +294,11 @@ def test_what_a_further_node_gives_does_not_depend_on_the_limit_of_the_search(cl
 
 def test_a_removed_node_is_among_those_to_buy(cluster):
     assert "node-2" in list(cluster().remove("node-2").headroom(tenant="shop").shapes.like)
+
+
+def test_more_requests_are_put_down_to_the_workload_and_not_to_a_node_that_goes(cluster):
+    before = cluster()
+    findings = before.diff(
+        before.scale("web", 4).add_nodes("cpu=8,memory=32Gi", 1).remove(before.nodes.node[2])
+    ).findings
+    assert [cause.split()[0] for cause in findings[findings.rule == "capacity"].cause] == ["Deployment"]

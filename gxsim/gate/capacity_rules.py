@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.gate.change import Change, Side
-from gxsim.gate.findings import CLUSTER, WARNING, Finding
+from gxsim.gate.findings import CLUSTER, WARNING, Finding, Key
 from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.observe.table import Table
 from gxsim.plan.free_capacity import RoomsAfterLosses, Search, room
@@ -45,7 +45,17 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
             after=str(new),
             message=text,
             summary=parts[0],
+            cause=_grown_workload(change) if more and change.has_other_nodes else None,  # else a node would be named
         )
+
+
+def _grown_workload(change: Change) -> Key | None:
+    """The first edited workload whose pods together request more CPU or memory."""
+
+    def requested(side: Side, key: Key) -> np.ndarray:
+        return side.state.template_requests[side.state.pod_template[side.pods.get(key, [])]][:, [CPU, MEMORY]].sum(0)
+
+    return next((key for key in change.edits if any(requested(change.new, key) > requested(change.old, key))), None)
 
 
 def _more_requested(change: Change) -> list[str]:
