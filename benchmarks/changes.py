@@ -7,12 +7,17 @@ from collections.abc import Callable
 from pathlib import Path
 
 from gxsim.loader.own_kinds import bundled
+from gxsim.model.volume_drivers import ZONE
 
 CHANGES: dict[str, Callable[[str], str]] = {
     "comment": lambda text: f"# a comment\n{text}",
     "image": lambda text: re.sub(r"image: \S+", r"\g<0>-2", text, count=1),
     "replicas": lambda text: text.replace("replicas: 3", "replicas: 1", 1),
     "requests": lambda text: re.sub(r"cpu: (\d+)m", lambda cpu: f"cpu: {2 * int(cpu[1])}m", text, count=1),
+}
+# For the cluster with zones. The loss of that zone has to be played.
+WITH_ZONES = CHANGES | {
+    "zone": lambda text: text.replace("\n    spec:\n", f"\n    spec:\n      nodeSelector: {{{ZONE}: a}}\n", 1)
 }
 
 
@@ -26,10 +31,10 @@ def write_changes(folder: Path) -> None:
     (folder / "rest.yaml").write_text("---\n".join(text for text in documents if text is not app))
     changed = (CHANGES["requests"](text) if text is app else text for text in documents)
     (folder / "changed.yaml").write_text("---\n".join(changed))
-    for name in CHANGES:
+    for name in WITH_ZONES:
         (folder / name).mkdir()
         (folder / name / "app.yaml").write_text(app)
-    _commit_and_change(folder, "app.yaml", "rest.yaml")
+    _commit_and_change(folder, WITH_ZONES, "app.yaml", "rest.yaml")
 
 
 def write_documented(folder: Path) -> None:
@@ -37,13 +42,13 @@ def write_documented(folder: Path) -> None:
     for name in CHANGES:
         shutil.copytree(bundled() / "gx", folder / name / "gx")
         shutil.copy(bundled() / "gx.yaml", folder / name)
-    _commit_and_change(folder, "gx/backend/api-gateway.yaml")
+    _commit_and_change(folder, CHANGES, "gx/backend/api-gateway.yaml")
 
 
-def _commit_and_change(folder: Path, file: str, *others: str) -> None:
+def _commit_and_change(folder: Path, changes: dict[str, Callable[[str], str]], file: str, *others: str) -> None:
     settings = ("-c", "user.name=gxsim", "-c", "user.email=gxsim@example.com", "-c", "commit.gpgsign=false")
-    for command in (["init", "-q"], ["add", *CHANGES, *others], ["commit", "-qm", "Before the change"]):
+    for command in (["init", "-q"], ["add", *changes, *others], ["commit", "-qm", "Before the change"]):
         subprocess.run(["git", *settings, *command], cwd=folder, check=True)
-    for name, change in CHANGES.items():
+    for name, change in changes.items():
         path = folder / name / file
         path.write_text(change(path.read_text()))

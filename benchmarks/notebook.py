@@ -45,6 +45,9 @@ def lines(file: str) -> Iterator[str]:
     explorer.growth.value = 20
     assert not explorer.error, explorer.error
     yield "explore-grow"
+    explorer.growth.value = 300
+    assert not explorer.error, explorer.error
+    yield "explore-overfill"
 
 
 def cpu_s(file: str, line: str) -> float:

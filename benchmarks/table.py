@@ -46,6 +46,11 @@ class Work:
     most_mib: int | None = None
     least_times: int | None = None
 
+    @property
+    def is_waited_for(self) -> bool:
+        """Whether its goal is what a person waits on any machine, and so in CPU seconds as they are measured."""
+        return self.command.startswith(("diff", "notebook"))
+
 
 REALISTIC = {
     "`place`": "place -f cluster.yaml",
@@ -72,6 +77,7 @@ NOTEBOOK = {
     "explore-lose": "`explore`, lose a node",
     "explore-scale": "`explore`, scale",
     "explore-grow": "`explore`, grow",
+    "explore-overfill": "`explore`, grow 300 %",
 }
 CHANGES = {"comment": "a comment", "image": "an image tag", "replicas": "3 → 1 replicas", "requests": "requests × 2"}
 DIFF = "diff --base HEAD -o markdown"
@@ -119,7 +125,7 @@ def works(sizes: list[int]) -> Iterator[Work]:
 def _diffs() -> Iterator[Work]:
     """The pull requests of `changes.py`."""
     for beside, file in (("", "rest.yaml"), (", snapshot", "snapshot.json")):
-        for change, name in CHANGES.items():
+        for change, name in (CHANGES | {"zone": "one zone only"}).items():
             yield Work(f"`diff`{beside}: {name}", f"{DIFF} -f {file} -f {change}", DIFF_NODES, most_s=10)
     yield Work("`diff OLD NEW`: requests × 2", "diff cluster.yaml changed.yaml -o markdown", DIFF_NODES, most_s=10)
     for change, name in CHANGES.items():
@@ -184,15 +190,17 @@ def cells(work: Work, figures: dict[str, float], smaller: tuple[Work, float] | N
         peer_per_s = SCHEDULER_SPREAD_PODS_PER_S if work.command.endswith("spread") else SCHEDULER_PODS_PER_S
         times = figures["count"] / reference_s / peer_per_s[work.nodes]
     sizes = (work.nodes, figures["cpu_s"], reference_s, round(figures["mib"]))
-    goal = verdict(work, reference_s=reference_s, mib=figures["mib"], times=times)
+    goal = verdict(
+        work, seconds=figures["cpu_s"] if work.is_waited_for else reference_s, mib=figures["mib"], times=times
+    )
     return [work.name, *(number(size) if size else "" for size in sizes), growth, number(times) if times else "", goal]
 
 
-def verdict(work: Work, *, reference_s: float, mib: float, times: float) -> str:
+def verdict(work: Work, *, seconds: float, mib: float, times: float) -> str:
     """The goals of *work*, and whether all are met."""
     goals = {}
     if work.most_s:
-        goals[f"{work.most_s:g} s"] = reference_s <= work.most_s
+        goals[f"{work.most_s:g} s"] = seconds <= work.most_s
     if work.most_mib:
         goals[f"{work.most_mib / 1024:g} GiB"] = mib <= work.most_mib
     if work.least_times:
