@@ -1,4 +1,4 @@
-"""A loss for which the spare nodes suffice leaves no pod Pending when it is played."""
+"""A loss for which the room suffices leaves no pod Pending when it is played."""
 
 import dataclasses
 
@@ -8,8 +8,8 @@ from hypothesis import given, settings
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.model.node import Node
 from gxsim.scheduler import DEFAULT_PROFILE
+from gxsim.study.ample_room import AmpleRoom
 from gxsim.study.node_loss_headroom import lose, losses
-from gxsim.study.spare_nodes import SpareNodes
 from tests.plan_clusters import HOSTNAME, ZONE, apart, clusters, deployment, node, running, spread, template
 
 
@@ -19,15 +19,15 @@ def outcome(others: list[Node], workloads: list[Workload]) -> tuple[bool, int]:
     state = running(Cluster(nodes=(node("lost"), *cordoned), workloads=tuple(workloads)))
     for row in range(1, len(state.nodes)):
         state.uncordon(row)
-    return SpareNodes(state, DEFAULT_PROFILE).suffice((0,)), len(lose(state, (0,)).pending)
+    return AmpleRoom(state, DEFAULT_PROFILE).suffices((0,)), len(lose(state, (0,)).pending)
 
 
 @settings(max_examples=60, deadline=None, derandomize=True)
 @given(clusters())
-def test_no_pod_stays_pending_where_the_spare_nodes_suffice(cluster: Cluster) -> None:
+def test_no_pod_stays_pending_where_the_room_suffices(cluster: Cluster) -> None:
     state = running(cluster)
-    spare = SpareNodes(state, DEFAULT_PROFILE)
-    assert not any(lose(state, lost).pending for lost in (*losses(state, 1), *losses(state, 2)) if spare.suffice(lost))
+    room = AmpleRoom(state, DEFAULT_PROFILE)
+    assert not any(lose(state, lost).pending for lost in (*losses(state, 1), *losses(state, 2)) if room.suffices(lost))
 
 
 @pytest.mark.parametrize(("others", "expected"), [("ab", (False, 1)), ("abc", (True, 0))])

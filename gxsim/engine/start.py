@@ -102,6 +102,7 @@ def starts_alike(state: ClusterState, cluster: Cluster) -> bool:
         and cluster.configurations == own.configurations
         and not (cluster.applied_kinds ^ own.applied_kinds) & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS)
         and shown_namespaces(cluster) == shown_namespaces(own)
+        and not any(one.added for later in cluster.later_manifests.values() for one in later.workloads)
         and extended_resources(cluster) == extended_resources(own)
     )
 

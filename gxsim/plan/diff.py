@@ -25,10 +25,10 @@ from gxsim.plan.rollouts import (
     still_waiting,
 )
 from gxsim.state import PENDING, kind_of, workload_of
+from gxsim.study.ample_room import AmpleRoom
 from gxsim.study.beginning import Beginning
 from gxsim.study.each_loss import Nodes, for_each_loss
 from gxsim.study.node_loss_headroom import lose, single_losses
-from gxsim.study.spare_nodes import SpareNodes
 
 NOWHERE = "Pending"
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
@@ -234,8 +234,8 @@ def pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int
     """Pods that would be Pending if a node were lost, by its name; those of some losses are *known*."""
     state, profile = placed.state, placed.framework.profile
     asked = single_losses(state)
-    spare = SpareNodes(state, profile)
-    others = [lost for lost in asked if lost not in known and not spare.suffice(lost)]
+    room = AmpleRoom(state, profile)
+    others = [lost for lost in asked if lost not in known and not room.suffices(lost)]
     counts = for_each_loss(lambda lost: len(lose(state, lost, profile).pending), others)
     pending = {**known, **dict(zip(others, counts, strict=True))}
     return {state.nodes[lost[0]].name: pending.get(lost, 0) for lost in asked}

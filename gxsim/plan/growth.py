@@ -95,7 +95,7 @@ class Lack:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shortage:
+class FirstShortage:
     """The first ``month`` with ``lacks``, most pods first; None: not within the horizon."""
 
     month: int | None
@@ -114,7 +114,7 @@ class Growth:
     rate: Rate
     months: int
     workloads: int
-    shortages: Mapping[str, Shortage]
+    shortages: Mapping[str, FirstShortage]
     caps: Table
     waiting: int
     nodes: int
@@ -171,19 +171,21 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
         return _grown(first, rate, month).placed if month else today
 
     @cache
-    def with_all(month: int) -> Shortage:
+    def with_all(month: int) -> FirstShortage:
         more = (replace(lack, pods=lack.pods - waiting[lack.workload]) for lack in _waiting(placed(month)))
-        return Shortage(month=month, lacks=_most_first(lack for lack in more if lack.pods > 0))
+        return FirstShortage(month=month, lacks=_most_first(lack for lack in more if lack.pods > 0))
 
     def lacks_with_one_less(month: int) -> bool:
         return bool(with_all(month).lacks) or any(_after(placed(month), lost) for lost in _scheduling(placed(month)))
 
     stride = max(1, int(math.log(2) / rate.monthly_log))
     month = _first_month(lambda month: bool(with_all(month).lacks), last, stride)
-    shortages = {NOW: Shortage(month=None) if month is None else with_all(month)}
+    shortages = {NOW: FirstShortage(month=None) if month is None else with_all(month)}
     if _scheduling(today):
         month = _first_month(lacks_with_one_less, month or last, stride)
-        shortages[ONE_LESS] = Shortage(month=None) if month is None else _worst_loss(placed(month), with_all(month))
+        shortages[ONE_LESS] = (
+            FirstShortage(month=None) if month is None else _worst_loss(placed(month), with_all(month))
+        )
     return Growth(
         rate=rate,
         months=months,
@@ -263,7 +265,7 @@ def _after(placed: Placed, lost: Nodes) -> list[Lack]:
     return [*_pending(loss.state, decisions, decisions.__getitem__, lost=names)]
 
 
-def _worst_loss(placed: Placed, with_all: Shortage) -> Shortage:
+def _worst_loss(placed: Placed, with_all: FirstShortage) -> FirstShortage:
     """The loss that leaves most pods Pending; *with_all* where none leaves any, as when a quota refuses them."""
     state, profile, losses = placed.state, placed.framework.profile, _scheduling(placed)
     pending = for_each_loss(lambda lost: len(lose(state, lost, profile).pending), losses)

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import fields, replace
+from functools import partial
 from typing import Any, TypeVar
 
 import numpy as np
@@ -24,24 +25,28 @@ from gxsim.plan.rolled_out import RolledOut
 from gxsim.plan.rollouts import effects, with_drain
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Owner, roots
 from gxsim.study.play import Start
-from gxsim.study.rollout import rolled_out, with_rollout
+from gxsim.study.rollout import begins_at, rolled_out, with_rollout
 
 Key = tuple[str, str, str]  # kind, namespace, name
 Kept = TypeVar("Kept")
 
 
-def rolled_out_from(before: Placed, cluster: Cluster, refused: Container[Key] = ()) -> RolledOut:
+def rolled_out_from(
+    before: Placed, cluster: Cluster, refused: Container[Key] = (), *, start: Callable[[], Start] | None = None
+) -> RolledOut:
     """*cluster* as a change of *before*, once the controllers have rolled it out or are stuck.
 
     The pods of *before* are read like those of a snapshot. Volumes stay on their nodes, so that a pod whose node is
-    gone waits for it. Objects whose change is *refused* stay as they are.
+    gone waits for it. Objects whose change is *refused* stay as they are. *start* gives that of *before*, where others
+    play from it, too.
     """
-    state = before.state
+    state, start = before.state, start or partial(Start, before.case, state=before.state)
     after = _going_on(state, _without(refused, state.cluster, cluster))
     old, new = ({node.name: node for node in side.nodes} for side in (state.cluster, cluster))
     gone = [name for name in old if name not in new]
     model = without_nodes(before.case.model, gone)[0] if gone else before.case.model
-    case, run = with_rollout(replace(before.case, cluster=after, model=model, placement=None), state=state)
+    shared = start() if begins_at(state, after) else None
+    case, run = with_rollout(replace(before.case, cluster=after, model=model, placement=None), shared)
     change = effects(before, run, place_case(case))
     if gone:
         with_all = _going_on(state, replace(state.cluster, nodes=tuple((new | old).values())))
@@ -60,7 +65,7 @@ def restarted_from(before: Placed, templates: Mapping[Key, PodTemplate], start: 
         for one in start.case.cluster.workloads
     )
     cluster = replace(start.case.cluster, workloads=tuple(workloads), later_manifests=cluster.later_manifests)
-    case, run = with_rollout(replace(start.case, cluster=cluster), start)
+    case, run = with_rollout(replace(start.case, cluster=cluster, placement=None), start)
     return effects(before, run, place_case(case))
 
 

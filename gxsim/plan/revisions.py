@@ -112,8 +112,8 @@ class Revision:
 
     @cached_property
     def start(self) -> "Start":
-        """What the losses of this revision are played from."""
-        from gxsim.study.play import Start  # start-up time: only a loss needs the clock
+        """What losses and further edits are played from."""
+        from gxsim.study.play import Start  # start-up time: only they need the clock
 
         return Start(self.case, state=self.placed.state)
 
@@ -142,15 +142,16 @@ class Revision:
             return RolledOut(placed=place_case(self.loaded)), {}
         from gxsim.plan.keep_placement import rolled_out_from  # start-up time: only a change needs the clock
 
-        placed, before, after = self.earlier._going_on, self.earlier.documents, self.documents
+        earlier = self.earlier
+        placed, before, after = earlier._going_on, earlier.documents, self.documents
         with equal_parts_read_once(dict(self.read)):
             cluster = edited_cluster(placed.state.cluster, before, after, strict=self.strict)
         refused_now = left_out_objects(before, after, cluster.notes) | refused_updates(before, after)
-        refused, known = {**self.earlier.refused, **refused_now}, self.loaded.cluster.notes
+        refused, known = {**earlier.refused, **refused_now}, self.loaded.cluster.notes
         notes = said_once((note for note in cluster.notes if not _is_replacement(note, known)), refused)
         cluster = replace(cluster, notes=(*notes, *notes_on_pod_security(cluster, self.origin.documents, after)))
         cluster = without_gated_fields(cluster, self.loaded.model, after)
-        return rolled_out_from(placed, cluster, refused_now), refused
+        return rolled_out_from(placed, cluster, refused_now, start=lambda: earlier.start), refused
 
 
 def changed_case(

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from datetime import date
 
-from gxsim.plan.growth import AUTOSCALER_CAPS, MONTHS, NOW, ONE_LESS, Growth, Shortage
+from gxsim.plan.growth import AUTOSCALER_CAPS, MONTHS, NOW, ONE_LESS, FirstShortage, Growth
 from gxsim.report.grid import Grid, Heading, headings, row
 from gxsim.report.limits import COUNT_OF_NODES, short_limits
 from gxsim.units import counted, listed
@@ -85,7 +85,7 @@ def growth_grids(growth: Growth, start: date | None) -> list[Grid]:
     return [grid for grid in grids if grid.rows]
 
 
-def _runs_out(growth: Growth, shortage: Shortage, start: date | None) -> str:
+def _runs_out(growth: Growth, shortage: FirstShortage, start: date | None) -> str:
     if shortage.month is None:
         until = f"by {_calendar_month(growth.months, start)}" if start else f"within {counted(growth.months, 'month')}"
         return f"does not run out {until}"

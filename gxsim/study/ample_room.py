@@ -14,7 +14,7 @@ from gxsim.study.each_loss import Nodes
 from gxsim.study.node_loss_headroom import may_move, pods_on
 
 
-class SpareNodes:
+class AmpleRoom:
     """The nodes of *state* that would take the pods of others; the state must not change meanwhile.
 
     Where each of k pods fits on k of the nodes that are left, and changes what fits on no node but its own, the other
@@ -26,7 +26,7 @@ class SpareNodes:
         filters = tuple(name for name in filters_of(profile) if name != PodTopologySpread.name)  # see ``_is_local``
         self._framework = Framework(state, replace(profile, filters=filters, scores={}))
 
-    def suffice(self, lost: Nodes) -> bool:
+    def suffices(self, lost: Nodes) -> bool:
         """True where ``lose`` surely places all pods that leave the nodes *lost*; False says nothing."""
         state = self._state
         leaving = [pod for pod in pods_on(state, lost) if may_move(state, pod, lost)]

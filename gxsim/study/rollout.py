@@ -57,15 +57,12 @@ def rolled_out(case: Case) -> Case:
     return with_rollout(case)[0]
 
 
-def with_rollout(
-    case: Case, start: Start | None = None, *, state: ClusterState | None = None
-) -> "tuple[Case, Rollout | None]":
+def with_rollout(case: Case, start: Start | None = None) -> "tuple[Case, Rollout | None]":
     """*case* with the cluster as it is when the rollouts of its manifests are over, or are stuck, and that run.
 
     Only the workloads that change, and those whose pods make room for them or are evicted by a new taint, are taken
     from the run. All others are as the snapshot has them, at its time. Without changes or nodes there is no run.
-    *start* is that of another run, whose changes were made to the same snapshot. *state* is that of the cluster that
-    was changed; it saves a start where only workloads differ.
+    *start* is that of another run, whose changes were made to the same snapshot.
     """
     cluster = case.cluster
     if not cluster.changes_snapshot:
@@ -74,7 +71,7 @@ def with_rollout(
     if not cluster.nodes:
         workloads = tuple(replace(workload, live=None, added=False) for workload in cluster.workloads)
         return replace(case, cluster=replace(cluster, workloads=workloads, services=services)), None
-    before = start or _start(replace(case, cluster=_before(cluster)), state)
+    before = start or Start(replace(case, cluster=_before(cluster)))
     graph_of(before.state, case.model)  # once for all runs from here
     run = Rollout(case, before)
     case = run.result()
@@ -97,13 +94,9 @@ def _before(cluster: Cluster) -> Cluster:
     return replace(cluster, workloads=workloads, services=services, nodes=nodes, later_manifests=later)
 
 
-def _start(case: Case, state: ClusterState | None) -> Start:
-    """The start of *case*; of *state*, if a new start would give the same."""
-    if state is None or not starts_alike(state, case.cluster):
-        return Start(case)
-    twin = state.copy(same_owners=True)
-    twin.cluster = case.cluster
-    return Start(case, state=twin)
+def begins_at(state: ClusterState, cluster: Cluster) -> bool:
+    """Whether *cluster* has a rollout that begins with *state*, as it does where it only edits workloads."""
+    return cluster.changes_snapshot and starts_alike(state, _before(cluster))
 
 
 def _leaving(state: ClusterState, taints: Mapping[int, Sequence[Taint]]) -> dict[int, float]:
@@ -193,7 +186,7 @@ class Rollout:
     def __init__(self, case: Case, start: Start):
         self.case, self.cluster, self.start = case, case.cluster, start
         self.storage_before = start.state.storage
-        self.state = (start.state if case.model.populations else start.settled).copy()  # which has followed the load
+        self.state = (start.state if case.model.populations else start.settled).copy()  # settled follows the load
         manifests = {id(workload.live): workload for workload in self.cluster.workloads if workload.live}
         self.changed: dict[int, Workload] = {
             row: manifests[id(owner.workload)]
