@@ -11,7 +11,7 @@ from os import PathLike
 from typing import TYPE_CHECKING, Any
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.garbage import collector_paused
+from gxsim.garbage import collector_paused, keep_freed_memory
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.notebook.names import check_options, no_attribute
@@ -66,6 +66,7 @@ def cluster(
         raise ScenarioError(Argument("namespace", namespace), problem)
     if cases and (prometheus or since):
         raise ScenarioError(Argument("prometheus"), "cannot be added to a Case; give gxsim.cluster the files")
+    keep_freed_memory()
     source = Source(
         prometheus=Prometheus(prometheus, since) if prometheus or since else None,
         inputs=cases[0] if cases else tuple(map(str, given)),
