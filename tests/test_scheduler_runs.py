@@ -22,6 +22,7 @@ from gxsim.scheduler.cached_scores import CachedScores
 from gxsim.scheduler.nodes import NodeIndex
 from gxsim.scheduler.requested_resources import Tally
 from gxsim.scheduler.signatures import Signatures
+from gxsim.scheduler.trial import Trial
 from gxsim.state import PENDING, ClusterState
 from gxsim.state.applied_objects import store_objects
 from tests.worlds import MEBIBYTE, template, world
@@ -148,6 +149,32 @@ def test_pods_that_fit_nowhere_get_the_reasons_that_each_gets_alone() -> None:
             else:
                 shared, last = shared + (decision.diagnosis is last), decision.diagnosis
     assert shared > SEEDS
+
+
+def preemptions(seed: int) -> list[tuple]:
+    """What is decided for pods of three priorities on small nodes, while those that preempt wait for their victims."""
+    random = Random(seed)
+    nodes = cluster(6).nodes
+    room = {"cpu": 1000, "memory": 1000, "pods": 5}
+    state = ClusterState(Cluster(nodes=tuple(replace(node, allocatable=room) for node in nodes)))
+    framework, decided = Framework(state), []
+    for number in range(40):
+        requests = {name: random.choice([0, 200, 300, 700]) for name in ("cpu", "memory")}
+        shape = PodTemplate(namespace="a", requests=requests, priority=random.randint(0, number // 15))
+        decision = framework.decide(pod := state.create(f"pod-{number}", shape))
+        decided.append((decision.node, decision.message(), decision.nomination))
+        if decision.scheduled:
+            framework.bind(pod, decision.node)
+        elif nomination := framework.preempt(pod, decision):
+            framework.nominate(pod, nomination.node)
+    return decided
+
+
+def test_victims_and_promised_room_by_requests_alone_are_those_by_all_filters(monkeypatch: pytest.MonkeyPatch) -> None:
+    quick = [preemptions(seed) for seed in range(6)]
+    assert sum(bool(nomination and nomination.victims) for run in quick for *_, nomination in run) > 20
+    monkeypatch.setattr(Trial, "_arithmetic", property(lambda _: False, lambda *_: None), raising=False)
+    assert quick == [preemptions(seed) for seed in range(6)]
 
 
 # ---- work, counted ---------------------------------------------------------------------------------------------

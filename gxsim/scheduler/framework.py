@@ -258,8 +258,7 @@ class Framework:
         """Feasible nodes that lack room beside the pods they are promised to."""
         promised = self._promised(pod)
         trial = Trial(self._plugins, self._requested_resources, demand, promised)
-        refusals = ((node, trial.refusal(node)) for node in promised if feasible[node])
-        return {node: refusal for node, refusal in refusals if refusal is not None}
+        return trial.refusals_beside_promised([node for node in promised if feasible.item(node)])
 
     def _promised(self, pod: int) -> dict[int, list[int]]:
         """Node → the pods that *pod* leaves room for: assumed ones, and nominated ones of at least its priority."""

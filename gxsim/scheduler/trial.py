@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from functools import cached_property
+from operator import sub
 
 import numpy as np
 from numpy.typing import NDArray
@@ -11,6 +12,8 @@ from gxsim.scheduler.decision import Diagnosis
 from gxsim.scheduler.demand import Demand, Situation
 from gxsim.scheduler.requested_resources import RequestedResources
 from gxsim.scheduler.status import ALL, Refusal
+
+_FEW = 2  # nodes that are asked sooner one by one than all together
 
 
 class Trial:
@@ -84,22 +87,77 @@ class Trial:
         there = tuple(pod for pod, (at, sign) in self._supposed.items() if sign > 0 and at == node)
         return self._plugins.first_refusal(self.demand, node, Situation(self._requested, gone, there))
 
+    def refusals_beside_promised(self, nodes: Sequence[int]) -> dict[int, Refusal]:
+        """``refusal`` of those of *nodes* that have one."""
+        refuse = self.refusal
+        if self._arithmetic and len(nodes) > _FEW:
+            refuse = self._plugins.diagnose(self.demand, Situation(self._with_promised)).refusal
+        return {node: refusal for node in nodes if (refusal := refuse(node)) is not None}
+
+    @cached_property
+    def _with_promised(self) -> NDArray[np.int64]:
+        """(nodes, resources) what the pods on nodes request, and those that are promised them."""
+        state, requested = self._state, self._state.requested.copy()
+        nodes = [node for node, pods in self._promised.items() for _ in pods]
+        templates = state.pod_template[[pod for pods in self._promised.values() for pod in pods]]
+        np.add.at(requested, nodes, state.template_requests[templates])
+        return requested
+
+    def victims(self, node: int, pods: list[int]) -> list[int] | Refusal:
+        """Remove *pods* from *node*, then take back each in turn that leaves the demand its place; returns the others.
+
+        Returns why *node* refuses where it does so without all of them. Nothing stays supposed.
+        """
+        if self._arithmetic and (victims := self._victims_by_requests(node, pods)) is not None:
+            return victims
+        for pod in pods:
+            self.remove(pod, node)
+        refusal, victims = self.refusal(node), []
+        for pod in pods if refusal is None else ():
+            self.add(pod, node)
+            if not self.admits(node):
+                self.remove(pod, node)
+                victims.append(pod)
+        self.undo()
+        return refusal or victims
+
+    def _victims_by_requests(self, node: int, pods: list[int]) -> list[int] | None:
+        """The same where nothing but their requests counts; None where *node* refuses."""
+        state, spare = self._state, self._plugins.fit.spare(self.demand, node, self._with_promised)
+        if spare is None or not self._passing.item(node):
+            return None
+        requests = self._amounts[state.pod_template[pods]].tolist()
+        spare, victims = [*map(sum, zip(spare, *requests, strict=True))], []
+        if min(spare) < 0:
+            return None
+        for pod, amounts in zip(pods, requests, strict=True):
+            if min(left := [*map(sub, spare, amounts)]) < 0:
+                victims.append(pod)
+            else:
+                spare = left
+        return victims
+
+    @cached_property
+    def _amounts(self) -> NDArray[np.int64]:
+        """(templates, requested) what their pods request of the resources that the demand asks for."""
+        return self._state.template_requests[:, self.demand.requested]
+
     def refusals_without(self, pods: NDArray[np.intp]) -> Diagnosis:
         """Why each node would still refuse if its own of *pods* were gone, for all nodes at once.
 
-        Code 0 also where that takes a trial of the node: it has promised pods, or one of *pods* that a filter counts.
+        Code 0 also where that takes a trial of the node: a filter counts its promised pods, or one of *pods*.
         """
         state = self._state
         if "NodeVolumeLimits" in self.demand.prepared:
             return Diagnosis(np.zeros(len(state.nodes), np.int64), ())
         nodes, templates = state.pod_node[pods], state.pod_template[pods]
-        requested = self._requested.copy()
+        requested = (self._with_promised if self._arithmetic and self._promised else self._requested).copy()
         for resource in self.demand.requested:
             np.subtract.at(requested[:, resource], nodes, state.template_requests[templates, resource])
         diagnosis = self._plugins.diagnose(self.demand, Situation(requested))
         counted = [signature for counts in self._counts for signature in counts.counted_signatures()]
         diagnosis.codes[nodes[np.isin(self._requested_resources.signatures_of(templates), counted)]] = 0
-        diagnosis.codes[list(self._promised)] = 0
+        diagnosis.codes[[] if self._arithmetic else list(self._promised)] = 0
         return diagnosis
 
     def undo(self) -> None:

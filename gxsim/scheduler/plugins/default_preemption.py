@@ -83,7 +83,6 @@ class DefaultPreemption:
         self._budgets.forget(budgets_now)
         for node, lower in promising.items():
             selected = self._select_victims(trial, node, lower)
-            trial.undo()
             if isinstance(selected, Candidate):
                 candidates.append(selected)
             else:
@@ -107,7 +106,10 @@ class DefaultPreemption:
         return _WAITING if self._state.pod_terminating[lower[self._state.pod_node[lower] == nominated]].any() else ""
 
     def _promising_nodes(self, trial: Trial, diagnosis: Diagnosis) -> tuple[dict[int, list[int]], Counter[Refusal]]:
-        """The nodes that evictions may open, in order, with their pods of lower priority; and why others stay shut."""
+        """The nodes that evictions may open, in order, with their pods of lower priority; and why others stay shut.
+
+        The pods are in the order of their importance: by descending priority, then by age.
+        """
         pod_node, lower = self._state.pod_node, self._lower_pods(trial.demand.template.priority)
         is_resolvable = diagnosis.resolvable()
         resolvable, lower = int(np.count_nonzero(is_resolvable)), lower[is_resolvable[pod_node[lower]]]
@@ -119,7 +121,9 @@ class DefaultPreemption:
         for refusal, count in zip(without.refusals, np.bincount(without.codes[nodes])[1:].tolist(), strict=False):
             refused[refusal] += count
         promising: dict[int, list[int]] = {node: [] for node in nodes[without.codes[nodes] == 0].tolist()}
-        for pod in lower[without.codes[pod_node[lower]] == 0].tolist():
+        lower = lower[without.codes[pod_node[lower]] == 0]
+        started_s, priorities = self._state.pod_started_s[lower], self._priorities[self._state.pod_template[lower]]
+        for pod in lower[np.lexsort((np.where(np.isnan(started_s), np.inf, started_s), -priorities))].tolist():
             promising[pod_node.item(pod)].append(pod)
         return promising, refused
 
@@ -137,27 +141,19 @@ class DefaultPreemption:
 
     def _select_victims(self, trial: Trial, node: int, lower: list[int]) -> Candidate | Refusal:
         """Remove all lower pods, then take back as many as possible: those with spent budgets first."""
-        for pod in lower:
-            trial.remove(pod, node)
-        refusal = trial.refusal(node)
-        if refusal is not None:
-            return refusal
-        ordered = sorted(lower, key=self._importance)
-        violating = self._violating(ordered)
-        victims, violations = [], 0
-        for pod in (*violating, *(p for p in ordered if p not in violating)):
-            trial.add(pod, node)
-            if not trial.admits(node):
-                trial.remove(pod, node)
-                victims.append(pod)
-                violations += pod in violating
+        violating = self._violating(lower)
+        victims = trial.victims(node, [*dict.fromkeys((*violating, *lower))] if violating else lower)
+        if isinstance(victims, Refusal):
+            return victims
         if not victims:
             return NO_VICTIMS
-        return Candidate(node, tuple(sorted(victims, key=self._importance)), violations)
+        return Candidate(node, tuple(sorted(victims, key=lower.index)), len(set(victims).intersection(violating)))
 
     def _violating(self, pods: Iterable[int]) -> list[int]:
         """Pods whose eviction would overdraw a disruption budget, counted in order."""
         self._budgets.read()
+        if not self._budgets.allowed:
+            return []
         left: dict[int, int] = {}
         violating = []
         for pod in pods:
@@ -178,16 +174,11 @@ class DefaultPreemption:
     def _cost(self, candidate: Candidate) -> tuple[float, ...]:
         """Budgets broken, top priority, sum of priorities, count, and how early the oldest top victim started."""
         priorities = [self._priority(pod) for pod in candidate.victims]
-        top = max(priorities, default=0)
-        earliest = min((self._start(p) for p in candidate.victims if self._priority(p) == top), default=0.0)
-        return (candidate.violations, top, sum(p + 2**31 for p in priorities), len(priorities), -earliest)
-
-    def _importance(self, pod: int) -> tuple[float, float, int]:
-        """Sorts pods by descending priority, then by age."""
-        return (-self._priority(pod), self._start(pod), pod)
+        total, earliest_s = sum(priorities) + 2**31 * len(priorities), self._start(candidate.victims[0])
+        return (candidate.violations, priorities[0], total, len(priorities), -earliest_s)
 
     def _priority(self, pod: int) -> int:
-        return self._state.templates[self._state.pod_template.item(pod)].priority
+        return self._priorities.item(self._state.pod_template.item(pod))
 
     def _start(self, pod: int) -> float:
         """Start time; a pod that has not started counts as started now."""

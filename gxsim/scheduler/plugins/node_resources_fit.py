@@ -77,6 +77,13 @@ class NodeResourcesFit(PodFilter, ResourceScore):
                 return False
         return True
 
+    def spare(self, demand: Demand, node: int, requested: NDArray[np.int64]) -> list[int] | None:
+        """What *node* has left beside the demand of each resource that it asks for; None where that decides nothing."""
+        if not self._filters or demand.unknown or not demand.requested:
+            return None
+        offered, asked = self._state.allocatable, demand.requests
+        return [offered.item(node, one) - requested.item(node, one) - asked.item(one) for one in demand.requested]
+
     def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
         """All that is lacking; what even an empty node lacks cannot be resolved."""
         taken, offered = situation.requested[rows], self._state.allocatable[rows]
