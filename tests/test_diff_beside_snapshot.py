@@ -182,3 +182,15 @@ def test_an_object_of_a_snapshot_is_live_also_without_what_a_server_adds():
         for name, items in (("a.json", [deployment(), BUDGET]), ("b.json", [deployment()]))
     )
     assert gxsim.diff(*sides).findings.columns["rule"] == ["budget"]
+
+
+def test_an_eviction_that_is_due_in_the_snapshot_is_not_put_down_to_the_change():
+    api = deployment(replicas=1, readinessProbe={"tcpSocket": {"port": 80}, "initialDelaySeconds": 60})
+    pod = api["spec"]["template"]["spec"]
+    pod["tolerations"] = [{"key": "old", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 120}]
+    items = running([api, SERVICE, deployment("blog", 1)])
+    items[0]["spec"] = {"taints": [{"key": "old", "effect": "NoExecute"}], "unschedulable": True}
+    snapshot = write("cluster.json", items)
+    found = gxsim.diff(*([snapshot, write(f"{count}.json", [deployment("blog", count)])] for count in (1, 2)))
+    assert not found.fails
+    assert "Service shop/api" in [note.subject for note in found.beginning.notes]

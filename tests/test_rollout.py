@@ -236,7 +236,7 @@ def test_a_service_that_the_manifests_take_down_is_an_outage(tmp_path: Path, man
     before, after = gxsim.lose(files[0], "c", duration_s=600), gxsim.lose(files, "c", duration_s=600)
     assert (before.is_outage, before.taken_down) == (False, ())
     assert (after.is_outage, after.taken_down) == (True, ("shop/web",))
-    assert headline(after).startswith("c down for 10m: the manifests take shop/web down before; ")
+    assert headline(after).startswith("c down for 10m: the changes take shop/web down before; ")
 
 
 @pytest.mark.parametrize(

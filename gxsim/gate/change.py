@@ -1,5 +1,6 @@
 """A change as the rules see it: the cluster before, after, and after a restart of the same pods without the change."""
 
+from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import asdict, dataclass, fields, replace
 from functools import cached_property
@@ -23,7 +24,7 @@ from gxsim.plan.keep_placement import place_sides, restarted_from
 from gxsim.plan.place import Placed
 from gxsim.plan.rolled_out import RolledOut
 from gxsim.plan.rollouts import effects, still_waiting
-from gxsim.state import NO_OWNER, PENDING, Owner, roots
+from gxsim.state import NO_OWNER, PENDING, Owner, root_of, roots
 from gxsim.study.each_loss import Nodes
 from gxsim.study.node_loss_headroom import Loss, lose
 
@@ -55,12 +56,21 @@ class Side:
         tops = (owner for owner in self.state.owners if owner.parent == NO_OWNER and not owner.deleted)
         self.workloads: dict[Key, Owner] = {owner.full_key: owner for owner in tops}
         self.pending: dict[Nodes, int] = {}
+        self._pending_workloads: dict[Nodes, Counter[Key]] = {}
 
     def lose(self, nodes: Nodes) -> Loss:
         """What the scheduler makes of the loss of *nodes*."""
         loss = lose(self.state, nodes, self.placed.framework.profile)
         self.pending[nodes] = len(loss.pending)
+        owners = (root_of(loss.state, decision.pod) for decision in loss.pending)
+        self._pending_workloads[nodes] = Counter(self.state.owners[row].full_key for row in owners if row != NO_OWNER)
         return loss
+
+    def pending_without(self, nodes: Nodes) -> Counter[Key]:
+        """How many pods of each workload the loss of *nodes* leaves Pending."""
+        if nodes not in self._pending_workloads:
+            self.lose(nodes)
+        return self._pending_workloads[nodes]
 
     @cached_property
     def pods(self) -> dict[Key, list[int]]:

@@ -1,11 +1,10 @@
 """Findings on the way to the changed cluster, as far as a restart of the same pods would have gone better."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import groupby
 from math import inf
 from operator import itemgetter
-from typing import Any
 
 from gxsim.gate.change import Change
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, key_of, name_of
@@ -13,11 +12,10 @@ from gxsim.gate.surge_rules import surge_findings
 from gxsim.gate.workload_rules import Pair
 from gxsim.loader.documents import steps
 from gxsim.plan.refusals import FARGATE_SCHEDULER
+from gxsim.plan.rollouts import gap_s, is_longer
 from gxsim.state import PENDING, workload_of
 from gxsim.state.selection import selected
 from gxsim.units import counted, human_duration
-
-CHANCE_S = 5.0  # by so much the gap of a rollout differs between two runs in which nothing else does; chosen
 
 
 def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[Finding]:
@@ -95,22 +93,20 @@ def _unready(change: Change) -> Iterator[Finding]:
         )
 
 
-def _none_s(row: Mapping[str, Any] | None) -> float:
-    return 0.0 if row is None else inf if row.get("for_good") or row["none_s"] is None else float(row["none_s"])
-
-
 def _interrupted(change: Change) -> Iterator[Finding]:
-    anyway = {row["service"]: row for row in change.restart.interrupted}
+    restarted = {row["service"]: row for row in change.restart.interrupted}
+    anyway = {row["service"]: row for row in change.rollout.interrupted_anyway} | restarted
     services = {service.key: service for service in change.old.state.cluster.services}
     ways = {"during the rollout": change.rollout.interrupted, "while nodes are drained": change.rollout.drain_gaps}
     for way, row in ((way, row) for way, rows in ways.items() for row in rows):
         name = row["service"]
-        old_s, new_s = _none_s(anyway.get(name)), _none_s(row)
-        if new_s <= old_s + CHANCE_S * bool(old_s):
+        if not is_longer(row, anyway.get(name)):
             continue
+        old_s, new_s = gap_s(anyway.get(name)), gap_s(row)
         after = "for good" if new_s == inf else human_duration(new_s)
         before = human_duration(old_s) if old_s else "none"
         lasting = "any more" if new_s == inf else f"for {after} {way}"
+        when = " in a restart" * (name in restarted)
         pods = selected(change.old.state, services[name]).nonzero()[0].tolist() if name in services else []
         yield Finding(
             object=name,
@@ -118,7 +114,7 @@ def _interrupted(change: Change) -> Iterator[Finding]:
             severity=ERROR,
             before=before,
             after=after,
-            message=f"no ready endpoint {lasting}{f', before: {before} in a restart' if old_s else ''}",
+            message=f"no ready endpoint {lasting}{f', before: {before}{when}' if old_s else ''}",
             summary=f"{name} has no ready endpoint {lasting}",
             cause=key_of(f"Service {name}"),
             workloads=change.old.workloads_of(pods),

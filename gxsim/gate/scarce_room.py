@@ -11,7 +11,7 @@ from gxsim.gate.change import Side
 from gxsim.gate.findings import Key
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler.plugins.taint_toleration import tolerates
-from gxsim.state import NO_OWNER, PODS, ClusterState, root_of
+from gxsim.state import PODS, ClusterState
 from gxsim.study.node_loss_headroom import MOST_LOSSES
 
 
@@ -30,9 +30,7 @@ def newly_stranded(old: Side, new: Side, crowded: Collection[str]) -> dict[str, 
 def _stranded(side: Side, node: str) -> set[Key]:
     if node not in side.state.node_index:
         return set()
-    loss = side.lose((side.state.node_index[node],))
-    rows = (root_of(loss.state, decision.pod) for decision in loss.pending)
-    pending = Counter(loss.state.owners[row].full_key for row in rows if row != NO_OWNER)
+    pending = side.pending_without((side.state.node_index[node],))
     return {key for key, pods in pending.items() if 2 * pods >= len(side.pods.get(key, ()))}
 
 

@@ -47,7 +47,7 @@ def rolled_out_from(
     model = without_nodes(before.case.model, gone)[0] if gone else before.case.model
     shared = start() if begins_at(state, after) else None
     case, run = with_rollout(replace(before.case, cluster=after, model=model, placement=None), shared)
-    change = effects(before, run, place_case(case))
+    change = effects(before, run, place_case(case), lambda: shared or Start(as_running(before)))
     if gone:
         with_all = _going_on(state, replace(state.cluster, nodes=tuple((new | old).values())))
         return with_drain(change, replace(before.case, cluster=with_all, placement=None), gone)
@@ -66,7 +66,7 @@ def restarted_from(before: Placed, templates: Mapping[Key, PodTemplate], start: 
     )
     cluster = replace(start.case.cluster, workloads=tuple(workloads), later_manifests=cluster.later_manifests)
     case, run = with_rollout(replace(start.case, cluster=cluster, placement=None), start)
-    return effects(before, run, place_case(case))
+    return effects(before, run, place_case(case), lambda: Start(as_running(before)))
 
 
 def as_running(placed: Placed) -> Case:

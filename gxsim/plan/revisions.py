@@ -168,7 +168,15 @@ def as_one(revisions: Sequence[Revision]) -> RolledOut:
     steps = in_the_end([revision.rolled_out for revision in revisions])
     rows: dict[str, Any] = {
         name: tuple(row for step in steps for row in getattr(step, name))
-        for name in ("unready", "held", "preempted", "interrupted", "drain_obstacles", "drain_gaps")
+        for name in (
+            "unready",
+            "held",
+            "preempted",
+            "interrupted",
+            "interrupted_anyway",
+            "drain_obstacles",
+            "drain_gaps",
+        )
     }
     took_s, rolled_out = sum(step.took_s for step in steps), any(step.rolled_out for step in steps)
     return RolledOut(placed=steps[-1].placed, took_s=took_s, rolled_out=rolled_out, **rows)

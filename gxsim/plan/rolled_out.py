@@ -29,5 +29,6 @@ class RolledOut:
     held: Rows = ()
     preempted: Rows = ()
     interrupted: Rows = ()
+    interrupted_anyway: Rows = ()  # as these, without the change
     drain_obstacles: Rows = ()
     drain_gaps: Rows = ()

@@ -1,13 +1,15 @@
 """What happens on the way to a changed cluster: rollouts that get stuck, and Services without a ready endpoint."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from math import inf
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from gxsim.dependencies.endpoints import service_series, since
 from gxsim.loader.case import Case
+from gxsim.model.notes import ASSUMED, Note
 from gxsim.observe.services import service_table
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.drain import drain
@@ -16,8 +18,11 @@ from gxsim.plan.place import Placed
 from gxsim.plan.rolled_out import RolledOut
 from gxsim.state import kind_of, top_owner, workload_of
 from gxsim.study.beginning import pending_pods, unready_services
-from gxsim.study.rollout import APPLIED_S, Rollout
+from gxsim.study.play import Start
+from gxsim.study.rollout import APPLIED_S, Rollout, left_alone
+from gxsim.timeline import Timeline
 
+CHANCE_S = 5.0  # by so much the gap of a rollout differs between two runs in which nothing else does; chosen
 MOST_DRAINS = 10  # nodes that go in one change and whose drains are played
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
 REFUSED_UPDATES = TableSchema(
@@ -112,9 +117,20 @@ class Lack(NamedTuple):
 NOTHING = Lack(0, "")
 
 
-def effects(before: Placed, run: Rollout | None, placed: Placed) -> RolledOut:
-    """What happens on the way from *before* to *placed*; *run* is the rollout, where there is one."""
-    gaps = {row["service"]: row for row in (_gaps(run) if run else ())}
+def effects(
+    before: Placed, run: Rollout | None, placed: Placed, unchanged: Callable[[], Start] | None = None
+) -> RolledOut:
+    """What happens on the way from *before* to *placed*; *run* is the rollout, where there is one.
+
+    Gaps that also come after the start that *unchanged* gives, as by an eviction that is due, are noted and left out.
+    """
+    gaps = _gaps(run.timeline) if run else {}
+    anyway = _gaps(left_alone(unchanged(), run.end_s)) if gaps and run and unchanged else {}
+    if own := [name for name in gaps if name in anyway and not is_longer(gaps[name], anyway[name])]:
+        reason = "without an endpoint for a time also if nothing is changed; that is not counted"
+        notes = (Note(category=ASSUMED, subject=f"Service {name}", reason=reason, first=True) for name in own)
+        placed = replace(placed, case=replace(placed.case, notes=(*placed.case.notes, *notes)))
+        gaps = {name: row for name, row in gaps.items() if name not in own}
     had = {service.key for service in before.state.cluster.services}
     down = had.intersection(unready_services(placed.state))
     for name in down.difference(unready_services(before.state) if down else ()):
@@ -147,6 +163,7 @@ def effects(before: Placed, run: Rollout | None, placed: Placed) -> RolledOut:
         ),
         preempted=tuple({"workload": subject, "pods": pods} for subject, pods in preempted.items()),
         interrupted=interrupted,
+        interrupted_anyway=tuple(anyway.values()),
     )
 
 
@@ -202,12 +219,24 @@ def in_the_end(changes: Sequence[RolledOut]) -> list[RolledOut]:
     ]
 
 
-def _gaps(run: Rollout) -> Iterator[dict[str, Any]]:
-    """The Services that answer before *run* and do not all the time."""
-    series = [since(service, APPLIED_S) for service in service_series(run.timeline) if not service.answering.all()]
-    for row in service_table([one for one in series if one.answering_at_start], run.end_s).rows():
-        if row["none_s"]:
-            yield {"service": row["service"], "none_s": row["none_s"], "for_good": row["none_to_s"] is None}
+def _gaps(timeline: Timeline) -> dict[str, dict[str, Any]]:
+    """Rows of ``INTERRUPTED`` by their Services: those that answer when manifests are applied, and not all the time."""
+    series = [since(service, APPLIED_S) for service in service_series(timeline) if not service.answering.all()]
+    return {
+        row["service"]: {"service": row["service"], "none_s": row["none_s"], "for_good": row["none_to_s"] is None}
+        for row in service_table([one for one in series if one.answering_at_start], timeline.horizon_s).rows()
+        if row["none_s"]
+    }
+
+
+def gap_s(row: Mapping[str, Any] | None) -> float:
+    """How long the gap in a *row* of ``INTERRUPTED`` or ``DRAIN_GAPS`` is; inf where it lasts, 0 without one."""
+    return 0.0 if row is None else inf if row.get("for_good") or row["none_s"] is None else float(row["none_s"])
+
+
+def is_longer(row: Mapping[str, Any], other: Mapping[str, Any] | None) -> bool:
+    """Whether the gap in *row* is longer than the *other* one by more than chance explains."""
+    return gap_s(row) > gap_s(other) + CHANCE_S * bool(gap_s(other))
 
 
 def with_drain(change: RolledOut, case: Case, nodes: Sequence[str]) -> RolledOut:

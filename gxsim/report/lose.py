@@ -127,7 +127,7 @@ def headline(answer: LossAnswer) -> str:
         refuse = f"webhook {webhooks[0]} refuses" if len(webhooks) == 1 else f"{len(webhooks)} webhooks refuse"
         meant += f"; {refuse} new pods"
     if answer.taken_down:
-        meant = f"the manifests take {listed(answer.taken_down, 2)} down before; {meant}"
+        meant = f"the changes take {listed(answer.taken_down, 2)} down before; {meant}"
     if answer.control_plane_down:
         meant += "; the control plane is down"
     if groups := _majorities_of_other_runs(answer):

@@ -14,6 +14,7 @@ from gxsim.controllers.names import CONTROLLER_LABELS, HASH_LABEL, REVISION_LABE
 from gxsim.controllers.stateful_set import revision_label
 from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.dependencies.build import graph_of
+from gxsim.engine.simulation import Simulation
 from gxsim.engine.start import starts_alike
 from gxsim.loader.case import Case
 from gxsim.model.cluster import Claim, Cluster, Service, Volume, Workload
@@ -41,6 +42,7 @@ from gxsim.state.columns import SET_REFUSED
 from gxsim.state.selection import shown_namespaces
 from gxsim.study.beginning import unready_services
 from gxsim.study.play import Start, simulation
+from gxsim.timeline import Timeline
 from gxsim.units import counted
 
 Stored = TypeVar("Stored")  # Claim or Volume
@@ -78,6 +80,17 @@ def with_rollout(case: Case, start: Start | None = None) -> "tuple[Case, Rollout
     cluster = replace(case.cluster, services=services, new_taints={}, shown_namespaces=shown_namespaces(cluster))
     served, ran = frozenset(_served(before.state)), frozenset(_running(before.state))
     return replace(case, cluster=cluster, served_before=served, ran_before=ran), run
+
+
+def left_alone(start: Start, until_s: float) -> Timeline:
+    """What becomes of *start* in the time of a rollout if nothing is applied."""
+    return _clock(start).run(until_s)
+
+
+def _clock(start: Start) -> Simulation:
+    """A run from *start* in which autoscalers follow no load, as it comes before the clock of a scenario."""
+    state = start.state if start.case.model.populations else start.settled  # which has followed the load
+    return simulation(start, state.copy(), Streams(start.seed), (), follows_load=False)
 
 
 def _before(cluster: Cluster) -> Cluster:
@@ -186,7 +199,8 @@ class Rollout:
     def __init__(self, case: Case, start: Start):
         self.case, self.cluster, self.start = case, case.cluster, start
         self.storage_before = start.state.storage
-        self.state = (start.state if case.model.populations else start.settled).copy()  # settled follows the load
+        run = _clock(start)
+        self.state = run.state
         manifests = {id(workload.live): workload for workload in self.cluster.workloads if workload.live}
         self.changed: dict[int, Workload] = {
             row: manifests[id(owner.workload)]
@@ -208,7 +222,6 @@ class Rollout:
         self.evicted = {*roots(self.state)[[*self.leaving]].tolist()} - {NO_OWNER}
         self.longest_s = max(deadlines_s, default=PROGRESS_DEADLINE_S) + max(self.leaving.values(), default=0.0)
         self._last: tuple[bytes, float] = (b"", 0.0)
-        run = simulation(start, self.state, Streams(start.seed), (), follows_load=False)  # before its clock
         run.at(APPLIED_S, lambda _: self._apply())
         old = np.flatnonzero(np.isin(roots(self.state), [*self.changed]) & self.state.pod_active)
         replaced = (lambda: 1 - float(self.state.pod_exists[old].mean())) if len(old) else None
