@@ -4,6 +4,7 @@ import json
 import os
 
 import pytest
+import yaml
 
 import gxsim
 from gxsim.errors import ScenarioError
@@ -55,6 +56,41 @@ def test_equal_files_share_their_templates(tmp_path):
     with equal_parts_read_once():
         old, new = (gxsim.load(tmp_path / name).cluster.workloads[0] for name in ("old.yaml", "new.yaml"))
     assert old.template is new.template
+
+
+def beside_snapshot(folder, *texts):
+    """The inputs of each of *texts* beside one snapshot of ONE, which is large enough to be read once."""
+    objects = [*filter(None, yaml.safe_load_all(ONE + NODES))]
+    for number, obj in enumerate(objects):
+        obj["metadata"]["uid"] = str(number)
+    (snapshot := folder / "snapshot.json").write_text(
+        json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}) + " " * LARGE_BYTES
+    )
+    for number, text in enumerate(texts):
+        (folder / f"{number}.yaml").write_text(text)
+    return [[snapshot, folder / f"{number}.yaml"] for number in range(len(texts))]
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [(ONE, WEB), (WEB, WEB), (UNKNOWN, UNKNOWN), (ONE.replace("  replicas: 1\n", ""),) * 2],
+    ids=["another manifest", "a change", "an unknown field", "a field that is kept"],
+)
+def test_the_second_input_beside_a_snapshot_is_as_if_it_were_read_alone(tmp_path, old, new):
+    first, second = beside_snapshot(tmp_path, old, new)
+    with equal_parts_read_once():
+        gxsim.load(first)
+        case = gxsim.load(second)
+    assert said(case) == said(gxsim.load(second))
+
+
+def test_a_manifest_that_changes_nothing_is_applied_once(tmp_path, monkeypatch):
+    applied, apply = [], manifests.applied_to
+    monkeypatch.setattr(manifests, "applied_to", lambda live, obj: applied.append(obj["kind"]) or apply(live, obj))
+    with equal_parts_read_once():
+        cases = [gxsim.load(inputs) for inputs in beside_snapshot(tmp_path, ONE, ONE)]
+    assert applied.count("Deployment") == 1
+    assert not any(case.cluster.applied_kinds for case in cases)
 
 
 def test_an_edit_in_a_notebook_admits_only_the_workloads_that_it_changes(tmp_path, monkeypatch):

@@ -30,7 +30,9 @@ def applied(live: Object, manifest: Object) -> Object:
         changed["status"] = {**(live.get("status") or {}), **manifest["status"]}
     if kind == "Service":
         changed = without_fields_of_old_type(before, changed)
-    after = _restated(before, default_fields(changed), kind, spelled=kind in BY_SPELLING)
+    after = default_fields(changed)
+    if after != before:
+        after = _restated(before, after, kind, spelled=kind in BY_SPELLING)
     return live if after == before else after
 
 

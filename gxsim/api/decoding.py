@@ -53,10 +53,11 @@ def undecodable(obj: Mapping[str, Any], repeated: Sequence[str] = ()) -> list[Vi
 def readable(obj: Mapping[str, Any]) -> tuple[dict[str, Any], list[Violation]]:
     """Return *obj* as an API server reads it with ``fieldValidation: Warn``, and the unknown fields that it drops.
 
-    Whole numbers that are written as ``2.0`` become integers, as in the JSON that kubectl sends.
+    Whole numbers that are written as ``2.0`` become integers, as in the JSON that kubectl sends. The result may share
+    parts with *obj*.
     """
     kind = kind_of(obj)
-    if kind is None:
+    if kind is None or _is_plainly_right(obj, kind.name):
         return dict(obj), []
     dropped: list[Violation] = []
     return _known(obj, kind.name, "", dropped), dropped
@@ -91,11 +92,14 @@ def _refused(message: str, path: str, instead: tuple[str, ...]) -> Violation:
 
 def _is_plainly_right(value: Any, kind: str) -> bool:
     """Whether *value* surely has no problem as one of *kind*, as most have not: no path is written to find that out."""
+    if kind == "any":
+        return True
     if isinstance(value, dict):
         fields = structs().get(kind, {})
         of_any_key = kind[1:-1] if kind.startswith("{") else ""
         for key, inner in value.items():
-            if not _is_plainly_right(inner, fields.get(key, of_any_key)):
+            part = fields.get(key, of_any_key)
+            if _PLAIN_TYPES.get(part) is not type(inner) and not _is_plainly_right(inner, part):
                 return False
         return bool(fields or of_any_key)
     if isinstance(value, list):

@@ -29,7 +29,10 @@ def kept_fields(live: Object, manifest: Object, after: Object, *, autoscaled: bo
     """
     if live["kind"] not in REPLACING_PODS or last_applied(live) is not None:
         return ""
-    old, new = (significant(default_fields(dict(obj)), live["kind"])["spec"] for obj in (manifest, after))
+    written, stored = (default_fields(dict(obj)) for obj in (manifest, after))
+    if written["spec"] == stored["spec"]:
+        return ""
+    old, new = (significant(obj, live["kind"])["spec"] for obj in (written, stored))
     names = [] if autoscaled or old.get("replicas") == new.get("replicas") else ["replicas"]
     names += _kept_of_pods(_pod_spec(old), _pod_spec(new))
     if not names:

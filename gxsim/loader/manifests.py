@@ -278,6 +278,23 @@ def _changed(
 ) -> tuple[Document, Object]:
     """What a server holds once *manifest* is applied to the *live* object of a snapshot: *live* where nothing changes.
 
+    A manifest that has changed nothing and needed no note is not applied to the same object again.
+    """
+    known = results_of("unchanged")
+    key, notes = (id(live[1]), id(manifest), autoscaled), len(flaws.notes)
+    if known and key in known:
+        return live
+    result = _newly_changed(live, document, manifest, flaws, autoscaled=autoscaled)
+    if known is not None and result is live and len(flaws.notes) == notes:
+        known[key] = live[1], manifest  # so that no other objects get their ids
+    return result
+
+
+def _newly_changed(
+    live: tuple[Document, Object], document: Document, manifest: Object, flaws: Flaws, *, autoscaled: bool
+) -> tuple[Document, Object]:
+    """The object that *manifest* makes of the *live* one, or *live* itself.
+
     So it is where a server refuses the change, which is noted. For ``kubectl apply`` it refuses unknown fields, too,
     but for those that the live object has: ``--validate=strict`` is the default (AddValidateFlags in kubectl
     pkg/cmd/util/helpers.go). What it refuses only together with the rest of a live workload holds as it is written
@@ -286,10 +303,11 @@ def _changed(
     if kind_of(live[1]) is None:
         return document, manifest
     before, newer = readable(live[1])
-    known_fields = {field.path for field in newer}
-    problems = [field for field in readable(manifest)[1] if field.path not in known_fields and before["kind"] != "Node"]
-    if not problems:
-        manifest, problems = _readable(document, manifest, flaws)
+    if problems := undecodable(manifest):
+        known_fields, unknown = {field.path for field in newer}, readable(manifest)[1]
+        problems = [field for field in unknown if field.path not in known_fields and before["kind"] != "Node"]
+        if not problems:
+            manifest, problems = _readable(document, manifest, flaws)
     if not problems:
         after = applied_to(before, manifest)
         if after == before:
