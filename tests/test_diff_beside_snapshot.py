@@ -194,3 +194,13 @@ def test_an_eviction_that_is_due_in_the_snapshot_is_not_put_down_to_the_change()
     found = gxsim.diff(*([snapshot, write(f"{count}.json", [deployment("blog", count)])] for count in (1, 2)))
     assert not found.fails
     assert "Service shop/api" in [note.subject for note in found.beginning.notes]
+
+
+def test_more_pending_pods_are_counted_beside_those_that_waited_before():
+    nodes, large = write("nodes.json", running([])), {"requests": {"cpu": "3"}}
+    found = gxsim.diff(
+        *([nodes, write(f"{count}.json", [deployment(replicas=count, resources=large)])] for count in (5, 6))
+    )
+    assert [(row["before"], row["after"]) for row in found.findings.rows() if row["rule"] == "not-ready"] == [
+        ("2", "3")
+    ]

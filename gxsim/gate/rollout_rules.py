@@ -79,17 +79,18 @@ def _unready(change: Change) -> Iterator[Finding]:
             not row["stuck"] and 0 < row["unready"] <= waiting[name_of(key)]
         ):
             continue
-        count, new = row["unready"], "new " * change.rollout.rolled_out
+        count, had = row["unready"], 0 if row["stuck"] else waiting[name_of(key)]
+        new = "new " * (change.rollout.rolled_out and not had)
         pods = (
             f"{counted(count, f'{new}pod')} {'does' if count == 1 else 'do'} not get ready"
             if count
             else "new pods are refused"
         )
         why = f" ({row['why'].rstrip('.')})" if row["why"] else ""
-        text = f"{'the rollout gets stuck: ' if row['stuck'] else ''}{pods}{why}"
+        text = f"{'the rollout gets stuck: ' if row['stuck'] else ''}{pods}{f', before: {had}' * bool(had)}{why}"
         summary = f"the rollout of {name_of(key)} gets stuck" if row["stuck"] else f"{name_of(key)}: {pods}"
         yield _finding(
-            key, "not-ready", ERROR, (str(old["unready"] if old else 0), str(count or "refused")), text, summary
+            key, "not-ready", ERROR, (str(old["unready"] if old else had), str(count or "refused")), text, summary
         )
 
 
