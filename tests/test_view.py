@@ -153,7 +153,7 @@ def test_the_headroom_of_a_namespace_is_within_its_quota(ask):
 
 
 def test_a_change_names_the_cause_in_a_few_words_and_the_whole_message_with_v(ask):
-    assert "not get ready, as no node fits (node affinity" in ask("diff old.json new.json").stdout.replace("\n", " ")
+    assert "before: 2, as no node fits (node affinity" in ask("diff old.json new.json").stdout.replace("\n", " ")
     assert "0/2 nodes are available" in ask("diff old.json new.json -v").stdout.partition("Pods that do not get")[2]
 
 
