@@ -193,7 +193,8 @@ def test_an_eviction_that_is_due_in_the_snapshot_is_not_put_down_to_the_change()
     snapshot = write("cluster.json", items)
     found = gxsim.diff(*([snapshot, write(f"{count}.json", [deployment("blog", count)])] for count in (1, 2)))
     assert not found.fails
-    assert "Service shop/api" in [note.subject for note in found.beginning.notes]
+    for answer in (found, gxsim.whatif(snapshot, scale=["shop/blog=2"])):
+        assert "Service shop/api" in [note.subject for note in answer.beginning.notes]
 
 
 def test_more_pending_pods_are_counted_beside_those_that_waited_before():

@@ -161,6 +161,7 @@ def _reviewed(
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
     moved = _workloads_in(moves)
     findings, notes = _findings(change, losses, moved, _survival_beside_restart(change, found.survival))
+    notes += found.notes_on_outages
     references = References(change)
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
     has_effect, of_suite = bool(findings or moved or gain), dict[str, Any]()

@@ -7,6 +7,7 @@ from typing import Any
 
 from gxsim.loader.updates import RefusedUpdate
 from gxsim.model.names import namespace_in
+from gxsim.model.notes import ASSUMED, Note
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.cost import COST, cost_table
@@ -105,6 +106,14 @@ class Difference(Answer):
     cost: Table = field(default_factory=lambda: COST.table(()))
     rolled_out: bool = False
     beginning: Beginning | None = None
+    interrupted_anyway: tuple[str, ...] = ()  # Services that lose their endpoints without the change, too
+
+    @property
+    def notes_on_outages(self) -> list[Note]:
+        """A note on each Service that is ``interrupted_anyway``."""
+        reason = "it has no ready endpoint at times also if nothing is changed; only a longer outage counts"
+        subjects = (f"Service {name}" for name in self.interrupted_anyway)
+        return [Note(category=ASSUMED, subject=subject, reason=reason, first=True) for subject in subjects]
 
     @property
     def newly_pending(self) -> int:
@@ -173,6 +182,7 @@ def difference(
         refused_replacements=REFUSED_REPLACEMENTS.table(newly_refused_replacements(old.state, new.state)),
         still_waiting=STILL_WAITING.table(still_waiting(old, new)),
         cost=cost_table(old.state.nodes, new.state.nodes),
+        interrupted_anyway=tuple(sorted({row["service"] for change in changes for row in change.interrupted_anyway})),
         rolled_out=any(change.rolled_out for change in changes) and bool(new.state.pod_active.any()),
     )
 

@@ -9,7 +9,6 @@ import numpy as np
 
 from gxsim.dependencies.endpoints import service_series, since
 from gxsim.loader.case import Case
-from gxsim.model.notes import ASSUMED, Note
 from gxsim.observe.services import service_table
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.drain import drain
@@ -122,15 +121,11 @@ def effects(
 ) -> RolledOut:
     """What happens on the way from *before* to *placed*; *run* is the rollout, where there is one.
 
-    Gaps that also come after the start that *unchanged* gives, as by an eviction that is due, are noted and left out.
+    Gaps that also come after the start that *unchanged* gives, as by an eviction that is due, are kept apart.
     """
     gaps = _gaps(run.timeline) if run else {}
     anyway = _gaps(left_alone(unchanged(), run.end_s)) if gaps and run and unchanged else {}
-    if own := [name for name in gaps if name in anyway and not is_longer(gaps[name], anyway[name])]:
-        reason = "without an endpoint for a time also if nothing is changed; that is not counted"
-        notes = (Note(category=ASSUMED, subject=f"Service {name}", reason=reason, first=True) for name in own)
-        placed = replace(placed, case=replace(placed.case, notes=(*placed.case.notes, *notes)))
-        gaps = {name: row for name, row in gaps.items() if name not in own}
+    gaps = {name: row for name, row in gaps.items() if is_longer(row, anyway.get(name))}
     had = {service.key for service in before.state.cluster.services}
     down = had.intersection(unready_services(placed.state))
     for name in down.difference(unready_services(before.state) if down else ()):

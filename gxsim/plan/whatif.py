@@ -109,7 +109,8 @@ class WhatIf(Answer):
         new_volumes = notes_on_new_volumes(self.before.case.cluster, self.after.state)
         gone = self.before.state.node_index.keys() - self.after.state.node_index.keys()
         _, of_servers = without_nodes(self.before.case.model, gone)
-        return started.with_notes((*self.after.case.cluster.notes, *new_volumes, *of_servers))
+        of_outages = self.difference.notes_on_outages
+        return started.with_notes((*self.after.case.cluster.notes, *new_volumes, *of_servers, *of_outages))
 
 
 @takes_case

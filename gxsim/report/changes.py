@@ -167,7 +167,8 @@ def unready_grid(difference: Difference) -> Grid:
 
 def _without_trouble(difference: Difference) -> str:
     """That the change does no harm, after the pods that it does not help."""
-    services, waiting = "every Service keeps a ready endpoint on the way", difference.still_waiting.columns
+    but = f" but {listed(difference.interrupted_anyway, MOST_NAMED)}" if difference.interrupted_anyway else ""
+    services, waiting = f"every Service{but} keeps a ready endpoint on the way", difference.still_waiting.columns
     pods = sum(waiting["pods"])
     if not pods:
         return f"All new pods get ready, and {services}."

@@ -125,7 +125,8 @@ def rollout_sentence(review: Review) -> str:
         return f"The rollout goes no worse than a restart{_restarts(review)}" if review.replaced else ""
     ends = f"ends after {human_duration(review.rollout_s)}" if review.rollout_s >= 1 else "ends at once"
     left = " that stays" * ("removed" in review.findings.columns["rule"])
-    return f"The rollout {ends}, and every Service{left} keeps an endpoint"
+    but = f" but {listed(review.interrupted_anyway, MOST_NAMED)}" if review.interrupted_anyway else ""
+    return f"The rollout {ends}, and every Service{left}{but} keeps an endpoint"
 
 
 def finding_lines(review: Review, *, full: bool) -> Iterator[str]:
