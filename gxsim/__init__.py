@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from gxsim.gate.review import diff
     from gxsim.loader.case import Case
     from gxsim.notebook.cluster import cluster
+    from gxsim.plan.advise import advise
     from gxsim.plan.allocation import allocation
     from gxsim.plan.compare import compare
     from gxsim.plan.drain import drain
@@ -58,6 +59,7 @@ __all__ = [
     "Result",
     "ScenarioError",
     "__version__",
+    "advise",
     "allocation",
     "bench",
     "cluster",
@@ -92,6 +94,7 @@ _MODULES = {
     "InvariantError": "errors",
     "Result": "study.result",
     "ScenarioError": "errors",
+    "advise": "plan.advise",
     "allocation": "plan.allocation",
     "bench": "gate.bench",
     "cluster": "notebook.cluster",

@@ -16,6 +16,7 @@ import typer
 from typer.core import TyperCommand, TyperGroup
 
 import gxsim
+from gxsim.cli.advise import advise
 from gxsim.cli.bench import bench
 from gxsim.cli.diff import diff
 from gxsim.cli.drain import drain
@@ -150,7 +151,7 @@ app = typer.Typer(
 COMMANDS: dict[str, Any] = {
     verb.__name__: verb
     for verb in (
-        *(bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
+        *(advise, bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
         *(paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )
 }

@@ -77,6 +77,10 @@ GROUPS = {
         "graph": Entry("What does each workload need?", ("-f cluster.json", "-f cluster.json -o yaml > needs.yaml")),
     },
     "Improvement and proof": {
+        "advise": Entry(
+            "Which small changes gain most?",
+            ("-f cluster.json", "-f cluster.json -f top.txt --usage --shape r6i.large"),
+        ),
         "bench": Entry(
             "Did placement get worse since the baseline?",
             ("suite.yaml --baseline baseline.json --update", "suite.yaml --baseline baseline.json"),

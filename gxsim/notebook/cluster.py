@@ -86,8 +86,8 @@ class Cluster:
     Changes, which return a new cluster: ``scale``, ``set``, ``apply``, ``grow``, ``add_nodes``, ``remove``. Each is
     rolled out before the next; pods that it does not concern stay where they are.
     Questions: ``place``, ``explain``, ``lose``, ``run``, ``headroom``, ``whatif``, ``survive``, ``drain``,
-    ``forecast``, ``size``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``. They take the keywords of the
-    functions of the same names, and raise ScenarioError.
+    ``forecast``, ``size``, ``advise``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``. They take the keywords
+    of the functions of the same names, and raise ScenarioError.
     ``plot`` draws it, and ``explore`` gives widgets.
     """
 
@@ -332,6 +332,16 @@ class Cluster:
 
         check_options(size, options)
         return reply_to(size(self.case, _flat(shapes), **options))
+
+    def advise(self, *shapes: Names, **options: Any) -> Reply:
+        """Which small changes gain most? ``usage=True`` also tries lower requests; *shapes* are nodes to try."""
+        from gxsim.plan.advise import advise
+        from gxsim.report.commands.advise import advise_answer, gain_lists
+
+        check_options(advise, options)
+        answer = advise(self._with_nodes, _flat(shapes), **options)
+        words = None if self._source.steps else self._source.command()[1:] or None  # size takes no changes
+        return Reply(answer, partial(advise_answer, answer, words), advice=lambda: gain_lists(answer, words))
 
     def graph(self, **options: Any) -> Reply:
         """What does each workload need?"""

@@ -16,6 +16,7 @@ SHOWN_BY = {
     "ExplainedFailure": "commands.explain:explain_answer",
     "GraphAnswer": "commands.graph:graph_answer",
     "Headroom": "commands.headroom:headroom_answer",
+    "Improvements": "commands.advise:advise_answer",
     "LedgerAnswer": "commands.ledger:ledger_answer",
     "LossAnswer": "commands.lose:lose_answer",
     "PathsAnswer": "commands.paths:paths_answer",

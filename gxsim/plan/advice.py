@@ -163,6 +163,7 @@ class Trials:
         if is_upgrade:  # a node is empty when it stops
             self.silenced, self.drained = set(), set(range(len(before.state.nodes)))
         self.played: dict[Changes, Outages] = {}
+        self.chosen: dict[Subject, Changes] = {}  # those that the row of each subject names
         self._starts: dict[Changes, Start] = {}
         self._pending: dict[Changes, dict[str, set[str]]] = {}
 
@@ -194,7 +195,7 @@ class Trials:
                 if all(change.name != NODE for change in changes):
                     candidates.append((Change(NODE, Target(kind="Node", name=node)), *changes))
             if not tried[words]:
-                best_s, gain = after_s, {"none_with_change_s": after_s}
+                best_s, gain, self.chosen[subject] = after_s, {"none_with_change_s": after_s}, changes
                 row = {
                     "change": words,
                     "options": " ".join(f"--with {written(change, self.case.cluster)}" for change in changes),

@@ -51,6 +51,7 @@ def server_advice(trials: Trials, *, is_tried: bool) -> Iterator[dict[str, Any]]
             tried.append(f"{words} (cannot be played: {error})")
             continue
         if after.without_api_s < down_s / 2:
+            trials.chosen[SUBJECT] = (change,)
             yield row | {
                 "change": words,
                 "none_with_change_s": after.without_api_s,
