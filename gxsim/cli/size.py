@@ -26,6 +26,12 @@ def size(
     scale: Annotated[list[str] | None, typer.Option(help="Replicas of a workload, such as web=5. Repeatable.")] = None,
     max_replicas: Annotated[bool, typer.Option("--max-replicas", help="With every autoscaler at its maximum.")] = False,
     new_nodes: Annotated[bool, typer.Option("--new-nodes", help="Plan without the nodes of the input.")] = False,
+    resilience: Annotated[
+        bool, typer.Option("--resilience", help="Also the price of surviving no loss, one node, two nodes and a zone.")
+    ] = False,
+    plot: Annotated[
+        Path | None, typer.Option("--plot", help="As --resilience, and draw that into this file (.svg, .png or .pdf).")
+    ] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -53,10 +59,15 @@ def size(
         scale=[*map(view.in_namespace, scale or ())],
         max_replicas=max_replicas,
         new_nodes=new_nodes,
+        resilience=resilience or plot is not None,
         node_shapes=node_shape or (),
         scheduler=scheduler_config,
         variables=variables_of(set_var),
         strict=strict,
     )
+    if plot is not None:
+        from gxsim.report.picture_file import write_picture
+
+        write_picture(answer.plot, plot)
     show_answer(size_answer(answer), view)
     raise typer.Exit(0 if answer.passed else 1)

@@ -66,12 +66,14 @@ def picture_of(answer: Answer, paper: Paper, sides: tuple[Placed, Placed] | None
     from gxsim.gate.review import Review
     from gxsim.plan.drain import DrainPlan
     from gxsim.plan.headroom import Headroom
+    from gxsim.plan.size import Sizing
     from gxsim.plan.survive import Survival
     from gxsim.plan.upgrade import UpgradePlan
     from gxsim.plan.whatif import WhatIf
     from gxsim.report.answer_bars import drains_picture, headroom_picture, survival_picture
     from gxsim.report.commands import diff, drain, headroom, lose, survive, whatif
     from gxsim.report.endpoints_over_time import course_of_loss, course_of_run, course_picture
+    from gxsim.report.size_levels import resilience_picture
     from gxsim.report.terminal import run_answer
     from gxsim.study.result import Result
 
@@ -94,6 +96,8 @@ def picture_of(answer: Answer, paper: Paper, sides: tuple[Placed, Placed] | None
             return drains_picture(answer, paper, title_of(drain.drain_answer(answer).sentences, paper))
         case UpgradePlan():
             return drains_picture(answer, paper, title_of(drain.upgrade_answer(answer).sentences, paper))
+        case Sizing():
+            return resilience_picture(answer, paper)
         case WhatIf():
             return change(answer.before, answer.after, whatif.whatif_answer(answer).sentences)
         case Review() if sides:

@@ -3,8 +3,8 @@
 import csv
 import io
 import re
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count as counting
 from pathlib import Path
@@ -22,13 +22,13 @@ from gxsim.loader.storage_classes import NO_CLASS
 from gxsim.loader.typed_nodes import Present, notes_on_types, without_types
 from gxsim.model.cluster import Cluster
 from gxsim.model.node import HOSTNAME, Node, labels_of_twin
-from gxsim.model.notes import ASSUMED, Note
+from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
 from gxsim.model.volume_drivers import ZONE
 from gxsim.plan.shapes import new_node_like
 from gxsim.state import ClusterState
 from gxsim.state.selection import shown_namespaces
 from gxsim.state.volume_nodes import disk_nodes
-from gxsim.units import counted, human_bytes, human_cpu
+from gxsim.units import counted, human_cpu, listed
 
 ZONES = ("a", "b", "c")  # where zones matter and nothing names any
 MOST_OWN = 5  # shapes of the cluster's own workers that are offered where the user names none
@@ -41,7 +41,11 @@ COLUMNS = {
     "attach_limit": "volumes={}",
     "price_per_hour": "price={}",
     "arch": "label:kubernetes.io/arch={}",
+    "gpus": "gpu={}",
+    "zone": "zone={}",
+    "max_nodes": "max={}",
 }
+NEEDED = (*COLUMNS,)[:3]
 
 
 class Pool(NamedTuple):
@@ -61,43 +65,102 @@ class Pool(NamedTuple):
         return self.node.labels.get(ZONE, "")
 
 
-def shapes_in(file: str | Path) -> dict[str, str]:
-    """The shapes in a CSV *file* by their names in lower case. Raises ScenarioError."""
+def shapes_with(file: str | Path, named: Sequence[str]) -> tuple[list[str], list[Note]]:
+    """The *named* shapes, whose types may be rows of a CSV *file*, else all its rows; and what to know of them.
+
+    Fields behind the name of a type go before those of its rows. Raises ScenarioError.
+    """
+    rows, shapes, used = _rows_in(file), list[str](), list[dict[str, str]]()
+    unknown = [] if named else [row for row in rows if not (row[NEEDED[1]] or row[NEEDED[2]])]
+    for text in named:
+        name, _, rest = text.partition(",")
+        fields = dict(written_fields(rest)) if rest else {}
+        own = [row for row in rows if row["type"].lower() == name.strip().lower().removeprefix(f"{TYPE}=")]
+        own = [row for row in own if row["zone"] in ("", fields.get("zone", row["zone"]))] or own[:1]
+        shapes += [_shape_of(row, fields) for row in own] or [text]
+        used += own
+    if not named:
+        used = [row for row in rows if row not in unknown]
+        shapes = [_shape_of(row, {}) for row in used]
+    if not shapes:
+        raise ScenarioError(str(file), f"has no row with {listed(NEEDED)}")
+    notes = list[Note]()
+    if unknown:
+        reason = f"{file} does not say what they leave for pods: {listed([row['type'] for row in unknown], 3)}"
+        notes.append(Note(category=LEFT_OUT, subject=counted(len(unknown), "shape"), reason=reason, first=True))
+    if dates := sorted({row["price_date"] for row in used if row["price_per_hour"]} - {""}):
+        notes.append(Note(category=ASSUMED, subject="prices", reason=f"those of {listed(dates)} in {file}", first=True))
+    return shapes, notes
+
+
+def _rows_in(file: str | Path) -> list[dict[str, str]]:
+    """The cells of each row of *file*, with its place under ``where``."""
     text = text_of(Path(file))
     delimiter = max(",;\t", key=text.partition("\n")[0].count)
-    reader, shapes = csv.DictReader(io.StringIO(text, newline=None), delimiter=delimiter, restval=""), {}
-    if lacking := [name for name in [*COLUMNS][:3] if name not in (reader.fieldnames or ())]:
-        raise ScenarioError(f"{file}:1", f"the column {lacking[0]} is missing; expected {', '.join(COLUMNS)}")
-    for row in reader:
-        cells = {name: row.get(name, "").strip().replace(",", ".") for name in (*COLUMNS, "currency")}
-        cells["price_per_hour"] += cells["currency"] * bool(cells["price_per_hour"])
-        shape = ",".join(form.format(cells[name]) for name, form in COLUMNS.items() if cells[name])
-        try:
-            nodes_of_shape(shape)
-        except ScenarioError as error:
-            raise ScenarioError(f"{file}:{reader.line_num}", *error.args[1:]) from None
-        shapes[cells["type"].lower()] = shape
-    return shapes
+    reader = csv.DictReader(io.StringIO(text, newline=None), delimiter=delimiter, restval="")
+    if lacking := [name for name in NEEDED if name not in (reader.fieldnames or ())]:
+        raise ScenarioError(f"{file}:1", f"the column {lacking[0]} is missing; expected {listed(NEEDED)}")
+    names = (*COLUMNS, "currency", "price_date")
+    rows = (
+        {name: row.get(name, "").strip().replace(",", ".") for name in names} | {"where": f"{file}:{reader.line_num}"}
+        for row in reader
+    )
+    return [row for row in rows if any(row[name] for name in names)]
 
 
-def pools_of(shapes: Sequence[str], cluster: Cluster, *, needs_zones: bool) -> tuple[list[Pool], list[Note]]:
+def _shape_of(row: Mapping[str, str], given: Mapping[str, str]) -> str:
+    """The shape of a *row*, with the fields that are *given* in place of its own. Raises ScenarioError."""
+    if empty := [name for name in NEEDED if not row[name]]:
+        raise ScenarioError(row["where"], f"{empty[0]} is empty")
+    cells = {**row, "price_per_hour": row["price_per_hour"] and row["price_per_hour"] + row["currency"]}
+    fields = dict(written_fields(",".join(form.format(cells[name]) for name, form in COLUMNS.items() if cells[name])))
+    try:
+        [*_pools(_written(fields), (), ())]
+    except ScenarioError as error:
+        raise ScenarioError(row["where"], *error.args[1:]) from None
+    return _written(fields | dict(given))
+
+
+def _written(fields: Mapping[str, str]) -> str:
+    return ",".join(f"{name}={value}" if value else name for name, value in fields.items())
+
+
+def pools_of(
+    shapes: Sequence[str], cluster: Cluster, *, needs_zones: bool, keeps_nodes: bool = True
+) -> tuple[list[Pool], list[Note]]:
     """A pool for each of *shapes* in its zone, else in each zone of *cluster*; and what is assumed.
 
-    Without shapes the commonest workers are offered. Raises ScenarioError.
+    Without shapes the commonest workers are offered. Zones are assumed only where no node of the cluster is
+    part of the plan, which *keeps_nodes* says. Raises ScenarioError.
     """
     present = cluster.nodes
-    zones, notes = sorted({node.labels[ZONE] for node in present if ZONE in node.labels}), list[Note]()
-    named = sorted({fields["zone"] for fields in map(dict, map(written_fields, shapes)) if "zone" in fields})
-    if needs_zones and not (zones or named or present):
-        zones = [*ZONES]
-        notes.append(
-            Note(category=ASSUMED, subject="zones", reason="a, b and c; zone= in a shape names one", first=True)
-        )
-    pools = [pool for shape in shapes or _own_shapes(cluster) for pool in _pools(shape, present, zones or named)]
+    zones = sorted({node.labels[ZONE] for node in present if ZONE in node.labels})
+    zones = zones or sorted({fields["zone"] for fields in map(dict, map(written_fields, shapes)) if "zone" in fields})
+    are_assumed = needs_zones and not (zones or (present and keeps_nodes))
+    zones = [*ZONES] if are_assumed else zones
+    pools = [pool for shape in shapes or _own_shapes(cluster) for pool in _pools(shape, present, zones)]
     pools = [*{pool.shape: pool for pool in pools}.values()]
-    labels = Counter((pool.label, pool.zone) for pool in pools)
-    pools = [pool._replace(label=_amounts(pool.node)) if labels[pool.label, pool.zone] > 1 else pool for pool in pools]
-    return _with_own_names(pools), [*notes, *notes_on_types(pool.node for pool in pools)]
+    if not any(pool.most for pool in pools):
+        raise ScenarioError("size", "every shape has max=0, so that no node can be bought")
+    assumed = Note(category=ASSUMED, subject="zones", reason="a, b and c; zone= in a shape names one", first=True)
+    notes = [assumed] * (are_assumed and any(pool.zone for pool in pools))
+    return _with_own_names(_told_apart(pools)), [*notes, *notes_on_types(pool.node for pool in pools)]
+
+
+def _told_apart(pools: Sequence[Pool]) -> list[Pool]:
+    """*pools*, of which those with the same label in one zone get the fields in which they differ."""
+    alike = defaultdict[tuple[str, str], list[dict[str, str]]](list)
+    fields = [{**dict(written_fields(pool.shape)), "name": ""} for pool in pools]
+    for pool, own in zip(pools, fields, strict=True):
+        alike[pool.label, pool.zone].append(own)
+    result = list[Pool]()
+    for pool, own in zip(pools, fields, strict=True):
+        others = alike[pool.label, pool.zone]
+        differing = {name: value for name, value in own.items() if any(one.get(name) != value for one in others)}
+        if any(one.keys() - {"price"} != own.keys() - {"price"} for one in others) or len(differing) > 1:
+            differing.pop("price", None)  # which the answer names anyway
+        result.append(pool._replace(label=f"{pool.label},{_written(differing)}") if differing else pool)
+    return result
 
 
 def _own_shapes(cluster: Cluster) -> list[str]:
@@ -124,12 +187,12 @@ def _pools(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterato
     if not most.isdecimal():
         raise ScenarioError(where, f"expected a number of nodes such as max=10, got {most!r}")
     by_name = {node.name: node for node in present}
-    is_one = "zone" in fields or "like" in fields or fields.get(TYPE) in by_name or not zones
+    is_copy = "like" in fields or fields.get(TYPE) in by_name
+    if is_copy and len(fields.keys() - {"count"}) > 1:
+        raise ScenarioError(where, "a copy of a node takes only max; for other fields give cpu and memory, or a type")
+    is_one = is_copy or "zone" in fields or not zones
     for zone in [""] if is_one else zones:
-        text = ",".join(
-            f"{name}={value}" if value else name
-            for name, value in (fields | {"zone": zone} if zone else fields).items()
-        )
+        text = _written(fields | {"zone": zone} if zone else fields)
         try:
             plain = without_types(Argument("shape", text), [*map(Present.of, present)])[0]
             own = {name: value for name, value in written_fields(plain) if name != "count"}
@@ -146,10 +209,6 @@ def _pools(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterato
 
 def _cpu(node: Node) -> str:
     return f"cpu={human_cpu(node.allocatable['cpu'])}"
-
-
-def _amounts(node: Node) -> str:
-    return f"{_cpu(node)},memory={human_bytes(node.allocatable['memory'])}"
 
 
 def _with_own_names(pools: Sequence[Pool]) -> list[Pool]:

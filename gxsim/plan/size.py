@@ -1,8 +1,10 @@
 """How many nodes some pods need, and which are cheapest: the function behind ``gxsim size``."""
 
+import math
 import re
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 
 import numpy as np
@@ -11,9 +13,9 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
-from gxsim.loader.prices import Price, checked_price, per_month
+from gxsim.loader.prices import HOURS_PER_MONTH, Price, checked_price, per_month
 from gxsim.model.node import Node
-from gxsim.model.notes import LEFT_OUT, UNKNOWN, Note
+from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
@@ -27,17 +29,21 @@ from gxsim.plan.fewer_nodes import Removal, removal
 from gxsim.plan.headroom import without_stranded
 from gxsim.plan.mix_search import Counts, Findings, MixSearch
 from gxsim.plan.place import TO_AN_END, Placed, place_case
-from gxsim.plan.pools import Pool, Pools, pools_of, shapes_in, without_nodes
+from gxsim.plan.pools import Pool, Pools, pools_of, shapes_with, without_nodes
 from gxsim.plan.repacking import unbound
 from gxsim.plan.revisions import Revision, changed_case
 from gxsim.plan.scale_down import belongs_to_node
-from gxsim.plan.scheduled import Shortage, shortage_of
+from gxsim.plan.scheduled import Shortage, losses_of, shortage_of
+from gxsim.plan.size_levels import LEVELS, RESILIENCE, Rows, level_row, unreached_row
+from gxsim.plan.size_limit import Fewer, Limit
 from gxsim.state import PENDING, ClusterState, workload_of
 from gxsim.study.beginning import Beginning, refused_pods
 from gxsim.study.case import Input, case_of
+from gxsim.study.node_loss_headroom import may_move, pods_on
 from gxsim.units import counted, listed
 
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
+NO_ZONE = "no node and no shape has a zone"
 MIXES = TableSchema(
     "mixes",
     "The nodes to add or to remove, by shape and zone",
@@ -74,6 +80,8 @@ class Sizing(Answer):
     Costs are prices for an hour where the answer ``is_priced``, else numbers of nodes. No further nodes that cost less
     than ``bound`` hold the pods, and no removal saves more than ``most_saved``. ``present`` counts the nodes of the
     input. ``shortage`` is what the scheduler leaves Pending with the packing, with one more node removed, or at best.
+    ``limit`` is why fewer nodes do not do. If it was asked for, ``resilience`` has a row for each loss, and ``levels``
+    the whole answer for each, by the name of the row.
     """
 
     mixes: Table
@@ -90,11 +98,46 @@ class Sizing(Answer):
     is_at_most: bool = False  # whether a shape has all the nodes that it may have, and too few
     shortage: Shortage | None = None
     is_interrupted: bool = False
+    limit: Limit | None = None
+    resilience: Table | None = None
+    levels: Mapping[str, "Sizing"] = field(default_factory=dict, repr=False)
 
     @property
     def passed(self) -> bool:
         """Whether nodes were found on which the scheduler places every pod, and admission refuses none."""
         return self.state is not None and not len(self.beginning.refused)
+
+    @property
+    def is_proven(self) -> bool:
+        """Whether no packing does with cheaper nodes than those of the answer."""
+        if self.is_enough:
+            return self.most_saved is not None and is_at(self.cost_of(REMOVED), self.most_saved)
+        return self.state is not None and is_at(self.cost_of(SCHEDULED), self.bound)
+
+    @property
+    def waiting_pods(self) -> list[str]:
+        """The pods that wait for their node after one of the losses: without a controller, or with a volume there."""
+        if (state := self.state) is None:
+            return []
+        lost = ((pod, nodes) for nodes, _ in losses_of(state, self.survive) for pod in pods_on(state, nodes))
+        pods = {pod for pod, nodes in lost if not (belongs_to_node(state, pod) or may_move(state, pod, nodes))}
+        return sorted(map(state.pod_key, pods))
+
+    def rows_of(self, plan: str) -> Rows:
+        """The rows of ``mixes`` that belong to *plan*."""
+        return [one for one in self.mixes.rows() if one["plan"] == plan]
+
+    def cost_of(self, plan: str) -> float:
+        """That of the nodes of *plan*, in the unit of the bound."""
+        costs = (
+            one["cost_per_month"] / HOURS_PER_MONTH if self.is_priced else one["nodes"] for one in self.rows_of(plan)
+        )
+        return float(sum(costs))
+
+
+def is_at(cost: float, bound: float) -> bool:
+    """Whether *cost* is the *bound*, but for rounding."""
+    return math.isclose(cost, bound, rel_tol=1e-5, abs_tol=1e-6)
 
 
 @collector_paused()
@@ -108,6 +151,7 @@ def size(
     scale: str | Sequence[str] = (),
     max_replicas: bool = False,
     new_nodes: bool = False,
+    resilience: bool = False,
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -118,36 +162,132 @@ def size(
     A shape is a machine type or amounts as in ``node_shapes``, with ``price``, ``zone`` and ``max``; *shapes_file* is a
     CSV file of them. *survive* is ``node``, ``node=2`` or ``zone``. *scale* and *growth* change replicas as in
     ``whatif``, and *max_replicas* sets those of autoscalers. Nodes of the input stay, unless *new_nodes* plans without
-    them: the answer is how many to add, or which can go. The other arguments are as for ``place``.
+    them: the answer is how many to add, or which can go. *resilience* adds the table of that name and its ``plot()``:
+    the answer for no loss, one node, two nodes and a zone. The other arguments are as for ``place``.
     Raises ScenarioError.
     """
-    loss, own = _survive(items_of(survive)), shapes_in(shapes_file) if shapes_file else {}
-    texts = [own.get(text.lower(), text) for text in items_of(shapes)] or [*own.values()]
+    loss = _survive(items_of(survive))
+    texts, notes = shapes_with(shapes_file, items_of(shapes)) if shapes_file else (items_of(shapes), [])
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
     case = _changed(case, scale=items_of(scale), growth=items_of(growth), max_replicas=max_replicas)
-    given = case.cluster.nodes
-    if not (texts or given):
+    if not (texts or case.cluster.nodes):
         raise ScenarioError(
             "size", "the input has no node; name what to buy, such as ", Argument("shape", "m6i.xlarge")
         )
-    pools, notes = pools_of(texts, case.cluster, needs_zones=loss.zone or _has_zone_rules(case))
-    if loss.zone and not any(pool.zone for pool in pools):
-        raise ScenarioError(Argument("survive", "zone"), "no node and no shape has a zone; give one, such as zone=a")
-    stuck = {pod.key for pod in case.cluster.pods if (pod.uid or pod.unschedulable) and not pod.node_name}
-    case = without_nodes(case) if new_nodes else case
-    market = Pools(replace(case, notes=(*case.notes, *notes)), pools)
-    probe, left_out, notes = _probe(market, stuck)
-    if market.present:
-        placed = place_case(market.case([0] * len(pools)))
-        state = without_stranded(placed.state, case.profile)
-        if shortage_of(state, case.profile, loss, left_out) is None:
-            spare = loss._replace(nodes=max(loss.nodes, 1))
-            costs, prices = _costs(given, notes)
-            gone = removal(case, state, probe, costs=costs, survive=spare, left_out=left_out)
-            return _with_fewer(gone, given, spare, _beginning(placed, notes), prices)
-    costs, prices = _costs([pool.node for pool in pools], notes)
-    found = MixSearch(market, probe, costs=costs, survive=loss, left_out=left_out).findings()
-    return _with_more(found, market, loss, notes, prices)
+    if max_replicas and not case.cluster.autoscalers:
+        reason = "the input has no HorizontalPodAutoscaler, so that replicas stay as they are"
+        notes.append(Note(category=NO_EFFECT, subject="maximum of autoscalers", reason=reason, first=True))
+    question = _Question(replace(case, notes=(*case.notes, *notes)), texts, new_nodes=new_nodes)
+    if (answer := question.answer(loss)) is None:
+        raise ScenarioError(Argument("survive", "zone"), f"{NO_ZONE}; give one, such as zone=a")
+    return _with_levels(answer, question) if resilience and not answer.is_interrupted else answer
+
+
+class _Question:
+    """The nodes of *shapes* for the pods of *case*, for any loss; what losses have in common is computed once."""
+
+    def __init__(self, case: Case, shapes: Sequence[str], *, new_nodes: bool):
+        self._case, self._shapes, self._new_nodes = case, shapes, new_nodes
+        self._markets: dict[tuple[str, ...], _Market] = {}
+
+    def answer(self, loss: Survive) -> Sizing | None:
+        """None for the loss of a zone where there is none."""
+        case, needs_zones = self._case, loss.zone or _has_zone_rules(self._case)
+        pools, notes = pools_of(self._shapes, case.cluster, needs_zones=needs_zones, keeps_nodes=not self._new_nodes)
+        if loss.zone and not any(pool.zone for pool in pools):
+            return None
+        if (key := tuple(pool.shape for pool in pools)) not in self._markets:
+            stuck = {pod.key for pod in case.cluster.pods if (pod.uid or pod.unschedulable) and not pod.node_name}
+            case = without_nodes(case) if self._new_nodes else case
+            self._markets[key] = _Market(replace(case, notes=(*case.notes, *notes)), pools, stuck)
+        return self._markets[key].answer(loss)
+
+
+class _Market:
+    """The nodes of *case* and the *pools* to buy from; the pods that are *stuck* are Pending in a snapshot."""
+
+    def __init__(self, case: Case, pools: Sequence[Pool], stuck: Collection[str]):
+        self._case, self._pools = case, Pools(case, pools)
+        self._probe, self._left_out, self._notes = _probe(self._pools, stuck)
+        self._more: dict[Survive, Sizing] = {}
+        self._fewer: dict[Survive, Sizing] = {}
+
+    def answer(self, loss: Survive) -> Sizing:
+        """The nodes that can go where those of the input survive *loss*, else the nodes to add."""
+        if self._pools.present and not shortage_of(self._present[1], self._case.profile, loss, self._left_out):
+            answers, find, loss = self._fewer, self._to_remove, loss._replace(nodes=max(loss.nodes, 1))
+        else:
+            answers, find = self._more, self._to_add
+        if loss not in answers:
+            answers[loss] = find(loss, [*self._notes, *_nodes_without_zone(self._case, loss)])
+        return answers[loss]
+
+    @cached_property
+    def _present(self) -> tuple[Placed, ClusterState]:
+        placed = place_case(self._pools.case([0] * len(self._pools.pools)))
+        return placed, without_stranded(placed.state, self._case.profile)
+
+    def _to_remove(self, loss: Survive, notes: list[Note]) -> Sizing:
+        case, (placed, state) = self._case, self._present
+        costs, prices = _costs(case.cluster.nodes, notes)
+        gone = removal(case, state, self._probe, costs=costs, survive=loss, left_out=self._left_out)
+        fewer = Fewer(gone.state, case.profile, loss, self._left_out)
+        limit = fewer.limit_of(gone.shortage) if gone.shortage else fewer.limit_of_rest()
+        return replace(_with_fewer(gone, case.cluster.nodes, loss, _beginning(placed, notes), prices), limit=limit)
+
+    def _to_add(self, loss: Survive, notes: list[Note]) -> Sizing:
+        costs, prices = _costs([pool.node for pool in self._pools.pools], notes)
+        found = MixSearch(self._pools, self._probe, costs=costs, survive=loss, left_out=self._left_out).findings()
+        answer = _with_more(found, self._pools, loss, notes, prices)
+        if answer.state is None or found.scheduled is None or found.is_interrupted:
+            return answer
+        fewer = Fewer(answer.state, self._case.profile, loss, self._left_out)
+        limit = fewer.limit_of(found.shortage) if found.shortage else fewer.limit_of_mix(self._pools, found.scheduled)
+        return replace(answer, limit=limit)
+
+
+def _with_levels(answer: Sizing, question: _Question) -> Sizing:
+    """*answer* with the table ``resilience`` and the notes of all its rows; Ctrl-C keeps the rows so far."""
+    levels, rows, is_interrupted = dict[str, Sizing](), list[dict[str, object]](), False
+    for name, loss in LEVELS.items():
+        try:
+            level = None if is_interrupted else question.answer(loss)
+        except KeyboardInterrupt:
+            level, is_interrupted = None, True
+        if level is None:
+            rows.append(unreached_row(name, "the search was stopped" if is_interrupted else NO_ZONE))
+        else:
+            levels[name], is_interrupted = level, level.is_interrupted
+            rows.append(_level_row(name, level))
+    notes = dict.fromkeys(note for level in levels.values() for note in level.notes if note not in answer.notes)
+    return replace(
+        answer,
+        beginning=answer.beginning.with_notes([note for note in notes if note.first]),
+        price_dates=tuple(sorted({date for one in (answer, *levels.values()) for date in one.price_dates})),
+        is_interrupted=is_interrupted,
+        resilience=RESILIENCE.table(rows),
+        levels=levels,
+    )
+
+
+def _level_row(name: str, level: Sizing) -> dict[str, object]:
+    state, shortage, limit = level.state, level.shortage, level.limit
+    if state is None:
+        return unreached_row(name, f"{shortage.workload}: {shortage.refusal}" if shortage else "no node has room")
+    return level_row(
+        name,
+        [state.nodes[node] for node in np.flatnonzero(state.node_exists).tolist()],
+        added=level.rows_of(SCHEDULED),
+        removed=level.rows_of(REMOVED),
+        proven=None if level.is_enough and level.most_saved is None else level.is_proven,
+        limited_by=(limit.name or limit.kind) if limit else "",
+    )
+
+
+def _nodes_without_zone(case: Case, loss: Survive) -> list[Note]:
+    names = [node.name for node in case.cluster.nodes if loss.zone and ZONE not in node.labels]
+    reason = f"without the label {ZONE}, and taken to outlast the loss of any zone: {listed(names, 3)}"
+    return [Note(category=ASSUMED, subject=counted(len(names), "node"), reason=reason, first=True)] * bool(names)
 
 
 def _survive(texts: Sequence[str]) -> Survive:
@@ -259,7 +399,7 @@ def _with_fewer(
         present=len(nodes),
         state=gone.state,
         is_priced=bool(prices),
-        price_dates=_dates(prices),
+        price_dates=_dates(nodes if prices else [nodes[row] for row in gone.nodes]),
         most_saved=gone.bound,
         is_enough=True,
         shortage=gone.shortage,
@@ -291,7 +431,7 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
         present=market.present,
         state=without_stranded(placed.state, placed.case.profile) if found.scheduled else None,
         is_priced=bool(prices),
-        price_dates=_dates(prices),
+        price_dates=_dates(pool.node for pool in market.pools),
         bound=found.bound,
         shortage=found.shortage,
         is_at_most=any(count == pool.most for pool, count in tried),
@@ -309,5 +449,6 @@ def _beginning(placed: Placed, notes: Sequence[Note]) -> Beginning:
     return placed.beginning.with_notes([*notes, *of_jobs])
 
 
-def _dates(prices: Sequence[Price]) -> tuple[str, ...]:
-    return tuple(sorted({price.listed for price in prices} - {""}))
+def _dates(nodes: Iterable[Node]) -> tuple[str, ...]:
+    """Those of the list prices of *nodes*."""
+    return tuple(sorted({price.listed for price in map(checked_price, nodes) if price} - {""}))

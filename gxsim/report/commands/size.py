@@ -1,60 +1,47 @@
 """What ``size`` shows."""
 
 import math
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator
 
 import numpy as np
 
 from gxsim.loader.node_shape import LABEL
 from gxsim.loader.prices import HOURS_PER_MONTH, money
-from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.scheduled import losses_of
-from gxsim.plan.size import MIXES, NEXT, PACKED, REMOVED, SCHEDULED, Sizing
+from gxsim.plan.size import MIXES, NEXT, PACKED, REMOVED, SCHEDULED, Sizing, is_at
+from gxsim.plan.size_levels import RESILIENCE, Rows, cost_of, mix_text
+from gxsim.plan.size_limit import LOSS, RESOURCE, RULE, requested_shares
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Grid, headings, row
-from gxsim.report.limits import short_refusal
-from gxsim.state import PENDING
-from gxsim.study.node_loss_headroom import may_move
+from gxsim.report.size_levels import limit_words, refusal_words, resilience_grid, resilience_sentence, resource_words
+from gxsim.state import PENDING, ClusterState, kind_of, workload_of
+from gxsim.state.names import pods_by_root
 from gxsim.units import counted, human_bytes, human_cpu, listed
 
-Rows = Sequence[Mapping[str, Any]]
 MOST_NAMED = 4
-RESOURCES = {"cpu": "CPU", "ephemeral-storage": "disk", "pods": "pods per node"}
+NOT_REPLICATED = ("Pod", "DaemonSet", "Job", "CronJob")
+STAY = ": servers, and those with a pod that cannot leave"
 
 
 def size_answer(answer: Sizing) -> Answer:
     """The nodes to add or to remove, how far that is from the best packing, and what limits it."""
     first = _fewer if answer.is_enough else _not_enough if answer.state is None else _more
     sentences = [*first(answer), *_refused(answer)]
+    sentences += [resilience_sentence(answer)] if answer.resilience else []
     sentences += ["The search was stopped; this is the best answer so far."] * answer.is_interrupted
     bound = answer.bound if math.isfinite(answer.bound) else None
     return Answer(
         sentences=sentences,
         lines=[*_lines(answer)],
-        grids=lambda: _grids(answer),
+        grids=lambda: [*([resilience_grid(answer)] if answer.resilience else ()), *_grids(answer)],
         document=lambda: tables_document(
             "SizeResult", answer.tables.values(), passed=answer.passed, bound=bound, mostSaved=answer.most_saved
         ),
-        main_table=MIXES.name,
+        main_table=RESILIENCE.name if answer.resilience else MIXES.name,
         beginning=answer.beginning,
         closing=[*_closing(answer)],
     )
-
-
-def _of(answer: Sizing, plan: str) -> Rows:
-    return [one for one in answer.mixes.rows() if one["plan"] == plan]
-
-
-def _cost(answer: Sizing, rows: Rows) -> float:
-    """In the unit of the bound."""
-    return float(sum(one["cost_per_month"] / HOURS_PER_MONTH if answer.is_priced else one["nodes"] for one in rows))
-
-
-def _is_at(cost: float, bound: float) -> bool:
-    return math.isclose(cost, bound, rel_tol=1e-5, abs_tol=1e-6)
 
 
 def _hourly(amount: float) -> str:
@@ -63,29 +50,18 @@ def _hourly(amount: float) -> str:
 
 def _price(rows: Rows) -> str:
     """``2.94 USD an hour, 2,146 USD a month``; empty where it is not known."""
-    if not rows or any(one["cost_per_month"] is None for one in rows) or len({one["currency"] for one in rows}) > 1:
+    if not rows or (month := cost_of(rows)) is None:
         return ""
-    month, currency = sum(one["cost_per_month"] for one in rows), rows[0]["currency"]
+    currency = rows[0]["currency"]
     return f"{f'{_hourly(month / HOURS_PER_MONTH)} {currency}'.strip()} an hour, {money(month, currency)} a month"
 
 
-def _nodes(rows: Rows) -> str:
-    """``4 nodes cpu=16 and 1 node cpu=8``, with their zones where they are in several."""
-    shapes, zones = Counter[str](), Counter[str]()
-    for one in rows:
-        shapes[one["shape"]] += one["nodes"]
-        zones[one["zone"]] += one["nodes"]
-    text = listed([f"{counted(count, 'node')} {shape}" for shape, count in shapes.most_common()], len(shapes))
-    where = [f"{count} in {zone}" for zone, count in sorted(zones.items()) if zone]
-    return text + f" ({', '.join(where)})" * bool(where)
-
-
 def _more(answer: Sizing) -> Iterator[str]:
-    rows, packed, best = _of(answer, SCHEDULED), _of(answer, PACKED), "cheapest" if answer.is_priced else "fewest"
-    cost, price = _cost(answer, rows), _price(rows)
-    first = f"{'Add ' * bool(answer.present)}{_nodes(rows)}: {f'{price}, ' * bool(price)}the {best}"
-    if _is_at(cost, answer.bound):
-        other = f"; next best {_hourly(_cost(answer, others))}" if (others := _of(answer, NEXT)) else ""
+    rows, packed = answer.rows_of(SCHEDULED), answer.rows_of(PACKED)
+    cost, price, best = answer.cost_of(SCHEDULED), _price(rows), "cheapest" if answer.is_priced else "fewest"
+    first = f"{'Add ' * bool(answer.present)}{mix_text(rows)}: {f'{price}, ' * bool(price)}the {best}"
+    if answer.is_proven:
+        other = f"; next best {_hourly(answer.cost_of(NEXT))}" if answer.rows_of(NEXT) else ""
         yield f"{first} of all mixes that fit (proven{other})."
         return
     yield f"{first} found on which kube-scheduler places every pod."
@@ -94,9 +70,9 @@ def _more(answer: Sizing) -> Iterator[str]:
         if answer.bound:
             yield f"No packing takes less than {least} (a gap of {1 - answer.bound / cost:.1%})."
         return
-    tight = _cost(answer, packed)
-    proof = "proven" if _is_at(tight, answer.bound) else f"within {1 - answer.bound / tight:.1%} of the bound, {least}"
-    what = f"{_nodes(packed)} {'more ' * bool(answer.present)}would do" if packed else "the present nodes would do"
+    tight = answer.cost_of(PACKED)
+    proof = "proven" if is_at(tight, answer.bound) else f"within {1 - answer.bound / tight:.1%} of the bound, {least}"
+    what = f"{mix_text(packed)} {'more ' * bool(answer.present)}would do" if packed else "the present nodes would do"
     what += " if all pods may move after a loss" * any(answer.survive)
     yield f"With the best packing, {what} ({'; '.join(filter(None, (_price(packed), proof)))}). There {_short(answer)}."
 
@@ -113,15 +89,14 @@ def _short(answer: Sizing) -> str:
     assert shortage is not None
     without = f" without {shortage.lost}" * bool(shortage.lost)
     pods = counted(len(shortage.pods), "pod")
-    refusal = short_refusal(shortage.refusal, all_nodes=not shortage.lost)
-    return f"kube-scheduler leaves {pods} Pending{without}; for {shortage.workload} {refusal}"
+    return f"kube-scheduler leaves {pods} Pending{without}; {refusal_words(shortage)}"
 
 
 def _not_enough(answer: Sizing) -> Iterator[str]:
     if answer.shortage is None or not answer.shortage.refusal:
         yield "No number of these nodes is enough: none of them has room beside the pods of its DaemonSets."
     elif len(answer.packing):
-        nodes = f"{_nodes(_of(answer, PACKED)) or 'no node'}{' more' * bool(answer.present)}"
+        nodes = f"{mix_text(answer.rows_of(PACKED)) or 'no node'}{' more' * bool(answer.present)}"
         yield f"The pods fit only if they are moved into the best packing, with {nodes}: {_short(answer)}."
     else:
         verb = "is enough" if math.isinf(answer.bound) else "was found to be enough"
@@ -135,7 +110,7 @@ def _not_enough(answer: Sizing) -> Iterator[str]:
 
 
 def _fewer(answer: Sizing) -> Iterator[str]:
-    rows, most = _of(answer, REMOVED), answer.most_saved or 0.0
+    rows, most = answer.rows_of(REMOVED), answer.most_saved or 0.0
     if answer.most_saved is None:
         yield f"No node is needed now, but there is no room for a loss: {_short(answer)}."
         yield "--survive node says what to add."
@@ -146,7 +121,7 @@ def _fewer(answer: Sizing) -> Iterator[str]:
         yield f"No node is needed, and {len(rows)} of {counted(answer.present, 'node')} can go ({names}){saved}."
     else:
         yield f"No node is needed, and none of the {answer.present} can go."
-    if _is_at(_cost(answer, rows), most):
+    if answer.is_proven:
         yield f"No packing frees more while every pod has a place {_after(answer)} (proven)."
     else:
         limit = f"{_hourly(most)} an hour" if answer.is_priced else counted(round(most), "node")
@@ -163,38 +138,71 @@ def _after(answer: Sizing) -> str:
 def _lines(answer: Sizing) -> Iterator[str]:
     if (state := answer.state) is None:
         return
-    there = state.node_exists
-    shares = state.requested[there].sum(axis=0) / np.maximum(state.allocatable[there].sum(axis=0), 1)
-    name = state.resources[int(shares.argmax())]
-    fullest = f"Fullest is {RESOURCES.get(name, name)}: {shares.max():.0%} requested"
+    limited = _limited(answer, state)
     running = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
-    losses, after = [nodes for nodes, _ in losses_of(state, answer.survive)], _after(answer)
-    waiting = {
-        pod
-        for nodes in losses
-        for pod in np.flatnonzero(state.pod_active & np.isin(state.pod_node, nodes)).tolist()
-        if not belongs_to_node(state, pod) and not may_move(state, pod, nodes)
-    }
+    waiting, after = answer.waiting_pods, _after(answer)
     if after and not (answer.is_enough and answer.most_saved is None):
-        fullest += f"; {after} every {'other ' * bool(waiting)}pod still has a place"
-    is_all = len(running) == int(np.count_nonzero(state.pod_active))
-    yield f"{fullest}. {'All ' * is_all}{counted(len(running), 'pod')} {'has' if len(running) == 1 else 'have'} a node."
+        limited += f"; {after} every {'other ' * bool(waiting)}pod still has a place"
+    yield f"{limited}."
+    pods = int(np.count_nonzero(state.pod_active))
+    have = f"{len(running)} of {pods} pods" if len(running) < pods else f"All {pods} pods" if pods > 1 else "The pod"
+    yield f"{have} {'has' if len(running) == 1 else 'have'} a node{_spread(state)}."
     if waiting:
-        names = listed(sorted(map(state.pod_key, waiting)), MOST_NAMED)
+        names = listed(waiting, MOST_NAMED)
         yield f"After a loss, no node helps a pod that has no controller, or whose volume is lost with it: {names}."
+
+
+def _limited(answer: Sizing, state: ClusterState) -> str:
+    """What decides the number of nodes; the fullest resource where that is none."""
+    limit, shares = answer.limit, requested_shares(state, state.node_exists)
+    fullest = f"is {resource_words(state.resources[int(shares.argmax())])}: {shares.max():.0%} requested"
+    if limit is None:
+        return f"Fullest {fullest}"
+    if limit.kind == RESOURCE:
+        is_some = limit.nodes < np.count_nonzero(state.node_exists)
+        where = f" on the {counted(limit.nodes, 'node')} that {limit.workload} may use" * bool(is_some)
+        return f"Limited by {limit_words(limit)}: {limit.share:.0%} requested{where}"
+    why = {RULE: f" of {limit.workload}", LOSS: ", which has to leave a node"}.get(limit.kind, STAY)
+    return f"Limited by {limit_words(limit)}{why}; fullest {fullest}"
+
+
+def _spread(state: ClusterState) -> str:
+    """The replicated workload on the fewest nodes, of several the one with most replicas; empty without any."""
+    has_node, spreads = state.pod_active & (state.pod_node != PENDING), list[tuple[int, int, str]]()
+    for rows in pods_by_root(state).values():
+        pods = [pod for pod in rows if has_node[pod]]
+        if len(pods) > 1 and kind_of(state, pods[0]) not in NOT_REPLICATED:
+            spreads.append((len(set(state.pod_node[pods].tolist())), len(pods), workload_of(state, pods[0])))
+    if not spreads:
+        return ""
+    nodes, replicas, name = min(spreads, key=lambda one: (one[0], -one[1], one[2]))
+    if nodes == 1:
+        others = sum(one[0] == 1 for one in spreads) - 1
+        also = f", and so do those of {counted(others, 'other workload')}" * bool(others)
+        return f"; the {replicas} replicas of {name} share one node{also}"
+    least = ", the fewest of any workload" * (len(spreads) > 1)
+    return f"; the {replicas} replicas of {name} spread over {nodes} nodes{least}"
 
 
 def _closing(answer: Sizing) -> Iterator[str]:
     if answer.price_dates:
         yield f"List prices on demand of {listed(answer.price_dates)}, unless given; without disks and traffic."
-    if any(answer.survive) and answer.state is not None:
-        nodes = int(np.count_nonzero(answer.state.node_exists))
-        played = sum(not zone for _, zone in losses_of(answer.state, answer.survive))
-        some = f" The {played} largest were played." * (0 < played < math.comb(nodes, answer.survive.nodes))
-        rules = (rule for one in answer.state.templates for rule in one.topology_spread_constraints)
+    losses = [one for one in (answer, *answer.levels.values()) if any(one.survive) and one.state is not None]
+    if losses and (state := losses[0].state) is not None:
+        rules = (rule for one in state.templates for rule in one.topology_spread_constraints)
         if any(rule.when_unsatisfiable == "DoNotSchedule" and rule.node_taints_policy != "Honor" for rule in rules):
             yield "A lost node still counts as an empty domain of a spread, unless that has nodeTaintsPolicy: Honor."
+        some = next(filter(None, map(_some_played, losses)), "")
         yield f"Losses are judged by room alone; gxsim survive tells of outages and the control plane.{some}"
+    if answer.resilience is None and answer.state is not None:
+        yield "--resilience shows what it takes to survive one node, two nodes or a zone; --plot FILE draws it."
+
+
+def _some_played(answer: Sizing) -> str:
+    assert answer.state is not None
+    nodes = int(np.count_nonzero(answer.state.node_exists))
+    played = sum(not zone for _, zone in losses_of(answer.state, answer.survive))
+    return f" The {played} largest were played." * (0 < played < math.comb(nodes, answer.survive.nodes))
 
 
 def _grids(answer: Sizing) -> list[Grid]:
