@@ -35,7 +35,7 @@ from gxsim.plan.revisions import Revision, changed_case
 from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.scheduled import Shortage, losses_of, shortage_of
 from gxsim.plan.size_levels import LEVELS, RESILIENCE, Rows, level_row, unreached_row
-from gxsim.plan.size_limit import Fewer, Limit
+from gxsim.plan.size_limit import LOSS, Fewer, Limit, nodes_left
 from gxsim.state import PENDING, ClusterState, workload_of
 from gxsim.study.beginning import Beginning, refused_pods
 from gxsim.study.case import Input, case_of
@@ -233,6 +233,8 @@ class _Market:
         gone = removal(case, state, self._probe, costs=costs, survive=loss, left_out=self._left_out)
         fewer = Fewer(gone.state, case.profile, loss, self._left_out)
         limit = fewer.limit_of(gone.shortage) if gone.shortage else fewer.limit_of_rest()
+        if gone.bound is None and limit and limit.kind == LOSS:  # a single node, of which no loss was asked
+            limit = None
         return replace(_with_fewer(gone, case.cluster.nodes, loss, _beginning(placed, notes), prices), limit=limit)
 
     def _to_add(self, loss: Survive, notes: list[Note]) -> Sizing:
@@ -273,7 +275,7 @@ def _with_levels(answer: Sizing, question: _Question) -> Sizing:
 def _level_row(name: str, level: Sizing) -> dict[str, object]:
     state, shortage, limit = level.state, level.shortage, level.limit
     if state is None:
-        return unreached_row(name, f"{shortage.workload}: {shortage.refusal}" if shortage else "no node has room")
+        return unreached_row(name, _why_not(shortage) if shortage else "no node has room beside its DaemonSets")
     return level_row(
         name,
         [state.nodes[node] for node in np.flatnonzero(state.node_exists).tolist()],
@@ -282,6 +284,11 @@ def _level_row(name: str, level: Sizing) -> dict[str, object]:
         proven=None if level.is_enough and level.most_saved is None else level.is_proven,
         limited_by=(limit.name or limit.kind) if limit else "",
     )
+
+
+def _why_not(shortage: Shortage) -> str:
+    why = f"{shortage.workload}: {shortage.refusal}" if nodes_left(shortage.state).any() else "no node is left"
+    return f"without {shortage.lost}, " * bool(shortage.lost) + why
 
 
 def _nodes_without_zone(case: Case, loss: Survive) -> list[Note]:
@@ -418,6 +425,7 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
 
     placed = place_case(market.case(found.scheduled or found.largest or [1] * len(market.pools)))
     tried = zip(market.pools, found.largest or (), strict=False)
+    has_nodes = found.shortage is None or bool(nodes_left(found.shortage.state).any())  # else no max is the cause
     packing = found.packing
     bound = np.flatnonzero(packing.pod_active & (packing.pod_node != PENDING)).tolist() if packing else []
     places = sorted((packing.pod_key(pod), packing.nodes[packing.pod_node[pod]].name) for pod in bound if packing)
@@ -434,7 +442,7 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
         price_dates=_dates(pool.node for pool in market.pools),
         bound=found.bound,
         shortage=found.shortage,
-        is_at_most=any(count == pool.most for pool, count in tried),
+        is_at_most=has_nodes and any(count == pool.most for pool, count in tried),
         is_interrupted=found.is_interrupted,
     )
 

@@ -25,7 +25,7 @@ RESILIENCE = TableSchema(
         Column("mix", str, "The shapes to add with their zones, or the names of the nodes that can go", "What"),
         Column("proven", bool, "Whether no packing does with cheaper nodes; empty: none was sought", "Proven"),
         Column("limited_by", str, "Why fewer do not do: a resource, a filter of the scheduler, loss, nodes that stay"),
-        Column("why_not", str, "Where no nodes were found: a pod that stays Pending, and the scheduler's reason"),
+        Column("why_not", str, "Where no nodes were found: the loss, a workload that stays Pending, and why"),
     ),
     given_by=("gxsim size",),
 )

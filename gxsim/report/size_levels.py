@@ -166,7 +166,7 @@ def _bars(answer: Sizing, level: Level, is_priced: bool) -> Row:
     before = total - (change or 0) if answer.present else 0
     bars = [Bar(0, min(before, total), PRESENT), Bar(before, total, NEW), Bar(total, before, SPARE)]
     is_shown = level["cost_added_per_month"] and (answer.present or not is_priced)
-    price = f" ({_change(level)} a month)" * bool(is_shown)
+    price = f", {_change(level)} a month" * bool(is_shown)
     return Row(
         loss,
         [bar for bar in bars if bar.end > bar.start],
