@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from gxsim.plan.graph import graph
     from gxsim.plan.headroom import headroom
     from gxsim.plan.lose import lose
+    from gxsim.plan.optimise import optimise
     from gxsim.plan.paths import paths
     from gxsim.plan.place import place
     from gxsim.plan.run import run
@@ -75,6 +76,7 @@ __all__ = [
     "ledger",
     "load",
     "lose",
+    "optimise",
     "paths",
     "place",
     "quorum",
@@ -110,6 +112,7 @@ _MODULES = {
     "ledger": "study.ledger",
     "load": "study.case",
     "lose": "plan.lose",
+    "optimise": "plan.optimise",
     "paths": "plan.paths",
     "place": "plan.place",
     "quorum": "study.quorum",

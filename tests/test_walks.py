@@ -15,7 +15,7 @@ EXAMPLE = DOCS / "example"
 SHOWN = re.compile(r"^\$ gxsim (.*)\n((?:(?![$`]).*\n)*)", re.MULTILINE)
 
 
-@pytest.mark.parametrize("page", ["your-cluster.md", "model.md", "advise.md"])
+@pytest.mark.parametrize("page", ["your-cluster.md", "model.md", "advise.md", "optimise.md"])
 def test_a_page_shows_the_first_lines_that_its_commands_print(page, tmp_path, monkeypatch):
     if page == "model.md":
         shutil.copytree(EXAMPLE, tmp_path, dirs_exist_ok=True)

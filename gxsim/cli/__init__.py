@@ -28,6 +28,7 @@ from gxsim.cli.help import GROUPS, example_lines
 from gxsim.cli.init import init
 from gxsim.cli.ledger import ledger
 from gxsim.cli.lose import lose
+from gxsim.cli.optimise import optimise
 from gxsim.cli.output import close_output, echo, stopped_code
 from gxsim.cli.paths import paths
 from gxsim.cli.place import place
@@ -97,6 +98,10 @@ class Help(TyperGroup):
             command = self.commands[str(ctx.invoked_subcommand)]
             raise ScenarioError(*(_option(part, command) for part in error.args)) from None
 
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """The command that *args* begin with, also in its American spelling."""
+        return super().resolve_command(ctx, ["optimise", *args[1:]] if args[0] == "optimize" else args)
+
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Print the help."""
         super().format_help(ctx, formatter)
@@ -152,7 +157,7 @@ COMMANDS: dict[str, Any] = {
     verb.__name__: verb
     for verb in (
         *(advise, bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
-        *(paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
+        *(optimise, paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )
 }
 for group, entries in GROUPS.items():

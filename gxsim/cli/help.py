@@ -64,6 +64,10 @@ GROUPS = {
         "forecast": Entry(
             "When are disks, volumes and nodes full?", ("-f cluster.json -f model.yaml", "gx/node-loss --horizon 90d")
         ),
+        "optimise": Entry(
+            "How far is the placement from the best one, and which moves lead there?",
+            ("-f cluster.json", "-f cluster.json --goal load -o csv"),
+        ),
     },
     "Requests and access": {
         "paths": Entry(

@@ -19,6 +19,7 @@ from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.errors import ScenarioError
 from gxsim.gate.bench_suite import (
+    ALL_FIGURES,
     BenchCase,
     BenchSuite,
     has_kind,
@@ -41,8 +42,9 @@ from gxsim.model.notes import Note
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.calibration import ratio
+from gxsim.plan.distance_to_best import distance_to_best
 from gxsim.plan.place import Placed, place_case
-from gxsim.plan.quality import CLOCK_FIGURES, FIGURES, HIGHER, LOWER, NEITHER, quality
+from gxsim.plan.quality import HIGHER, LOWER, NEITHER, quality
 from gxsim.plan.survive import survive
 from gxsim.study.beginning import Beginning
 from gxsim.version import VERSION
@@ -60,8 +62,7 @@ BENCH_FIGURES = TableSchema(
     "One row per case of the suite; speed in calibration loops",
     (
         Column("case", str, "Name of the case"),
-        *(Column(name, float, f"{title[0].upper()}{title[1:]}") for name, (_, title) in FIGURES.items()),
-        *(Column(name, float, f"{title[0].upper()}{title[1:]}") for name, (_, title) in CLOCK_FIGURES.items()),
+        *(Column(name, float, f"{title[0].upper()}{title[1:]}") for name, (_, title) in ALL_FIGURES.items()),
         Column("speed", float, "Time that the case took, in calibration loops; empty: not measured"),
     ),
     given_by=("gxsim bench",),
@@ -117,7 +118,7 @@ def direction_and_title(figure: str) -> tuple[str, str]:
     """Which way one of ``Measured.all_figures`` is better, and what it is in words."""
     name, _, group = figure.partition(" ")
     others = {QUORUM: (HIGHER, f"nodes that {group} may lose"), "speed": (LOWER, "time, in calibration loops")}
-    return {**FIGURES, **CLOCK_FIGURES, **others}.get(name, (NEITHER, figure))
+    return {**ALL_FIGURES, **others}.get(name, (NEITHER, figure))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -160,9 +161,8 @@ class BenchAnswer(Answer):
     @property
     def tables(self) -> Mapping[str, Table]:
         """``figures`` of every case, and with a baseline ``gate``, those that stayed the same included."""
-        names = (*FIGURES, *CLOCK_FIGURES)
         figures = BENCH_FIGURES.table(
-            {"case": case.name, **{name: case.figures.get(name) for name in names}, "speed": case.speed}
+            {"case": case.name, **{name: case.figures.get(name) for name in ALL_FIGURES}, "speed": case.speed}
             for case in self.measured
         )
         gate = [] if self.findings is None else [GATE.table(map(asdict, self.findings))]
@@ -233,7 +233,7 @@ def measure(case: BenchCase, folder: Path, *, speed: bool = True, expect: Sequen
     observed = {expectation: observer.observe(expectation) for expectation in (*expect, *own)}
     return Measured(
         name=case.name,
-        figures={**placement_quality.figures, **on_clock},
+        figures={**placement_quality.figures, **on_clock, **distance_to_best(placed)},
         quorum=placement_quality.quorum,
         places=places(placed),
         speed=round(ratio(lambda: place_case(loaded), repeats), 3) if speed else None,
@@ -344,7 +344,7 @@ def _compare_case(
     before: Measured, now: Measured, tolerance: Mapping[str, float], speed_percent: float
 ) -> list[Finding]:
     findings = []
-    for figure, (better, _) in {**FIGURES, **CLOCK_FIGURES}.items():
+    for figure, (better, _) in ALL_FIGURES.items():
         if figure in before.figures and figure in now.figures:
             pair = (before.figures[figure], now.figures[figure])
             findings.append(_finding(now.name, figure, *pair, better=better, allowed=tolerance.get(figure, 0.0)))
@@ -452,7 +452,7 @@ def read_baseline(path: str | Path) -> dict[str, Measured]:
 
 
 def _measured(name: str, case: _Case, document: Document) -> Measured:
-    known = [*FIGURES, *CLOCK_FIGURES]
+    known = [*ALL_FIGURES]
     figures = with_present_names(case.figures)
     for figure in figures:
         if figure not in known:

@@ -39,7 +39,7 @@ from gxsim.plan.edited import edited_cluster
 from gxsim.plan.edits import edits, nodes_as_documents
 from gxsim.plan.keep_placement import rolled_out_from
 from gxsim.plan.place import place_case
-from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
+from gxsim.plan.quality import CLOCK_FIGURES, DISTANCE_FIGURES, FIGURES
 from gxsim.study.case import case_of
 from gxsim.units import listed
 
@@ -47,7 +47,8 @@ FORMER_NAMES: dict[str, str] = {}  # of figures that got a better name, with tha
 
 QUOTED_OR_COMMENT = re.compile(r"""(?<!\w)("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|(?<!\S)#.*""")
 KIND = "BenchSuite"
-TOLERATED = (*FIGURES, *CLOCK_FIGURES, "quorum", "moved")  # what a tolerance may name
+ALL_FIGURES = {**FIGURES, **CLOCK_FIGURES, **DISTANCE_FIGURES}
+TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # what a tolerance may name
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
 POD_COLUMNS = ("name", "cpu_milli", "memory_mib", "num_gpu", "gpu_milli")

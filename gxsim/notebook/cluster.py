@@ -86,8 +86,8 @@ class Cluster:
     Changes, which return a new cluster: ``scale``, ``set``, ``apply``, ``grow``, ``add_nodes``, ``remove``. Each is
     rolled out before the next; pods that it does not concern stay where they are.
     Questions: ``place``, ``explain``, ``lose``, ``run``, ``headroom``, ``whatif``, ``survive``, ``drain``,
-    ``forecast``, ``size``, ``advise``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``. They take the keywords
-    of the functions of the same names, and raise ScenarioError.
+    ``forecast``, ``size``, ``optimise``, ``advise``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``. They take
+    the keywords of the functions of the same names, and raise ScenarioError.
     ``plot`` draws it, and ``explore`` gives widgets.
     """
 
@@ -332,6 +332,13 @@ class Cluster:
 
         check_options(size, options)
         return reply_to(size(self.case, _flat(shapes), **options))
+
+    def optimise(self, **options: Any) -> Reply:
+        """How far is the placement from the best one, and which moves lead there? ``goal="load"`` chooses these."""
+        from gxsim.plan.optimise import optimise
+
+        check_options(optimise, options)
+        return reply_to(optimise(self._with_nodes, **options))
 
     def advise(self, *shapes: Names, **options: Any) -> Reply:
         """Which small changes gain most? ``usage=True`` also tries lower requests; *shapes* are nodes to try."""

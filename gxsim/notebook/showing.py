@@ -19,6 +19,7 @@ SHOWN_BY = {
     "Improvements": "commands.advise:advise_answer",
     "LedgerAnswer": "commands.ledger:ledger_answer",
     "LossAnswer": "commands.lose:lose_answer",
+    "Optimised": "commands.optimise:optimise_answer",
     "PathsAnswer": "commands.paths:paths_answer",
     "Placed": "commands.place:place_answer",
     "QuorumAnswer": "commands.quorum:quorum_answer",

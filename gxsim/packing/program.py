@@ -47,6 +47,11 @@ class Program:
         self._highs.addRow(least, most, *_sparse(terms))
         return self._highs.getNumRow() - 1
 
+    def minimise(self, variables: Iterable[int]) -> None:
+        """Let each of *variables* cost 1."""
+        for index in variables:
+            self._highs.changeColCost(index, 1.0)
+
     def solve(self, most_branches: int = 100_000) -> Solution:
         """The best solution that *most_branches* lead to."""
         highs = self._highs

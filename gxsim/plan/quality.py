@@ -55,6 +55,11 @@ CLOCK_FIGURES: Mapping[str, tuple[str, str]] = {
     "clock_services_lost": (LOWER, "Services lost for good, over single losses"),
     "clock_pods_short": (LOWER, "pods short after an hour, over single losses"),
 }
+# The same for the distance to the best placement. Smaller requests let more nodes go, which is no worse.
+DISTANCE_FIGURES: Mapping[str, tuple[str, str]] = {
+    "nodes_above_best": (NEITHER, "nodes in use beyond the best placement, at most"),
+    "pending_above_best": (LOWER, "pods Pending beyond the best placement, at most"),
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -58,13 +58,13 @@ def _reasons(state: ClusterState, pod: int) -> Iterator[str]:
     if marked == "false":
         yield MARKED
     elif marked != "true":
-        if _has_local_volume(template):
+        if has_local_volume(template):
             yield LOCAL
         if template.namespace == SYSTEM and not covering(state, pod):
             yield UNGUARDED
 
 
-def _has_local_volume(template: PodTemplate) -> bool:
+def has_local_volume(template: PodTemplate) -> bool:
     """Whether *template* has a volume on the node's disk whose contents may matter."""
     safe = template.annotations.get(SAFE_VOLUMES, "").split(",")
     return any(

@@ -5,19 +5,18 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from gxsim.gate.bench import Finding, Measured, Verdict, direction_and_title, failed
-from gxsim.gate.bench_suite import read_policy
+from gxsim.gate.bench_suite import ALL_FIGURES, read_policy
 from gxsim.gate.expectations import RULE
 from gxsim.gate.findings import ERROR, findings_table
 from gxsim.gate.findings import Finding as ChangeFinding
 from gxsim.observe.table import Table
-from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
 from gxsim.report.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.junit import Check, junit_xml
 from gxsim.report.words import counted
 
 TONES: dict[str, Tone] = {"worse": "bad", "gone": "bad", "better": "good", "changed": "warn", "new": "quiet"}
 TONES |= {"broken": "bad", "accepted": "warn", "holds": "good"}
-TITLES = {figure: title for figure, (_, title) in {**FIGURES, **CLOCK_FIGURES}.items()}
+TITLES = {figure: title for figure, (_, title) in ALL_FIGURES.items()}
 TITLES |= {"moved": "pods moved", "speed": direction_and_title("speed")[1], "case": "the case itself"}
 VERDICTS: tuple[Verdict, ...] = ("broken", "worse", "gone", "accepted", "changed", "better", "holds", "same", "new")
 SHOWN = ("pods", "pending", "headroom", "headroom_n1", "pending_n1", "pending_n2", "imbalance_percent")

@@ -8,7 +8,7 @@ from gxsim.scheduler.plugin import NODE_CHANGED, Handle, TemplateFilter
 from gxsim.scheduler.plugins.taint_toleration import tolerates
 from gxsim.scheduler.status import UNRESOLVABLE, Verdict, refuse_where
 
-_CORDON = Taint("node.kubernetes.io/unschedulable", "", "NoSchedule")
+CORDON = Taint("node.kubernetes.io/unschedulable", "", "NoSchedule")
 
 
 class NodeUnschedulable(TemplateFilter):
@@ -22,6 +22,6 @@ class NodeUnschedulable(TemplateFilter):
         return template.tolerations
 
     def refuse(self, template: PodTemplate) -> Verdict | None:
-        if not self._state.unschedulable.any() or tolerates(template.tolerations, _CORDON):
+        if not self._state.unschedulable.any() or tolerates(template.tolerations, CORDON):
             return None
         return refuse_where(self._state.unschedulable.copy(), self.name, UNRESOLVABLE, "node(s) were unschedulable")

@@ -1,0 +1,27 @@
+"""How far a placement is at most from the best one of the same pods: figures of ``gxsim bench``."""
+
+import numpy as np
+
+from gxsim.packing.groups import waiting_in
+from gxsim.packing.layout import NODES, PENDING_PODS, Layout
+from gxsim.plan.movable import nodes_that_may_go
+from gxsim.plan.optimum import bound_of
+from gxsim.plan.place import Placed
+from gxsim.plan.repacking import unbound
+from gxsim.plan.scale_down import belongs_to_node
+from gxsim.state import PENDING
+
+
+def distance_to_best(placed: Placed) -> dict[str, float]:
+    """``quality.DISTANCE_FIGURES`` of *placed*; unlike ``optimise`` it does not ask whether a pod may be evicted."""
+    state, free = placed.state, unbound(placed.case)
+    nodes = {state.pod_key(pod): int(state.pod_node[pod]) for pod in np.flatnonzero(state.pod_active).tolist()}
+    for pod in free.pending_pods():
+        if free.pod_key(pod) not in nodes or free.templates[free.pod_template[pod]].scheduling_gates:
+            free.delete(pod)
+    bound = np.flatnonzero(free.pod_active & (free.pod_node != PENDING)).tolist()
+    may_go = nodes_that_may_go(free, [pod for pod in bound if not belongs_to_node(free, pod)])
+    places = {pod: nodes[free.pod_key(pod)] for pod in free.pending_pods()}
+    layout = Layout(waiting_in(free, placed.case.profile), places, may_go)
+    figures = {"nodes_above_best": NODES, "pending_above_best": PENDING_PODS}
+    return {name: layout.figure(goal, layout.places) - bound_of(layout, goal) for name, goal in figures.items()}

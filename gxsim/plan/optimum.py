@@ -1,0 +1,133 @@
+"""For one goal: the best placement that was found, the bound that none passes, and the shortest plan towards it."""
+
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.packing.best_places import BestPlaces
+from gxsim.packing.layout import LOAD, NODES, Layout
+from gxsim.packing.patterns import Ints
+from gxsim.plan.fewest_nodes import FewestNodes
+from gxsim.plan.move_search import MoveSearch
+from gxsim.plan.mover import Plan, passes_filters, plan_to
+from gxsim.progress import SIMULATE, step
+from gxsim.state import PENDING, ClusterState
+
+
+class Optimum(NamedTuple):
+    """The figure of *goal* is *now*, and at best *bound*; *places* (pods,) have *best*, and *plan* gets there or near.
+
+    No plan reaches the figure of that one in less than *fewest_moves*. The bound *is_exact* where it knows all rules.
+    """
+
+    goal: str
+    now: int
+    plan: Plan
+    best: int
+    places: Ints
+    bound: int
+    fewest_moves: int
+    is_exact: bool
+
+
+def optimum(layout: Layout, goal: str) -> Optimum:
+    """Greedy moves first; unless a bound by sums proves these the best, the solver looks for a better placement."""
+    now = layout.figure(goal, layout.places)
+    fewest = _fewest_nodes(layout) if goal == NODES else None
+    bound = min(now, _bound_by_sums(layout, goal, fewest))
+    if bound == now:
+        return Optimum(goal, now, Plan([], layout.places, now, []), now, layout.places, now, 0, is_exact=True)
+    with step(SIMULATE, "moves") as progress:
+
+        def show(figure: int) -> None:
+            progress.subject = f"moves for the goal {goal}, gap {1 - bound / figure:.1%}"
+            progress.advance(now - figure, now - bound)
+
+        plan = plan_to(layout, goal, MoveSearch(layout).targets(goal, bound, show))
+        found = Optimum(goal, now, plan, plan.figure, plan.places, min(bound, plan.figure), 0, is_exact=False)
+        if (solver := BestPlaces(layout)).is_small:
+            found = _solved(found, solver)
+        if found.best > found.bound and goal != LOAD:
+            found = _packed(found, layout, fewest)
+    plan = found.plan
+    if plan.moves and plan.is_steered:
+        targets = {move.pod: move.target for move in plan.moves}
+        plan = min(plan_to(layout, goal, targets, is_steered=False), plan, key=_rank)
+    fewest_moves = max(found.fewest_moves, layout.fewest_moves(goal, plan.figure), bool(plan.moves))
+    return found._replace(plan=plan, fewest_moves=min(fewest_moves, len(plan.moves)))
+
+
+def bound_of(layout: Layout, goal: str) -> int:
+    """A figure of *goal* below which no placement gets: by sums, and on a small cluster by the solver."""
+    now = layout.figure(goal, layout.places)
+    bound = min(now, _bound_by_sums(layout, goal, _fewest_nodes(layout) if goal == NODES else None))
+    if bound < now and (solver := BestPlaces(layout)).is_small:
+        return max(bound, int(solver.better_than(goal, now).bound))
+    return bound
+
+
+def _rank(plan: Plan) -> tuple[int, int]:
+    return plan.figure, len(plan.moves)
+
+
+def _fewest_nodes(layout: Layout) -> FewestNodes | None:
+    return FewestNodes(layout.relaxed, layout.may_go, np.ones(len(layout.may_go))) if layout.relaxed.groups else None
+
+
+def _bound_by_sums(layout: Layout, goal: str, fewest: FewestNodes | None) -> int:
+    if goal != NODES:
+        return layout.least_load() if goal == LOAD else layout.least_pending()
+    staying = int(np.count_nonzero(layout.waiting.state.node_exists & ~layout.may_go))
+    return staying + (round(fewest.bound) if fewest and np.isfinite(fewest.bound) else 0)
+
+
+def _solved(found: Optimum, solver: BestPlaces) -> Optimum:
+    """*found* with what one variable for each group and node makes of its figure, and then of its moves."""
+    layout, goal, found = solver.layout, found.goal, found._replace(is_exact=True)
+    if found.best > found.bound:
+        places, bound = solver.better_than(goal, found.best)
+        found = found._replace(bound=max(found.bound, int(bound)))
+        if places is not None:
+            nearest = solver.nearer_than(goal, layout.figure(goal, places), layout.moves_to(places))
+            found = _with(found, layout, places if nearest.places is None else nearest.places)
+            if found.plan.figure == layout.figure(goal, places):
+                return found._replace(fewest_moves=int(nearest.bound))
+    if len(found.plan.moves) > layout.fewest_moves(goal, found.plan.figure):
+        places, bound = solver.nearer_than(goal, found.plan.figure, len(found.plan.moves))
+        found = (found if places is None else _with(found, layout, places))._replace(fewest_moves=int(bound))
+    return found
+
+
+def _with(found: Optimum, layout: Layout, places: Ints) -> Optimum:
+    """*found* with *places*, and with the plan towards them, where these are better."""
+    goal, moved = found.goal, np.flatnonzero(places != layout.places).tolist()
+    moved.sort(key=lambda pod: -layout.sizes[pod])
+    figure, plan = layout.figure(goal, places), plan_to(layout, goal, {pod: int(places[pod]) for pod in moved})
+    if _rank(plan) < _rank(found.plan):
+        found = found._replace(plan=plan)
+    if found.plan.figure <= min(found.best, figure):
+        return found._replace(best=found.plan.figure, places=found.plan.places)
+    return (
+        found._replace(best=figure, places=places) if figure < found.best and passes_filters(layout, places) else found
+    )
+
+
+def _packed(found: Optimum, layout: Layout, fewest: FewestNodes | None) -> Optimum:
+    """*found* with a packing by patterns, in which nearly all pods have other nodes, and with their bound."""
+    if fewest is None:
+        if found.goal == NODES or found.bound:
+            return found
+        everywhere = FewestNodes(layout.waiting, np.zeros(len(layout.may_go), bool), np.ones(len(layout.may_go)))
+        packing = everywhere.packing()
+    else:
+        staying = int(np.count_nonzero(layout.waiting.state.node_exists & ~layout.may_go))
+        packing = fewest.packing(below=found.best - staying)
+        found = found._replace(bound=min(found.best, max(found.bound, _bound_by_sums(layout, NODES, fewest))))
+    places = found.places if packing is None else _places_in(packing.state, layout)
+    return found._replace(best=layout.figure(found.goal, places), places=places)
+
+
+def _places_in(state: ClusterState, layout: Layout) -> Ints:
+    places: Ints = state.pod_node[layout.rows].astype(np.int64)
+    assert (places != PENDING)[layout.places != PENDING].all()
+    return places
