@@ -13,7 +13,7 @@ from gxsim.errors import ScenarioError
 from gxsim.gate.bench import Measured, bench, write_baseline
 from gxsim.gate.bench_suite import FORMER_NAMES
 from gxsim.gate.history import Entry, by_commit, read_history
-from gxsim.plan.quality import CLOCK_FIGURES, FIGURES
+from gxsim.plan.quality import CLOCK_FIGURES, DISTANCE_FIGURES, FIGURES
 from gxsim.report.figure_files import metrics
 from gxsim.report.history_plot import figure
 from tests.test_bench import written
@@ -111,4 +111,4 @@ def test_a_better_name_or_a_new_figure_fails_no_old_baseline(monkeypatch):
     write_baseline("baseline", now.suite, [old])
     answer = bench("suite.yaml", baseline="baseline", speed=False)
     assert answer.passed
-    assert Counter(one.verdict for one in answer.findings) == {"changed": 1, "new": len(FIGURES)}
+    assert Counter(one.verdict for one in answer.findings) == {"changed": 1, "new": len(FIGURES | DISTANCE_FIGURES)}
