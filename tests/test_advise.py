@@ -1,6 +1,7 @@
 """``gxsim advise``: each printed command shows its figure, harm is no advice, and what is not tried is said."""
 
 import json
+import re
 import shlex
 
 import pytest
@@ -9,9 +10,8 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.loader.prices import money
 from gxsim.plan.price_gains import neighbours
-from gxsim.plan.resilience import Resilience
+from gxsim.plan.resilience import Resilience, lasts
 from gxsim.study.play import Start
 from tests.test_diff_beside_snapshot import deployment, manifest, write
 
@@ -41,10 +41,6 @@ def commands(text):
     return [shlex.split(line)[1:] for line in lines if line.startswith("    gxsim ")]
 
 
-def tables(*words):
-    return json.loads(printed(*words, "-o", "rows").stdout)["tables"]
-
-
 def prose(text):
     return " ".join(text.split())
 
@@ -59,21 +55,20 @@ def test_each_printed_command_runs_and_shows_the_same_figure(tmp_path):
     words = ["advise", "-f", apps, "-f", "top.csv", "--node-shape", "count=3,cpu=4,memory=8Gi,price=1", "--usage"]
     words += ["--shape", "cpu=3,memory=8Gi,price=0.5"]
     shown = printed(*words)
-    outage, room, shape, fewer = tables(*words)["gains"]
-    lose, whatif, with_shape, with_fewer = commands(shown.stdout)
+    text, (lose, whatif, with_shape, with_fewer) = prose(shown.stdout), commands(shown.stdout)
     assert shown.exit_code == 0
 
-    def none_s(*command):
-        return {row["service"]: row["none_s"] for row in tables(*command, "--no-advise")["services"]}["shop/cart"]
+    def down(*command):
+        rows = json.loads(printed(*command, "--no-advise", "-o", "rows").stdout)["tables"]["services"]
+        return lasts(next(row["none_s"] for row in rows if row["service"] == "shop/cart"))
 
-    assert (none_s(*lose[:-2]), none_s(*lose)) == (outage["none_s"], outage["none_with_change_s"])
-    assert outage["gain_s"] == outage["none_s"] > 300
-    figures = "median size: {room} → {room_with_change}; with one node less: {room_n1} → {room_n1_with_change}."
-    assert figures.format(**room) in prose(printed(*whatif).stdout)
-    assert room["change"] == "requests of 130m CPU in place of 1"
-    assert (shape["cost_per_month"], shape["saved_per_month"], fewer["saved_per_month"]) == (730, 1460, 730)
-    assert f"{money(shape['cost_per_month'], '')} a month" in prose(printed(*with_shape).stdout)
-    assert f"{money(fewer['saved_per_month'], '')} a month" in prose(printed(*with_fewer).stdout)
+    assert f"shop/cart: a second replica: {down(*lose[:-2])} → {down(*lose)} if" in text
+    now, less = re.search(r"median size: (.*?); with one node less: (.*?)\.", prose(printed(*whatif).stdout)).groups()
+    assert f"130m CPU in place of 1: room for pods of the median size {now}, with one node less {less};" in text
+    assert "2 nodes cpu=3 in place of 3 workers: it saves 1,460 a month; they cost 730 a month" in text
+    assert "2 nodes cpu=3: 1.00 an hour, 730 a month" in prose(printed(*with_shape).stdout)
+    assert re.search(r"1 node less \(\S+\): it saves 730 a month", text)
+    assert "saves 1.00 an hour, 730 a month" in prose(printed(*with_fewer).stdout)
 
 
 def test_the_loss_of_a_zone_gets_a_spread_over_zones():
@@ -82,6 +77,18 @@ def test_the_loss_of_a_zone_gets_a_spread_over_zones():
     web = served("web", 2, affinity={"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [liked]}})
     best = next(gxsim.advise(write("apps.json", web), node_shapes=shapes).gains.rows())
     assert (best["command"], best["options"]) == ("lose zone/a", "--with zone-spread=shop/web")
+
+
+def test_a_replica_that_takes_the_room_of_others_comes_with_a_node_and_its_price():
+    apps = write("apps.json", [*served("cart", cpu="3"), *served("mail", cpu="3")])
+    best = next(gxsim.advise(apps, node_shapes="count=3,cpu=4,memory=8Gi,price=1", tries=1).gains.rows())
+    assert (best["options"], best["saved_per_month"]) == ("--with node=node-1 --with replica=shop/cart", -730)
+
+
+def test_a_cluster_whose_pods_belong_to_their_nodes_is_no_bad_input():
+    agent = deployment("agent", replicas=None) | {"kind": "DaemonSet"}
+    answer = gxsim.advise(write("apps.json", [agent]), node_shapes="m6i.xlarge,count=2")
+    assert set(answer.no_advice.columns["verdict"]) == {"no change applies"}
 
 
 def test_if_nothing_gains_one_sentence_says_so():

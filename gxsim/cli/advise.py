@@ -28,8 +28,8 @@ def advise(
         str, typer.Option(metavar="URL", help="Read usage from this server; a token from GXSIM_PROMETHEUS_TOKEN.")
     ] = "",
     since: Annotated[str, typer.Option(help="The period to read from --prometheus; 7d unless given.")] = "",
-    most: Annotated[int, typer.Option(min=0, help="Most losses of one node; 0: by the size of the cluster.")] = 0,
-    tries: Annotated[int, typer.Option(min=0, help="Most changes for each goal; 0: by the size of the cluster.")] = 0,
+    most: Annotated[int, typer.Option(min=0, help="Most losses of a node, and of a zone; 0: by the pods.")] = 0,
+    tries: Annotated[int, typer.Option(min=0, help="Most changes to try for each goal; 0: by the pods.")] = 0,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,

@@ -28,16 +28,16 @@ from gxsim.study.case import Input, case_of
 from gxsim.study.missing_kinds import with_missing_kinds
 
 # A loss takes time in proportion to the pods, and each change is held against all losses. Chosen:
-PODS_BY_NODES = 3000  # pods of the cluster times nodes that are lost
-PODS_BY_TRIES = 20_000  # pods times losses times changes, for each goal
-FEWEST_NODES, MOST_NODES, MOST_TRIES = 2, 12, 12
+PODS_BY_LOSSES = 6000  # pods of the cluster times the nodes that are lost, and times the zones
+PODS_BY_TRIES = 30_000  # pods times losses times changes, for each goal
+FEWEST_LOSSES, MOST_LOSSES, MOST_TRIES = 2, 12, 12
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Improvements(Answer):
     """``gains`` has the changes that gain, ``no_advice`` all else that was looked at.
 
-    The losses of ``played_nodes`` of ``nodes`` and of ``zones`` were played, and for each goal up to ``tries`` changes.
+    ``played_nodes`` of ``nodes`` were lost and ``played_zones`` of ``zones``; each goal got up to ``tries`` changes.
     ``usage`` says of how many pods that is known; lower requests were tried if the question ``is_by_usage``, and
     ``too_low`` are the workloads that use more than they request. ``shapes`` are those that were offered.
     """
@@ -48,6 +48,7 @@ class Improvements(Answer):
     nodes: int
     played_nodes: int
     zones: int
+    played_zones: int
     tries: int
     usage: UsageCoverage
     is_by_usage: bool
@@ -71,7 +72,7 @@ def advise(
 ) -> Improvements:
     """The small changes to the cluster at *paths* that gain most in outage time, headroom and price.
 
-    Outages are those after the loss of a zone, or of one of *most* nodes. *usage* tries requests closer to what pods
+    Outages are those after the loss of one of *most* nodes or zones. *usage* tries requests closer to what pods
     use. *shapes* are tried in place of the workers, as ``size`` takes them; without any, machine types near theirs.
     For each goal up to *tries* changes are made; 0 chooses it, and *most*, by the size of the cluster. With *namespace*
     only its workloads are changed. The other arguments are as for ``place``. Raises ScenarioError.
@@ -87,7 +88,7 @@ def advise(
     check_namespace(case, namespace)
     first = Revision.first(case)
     state, pods = first.start.state, max(1, len(first.start.state.pod_names))
-    before = Resilience(first.start, most or min(max(PODS_BY_NODES // pods, FEWEST_NODES), MOST_NODES))
+    before = Resilience(first.start, most or min(max(PODS_BY_LOSSES // pods, FEWEST_LOSSES), MOST_LOSSES))
     offered = items_of(shapes) or neighbours(state, workers_of(before))
     pools, notes = pools_of(offered, case.cluster, needs_zones=False) if offered else ([], [])
     with step(SIMULATE, "losses of nodes and zones") as losses:
@@ -109,7 +110,8 @@ def advise(
         beginning=with_missing_kinds(started, state, interrupts=True),
         nodes=len(before.nodes),
         played_nodes=len(before.played_nodes),
-        zones=len(before.losses) - len(before.played_nodes),
+        zones=len(before.zones),
+        played_zones=len(before.losses) - len(before.played_nodes),
         tries=tries,
         usage=usage_coverage(state, case.model.usage),
         is_by_usage=usage,

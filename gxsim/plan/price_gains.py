@@ -43,6 +43,7 @@ SIZE_IN_NAME = {
     "hetzner": r"\d(?=\d$)",
     "digitalocean": r"-.*",
 }
+FEWER = "fewer nodes"
 NO_PRICES = "what it saves is unknown: price= in a shape and the annotation gxsim/price of a Node give prices"
 
 
@@ -90,25 +91,25 @@ def price_gains(before: Resilience, first: Revision, shapes: Sequence[str], *, t
     zones = [lost for lost in before.losses if lost.kind == ZONE]
     has_room = bool(zones) and not any(before.pending(lost) - before.pending(NOTHING) for lost in zones)
     survive = [NODE, *[ZONE] * has_room]
-    with step(SIMULATE, "other nodes") as all_shapes:
-        all_shapes.advance(0)
-        yield _without_nodes(before, first, survive)
-        for index, shape in enumerate(shapes):
-            all_shapes.advance(index + 1, min(tries, len(shapes)) + 1)
-            if index < tries:
-                yield _with_shape(before, first, shape, survive=survive)
-            else:
-                yield NoAdvice(PRICE, NOT_TRIED, BEYOND_TRIES, change=f"nodes {shape}")
+    trials = {FEWER: partial(_without_nodes, before, first)}
+    trials |= {f"nodes {shape}": partial(_with_shape, before, first, shape) for shape in shapes[:tries]}
+    with step(SIMULATE, "other nodes") as all_trials:
+        for done, (words, trial) in enumerate(trials.items()):
+            all_trials.advance(done, len(trials))
+            try:
+                yield trial(survive=survive)
+            except ScenarioError as error:  # all pods may belong to their nodes, or a Model may name those that go
+                yield NoAdvice(PRICE, NONE_APPLIES, f"cannot be played: {error}", change=words)
+    yield from (NoAdvice(PRICE, NOT_TRIED, BEYOND_TRIES, change=f"nodes {shape}") for shape in shapes[tries:])
 
 
-def _without_nodes(before: Resilience, first: Revision, survive: Sequence[str]) -> Trial:
-    try:
-        sizing = size(first.case, survive=survive)
-    except ScenarioError as error:  # such as a cluster that runs DaemonSets only
-        return NoAdvice(PRICE, NONE_APPLIES, str(error), change="fewer nodes")
+def _without_nodes(before: Resilience, first: Revision, *, survive: Sequence[str]) -> Trial:
+    sizing = size(first.case, survive=survive)
     names = [row["shape"] for row in sizing.mixes.rows() if row["plan"] == REMOVED]
     if not names:
-        return NoAdvice(PRICE, NO_GAIN, "none can go and leave room for a loss", change="fewer nodes")
+        return NoAdvice(
+            PRICE, NO_GAIN, "with one less there is no room for a loss, or none can be emptied", change=FEWER
+        )
     words = f"{counted(len(names), 'node')} less ({listed(names, 3)})"
     return _trial(before, _at_once(first, words, remove_node=names), words, options=_options(survive))
 
@@ -156,11 +157,7 @@ def _trial(
 
     With *needs_price* they gain only if they are known to cost less.
     """
-    no_advice = partial(NoAdvice, PRICE, change=words)
-    try:
-        start = changed.start
-    except ScenarioError as error:  # a Model or a Placement may name the nodes that go
-        return no_advice(NONE_APPLIES, f"cannot be played: {error}")
+    no_advice, start = partial(NoAdvice, PRICE, change=words), changed.start
     saved = saving(before.start.state.nodes, start.state.nodes)
     amount = saved["saved_per_month"]
     if amount is None and needs_price:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator
-from functools import cached_property, reduce
-from operator import or_
+from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
@@ -59,7 +58,7 @@ def play_loss(start: Start, lost: Lost) -> Future:
 
 
 class Resilience:
-    """The cluster at *start* without any one zone, and without any one of up to *most* nodes.
+    """The cluster at *start* without any one of up to *most* nodes, and of as many zones.
 
     The nodes that are *first* are played in any case; then those on which most Services have all their pods.
     """
@@ -68,6 +67,8 @@ class Resilience:
         self.start, self.most, self._first = start, most, first
         state = start.state
         self.nodes = [state.nodes[row] for row in np.flatnonzero(state.node_exists & (state.node_ready == READY))]
+        zones = sorted({place_of(node, "Zone") for node in self.nodes} - {""})
+        self.zones = zones if zones[1:] else []
         self._outages: dict[Lost, Outages] = {}
 
     def outages(self, lost: Lost) -> Outages:
@@ -93,9 +94,8 @@ class Resilience:
             (node.name for node in self.nodes),
             key=lambda name: (name not in self._first, -alone[name], -pods[state.node_index[name]], name),
         )
-        zones = sorted({place_of(node, "Zone") for node in self.nodes} - {""})
         nodes = names[: max(self.most, sum(name in self._first for name in names))]
-        return [*(Lost(NODE, name) for name in nodes), *(Lost(ZONE, name) for name in zones if zones[1:])]
+        return [*(Lost(NODE, name) for name in nodes), *(Lost(ZONE, name) for name in self.zones[: self.most])]
 
     @property
     def played_nodes(self) -> list[str]:
@@ -121,10 +121,11 @@ class Resilience:
         """The longest outage of *subject* in the losses of a *kind*."""
         return self.longest[subject, kind].down_s if (subject, kind) in self.longest else 0.0
 
-    def pending(self, lost: Lost) -> Counter[str]:
-        """The pods of each workload that are Pending an hour after the loss of *lost*."""
+    def pending(self, lost: Lost, but: Collection[str] = ()) -> Counter[str]:
+        """The pods that are Pending an hour after the loss of *lost*, by workload; *but* those of some."""
         state = self.outages(lost).state
-        return Counter(workload_of(state, pod) for pod in state.pending_pods())
+        workloads = (workload_of(state, pod) for pod in state.pending_pods())
+        return Counter(name for name in workloads if name not in but)
 
     @property
     def refused(self) -> int:
@@ -155,11 +156,11 @@ class Resilience:
             is_unknown = subject in anyway or (kind == NODE and self.only_node.get(subject) in unplayed)
             if down_s > before_s + CHANCE_S * bool(before_s) and not is_unknown:
                 yield f"worse for {subject.name} if {lost.words} is lost: {lasts(before_s)} → {lasts(down_s)}"
-        for lost in changed.losses:
-            most = reduce(or_, (self.pending(old) for old in self.losses if old.kind == lost.kind), Counter[str]())
-            is_unknown = bool(unplayed) and lost not in self.losses
-            if (names := sorted((changed.pending(lost) - most).keys() - {*own})) and not is_unknown:
-                yield f"pods of {listed(names, 2)} find no node if {lost.words} is lost"
+        for lost in (lost for lost in changed.losses if lost in self.losses or not unplayed):
+            olds = (self.pending(one, own) for one in self.losses if one.kind == lost.kind)
+            old, new = max(olds, key=Counter.total, default=Counter[str]()), changed.pending(lost, own)
+            if new.total() > old.total():  # which pods wait where room is short is chance, how many is not
+                yield f"pods of {listed(sorted(new - old), 2)} find no node if {lost.words} is lost"
 
 
 def lasts(down_s: float | None) -> str:

@@ -32,7 +32,12 @@ def advise_answer(answer: Improvements, words: Sequence[str] | None = None, *, f
         details=lambda: [_no_advice(answer)],
         closing=[*_left(answer), *_of_requests(answer), *_of_prices(answer), _of_method(answer)],
         document=lambda: tables_document(
-            "AdviseResult", answer.tables.values(), nodes=answer.nodes, playedNodes=answer.played_nodes
+            "AdviseResult",
+            answer.tables.values(),
+            nodes=answer.nodes,
+            playedNodes=answer.played_nodes,
+            zones=answer.zones,
+            playedZones=answer.played_zones,
         ),
         main_table=GAINS.name,
         beginning=answer.beginning,
@@ -97,7 +102,7 @@ def _item(one: Row) -> str:
         parts.append(f"they cost {_monthly(one['cost_per_month'], one)}")
     if one["goal"] != PRICE and saved != 0:
         parts.append("the price of the node is unknown" if saved is None else f"it costs {_monthly(-saved, one)}")
-    return f"{one['rank']}. {'; '.join(filter(None, [*parts, one['caveat']]))}."
+    return f"{'; '.join(filter(None, [*parts, one['caveat']]))}."
 
 
 def _nothing(answer: Improvements) -> str:
@@ -161,10 +166,11 @@ def _of_prices(answer: Improvements) -> Iterator[str]:
 
 
 def _of_method(answer: Improvements) -> str:
-    is_all = answer.played_nodes == answer.nodes
-    nodes = "each node" if is_all else f"{answer.played_nodes} of {answer.nodes} nodes (--most sets how many)"
-    zones = f" and of {counted(answer.zones, 'zone')}" * bool(answer.zones)
-    return f"Each change is tried alone, with one seed, against the loss of {nodes}{zones}; gains do not add up."
+    kinds = {"node": (answer.played_nodes, answer.nodes), "zone": (answer.played_zones, answer.zones)}
+    lost = [f"{some} of {every} {kind}s" if some < every else f"each {kind}" for kind, (some, every) in kinds.items()]
+    more = " (--most sets how many)" * any(some < every for some, every in kinds.values())
+    losses = " and of ".join(lost if answer.zones else lost[:1])
+    return f"Each change is tried alone, with one seed, against the loss of {losses}{more}; gains do not add up."
 
 
 def _no_advice(answer: Improvements) -> Grid:
