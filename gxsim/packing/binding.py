@@ -51,7 +51,7 @@ def packed(waiting: Waiting, shares: Shares | None = None, *, evenly: bool = Fal
         while left:  # one pod may wait for another, by its affinity or its spread
             before, left = left, []
             for row, pod in before:
-                if (node := choose(row, framework.feasible(pod))) < 0:
+                if (node := choose(row, framework.feasible(pod) & groups[row].allowed)) < 0:
                     left.append((row, pod))
                 else:
                     framework.bind(pod, node)

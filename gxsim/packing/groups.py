@@ -36,6 +36,13 @@ class Group(NamedTuple):
         return bool(self.has_spread or own.host_ports or own.pod_affinity.required or own.pod_anti_affinity.required)
 
     @property
+    def is_local(self) -> bool:
+        """Whether only the pods of a node itself can keep these off it, and none are needed there."""
+        own = self.template
+        keys = {term.topology_key for term in own.pod_anti_affinity.required}
+        return keys <= {HOSTNAME} and not self.has_spread and not own.pod_affinity.required
+
+    @property
     def has_spread(self) -> bool:
         """Whether these have a spread constraint that must hold."""
         return any(rule.when_unsatisfiable == "DoNotSchedule" for rule in self.template.topology_spread_constraints)

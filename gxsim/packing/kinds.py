@@ -19,6 +19,7 @@ MOST_KINDS = 24  # for patterns, and for trying the loss of each
 MOST_ZONES = 6  # of which all sets are asked for a node
 MOST_SIZES = 200  # for patterns
 MOST_FOR_GREEDY = 2000  # pods, with which a simple packing is tried first
+MOST_CUTS = 12  # by patterns, for one cheapest mix
 
 
 class Survive(NamedTuple):
@@ -48,10 +49,17 @@ def _distinct(cuts: Sequence[Cut]) -> list[Cut]:
 
 
 class Kinds:
-    """The pods of *probe* on any number of nodes like those in its rows *nodes*, which are to *survive* a loss."""
+    """The pods of *probe* on any number of nodes like those in its rows *nodes*, which are to *survive* a loss.
+
+    It ``is_local`` where no rule between pods reaches beyond a node, and ``is_open`` where no packing is sought.
+    """
 
     def __init__(self, probe: Waiting, nodes: Sequence[int], survive: Survive):
         self.survive, self.zones = survive, [probe.state.nodes[node].labels.get(ZONE, "") for node in nodes]
+        self.is_local = all(group.is_local for group in probe.groups)
+        # A lost node stays an empty domain of a spread, and a pod that waits for its volume keeps no other away:
+        ruled = (group for group in probe.groups if group.has_rules)
+        self.is_open = any(survive) and any(group.has_spread or group.template.lasting_claims for group in ruled)
         sizes, self._size_of = dict[Hashable, int](), dict[str, int]()
         self._apart, self._apart_after_loss = list[Cut](), list[Cut]()
         rows, demand = list[tuple[Ints, NDArray[np.bool_], bool]](), list[int]()
@@ -70,7 +78,13 @@ class Kinds:
         requests, allowed, self._is_tied = map(np.array, zip(*rows, strict=True))
         self._patterns, self._demand = Patterns(requests, allowed, probe.free[nodes]), np.array(demand)
         self.free = self._patterns.free
-        self._is_small = len(nodes) <= MOST_KINDS and len(demand) <= MOST_SIZES
+        # To patterns, kinds are one class if the same pods fit them, whatever their zones and prices are:
+        classes = dict[Hashable, int]()
+        keys = ((free.tobytes(), own.tobytes()) for free, own in zip(self.free, allowed.T, strict=True))
+        self._class_of = np.array([classes.setdefault(key, len(classes)) for key in keys])
+        firsts = np.unique(self._class_of, return_index=True)[1]
+        self._classes = Patterns(requests, allowed[:, firsts], self.free[firsts])
+        self._is_small = len(classes) <= MOST_KINDS and len(demand) <= MOST_SIZES
         self._covers: dict[bytes, list[tuple[Ints, Cut | list[tuple[Pattern, float]]]]] = {}
 
     def allowed_for(self, pod: str) -> NDArray[np.bool_]:
@@ -91,6 +105,20 @@ class Kinds:
         if self.survive.nodes:
             yield Remainder(counts, np.zeros_like(counts))
 
+    def distinct_remainders(self, counts: Ints) -> list[Ints]:
+        """(kinds,) of each of the ``remainders``, but for those to which the packing of another can be carried over."""
+        lefts = (left.counts for left in self.remainders(counts))
+        return [*{(self._by_class(left) if self.is_local else left).tobytes(): left for left in lefts}.values()]
+
+    def cheapest(self, mixes: Mixes, *, by_patterns: bool = False) -> Ints | None:
+        """(kinds,) the first of *mixes* whose sums suffice, and *by_patterns* also these; None where there is none."""
+        for _ in range(MOST_CUTS):
+            while (counts := mixes.cheapest()) is not None and self.rules_out(counts, mixes):
+                pass
+            if counts is None or not (by_patterns and self.rules_out(counts, mixes, by_patterns=True)):
+                break
+        return counts
+
     def rules_out(self, counts: Ints, mixes: Mixes | None = None, *, by_patterns: bool = False) -> bool:
         """Whether sums show that *counts* (kinds,) of nodes are too few, or *by_patterns*; *mixes* gets the cut."""
         if counts.sum() <= self.survive.nodes:
@@ -102,12 +130,23 @@ class Kinds:
             apart = self._apart if (left.counts == counts).all() else self._apart_after_loss
             cuts = [cut for cut in (*self._patterns.sums(demand), *apart) if cut.is_broken_by(left.counts)]
             if not cuts and by_patterns and isinstance(cover := self._cover(demand, left.counts), Cut):
-                cuts = [cover]
+                cuts = [Cut(cover.weights[self._class_of], cover.least)]
             for weights, least in cuts if mixes else ():
                 assert mixes is not None
                 weights = weights * (np.array(self.zones) != left.zone) if left.zone else weights
                 mixes.require(Cut(weights, least + float(weights @ left.lost)), given=left.lost)
             if cuts:
+                return True
+        return False
+
+    def leaves_pods(self, counts: Ints) -> bool:
+        """Whether pods are too many for other ways than patterns, and these leave some on *counts* (kinds,) of nodes.
+
+        That is known long before a packing is tried, and proves nothing.
+        """
+        for left in self.distinct_remainders(counts) if self._demand.sum() > MOST_FOR_GREEDY else ():
+            demand, kinds = self._demand_on(left, counts), np.repeat(np.arange(len(counts)), left)
+            if self._is_small and demand.any() and self._fillings(demand, kinds).sum() < demand.sum():
                 return True
         return False
 
@@ -121,7 +160,7 @@ class Kinds:
         is_few = sum(len(group.pods) for group in waiting.groups) <= MOST_FOR_GREEDY
         if is_few and (state := packed(waiting) or packed(waiting, evenly=True)):
             return state
-        if (shares := self._shares(waiting, kinds)) and (state := packed(waiting, shares)):
+        if ((shares := self._shares(waiting, kinds)) or not is_few) and (state := packed(waiting, shares)):
             return state
         exact = assignment(waiting)
         return exact if isinstance(exact, bool) else packed(waiting, exact) or True
@@ -141,26 +180,34 @@ class Kinds:
             for some in combinations(zones, max(0, len(zones) - len(group.pods) + 1)):
                 yield Cut((allowed & np.isin(self.zones, some)).astype(float), 1)
 
+    def _by_class(self, counts: Ints) -> Ints:
+        """(classes,) the sums of *counts* (kinds,)."""
+        return np.bincount(self._class_of, counts).astype(np.int64)
+
     def _cover(self, demand: Ints, counts: Ints) -> Cut | list[tuple[Pattern, float]]:
-        """As ``Patterns.cover``; one that fewer nodes had is kept, so that the others are free for what it leaves."""
-        known = self._covers.setdefault(demand.tobytes(), [])
+        """As ``Patterns.cover``, by classes; one that fewer nodes had is kept, and the others take what it leaves."""
+        known, counts = self._covers.setdefault(demand.tobytes(), []), self._by_class(counts)
         for fewer, cover in known:
             if (fewer == counts).all() or ((fewer <= counts).all() and not isinstance(cover, Cut)):
                 return cover
-        known.append((counts, self._patterns.cover(demand, counts) if self._is_small and demand.any() else []))
+        known.append((counts, self._classes.cover(demand, counts) if self._is_small and demand.any() else []))
         return known[-1][1]
 
+    def _fillings(self, demand: Ints, kinds: Ints) -> Ints:
+        """(sizes, nodes) what patterns give to nodes of these *kinds*; zones take turns, which helps a spread."""
+        pods = np.zeros((len(demand), len(kinds)), np.int64)
+        there = [np.flatnonzero(kinds == kind) for kind in range(len(self.zones))]
+        cover = self._cover(demand, np.array([*map(len, there)]))
+        if cover and not isinstance(cover, Cut):
+            turns = np.concatenate([np.arange(len(nodes)) / max(len(nodes), 1) for nodes in there])
+            nodes = np.concatenate(there)[np.argsort(turns, kind="stable")]
+            pods[:, nodes] = self._classes.fillings(cover, demand, self._class_of[kinds[nodes]])
+        return pods
+
     def _shares(self, waiting: Waiting, kinds: Ints) -> Shares | None:
-        """The whole numbers of patterns that cover most pods, given to nodes of their kinds."""
+        """The pods of each size that patterns give to each node; None where there are no patterns."""
         rows = [self._size_of.get(waiting.state.pod_key(group.pods[0]), -1) for group in waiting.groups]
         if -1 in rows:
             return None
         demand = np.bincount(rows, [len(group.pods) for group in waiting.groups], len(self._demand)).astype(np.int64)
-        cover = self._cover(demand, np.bincount(kinds[kinds >= 0], minlength=len(self.zones)))
-        if isinstance(cover, Cut) or not cover:
-            return None
-        pods, is_open = np.zeros((len(demand), len(kinds)), np.int64), np.ones(len(kinds), bool)
-        for pattern, times in cover:
-            nodes = np.flatnonzero(is_open & (kinds == pattern.kind))[: int(times + 1e-6)]
-            pods[:, nodes], is_open[nodes] = pattern.pods[:, None], False
-        return Shares(rows, pods)
+        return Shares(rows, pods) if (pods := self._fillings(demand, kinds)).any() else None

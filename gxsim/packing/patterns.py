@@ -4,7 +4,7 @@ The method is the column generation of Gilmore and Gomory, "A Linear Programming
 (1961). It knows requests and which kinds a pod is allowed on, and nothing of rules between pods.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -89,6 +89,27 @@ class Patterns:
             self._known += new
         assert solution.values is not None
         return [(one, times) for one, times in zip(used, solution.values[1:].tolist(), strict=True) if times > 1e-9]
+
+    def fillings(self, cover: Sequence[tuple[Pattern, float]], demand: Ints, kinds: Ints) -> Ints:
+        """(sizes, nodes) as much of the *demand* as was fitted on nodes of these *kinds* (nodes,).
+
+        The patterns of *cover* are used a whole number of times; what they leave goes to the fullest node with room.
+        """
+        pods, is_open = np.zeros((len(demand), len(kinds)), np.int64), np.ones(len(kinds), bool)
+        for pattern, times in cover:
+            nodes = np.flatnonzero(is_open & (kinds == pattern.kind))[: int(times + 1e-6)]
+            pods[:, nodes], is_open[nodes] = pattern.pods[:, None], False
+        pods = np.diff(np.minimum(pods.cumsum(axis=1), demand[:, None]), axis=1, prepend=0)
+        left, offered = self.free[kinds] - pods.T @ self.requests, np.maximum(self.free[kinds], 1)
+        largest_first = np.argsort(-(self.requests / offered.sum(axis=0)).sum(axis=1), kind="stable")
+        for size in largest_first.tolist():
+            for _ in range(demand[size] - pods[size].sum()):
+                after = left - self.requests[size]
+                if not (fits := (after >= 0).all(axis=1) & self.allowed[size, kinds]).any():
+                    break
+                node = np.where(fits, ((after / offered) ** 2).sum(axis=1), np.inf).argmin()
+                pods[size, node], left[node] = pods[size, node] + 1, after[node]
+        return pods
 
     def _plain(self, demand: Ints) -> Iterator[Pattern]:
         """The patterns with pods of one size."""

@@ -1,6 +1,7 @@
 """The nodes of a cluster that can go, so that every pod still has a node, also after a loss."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 import numpy as np
@@ -10,32 +11,39 @@ from gxsim.loader.servers import ROLES
 from gxsim.packing.groups import Waiting
 from gxsim.packing.kinds import Kinds, Survive
 from gxsim.packing.mixes import Mixes
-from gxsim.packing.patterns import Floats
+from gxsim.packing.patterns import Floats, Ints
 from gxsim.plan.edits import edits
-from gxsim.plan.repacking import alike_nodes
+from gxsim.plan.packing_after_losses import MOST_PACKINGS, further_nodes, packing_after_losses
+from gxsim.plan.repacking import alike_nodes, waiting_without
 from gxsim.plan.revisions import Revision
 from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.scheduled import Shortage, shortage_of
 from gxsim.progress import SIMULATE, step
-from gxsim.scheduler import Profile
+from gxsim.scheduler import Profile, trial_state
 from gxsim.state import CPU, MEMORY, READY, ClusterState
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.node_loss_headroom import lose, may_move
 
 PODS_BY_ROLLOUTS = 6000  # chosen: pods of the cluster times removals that are also played on the clock
 MOST_REFUSALS = 8  # of nodes in a row that cannot be emptied for lack of room, after which no more are tried
+MOST_REFUTED = 4  # chosen: sets of nodes that are shown to hold no packing, each of which may lower the bound
+ROUNDING = 1 + 1e-9  # of sums of costs
 
 
 class Removal(NamedTuple):
     """The rows of the *nodes* that go, in their order, and the *state* then; *shortage* is why no further one does.
 
-    No packing saves more than *bound*, which is None where the cluster lacks room for a loss as it is.
+    No packing saves more than *bound*, which is None where the cluster lacks room for a loss as it is. Where a
+    *packing* saves more than the scheduler, *packed* are the nodes that it does without.
     """
 
     nodes: list[int]
     state: ClusterState
     shortage: Shortage | None
     bound: float | None
+    packed: Sequence[int] = ()
+    packing: ClusterState | None = None
+    is_interrupted: bool = False
 
 
 def removal(
@@ -44,6 +52,7 @@ def removal(
     """Take nodes out of the *state* of *case* one by one, the dearest by *costs* (nodes,) and then the emptiest first.
 
     Servers stay, and so do nodes that are not Ready, and those with a volume or a pod that cannot leave.
+    Ctrl-C ends the search with the nodes so far, once their losses are played.
     """
     if lacking := shortage_of(state, case.profile, survive, left_out):
         return Removal([], state, lacking, None)
@@ -51,36 +60,69 @@ def removal(
         node for volume in state.storage.volumes.values() if volume.claim for node in disk_nodes(state, volume)
     }
     free_nodes = [node for node in range(len(state.nodes)) if node not in with_data and _may_go(state, node)]
-    load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
-    bound = _most_saved(probe, free_nodes, costs, survive)
-    gone, refusals, shortage = list[int](), 0, None
-    kept = {0: state}  # by the number of nodes that are gone: some of the states on the way
-    current, every = state, max(1, len(free_nodes) // 40)
-    with step(SIMULATE, "nodes that can go", lambda: min(1.0, float(costs[gone].sum()) / (bound or 1))):
-        for node in sorted(free_nodes, key=lambda node: (-costs[node], load[node], -node)):
-            if costs[[*gone, node]].sum() > bound * (1 + 1e-9) or not _may_go(current, node):
+    emptying, packings = _Emptying(case, state, costs, survive, left_out), _Packings(probe, free_nodes, costs, survive)
+    found = None
+    with step(SIMULATE, "nodes that can go", lambda: min(1.0, emptying.saved / (packings.bound or 1))) as shown:
+        try:
+            for _ in emptying.take_out(free_nodes, packings.bound):
+                shown.subject = f"nodes that can go, gap {1 - (costs.sum() - packings.bound) / emptying.cost_left:.1%}"
+            found = emptying.checked()
+            found = packings.added_to(found)
+        except KeyboardInterrupt:
+            found = (found or emptying.checked())._replace(is_interrupted=True)
+    return found._replace(bound=max(packings.bound, float(costs[found.nodes].sum())))
+
+
+class _Emptying:
+    """Takes nodes out of *state*, each if the scheduler finds other nodes for its pods."""
+
+    def __init__(self, case: Case, state: ClusterState, costs: Floats, survive: Survive, left_out: Collection[str]):
+        self.case, self.costs, self.survive, self.left_out = case, costs, survive, left_out
+        self._gone, self._states = list[int](), {0: state}  # some of those on the way, by the nodes that are gone
+        self._shortage: Shortage | None = None
+
+    @property
+    def saved(self) -> float:
+        return float(self.costs[self._gone].sum())
+
+    @property
+    def cost_left(self) -> float:
+        return float(self.costs.sum()) - self.saved or 1.0
+
+    def take_out(self, nodes: Collection[int], most_saved: float) -> Iterator[None]:
+        """Yield after each of *nodes* that goes. Of many nodes, losses are left to ``checked``."""
+        state, costs, gone, profile = self._states[0], self.costs, self._gone, self.case.profile
+        load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
+        every, refusals = max(1, len(nodes) // 40), 0
+        for node in sorted(nodes, key=lambda node: (-costs[node], load[node], -node)):
+            if self.saved + costs[node] > most_saved * ROUNDING or not _may_go(state, node):
                 continue
-            after = _without(current, node, case.profile)
-            checked = survive if every == 1 else Survive()
-            if failure := shortage_of(after, case.profile, checked, left_out):
-                shortage, refusals = shortage or failure, refusals + 1
+            after = _without(state, node, profile)
+            if failure := shortage_of(after, profile, self.survive if every == 1 else Survive(), self.left_out):
+                self._shortage, refusals = self._shortage or failure, refusals + 1
                 if refusals >= MOST_REFUSALS and every > 1:
                     break
                 continue
-            current, refusals, shortage = after, 0, None
+            state, refusals, self._shortage = after, 0, None
             gone.append(node)
-            kept |= {len(gone): current} if len(gone) % every == 0 else {}
-        kept[len(gone)] = current
-        is_played = int(np.count_nonzero(state.pod_active)) * len(gone) <= PODS_BY_ROLLOUTS
+            self._states[len(gone)] = state
+            if (len(gone) - 1) % every:
+                del self._states[len(gone) - 1]
+            yield
+
+    def checked(self) -> Removal:
+        """The most nodes so far without which the cluster survives each loss; a small one as ``whatif`` leaves it."""
+        state, states, shortage = self._states[0], self._states, self._shortage
+        is_played = int(np.count_nonzero(state.pod_active)) * len(self._gone) <= PODS_BY_ROLLOUTS
         if is_played:
-            first = Revision.first(case)
-            revisions = [first := first.edited(edits({"remove_node": state.nodes[node].name})) for node in gone]
-        for count in sorted(kept, reverse=True)[:-1]:
-            current = revisions[count - 1].placed.state if is_played else kept[count]
-            if not (failure := shortage_of(current, case.profile, survive, left_out)):
-                return Removal(gone[:count], current, shortage, bound)
+            first = Revision.first(self.case)
+            revisions = [first := first.edited(edits({"remove_node": state.nodes[node].name})) for node in self._gone]
+        for count in sorted(states, reverse=True)[:-1]:
+            current = revisions[count - 1].placed.state if is_played else states[count]
+            if not (failure := shortage_of(current, self.case.profile, self.survive, self.left_out)):
+                return Removal(self._gone[:count], current, shortage, None)
             shortage = failure
-    return Removal([], state, shortage, bound)
+        return Removal([], state, shortage, None)
 
 
 def _may_go(state: ClusterState, node: int) -> bool:
@@ -101,13 +143,58 @@ def _without(state: ClusterState, node: int, profile: Profile) -> ClusterState:
     return after
 
 
-def _most_saved(probe: Waiting, free_nodes: Collection[int], costs: Floats, survive: Survive) -> float:
-    """What no placement saves more than, if only *free_nodes* may go."""
-    free = set(free_nodes)
-    alike = alike_nodes(probe, range(len(costs)), [(cost, node in free) for node, cost in enumerate(costs.tolist())])
-    firsts, most = [nodes[0] for nodes in alike], np.array([len(nodes) for nodes in alike])
-    kinds, least = Kinds(probe, firsts, survive), most * [node not in free for node in firsts]
-    mixes = Mixes(costs=costs[firsts], least=least, most=most, sizes=np.ones(len(most)), zones=kinds.zones)
-    while (kept := mixes.cheapest()) is not None and kinds.rules_out(kept, mixes):
-        pass
-    return 0.0 if kept is None else float(costs[firsts] @ (most - kept))
+class _Packings:
+    """What can go if all pods of *probe* may move, and only *free_nodes* may go; nothing saves more than ``bound``."""
+
+    def __init__(self, probe: Waiting, free_nodes: Collection[int], costs: Floats, survive: Survive):
+        self.probe, self.costs, free = probe, costs, set(free_nodes)
+        marks = [(cost, node in free) for node, cost in enumerate(costs.tolist())]
+        self._alike = alike_nodes(probe, range(len(costs)), marks)
+        firsts, self._all = [nodes[0] for nodes in self._alike], np.array([len(nodes) for nodes in self._alike])
+        self._kinds, least = Kinds(probe, firsts, survive), self._all * [node not in free for node in firsts]
+        sizes, zones = np.ones(len(firsts)), self._kinds.zones
+        self._mixes = Mixes(costs=costs[firsts], least=least, most=self._all, sizes=sizes, zones=zones)
+        self._cheapest(by_patterns=False)
+
+    def added_to(self, found: Removal) -> Removal:
+        """*found* with a packing that saves more, if there is one; ``bound`` falls on the way."""
+        saved = float(self.costs[found.nodes].sum()) * ROUNDING
+        for _ in range(MOST_REFUTED):
+            if self.bound <= saved or (least := self._cheapest(by_patterns=True)) is None or self._kinds.is_open:
+                break
+            for kept in islice(self._to_pack(least, saved), MOST_PACKINGS):
+                if isinstance(packing := self._packing(kept), ClusterState):
+                    return found._replace(packed=self._gone(kept), packing=packing)
+                if packing is False and (kept == least).all():
+                    self._mixes.exclude(least)
+                    break
+            else:
+                break
+        return found
+
+    def _cheapest(self, *, by_patterns: bool) -> Ints | None:
+        kept = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
+        self.bound = 0.0 if kept is None else float(self.costs[self._gone(kept)].sum())
+        return kept
+
+    def _gone(self, kept: Ints) -> list[int]:
+        """The nodes beyond the first so many *kept* (kinds,)."""
+        return sorted(node for nodes, count in zip(self._alike, kept.tolist(), strict=True) for node in nodes[count:])
+
+    def _to_pack(self, least: Ints, saved: float) -> Iterator[Ints]:
+        """*least* (kinds,) and ever more nodes, the kinds in turn, as long as that saves more than *saved*."""
+        spare = self._all - least
+        kinds = [kind for turn in range(spare.max()) for kind in np.flatnonzero(spare > turn).tolist()]
+        for more in further_nodes(int(least.sum())):
+            kept = least + np.bincount(np.array(kinds[:more], np.intp), minlength=len(least))
+            if self.costs[self._gone(kept)].sum() > saved and not self._kinds.leaves_pods(kept):
+                yield kept
+
+    def _packing(self, kept: Ints) -> ClusterState | bool:
+        state, kind_of = trial_state(self.probe.state), np.full(len(self.probe.free), -1)
+        for kind, nodes in enumerate(self._alike):
+            kind_of[nodes[: kept[kind]]] = kind
+        for pod in set(state.pending_pods()).difference(*(group.pods for group in self.probe.groups)):
+            state.delete(pod)  # for which no node is planned
+        waiting = waiting_without(self.probe._replace(state=state), np.flatnonzero(kind_of < 0).tolist())
+        return packing_after_losses(waiting, self._kinds, kind_of)

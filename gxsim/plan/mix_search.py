@@ -1,30 +1,32 @@
 """The cheapest further nodes on which the scheduler places every pod, and how far that is from the best packing."""
 
 import math
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice
 
 import numpy as np
 
 from gxsim.loader.bounds import MOST_NODES
 from gxsim.packing.groups import Waiting, waiting_in
-from gxsim.packing.kinds import MOST_KINDS, Kinds, Survive
+from gxsim.packing.kinds import Kinds, Survive
 from gxsim.packing.mixes import SAME_COST, Mixes
 from gxsim.packing.patterns import Floats, Ints
 from gxsim.plan.headroom import without_stranded
-from gxsim.plan.place import place_case
+from gxsim.plan.packing_after_losses import MOST_PACKINGS, further_nodes, packing_after_losses
+from gxsim.plan.place import Placed, place_case
 from gxsim.plan.pools import Pools
-from gxsim.plan.repacking import alike_nodes, unbound, waiting_without
+from gxsim.plan.repacking import alike_nodes, unbound
+from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.scheduled import Shortage, shortage_of
 from gxsim.progress import SIMULATE, step
-from gxsim.state import CPU, ClusterState
+from gxsim.state import CPU, PENDING, ClusterState
 
 Counts = tuple[int, ...]  # nodes of each pool
 # Chosen, so that an answer takes a second or two for some hundred pods:
 PODS_BY_TRIALS = 2400  # pods of the cluster times mixes that the scheduler is given only as they are cheaper
 MOST_MIXES = 12  # that are looked at in the order of their costs
-FINEST_SHARE = 0.005  # of all nodes, to which their number is sought
-LARGER_PACKINGS = 3  # that are tried, each with that share more, where none was found on the cheapest mix
+FINEST_SHARE = 0.01  # of all nodes, to which the number that the scheduler needs is sought
 
 
 @dataclass(slots=True, kw_only=True)
@@ -33,9 +35,11 @@ class Findings:
 
     No mix costs less than ``bound``, which is inf where none is enough. ``runner_up`` is the next cheapest without all
     nodes of the first. ``shortage`` is what the scheduler leaves of ``packed``, else of the ``largest`` mix it got.
+    ``placed`` is the cluster with the nodes of ``scheduled``.
     """
 
     scheduled: Counts | None = None
+    placed: Placed | None = None
     packed: Counts | None = None
     packing: ClusterState | None = None
     bound: float = 0.0
@@ -59,9 +63,6 @@ class MixSearch:
         )
         homeless = (pod for group in probe.groups if not group.allowed.any() for pod in group.pods)
         self._homeless = set(map(probe.state.pod_key, homeless))
-        # A lost node stays an empty domain of a spread, and a pod that waits for its volume keeps no other away:
-        ruled = (group for group in probe.groups if group.has_rules)
-        self._is_open = any(survive) and any(group.has_spread or group.template.lasting_claims for group in ruled)
         self._pods = sum(len(group.pods) for group in probe.groups)
         self._most = np.minimum(self._most, self._pods + survive.nodes + survive.zone)
         sizes = np.ones(len(new)) if np.ptp(costs) else probe.free[new, CPU] / max(probe.free[new, CPU].max(), 1)
@@ -74,6 +75,7 @@ class MixSearch:
             zones=self._kinds.zones,
         )
         self._shortages: dict[Counts, Shortage | None] = {}
+        self._placed: dict[Counts, Placed] = {}  # without a shortage
         self._trials = min(MOST_MIXES, PODS_BY_TRIALS // (self._pods * (1 + any(survive))))
 
     def findings(self) -> Findings:
@@ -86,6 +88,12 @@ class MixSearch:
                 if found.scheduled is None:
                     raise
                 found.is_interrupted = True
+        if found.packed is not None and self._is_below(self._cost(found.packed), found.scheduled):
+            found.shortage = self._shortages[found.packed]
+        else:
+            found.packed = found.packing = None
+        if found.scheduled is not None:
+            found.bound = min(found.bound, self._cost(found.scheduled))
         return found
 
     def _search(self, found: Findings) -> None:
@@ -96,34 +104,38 @@ class MixSearch:
             pods = [pod for pod in state.pending_pods() if state.pod_key(pod) in self._homeless]
             found.bound, found.shortage = math.inf, Shortage(state, case.profile, pods) if pods else None
             return
-        first = self._next()
+        self._step.advance(0)  # a step with a share is shown in place of those within it
+        first = self._next(by_patterns=not self._trials)
         found.bound = math.inf if first is None else self._cost(first)
-        self._grow(found, tuple(self._most.tolist()) if first is None else first)
+        self._grow(found, tuple(self._most.tolist()) if first is None else next(self._to_pack(first), first))
+        self._step.advance(1, 3)
         if found.scheduled is not None:
             self._shrink(found)
+        self._step.advance(2, 3)
         if first is not None:
             self._go_through_cheaper(found, first)
         elif found.scheduled is not None:  # as pods wait for lost nodes, for which the bound asks room
             found.bound = 0.0
-        if found.packed is not None:
-            found.shortage = self._shortage(found.packed)
-        elif found.scheduled is not None and not self._is_below(found.bound, found.scheduled) and np.ptp(self.costs):
+        if found.scheduled is not None and not self._is_below(found.bound, found.scheduled) and np.ptp(self.costs):
             found.runner_up = self._runner_up(found.scheduled)
 
     # ---- the scheduler ----------------------------------------------------------------------------------------------
 
     def _shortage(self, counts: Counts) -> Shortage | None:
         if counts not in self._shortages:
-            case = self.pools.case(counts)
-            state = without_stranded(place_case(case).state, case.profile)
-            self._shortages[counts] = shortage_of(state, case.profile, self.survive, self.left_out)
+            placed = place_case(case := self.pools.case(counts))
+            shortage = shortage_of(
+                without_stranded(placed.state, case.profile), case.profile, self.survive, self.left_out
+            )
+            self._placed |= {} if shortage else {counts: placed}
+            self._shortages[counts] = shortage
         return self._shortages[counts]
 
     def _is_scheduled(self, counts: Counts) -> bool:
         return not self._kinds.rules_out(self._whole(counts)) and self._shortage(counts) is None
 
     def _take(self, found: Findings, counts: Counts) -> None:
-        found.scheduled, found.shortage = counts, None
+        found.scheduled, found.placed, found.shortage = counts, self._placed[counts], None
         self._step.subject = f"mixes of nodes, gap {max(0, 1 - found.bound / (self._cost(counts) or 1)):.1%}"
 
     def _grow(self, found: Findings, counts: Counts) -> None:
@@ -149,10 +161,27 @@ class MixSearch:
         """(pools,) the nodes of each that hold the Pending pods; 0 of those that cannot help."""
         state, first = shortage.state, len(self._given)
         requests = state.template_requests[state.pod_template[shortage.pods]].sum(axis=0)
-        nodes = np.ceil(requests / np.maximum(self._kinds.free[first:, : len(requests)], 1)).max(axis=1)
+        free = np.maximum(self._kinds.free[first:, : len(requests)], 1)
+        nodes = np.maximum(np.ceil(requests / free).max(axis=1), self._at_first_refusal(shortage, free))
         helps = self._kinds.allowed_for(state.pod_key(shortage.pods[0]))[first:]
         helps = helps & [not shortage.zone or pool.zone != shortage.zone for pool in self.pools.pools]
         return np.asarray(np.clip(nodes, 1, self._pods) * helps, np.int64)
+
+    def _at_first_refusal(self, shortage: Shortage, free: Ints) -> Floats:
+        """(pools,) the nodes with *free* (pools, resources) that keep all as empty as they were at the first refusal.
+
+        The scheduler fills nodes evenly, so that it refuses a first pod at much the same load on any number of them.
+        """
+        state, first = shortage.state, min(shortage.pods)
+        pods = np.array([pod for pod in np.flatnonzero(state.pod_active).tolist() if not belongs_to_node(state, pod)])
+        if shortage.lost or not (pods < first).any():
+            return np.zeros(len(free))
+        requests = state.template_requests[state.pod_template[pods]].astype(float)
+        before, room = requests[pods < first].sum(axis=0), state.allocatable[state.node_exists].sum(axis=0, dtype=float)
+        room -= state.requested[state.node_exists].sum(axis=0) - requests[state.pod_node[pods] != PENDING].sum(axis=0)
+        fullest = (before / np.maximum(room, 1)).argmax()
+        lacking = room[fullest] * (requests[:, fullest].sum() / before[fullest] - 1)
+        return np.asarray(np.minimum(np.rint(lacking / free[:, fullest]), len(shortage.pods)), float)
 
     def _alike(self, pool: int | np.integer) -> list[int]:
         """The pools of the same shape as *pool*, in any zone."""
@@ -170,13 +199,14 @@ class MixSearch:
         return tuple(result)
 
     def _shrink(self, found: Findings) -> None:
-        """Take nodes out again, of the dearest shape first; their number is found by halving."""
+        """Take nodes out again, of the dearest shape first; their number is found by doubling, then by halving."""
         for pools in dict.fromkeys(tuple(self._alike(pool)) for pool in np.argsort(-self.costs, kind="stable")):
             start = found.scheduled
             assert start is not None
             possible, too_many = 0, sum(start[pool] for pool in pools) + 1
-            while too_many - possible > max(1, FINEST_SHARE * sum(start)):
-                fewer = (possible + too_many) // 2
+            finest = max(1, int(FINEST_SHARE * sum(start)))
+            while too_many - possible > finest:
+                fewer = min((possible + too_many) // 2, 2 * possible + finest)
                 if self._is_scheduled(counts := self._with_more(start, pools, -fewer)):
                     possible = fewer
                     self._take(found, counts)
@@ -205,50 +235,36 @@ class MixSearch:
                     break
                 self._mixes.exclude(self._whole(counts))
             counts = self._next()
-        if found.packed is not None and not self._is_below(self._cost(found.packed), found.scheduled):
-            found.packed = found.packing = None
-        if found.scheduled is not None:
-            found.bound = min(found.bound, self._cost(found.scheduled))
 
     def _take_packing(self, found: Findings, counts: Counts, packing: ClusterState | bool) -> None:
         """Note the *packing* of *counts*; where none was found, look for one on a few nodes more."""
-        for _ in range(LARGER_PACKINGS):
-            if isinstance(packing, ClusterState):
+        first = counts
+        for larger in islice(self._to_pack(first), MOST_PACKINGS):
+            if isinstance(packing, ClusterState) or not self._is_below(self._cost(larger), found.scheduled):
                 break
-            larger = self._with_more(counts, self._alike(np.argmax(counts)), max(1, int(FINEST_SHARE * sum(counts))))
-            if larger == counts or not self._is_below(self._cost(counts := larger), found.scheduled):
-                return
-            packing = self._packing(counts)
+            if larger != first:
+                counts, packing = larger, self._packing(larger)
         if isinstance(packing, ClusterState):
-            found.packed, found.packing = counts, packing
+            if self._shortage(counts):
+                found.packed, found.packing = counts, packing
+            else:
+                self._take(found, counts)
+
+    def _to_pack(self, counts: Counts) -> Iterator[Counts]:
+        """*counts* and ever more of their commonest shape, as far as a packing is worth trying."""
+        pools = self._alike(np.argmax(counts))
+        mixes = dict.fromkeys(self._with_more(counts, pools, more) for more in further_nodes(sum(counts)))
+        return (mix for mix in mixes if not self._kinds.leaves_pods(self._whole(mix)))
 
     def _packing(self, counts: Counts) -> ClusterState | bool:
-        """As ``Kinds.packing`` of *counts*, if each loss leaves one, too."""
-        if self._is_open:
+        """As ``packing_after_losses`` of *counts*."""
+        if self._kinds.is_open or self._kinds.leaves_pods(self._whole(counts)):
             return True
-        case, whole = self.pools.case(counts), self._whole(counts)
-        waiting = waiting_in(unbound(case, self.left_out), case.profile)
-        kinds = np.append(
-            np.zeros(self.pools.present, np.int64), np.repeat(np.arange(len(counts)) + len(self._given), counts)
-        )
+        case, new = self.pools.case(counts), np.repeat(np.arange(len(counts)) + len(self._given), counts)
+        kind_of = np.append(np.zeros(self.pools.present, np.int64), new)
         for kind, nodes in enumerate(self._present):
-            kinds[nodes] = kind
-        results = []
-        for left in self._kinds.remainders(whole):
-            lost = [
-                node
-                for kind, count in enumerate(whole - left.counts)
-                for node in np.flatnonzero(kinds == kind)[:count].tolist()
-            ]
-            results.append(
-                self._kinds.packing(
-                    waiting_without(waiting, lost), np.where(np.isin(range(len(kinds)), lost), -1, kinds)
-                )
-            )
-            if results[-1] is False:
-                return False
-        is_open = True in results or (self.survive.nodes and np.count_nonzero(whole) > MOST_KINDS)
-        return True if is_open else results[-1]
+            kind_of[nodes] = kind
+        return packing_after_losses(waiting_in(unbound(case, self.left_out), case.profile), self._kinds, kind_of)
 
     def _runner_up(self, best: Counts) -> Counts | None:
         """The next mix after *best*, where no doubt is left that it is the next."""
@@ -265,10 +281,9 @@ class MixSearch:
                 self._mixes.exclude(self._whole(counts))
         return None
 
-    def _next(self) -> Counts | None:
-        """The cheapest mix that is left, and whose sums suffice."""
-        while (whole := self._mixes.cheapest()) is not None and self._kinds.rules_out(whole, self._mixes):
-            pass
+    def _next(self, *, by_patterns: bool = False) -> Counts | None:
+        """The cheapest mix that is left, as ``Kinds.cheapest`` finds it."""
+        whole = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
         return None if whole is None else tuple(whole[len(self._given) :].tolist())
 
     def _whole(self, counts: Collection[int]) -> Ints:

@@ -36,9 +36,10 @@ class Shortage(NamedTuple):
 
 def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, str]]:
     """The nodes of each loss that is played, and its zone if it is one."""
-    zones = np.array([node.labels.get(ZONE, "") for node in state.nodes])
-    for zone in sorted(set(zones[state.node_exists].tolist()) - {""}) if survive.zone else ():
-        yield tuple(np.flatnonzero(state.node_exists & (zones == zone)).tolist()), zone
+    if survive.zone:
+        zones = np.array([node.labels.get(ZONE, "") for node in state.nodes])
+        for zone in sorted(set(zones[state.node_exists].tolist()) - {""}):
+            yield tuple(np.flatnonzero(state.node_exists & (zones == zone)).tolist()), zone
     if survive.nodes:
         everything = tuple(np.flatnonzero(state.node_exists).tolist())
         yield from ((nodes, "") for nodes in losses(state, survive.nodes) or [everything])
