@@ -42,6 +42,14 @@ def inputs(folder: str, nodes: str) -> Figures:
     return {}
 
 
+def apps(file: str, nodes: str) -> Figures:
+    """Write the manifests of the realistic cluster of so many *nodes*, without any node."""
+    from benchmarks.realistic import without_nodes
+
+    Path(file).write_text(json.dumps(without_nodes(int(nodes))))
+    return {}
+
+
 def changes(folder: str, cluster: str = "") -> Figures:
     """Write the pull requests to the cluster in *folder*, or to the documented one if *cluster* names it."""
     from benchmarks.changes import write_changes, write_documented
@@ -138,7 +146,7 @@ def path(servers: str, feeds_back: str) -> Figures:
     return {"cpu_s": _cpu_s(play), "count": requests, "peer_per_s": _simpy_per_s(5, int(servers))}
 
 
-PARTS = (inputs, changes, load, load_and_start, placing, templates, kernel, path)
+PARTS = (inputs, apps, changes, load, load_and_start, placing, templates, kernel, path)
 
 if __name__ == "__main__":
     gc.set_threshold(100_000, 20, 20)  # as the command line does

@@ -19,6 +19,7 @@ Object = dict[str, Any]
 HOSTNAME, ZONE, REGION = "kubernetes.io/hostname", "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
 ZONES, SERVERS, CONTROL_PLANE = "abc", 3, "node-role.kubernetes.io/control-plane"
 NODE_SIZE = {"cpu": "3077m", "memory": "6108Mi", "pods": "110", "ephemeral-storage": "100Gi"}
+SHAPE = f"cpu={NODE_SIZE['cpu']},memory={NODE_SIZE['memory']}"
 PODS_PER_NODE, DAEMON_SETS, WORKLOADS_PER_NAMESPACE = 10, ("agent", "logs", "proxy"), 12
 CPUS, MEMORIES = ("50m", "100m", "100m", "250m", "500m"), ("64Mi", "128Mi", "256Mi", "512Mi", "1024Mi")
 PERCENT_BY_REPLICAS = {1: 25, 2: 30, 3: 25, 5: 12, 10: 7, 30: 1}  # of Deployments
@@ -39,6 +40,11 @@ def write_cluster(folder: Path, nodes: int) -> None:
     scenario["faults"] = [fault | {"duration": "1h"}]
     for file, kind, spec in (("model.yaml", "Model", _model(namespaces)), ("run.yaml", "Scenario", scenario)):
         (folder / file).write_text(json.dumps(_object(f"gxsim/v1alpha1/{kind}", "realistic", spec=spec), indent=1))
+
+
+def without_nodes(nodes: int) -> list[Object]:
+    """The objects of the cluster of so many *nodes*, but for these."""
+    return [each for each in _objects(nodes) if each["kind"] != "Node"]
 
 
 def _object(kind: str, name: str, namespace: str = "", **fields: Any) -> Object:

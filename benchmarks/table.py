@@ -20,6 +20,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from benchmarks.realistic import SHAPE
 from benchmarks.simpy_loop import simpy_requests_per_s
 
 ROOT = Path(__file__).parent.parent
@@ -63,6 +64,8 @@ REALISTIC = {
     "`forecast`": "forecast -f cluster.yaml -f model.yaml",
     "`run` of a node loss, with page": "run run.yaml --out out --no-advise",
     "`survive`, all losses": "survive -f cluster.yaml",
+    "`size --new-nodes`": f"size -f cluster.yaml --new-nodes --shape {SHAPE}",
+    "`size`: nodes that can go": "size -f cluster.yaml",
 }
 NOTEBOOK_NODES = 100
 NOTEBOOK = {
@@ -83,6 +86,10 @@ CHANGES = {"comment": "a comment", "image": "an image tag", "replicas": "3 → 1
 DIFF = "diff --base HEAD -o markdown"
 DIFF_NODES = 1_000
 MOST_NODES = {"`whatif` without a node": 1_000, "`survive`, all losses": 100}  # larger sizes would take minutes each
+MOST_NODES |= {"`size --new-nodes`": 1_000, "`size`: nodes that can go": 1_000}
+THREE_SHAPES = ("cpu=4,memory=16Gi,price=0.2", "cpu=8,memory=32Gi,price=0.38", "cpu=16,memory=64Gi,price=0.64")
+SIZE = f"size -f apps.json --shape {' --shape '.join(THREE_SHAPES)} --survive node --growth 30%"
+APPS_NODES = 26  # of the cluster whose workloads have some 200 pods
 GOALS: dict[tuple[str, int], dict] = {
     ("`place`", 1_000): {"most_s": 2},
     ("placing alone", 1_000): {"least_times": 30},
@@ -91,8 +98,11 @@ GOALS: dict[tuple[str, int], dict] = {
     ("`lose` a node of the snapshot", 10): {"most_s": 0.5},
     ("`headroom`", 1_000): {"most_s": 8},
     ("`survive`, all losses", 100): {"most_s": 30},
+    ("`size --new-nodes`", 1_000): {"most_s": 10},
+    ("`size`: nodes that can go", 1_000): {"most_s": 10},
 }
 OTHERS = (
+    Work("`size`: 200 pods, 3 shapes", SIZE, most_s=2),
     Work("5 000 pods of 35 templates in turn", "part templates 1000 5000 1", 1_000),
     Work("5 000 pods of 35 templates in turn", "part templates 5000 5000 1", 5_000, least_times=200),
     Work("the same, spread over hosts", "part templates 5000 5000 1 spread", 5_000),
@@ -239,6 +249,8 @@ def main() -> None:
             needs_cluster = work.name in REALISTIC or work.command.startswith(("diff", "notebook"))
             if needs_cluster and work.nodes and not (folder / "cluster.yaml").exists():
                 measure(f"part inputs . {work.nodes}", folder)
+            if work.command == SIZE:
+                measure(f"part apps apps.json {APPS_NODES}", folder)
             if is_diff and not (folder / ".git").exists():
                 measure(f"part changes . {'' if work.nodes else 'gx'}", folder)
             figures = typical(work.command, folder)

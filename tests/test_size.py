@@ -1,10 +1,12 @@
 """``gxsim size``: its answers against an exhaustive search, against ``place`` and ``whatif``, and in words."""
 
+import functools
 import itertools
 import json
 import math
 import os
 import shlex
+from unittest import mock
 
 import pytest
 from hypothesis import given, settings
@@ -13,6 +15,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.plan import mix_search
 from gxsim.plan.repacking import unbound
 from gxsim.scheduler import Framework
 from tests.test_diff_beside_snapshot import deployment, running, write
@@ -31,6 +34,8 @@ RULES = (
     "zone a",
     "volume",
 )
+EXAMPLES = int(os.environ.get("GXSIM_SIZE_EXAMPLES", "25"))
+WORKLOADS = st.lists(st.tuples(st.integers(1, 2), st.integers(1, 3), st.sampled_from(RULES)), min_size=2, max_size=3)
 FOUR = "cpu=4,memory=16Gi"
 QUOTA = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q"}, "spec": {"hard": {"pods": "4"}}}
 
@@ -102,30 +107,54 @@ def fits_somehow(case):
     return search(unbound(case))
 
 
-@pytest.mark.slow
-@settings(max_examples=int(os.environ.get("GXSIM_SIZE_EXAMPLES", "25")), deadline=None)
-@given(st.lists(st.tuples(st.integers(1, 2), st.integers(1, 3), st.sampled_from(RULES)), min_size=2, max_size=3))
-def test_the_best_packing_is_that_of_an_exhaustive_search(tmp_path_factory, workloads):
-    file = written(
-        tmp_path_factory.mktemp("size"), *(workload(*one[:1], *one[1]) for one in zip("abc", workloads, strict=False))
-    )
+def exhaustive_and_found(folder, workloads, lost):
+    """The least cost by ``fits_somehow``, also with *lost* nodes less; those of the plans of ``size``; its bound."""
+    file = written(folder, *(workload(name, *one) for name, one in zip("abc", workloads, strict=False)))
     shapes = {"cpu=3,memory=8Gi,zone=a,volumes=1,name=small": 3, "cpu=5,memory=8Gi,zone=b,volumes=2,name=large": 4}
-    costs = {counts: 3 * counts[0] + 4 * counts[1] for counts in itertools.product(range(3), repeat=2) if any(counts)}
+    costs = {counts: 3 * counts[0] + 4 * counts[1] for counts in itertools.product(range(3), repeat=2)}
 
-    def case_with(counts):
-        return gxsim.load(
-            file, [f"{shape},count={count}" for shape, count in zip(shapes, counts, strict=True) if count]
+    @functools.cache
+    def fits(counts):
+        nodes = [f"{shape},count={count}" for shape, count in zip(shapes, counts, strict=True) if count]
+        return bool(nodes) and fits_somehow(gxsim.load(file, nodes))
+
+    def is_enough(small, large):
+        return all(
+            fits(left) for left in ((small - lost, large), (small, large - lost), (small, large)) if min(left) >= 0
         )
 
-    least = next(
-        (costs[counts] for counts in sorted(costs, key=costs.get) if fits_somehow(case_with(counts))), math.inf
+    least = next((costs[counts] for counts in sorted(costs, key=costs.get) if is_enough(*counts)), math.inf)
+    answer = gxsim.size(
+        file, [f"{shape},price={price},max=2" for shape, price in shapes.items()], survive=f"node={lost}"
     )
-    answer = gxsim.size(file, [f"{shape},price={price},max=2" for shape, price in shapes.items()])
     plans = {plan: [row for row in answer.mixes.rows() if row["plan"] == plan] for plan in ("scheduler", "packing")}
-    found = sum(row["cost_per_month"] for row in plans["packing"] or plans["scheduler"]) / 730 or math.inf
-    assert (answer.bound, found) == pytest.approx((least, least))
     if answer.passed:
         assert gxsim.place(file, [row["option"].split()[1] for row in plans["scheduler"]]).waiting == 0
+    return (
+        least,
+        *(sum(row["cost_per_month"] for row in rows) / 730 or math.inf for rows in plans.values()),
+        answer.bound,
+    )
+
+
+@pytest.mark.slow
+@settings(max_examples=EXAMPLES, deadline=None)
+@given(WORKLOADS)
+def test_the_best_packing_is_that_of_an_exhaustive_search(tmp_path_factory, workloads):
+    least, scheduled, packed, bound = exhaustive_and_found(tmp_path_factory.mktemp("size"), workloads, 0)
+    assert (bound, min(scheduled, packed)) == pytest.approx((least, least))
+
+
+@pytest.mark.slow
+@settings(max_examples=EXAMPLES // 3, deadline=None)
+@given(WORKLOADS)
+def test_the_best_packing_with_one_node_less_is_that_of_an_exhaustive_search(tmp_path_factory, workloads):
+    least, scheduled, packed, bound = exhaustive_and_found(tmp_path_factory.mktemp("size"), workloads, 1)
+    least = min(least, scheduled)  # a pod runs on when the one that it has to be near is lost
+    if any("spread" in rule for *_, rule in workloads):  # for which no packing is sought
+        assert bound <= least + 1e-6
+    else:
+        assert (bound, min(scheduled, packed)) == pytest.approx((least, least))
 
 
 def test_the_cheapest_mix_is_proven_and_has_a_runner_up(asked, tmp_path):
@@ -178,6 +207,19 @@ def test_nodes_of_the_input_stay_or_can_go(tmp_path):
     assert gxsim.whatif(case, remove_node=fewer.mixes.columns["shape"]).after.waiting == 0
     assert str(gxsim.size(case, scale="web=22")).startswith("Add 1 node like node-0")
     assert str(gxsim.size(case, "cpu=8,memory=32Gi", new_nodes=True)).startswith("1 node cpu=8")
+
+
+def test_many_nodes_are_found_in_a_few_trials_and_packed_to_a_hundredth(tmp_path, monkeypatch):
+    cpus = ["100m", "900m", "300m", "500m", "700m"] * 14
+    file = written(
+        tmp_path, workload("apart", 9, 1, "apart"), *(workload(f"w{n}", 30, cpu) for n, cpu in enumerate(cpus))
+    )
+    monkeypatch.setattr(mix_search, "place_case", trials := mock.Mock(wraps=mix_search.place_case))
+    answer = gxsim.size(file, FOUR)
+    nodes = {row["plan"]: row["nodes"] for row in answer.mixes.rows()}
+    assert answer.bound <= nodes["packing"] <= 1.01 * answer.bound
+    assert gxsim.place(file, f"{FOUR},count={int(0.99 * nodes['scheduler'])}").waiting
+    assert trials.call_count <= 4
 
 
 def test_a_pod_that_is_pending_for_good_in_a_snapshot_needs_no_node(tmp_path):

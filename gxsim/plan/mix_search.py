@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.loader.bounds import MOST_NODES
 from gxsim.packing.groups import Waiting, waiting_in
-from gxsim.packing.kinds import Kinds, Survive
+from gxsim.packing.kinds import MOST_FOR_GREEDY, Kinds, Survive
 from gxsim.packing.mixes import SAME_COST, Mixes
 from gxsim.packing.patterns import Floats, Ints
 from gxsim.plan.headroom import without_stranded
@@ -47,6 +47,11 @@ class Findings:
     shortage: Shortage | None = None
     largest: Counts | None = None
     is_interrupted: bool = False
+
+
+def _finest(nodes: int) -> int:
+    """The fewest that are worth a trial beside so many *nodes*."""
+    return max(1, int(FINEST_SHARE * nodes))
 
 
 class MixSearch:
@@ -105,7 +110,7 @@ class MixSearch:
             found.bound, found.shortage = math.inf, Shortage(state, case.profile, pods) if pods else None
             return
         self._step.advance(0)  # a step with a share is shown in place of those within it
-        first = self._next(by_patterns=not self._trials)
+        first = self._next(by_patterns=self._pods > MOST_FOR_GREEDY)
         found.bound = math.inf if first is None else self._cost(first)
         self._grow(found, tuple(self._most.tolist()) if first is None else next(self._to_pack(first), first))
         self._step.advance(1, 3)
@@ -165,7 +170,7 @@ class MixSearch:
         nodes = np.maximum(np.ceil(requests / free).max(axis=1), self._at_first_refusal(shortage, free))
         helps = self._kinds.allowed_for(state.pod_key(shortage.pods[0]))[first:]
         helps = helps & [not shortage.zone or pool.zone != shortage.zone for pool in self.pools.pools]
-        return np.asarray(np.clip(nodes, 1, self._pods) * helps, np.int64)
+        return np.asarray(np.clip(nodes, _finest(int(state.node_exists.sum())), self._pods) * helps, np.int64)
 
     def _at_first_refusal(self, shortage: Shortage, free: Ints) -> Floats:
         """(pools,) the nodes with *free* (pools, resources) that keep all as empty as they were at the first refusal.
@@ -199,14 +204,18 @@ class MixSearch:
         return tuple(result)
 
     def _shrink(self, found: Findings) -> None:
-        """Take nodes out again, of the dearest shape first; their number is found by doubling, then by halving."""
+        """Take nodes out again, of the dearest shape first; their number is found by halving.
+
+        Of many nodes few are tried first, as ``_grow`` has come close.
+        """
         for pools in dict.fromkeys(tuple(self._alike(pool)) for pool in np.argsort(-self.costs, kind="stable")):
             start = found.scheduled
             assert start is not None
-            possible, too_many = 0, sum(start[pool] for pool in pools) + 1
-            finest = max(1, int(FINEST_SHARE * sum(start)))
-            while too_many - possible > finest:
-                fewer = min((possible + too_many) // 2, 2 * possible + finest)
+            failed = {sum(start) - sum(counts) for counts, shortage in self._shortages.items() if shortage}
+            known = (fewer for fewer in failed if self._shortages.get(self._with_more(start, pools, -fewer)))
+            possible, too_many = 0, min([sum(start[pool] for pool in pools) + 1, *(one for one in known if one > 0)])
+            while too_many - possible > (finest := _finest(sum(start))):
+                fewer = min((possible + too_many) // 2, 2 * possible + finest if finest > 1 else too_many)
                 if self._is_scheduled(counts := self._with_more(start, pools, -fewer)):
                     possible = fewer
                     self._take(found, counts)

@@ -22,12 +22,12 @@ def packing_after_losses(waiting: Waiting, kinds: Kinds, kind_of: Ints) -> Clust
     """As ``Kinds.packing``, if each loss leaves one; *kind_of* (nodes,) has the kind of each node, −1 of none."""
     counts, state, is_open = np.bincount(kind_of[kind_of >= 0], minlength=len(kinds.zones)), None, False
     for left in kinds.distinct_remainders(counts):
-        lost = [node for kind, gone in enumerate(counts - left) for node in np.flatnonzero(kind_of == kind)[:gone]]
+        lost = [int(node) for kind, gone in enumerate(counts - left) for node in np.flatnonzero(kind_of == kind)[:gone]]
         if state and not lost:
             continue
         spared = _sparing(waiting, lost) if kinds.is_local or not lost else None
         others = np.where(np.isin(np.arange(len(kind_of)), lost), -1, kind_of)
-        if (result := kinds.packing(spared or waiting_without(waiting, [*map(int, lost)]), others)) is False:
+        if (result := kinds.packing(spared or waiting_without(waiting, lost), others)) is False:
             return False
         is_open |= result is True
         state = result if spared and isinstance(result, ClusterState) else state
@@ -35,7 +35,7 @@ def packing_after_losses(waiting: Waiting, kinds: Kinds, kind_of: Ints) -> Clust
     return True if is_open or is_sampled or state is None else state
 
 
-def _sparing(waiting: Waiting, nodes: Sequence[int | np.integer]) -> Waiting | None:
+def _sparing(waiting: Waiting, nodes: Sequence[int]) -> Waiting | None:
     """*waiting* with no pod allowed on *nodes*, so that a packing does without them, too; None if one needs them."""
     is_left = ~np.isin(np.arange(len(waiting.free)), nodes)
     groups = [group._replace(allowed=group.allowed & is_left) for group in waiting.groups]

@@ -1,0 +1,92 @@
+"""The best packing beside greedy placement, which is the simulated scheduler's; ``docs/speed.md`` has the table.
+
+python -m benchmarks.packing [TEXT]
+
+With TEXT only the inputs that have it in their name are measured. Times are without loading.
+"""
+
+import json
+import random
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+import gxsim
+from benchmarks.realistic import CPUS, MEMORIES, SHAPE, Object, without_nodes
+from gxsim.garbage import collector_paused
+from gxsim.loader.case import Case
+from gxsim.packing.groups import waiting_in
+from gxsim.packing.kinds import Kinds, Survive
+from gxsim.plan.place import place_case
+from gxsim.plan.repacking import unbound
+from gxsim.state import ClusterState
+
+HEADINGS = ("input", "nodes", "greedy: Pending", "CPU s", "packing: Pending", "CPU s")
+HEADINGS += ("greedy: nodes (gap)", "packing: nodes (gap)", "bound", "`size`, CPU s")
+
+
+def plain_pods() -> list[Object]:
+    """10 800 pods without rules, as many of each of 20 sizes, in Deployments of 54 in a random order."""
+    sizes = [*product(dict.fromkeys(CPUS), MEMORIES)] * 10
+    random.Random(1).shuffle(sizes)
+    deployments = []
+    for number, (cpu, memory) in enumerate(sizes):
+        labels = {"app": (name := f"app-{number}")}
+        container = {"name": "main", "image": "app", "resources": {"requests": {"cpu": cpu, "memory": memory}}}
+        template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}
+        spec = {"replicas": 54, "selector": {"matchLabels": labels}, "template": template}
+        deployments.append({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec})
+    return deployments
+
+
+INPUTS: dict[str, tuple[Callable[[], list[Object]], str, int]] = {  # objects, the shape of the nodes, their number
+    "700 realistic pods": (lambda: without_nodes(100), SHAPE, 60),
+    "7 000 realistic pods": (lambda: without_nodes(1_000), SHAPE, 570),
+    "10 800 plain pods of 20 sizes": (plain_pods, "cpu=2500m,memory=4400Mi", 1_000),
+}
+
+
+def timed(work: Callable[..., Any], *arguments: object) -> tuple[Any, str]:
+    """What *work* returns for *arguments*, and its CPU seconds."""
+    began_s = time.process_time()
+    with collector_paused():
+        return work(*arguments), f"{time.process_time() - began_s:.1f}"
+
+
+def packing_of(case: Case) -> ClusterState | bool:
+    """As ``Kinds.packing``, on the equal nodes of *case*."""
+    waiting = waiting_in(unbound(case), case.profile)
+    return Kinds(waiting, [0], Survive()).packing(waiting, np.zeros(len(waiting.free), np.int64))
+
+
+def cells(file: Path, shape: str, nodes: int) -> list[object]:
+    """Both placements of the pods in *file* on so many *nodes*; then the fewest nodes of that *shape* for each."""
+    cases = [gxsim.load(file, f"{shape},count={nodes}") for _ in range(2)]  # which share nothing that is computed once
+    placed, placed_s = timed(place_case, cases[0])
+    packing, packing_s = timed(packing_of, cases[1])
+    answer, size_s = timed(gxsim.size, gxsim.load(file), shape)
+    fewest = {row["plan"]: row["nodes"] for row in answer.mixes.rows()}
+    greedy, best = fewest["scheduler"], fewest.get("packing", fewest["scheduler"])
+    pending = len(packing.pending_pods()) if isinstance(packing, ClusterState) else "none found"
+    gaps = (f"{count} ({100 * (1 - answer.bound / count):.1f} %)" for count in (greedy, best))
+    return [nodes, placed.waiting, placed_s, pending, packing_s, *gaps, round(answer.bound), size_s]
+
+
+def main(only: str = "") -> None:
+    """Print the table, each row once it is measured."""
+    print(f"| {' | '.join(HEADINGS)} |\n|---|{'--:|' * (len(HEADINGS) - 1)}", flush=True)
+    with tempfile.TemporaryDirectory() as folder:
+        for name, (objects, shape, nodes) in INPUTS.items():
+            if only in name:
+                (file := Path(folder, "apps.json")).write_text(json.dumps(objects()))
+                print(f"| {' | '.join(map(str, [name, *cells(file, shape, nodes)]))} |", flush=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
