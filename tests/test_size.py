@@ -6,7 +6,6 @@ import json
 import math
 import os
 import shlex
-from unittest import mock
 
 import pytest
 from hypothesis import given, settings
@@ -15,8 +14,10 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.packing import kinds
 from gxsim.plan import mix_search
 from gxsim.plan.repacking import unbound
+from gxsim.progress import watched
 from gxsim.scheduler import Framework
 from tests.test_diff_beside_snapshot import deployment, running, write
 
@@ -209,17 +210,30 @@ def test_nodes_of_the_input_stay_or_can_go(tmp_path):
     assert str(gxsim.size(case, "cpu=8,memory=32Gi", new_nodes=True)).startswith("1 node cpu=8")
 
 
-def test_many_nodes_are_found_in_a_few_trials_and_packed_to_a_hundredth(tmp_path, monkeypatch):
-    cpus = ["100m", "900m", "300m", "500m", "700m"] * 14
-    file = written(
-        tmp_path, workload("apart", 9, 1, "apart"), *(workload(f"w{n}", 30, cpu) for n, cpu in enumerate(cpus))
-    )
-    monkeypatch.setattr(mix_search, "place_case", trials := mock.Mock(wraps=mix_search.place_case))
+def test_many_nodes_are_found_to_the_finest_share_and_packed_by_patterns(tmp_path, monkeypatch):
+    for module, limit in ((kinds, "MOST_FOR_GREEDY"), (mix_search, "MOST_FOR_GREEDY"), (mix_search, "PODS_BY_TRIALS")):
+        monkeypatch.setattr(module, limit, 0)  # as for some thousand pods
+    monkeypatch.setattr(mix_search, "FINEST_SHARE", 0.05)
+    cpus = enumerate(["700m", "1900m", "1100m", "2300m", "1300m"] * 3)
+    file = written(tmp_path, workload("apart", 9, 1, "apart"), *(workload(f"w{n}", 8, cpu) for n, cpu in cpus))
     answer = gxsim.size(file, FOUR)
     nodes = {row["plan"]: row["nodes"] for row in answer.mixes.rows()}
-    assert answer.bound <= nodes["packing"] <= 1.01 * answer.bound
-    assert gxsim.place(file, f"{FOUR},count={int(0.99 * nodes['scheduler'])}").waiting
-    assert trials.call_count <= 4
+    assert answer.bound <= nodes["packing"] <= answer.bound + 1
+    assert gxsim.place(file, f"{FOUR},count={nodes['scheduler']}").waiting == 0
+    assert gxsim.place(file, f"{FOUR},count={int(0.95 * nodes['scheduler'])}").waiting
+
+
+def test_ctrl_c_keeps_the_mix_so_far_whose_gap_was_shown(tmp_path, monkeypatch):
+    shown = []
+
+    def stop(*_):
+        shown.append(current().subject)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(mix_search, "packing_after_losses", stop)
+    with watched() as current:
+        answer = gxsim.size(written(tmp_path, workload("a", 4, 1), workload("b", 1, 4)), FOUR)
+    assert (answer.is_interrupted, answer.mixes.columns["nodes"], shown) == (True, [5], ["mixes of nodes, gap 60.0%"])
 
 
 def test_a_pod_that_is_pending_for_good_in_a_snapshot_needs_no_node(tmp_path):
