@@ -15,7 +15,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.packing import kinds
-from gxsim.plan import mix_search
+from gxsim.plan import fewer_nodes, mix_search
 from gxsim.plan.repacking import unbound
 from gxsim.progress import watched
 from gxsim.scheduler import Framework
@@ -208,6 +208,33 @@ def test_nodes_of_the_input_stay_or_can_go(tmp_path):
     assert gxsim.whatif(case, remove_node=fewer.mixes.columns["shape"]).after.waiting == 0
     assert str(gxsim.size(case, scale="web=22")).startswith("Add 1 node like node-0")
     assert str(gxsim.size(case, "cpu=8,memory=32Gi", new_nodes=True)).startswith("1 node cpu=8")
+
+
+def uneven_nodes(folder):
+    """Seven nodes; three hold the pods, but after a loss a large pod finds no room among the small ones."""
+    return gxsim.load(written(folder, workload("a", 9, 1), workload("b", 1, 3)), f"{FOUR},count=7")
+
+
+def test_a_packing_frees_more_nodes_than_the_scheduler_does(tmp_path):
+    answer = gxsim.size(uneven_nodes(tmp_path))
+    gone = {row["shape"] for row in answer.rows_of("remove if packed")}
+    assert (len(gone), answer.most_saved, len(answer.packing)) == (3, 3, 10)
+    assert len(answer.rows_of("remove")) < 3
+    assert gone.isdisjoint(answer.packing.columns["node"])
+    assert "With the best packing, 3 could go if all pods may move, also after a loss (proven)." in str(answer)
+
+
+def test_ctrl_c_keeps_the_nodes_that_can_go_so_far(tmp_path, monkeypatch):
+    without = fewer_nodes._without
+
+    def only_once(state, *rest):
+        if not state.node_exists.all():
+            raise KeyboardInterrupt
+        return without(state, *rest)
+
+    monkeypatch.setattr(fewer_nodes, "_without", only_once)
+    answer = gxsim.size(uneven_nodes(tmp_path))
+    assert (answer.is_interrupted, answer.mixes.columns["plan"]) == (True, ["remove"])
 
 
 def test_many_nodes_are_found_to_the_finest_share_and_packed_by_patterns(tmp_path, monkeypatch):

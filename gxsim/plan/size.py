@@ -43,6 +43,7 @@ from gxsim.study.node_loss_headroom import may_move, pods_on
 from gxsim.units import counted, listed
 
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
+REMOVED_IF_PACKED = "remove if packed"
 NO_ZONE = "no node and no shape has a zone"
 MIXES = TableSchema(
     "mixes",
@@ -51,7 +52,8 @@ MIXES = TableSchema(
         Column(
             "plan",
             str,
-            "scheduler: kube-scheduler places every pod; packing: cheaper, if pods are packed; next best; remove",
+            "scheduler: kube-scheduler places every pod; packing: cheaper, if pods are packed; next best; remove; "
+            "remove if packed",
             "Plan",
         ),
         Column("shape", str, "Machine type, name or CPU of the shape; for remove the name of the node", "Shape"),
@@ -67,7 +69,7 @@ MIXES = TableSchema(
 )
 PACKING = TableSchema(
     "packing",
-    "Where each pod runs in the plan packing; the filters of the scheduler have passed each",
+    "Where each pod runs in the plan packing, or remove if packed; the filters of the scheduler have passed each",
     (Column("pod", str, "Namespace and name of the pod", "Pod"), Column("node", str, "Its node", "Node")),
     given_by=("gxsim size",),
 )
@@ -397,19 +399,23 @@ def _row(plan: str, node: Node, count: int, *, shape: str, option: str) -> dict[
 def _with_fewer(
     gone: Removal, nodes: Sequence[Node], survive: Survive, beginning: Beginning, prices: Sequence[Price]
 ) -> Sizing:
-    chosen = (nodes[row] for row in gone.nodes)
+    plans = ((REMOVED, gone.nodes), (REMOVED_IF_PACKED, gone.packed))
+    chosen = ((plan, nodes[row]) for plan, rows in plans for row in rows)
     return Sizing(
-        mixes=MIXES.table(_row(REMOVED, one, 1, shape=one.name, option=f"--remove-node {one.name}") for one in chosen),
-        packing=PACKING.table(()),
+        mixes=MIXES.table(
+            _row(plan, one, 1, shape=one.name, option=f"--remove-node {one.name}") for plan, one in chosen
+        ),
+        packing=_packing_table(gone.packing),
         beginning=beginning,
         survive=survive,
         present=len(nodes),
         state=gone.state,
         is_priced=bool(prices),
-        price_dates=_dates(nodes if prices else [nodes[row] for row in gone.nodes]),
+        price_dates=_dates(nodes if prices else [nodes[row] for row in (*gone.nodes, *gone.packed)]),
         most_saved=gone.bound,
         is_enough=True,
         shortage=gone.shortage,
+        is_interrupted=gone.is_interrupted,
     )
 
 
@@ -423,17 +429,14 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
             if count
         ]
 
-    placed = place_case(market.case(found.scheduled or found.largest or [1] * len(market.pools)))
+    placed = found.placed or place_case(market.case(found.largest or [1] * len(market.pools)))
     tried = zip(market.pools, found.largest or (), strict=False)
     has_nodes = found.shortage is None or bool(nodes_left(found.shortage.state).any())  # else no max is the cause
-    packing = found.packing
-    bound = np.flatnonzero(packing.pod_active & (packing.pod_node != PENDING)).tolist() if packing else []
-    places = sorted((packing.pod_key(pod), packing.nodes[packing.pod_node[pod]].name) for pod in bound if packing)
     return Sizing(
         mixes=MIXES.table(
             [*rows(SCHEDULED, found.scheduled), *rows(PACKED, found.packed), *rows(NEXT, found.runner_up)]
         ),
-        packing=PACKING.table({"pod": pod, "node": node} for pod, node in places),
+        packing=_packing_table(found.packing),
         beginning=_beginning(placed, notes),
         survive=survive,
         present=market.present,
@@ -445,6 +448,12 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
         is_at_most=has_nodes and any(count == pool.most for pool, count in tried),
         is_interrupted=found.is_interrupted,
     )
+
+
+def _packing_table(packing: ClusterState | None) -> Table:
+    bound = np.flatnonzero(packing.pod_active & (packing.pod_node != PENDING)).tolist() if packing else []
+    places = sorted((packing.pod_key(pod), packing.nodes[packing.pod_node[pod]].name) for pod in bound if packing)
+    return PACKING.table({"pod": pod, "node": node} for pod, node in places)
 
 
 def _beginning(placed: Placed, notes: Sequence[Note]) -> Beginning:

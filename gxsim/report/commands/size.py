@@ -8,7 +8,7 @@ import numpy as np
 from gxsim.loader.node_shape import LABEL
 from gxsim.loader.prices import HOURS_PER_MONTH, money
 from gxsim.plan.scheduled import losses_of
-from gxsim.plan.size import MIXES, NEXT, PACKED, REMOVED, SCHEDULED, Sizing, is_at
+from gxsim.plan.size import MIXES, NEXT, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Sizing, is_at
 from gxsim.plan.size_levels import RESILIENCE, Rows, cost_of, mix_text
 from gxsim.plan.size_limit import LOSS, RESOURCE, RULE, requested_shares
 from gxsim.report.answer import Answer
@@ -123,11 +123,16 @@ def _fewer(answer: Sizing) -> Iterator[str]:
         yield f"No node is needed, and none of the {answer.present} can go."
     if answer.is_proven:
         yield f"No packing frees more while every pod has a place {_after(answer)} (proven)."
+        return
+    limit = f"{_hourly(most)} an hour" if answer.is_priced else counted(round(most), "node")
+    if answer.shortage:
+        yield f"With one more gone, {_short(answer)}."
+    if packed := answer.rows_of(REMOVED_IF_PACKED):
+        proof = "proven" if is_at(answer.cost_of(REMOVED_IF_PACKED), most) else f"none frees more than {limit}"
+        figures = "; ".join(filter(None, (_price(packed), proof)))
+        yield f"With the best packing, {len(packed)} could go if all pods may move, also after a loss ({figures})."
     else:
-        limit = f"{_hourly(most)} an hour" if answer.is_priced else counted(round(most), "node")
-        yield f"No packing frees more than {limit}." + (
-            f" With one more gone, {_short(answer)}." if answer.shortage else ""
-        )
+        yield f"No packing frees more than {limit}."
 
 
 def _after(answer: Sizing) -> str:
