@@ -20,6 +20,7 @@ from gxsim.plan.optimum import optimum
 from gxsim.plan.repacking import unbound
 from gxsim.scheduler import Framework
 from gxsim.state import PENDING
+from gxsim.study.play import Start
 from tests.test_size import QUOTA, RULES, workload, written
 
 SHAPES = [
@@ -157,7 +158,7 @@ def test_a_workload_whose_successor_fails_on_the_clock_stays_and_another_moves(t
 def test_greedy_moves_on_a_cluster_too_large_for_the_solver_keep_replicas_apart_and_end_near_the_bound(tmp_path):
     objects = [workload(f"w{number}", 3, 1 + number % 2, "apart") for number in range(30)]
     case = gxsim.load(written(tmp_path, *objects), nodes(24, cpu=8))
-    layout = movable(gxsim.place(case).state, case.profile).layout
+    layout = movable(Start(case)).layout
     found = optimum(layout, "nodes")
     assert (found.is_exact, found.now, found.bound, found.plan.figure) == (False, 24, 17, 17)
     assert len(set(zip(layout.group.tolist(), found.plan.places.tolist(), strict=True))) == 90

@@ -1,7 +1,7 @@
 """Which pods of a placed cluster an operator can move by an eviction, and why each of the others stays."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 import numpy as np
@@ -13,12 +13,13 @@ from gxsim.model.volume_drivers import is_exclusive
 from gxsim.packing.groups import waiting_in
 from gxsim.packing.layout import Layout
 from gxsim.plan.scale_down import DO_NOT_DISRUPT, SAFE, belongs_to_node
-from gxsim.scheduler import Profile, trial_state
+from gxsim.scheduler import trial_state
 from gxsim.scheduler.plugins.node_unschedulable import CORDON
 from gxsim.scheduler.plugins.taint_toleration import tolerates
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, kind_of, workload_of
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.node_loss_headroom import recreate, volume_within
+from gxsim.study.play import Start
 
 
 class Movable(NamedTuple):
@@ -32,11 +33,12 @@ class Movable(NamedTuple):
     staying: dict[int, str]
 
 
-def movable(state: ClusterState, profile: Profile, held: Mapping[str, str] | None = None) -> Movable:
-    """The pods of *state*; those of the workloads in *held* stay, for the reason that it gives.
+def movable(start: Start, held: Mapping[str, str] | None = None) -> Movable:
+    """The pods at *start*; those of the workloads in *held* stay, for the reason that it gives.
 
     Pods that are being deleted are taken to be gone.
     """
+    state, profile = start.state, start.case.profile
     reasons, staying = _Reasons(state, held or {}), dict[int, str]()
     trial, nodes, rows = trial_state(state), dict[int, int](), dict[int, int]()
     for pod in np.flatnonzero(state.pod_exists & state.pod_terminating & (state.pod_phase <= PHASE_RUNNING)).tolist():
@@ -53,14 +55,17 @@ def movable(state: ClusterState, profile: Profile, held: Mapping[str, str] | Non
         else:
             row = pod if node == PENDING else recreate(trial, pod)
             nodes[row], rows[row] = node, pod
-    layout = Layout(waiting_in(trial, profile), nodes, nodes_that_may_go(state, staying))
+    layout = Layout(waiting_in(trial, profile), nodes, nodes_that_may_go(state, staying, {*start.servers, *start.etcd}))
     return Movable(layout, [rows[row] for row in layout.rows], staying)
 
 
-def nodes_that_may_go(state: ClusterState, staying: Iterable[int]) -> NDArray[np.bool_]:
-    """(nodes,) True for those that are Ready, no servers, and have neither a claimed volume nor a *staying* pod."""
+def nodes_that_may_go(state: ClusterState, staying: Iterable[int], servers: Collection[str]) -> NDArray[np.bool_]:
+    """(nodes,) True for those that are Ready, and have neither a claimed volume nor a *staying* pod.
+
+    The *servers* of the Model stay, as do nodes with the label of one.
+    """
     may_go: NDArray[np.bool_] = state.node_exists & (state.node_ready == READY)
-    may_go &= [node.labels.keys().isdisjoint(ROLES) for node in state.nodes]
+    may_go &= [node.name not in servers and node.labels.keys().isdisjoint(ROLES) for node in state.nodes]
     may_go[[node for pod in staying if (node := int(state.pod_node[pod])) != PENDING]] = False
     may_go[[node for one in state.storage.volumes.values() if one.claim for node in disk_nodes(state, one)]] = False
     return may_go

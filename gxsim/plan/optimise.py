@@ -164,7 +164,7 @@ def optimise(
         raise ScenarioError("optimise", "the input has no pods; give manifests or a snapshot")
     start, held = Start(placed.case, state=placed.state), dict[str, str]()
     for _ in range(MOST_PLANS):
-        pods = movable(placed.state, placed.case.profile, held)
+        pods = movable(start, held)
         optima = {one: optimum(pods.layout, one) for one in GOALS}
         chosen = goal or _first_with_gain(optima)
         plan = optima[chosen].plan
