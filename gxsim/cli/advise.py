@@ -2,13 +2,12 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from gxsim.cli.advice import command_words
-from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.output import Files, Prometheus, Scheduler, Shapes, Since, Strict, Usage, Variables, with_usage
 from gxsim.cli.view import Format, View, with_view
 
 WITHOUT_SERVER = "The commands read no usage from the server; give them its saved answers with -f."
@@ -21,13 +20,9 @@ def advise(
         list[str] | None,
         typer.Option(help="Nodes to try in place of the workers: m6i.xlarge, or cpu=8,memory=32Gi,price=0.38."),
     ] = None,
-    usage: Annotated[
-        bool, typer.Option("--usage", help="Answer by what pods use: -f takes kubectl top, Prometheus answers, CSV.")
-    ] = False,
-    prometheus: Annotated[
-        str, typer.Option(metavar="URL", help="Read usage from this server; a token from GXSIM_PROMETHEUS_TOKEN.")
-    ] = "",
-    since: Annotated[str, typer.Option(help="The period to read from --prometheus; 7d unless given.")] = "",
+    usage: Usage = False,
+    prometheus: Prometheus = "",
+    since: Since = "",
     most: Annotated[int, typer.Option(min=0, help="Most losses of a node, and of a zone; 0: by the pods.")] = 0,
     tries: Annotated[int, typer.Option(min=0, help="Most changes to try for each goal; 0: by the pods.")] = 0,
     node_shape: Shapes = None,
@@ -50,11 +45,7 @@ def advise(
     from gxsim.report.commands.advise import advise_answer
     from gxsim.study.case import case_of
 
-    inputs: list[str | Path] = [*filename]
-    if prometheus or since:
-        from gxsim.loader.prometheus_server import queried_usage
-
-        inputs.append(queried_usage(prometheus, since))
+    inputs = with_usage(filename, prometheus, since)
     case = case_of(inputs, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
     answer = ask(case, shape or (), usage=usage, namespace=view.namespace, most=most, tries=tries)
     options: dict[str, Sequence[object] | None] = {

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.edits import Edits, with_edits
-from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.output import Files, Prometheus, Scheduler, Shapes, Since, Strict, Usage, Variables, with_usage
 from gxsim.cli.view import View, with_view
 from gxsim.progress import SIMULATE, step
 
@@ -28,13 +28,9 @@ def headroom(
     by: Annotated[str, typer.Option(help="Node label to tell domains apart by.")] = "",
     max_limit: Annotated[int, typer.Option(min=1, help="Most copies to try of what is not a plain pod.")] = 1000,
     ignore_quota: Annotated[bool, typer.Option(help="Leave ResourceQuotas out.")] = False,
-    usage: Annotated[
-        bool, typer.Option("--usage", help="Answer by what pods use: -f takes kubectl top, Prometheus answers, CSV.")
-    ] = False,
-    prometheus: Annotated[
-        str, typer.Option(metavar="URL", help="Read usage from this server; a token from GXSIM_PROMETHEUS_TOKEN.")
-    ] = "",
-    since: Annotated[str, typer.Option(help="The period to read from --prometheus; 7d unless given.")] = "",
+    usage: Usage = False,
+    prometheus: Prometheus = "",
+    since: Since = "",
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -56,11 +52,7 @@ def headroom(
     from gxsim.study.case import case_of
 
     variables = variables_of(set_var)
-    inputs: list[str | Path] = [*filename]
-    if prometheus or since:
-        from gxsim.loader.prometheus_server import queried_usage
-
-        inputs.append(queried_usage(prometheus, since))
+    inputs = with_usage(filename, prometheus, since)
     case = case_of(inputs, node_shape or (), variables, scheduler_config, strict=strict)
     with step(SIMULATE, "node failures"):
         answer = ask(

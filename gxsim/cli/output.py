@@ -59,6 +59,22 @@ Variables = Annotated[
 Runs = Annotated[
     int, typer.Option(help="Play so many runs with one seed each, in parallel, and give the ranges of the times.")
 ]
+Usage = Annotated[
+    bool, typer.Option("--usage", help="Answer by what pods use: -f takes kubectl top, Prometheus answers, CSV.")
+]
+Prometheus = Annotated[
+    str, typer.Option(metavar="URL", help="Read usage from this server; a token from GXSIM_PROMETHEUS_TOKEN.")
+]
+Since = Annotated[str, typer.Option(help="The period to read from --prometheus; 7d unless given.")]
+
+
+def with_usage(files: list[Path], prometheus: str, since: str) -> list[str | Path]:
+    """*files* and the usage on the server *prometheus*, if one is named; raises ScenarioError."""
+    if not (prometheus or since):
+        return [*files]
+    from gxsim.loader.prometheus_server import queried_usage  # start-up time
+
+    return [*files, queried_usage(prometheus, since)]
 
 
 def case_from(
