@@ -36,6 +36,7 @@ from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.scheduled import Shortage, losses_of, shortage_of
 from gxsim.plan.size_levels import LEVELS, RESILIENCE, Rows, level_row, unreached_row
 from gxsim.plan.size_limit import LOSS, Fewer, Limit, nodes_left
+from gxsim.progress import PLACE, SIMULATE, step
 from gxsim.state import PENDING, ClusterState, workload_of
 from gxsim.study.beginning import Beginning, refused_pods
 from gxsim.study.case import Input, case_of
@@ -214,6 +215,7 @@ class _Market:
         self._more: dict[Survive, Sizing] = {}
         self._fewer: dict[Survive, Sizing] = {}
 
+    @step(SIMULATE, "numbers of nodes")
     def answer(self, loss: Survive) -> Sizing:
         """The nodes that can go where those of the input survive *loss*, else the nodes to add."""
         if self._pools.present and not shortage_of(self._present[1], self._case.profile, loss, self._left_out):
@@ -334,6 +336,7 @@ def _has_zone_rules(case: Case) -> bool:
     return ZONE in {*(term.topology_key for term in terms), *(rule.topology_key for rule in hard)}
 
 
+@step(PLACE)
 def _probe(market: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[str], list[Note]]:
     """The pods on the nodes of the input and one of each pool; those for which no node is bought, and a note on them.
 
