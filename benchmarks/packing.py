@@ -46,7 +46,7 @@ def plain_pods() -> list[Object]:
 
 
 INPUTS: dict[str, tuple[Callable[[], list[Object]], str, int]] = {  # objects, the shape of the nodes, their number
-    "700 realistic pods": (lambda: without_nodes(100), SHAPE, 60),
+    "700 realistic pods": (lambda: without_nodes(100), SHAPE, 66),
     "7 000 realistic pods": (lambda: without_nodes(1_000), SHAPE, 570),
     "10 800 plain pods of 20 sizes": (plain_pods, "cpu=2500m,memory=4400Mi", 1_000),
 }
