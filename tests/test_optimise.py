@@ -83,7 +83,9 @@ def test_figures_and_fewest_moves_are_those_of_an_exhaustive_search(tmp_path_fac
     }
     answer, placements = optimise(case), [present, *all_placements(case)]
     assert not answer.failure
-    assert not len(answer.staying)
+    if len(answer.staying):  # on the clock, a pod that is ending still draws its successor to its own domain
+        assert {"near", "together"} & {rule for _, _, rule in workloads}
+        return
     for goal, row in goals_of(answer).items():
         keeps = np.greater_equal if goal == "pending" else np.equal
         states = [state for state in placements if keeps(nodes_by_owner(state).sum(axis=1), now.sum(axis=1)).all()]
@@ -123,7 +125,7 @@ def test_a_pending_pod_gets_room_by_a_move_that_the_scheduler_would_not_make(tmp
 
 def test_a_swap_between_full_nodes_is_the_best_placement_and_no_plan(asked):
     objects = [workload("a", 2, 5), workload("b", 2, 4), workload("c", 1, 2)]
-    said = "0 of 1 Pending pod would fit by single moves; 1 if all pods may move at the same time (proven)."
+    said = "0 of 1 Pending pod would fit; the best placement reaches 1 (proven), but no order of single moves to it"
     assert asked(objects, nodes(2, cpu=10), "--goal", "pending").startswith(said)
 
 
@@ -191,3 +193,43 @@ def test_patches_are_rolled_out_in_a_running_cluster(tmp_path):
     answer = running.optimise(patches=True).answer
     assert goals_of(answer)["nodes"]["reached"] == 2
     assert (answer.patches.rolled_out, answer.patches.figure) == (True, 2)
+
+
+def in_snapshot(tmp_path, pods, *objects):
+    """A snapshot of two nodes with *objects*; *pods* are each a workload, its node, and whether it is ready."""
+    listed = [*objects]
+    for number, (owner, node, is_ready) in enumerate(pods):
+        metadata = {"name": f"{owner['metadata']['name']}-{number}", "uid": str(number)}
+        if owner in objects:
+            reference = {"apiVersion": "apps/v1", "kind": owner["kind"], "name": owner["metadata"]["name"], "uid": "o"}
+            metadata["ownerReferences"] = [reference | {"controller": True}]
+        template, ready = owner["spec"]["template"], [{"type": "Ready", "status": str(is_ready)}]
+        pod = {"metadata": template["metadata"] | metadata, "spec": template["spec"] | {"nodeName": node}}
+        listed.append({"apiVersion": "v1", "kind": "Pod", "status": {"phase": "Running", "conditions": ready}} | pod)
+    return gxsim.load(written(tmp_path, *listed), nodes(2))
+
+
+def replica_set(*arguments):
+    return workload(*arguments) | {"kind": "ReplicaSet"}
+
+
+def test_a_pod_that_one_which_stays_requires_beside_itself_stays_and_counts_in_the_load(tmp_path):
+    needed, bare = replica_set("a", 1, 2), workload("b", 1, 2, "near")
+    answer = optimise(in_snapshot(tmp_path, [(needed, "n-0", True), (bare, "n-0", True)], needed))
+    assert answer.staying.columns["why"][0] == "default/b-1 stays, and requires it beside itself"
+    assert (goals_of(answer)["load"]["now"], goals_of(answer)["load"]["bound"]) == (100, 100)
+
+
+def test_a_budget_that_is_met_lets_a_pod_go_that_is_not_ready(tmp_path):
+    own = replica_set("a", 2, 1)
+    case = in_snapshot(tmp_path, [(own, "n-0", True), (own, "n-1", False)], own, budget("a", minAvailable=1))
+    assert optimise(case).planned_moves.columns["pod"] == ["default/a-1"]
+
+
+def test_patches_name_the_services_that_their_rollout_interrupts(tmp_path):
+    own = workload("a", 2, 1)
+    own["spec"]["strategy"] = {"type": "Recreate"}
+    spec = {"selector": {"app": "a"}, "ports": [{"port": 80}]}
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a"}, "spec": spec}
+    running = gxsim.cluster(written(tmp_path, own, service), node_shapes=nodes(2)).scale("a", 3)
+    assert [name for name, _ in running.optimise(patches=True).answer.patches.gaps_s] == ["default/a"]

@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass, field
 
 from gxsim.controllers.deletion import delete_pod
-from gxsim.controllers.disruption import Budgets, covering
+from gxsim.controllers.disruption import Budget, Budgets, covering
 from gxsim.controllers.informer import TOLERANCE_S, Informer
 from gxsim.model.cluster import PodDisruptionBudget
 from gxsim.model.control_plane import ControlPlane
@@ -141,7 +141,7 @@ class Eviction:
     def evict(self, state: ClusterState, pod: int, now: float) -> Refusal | None:
         """Delete *pod* if its budget allows it; else say why not."""
         budgets = covering(state, pod)
-        if budgets and not _is_unguarded(state, pod):
+        if budgets and not is_unguarded(state, pod):
             if len(budgets) > 1:
                 return Refusal(INTERNAL_SERVER_ERROR, AMBIGUOUS)
             refusal = self._ask(state, pod, budgets[0])
@@ -156,8 +156,7 @@ class Eviction:
     def _ask(self, state: ClusterState, pod: int, budget: PodDisruptionBudget) -> Refusal | None:
         """What the pod's budget says; a pod that is not ready may pass without being counted."""
         status = self.budgets.status(state, budget)
-        always = budget.unhealthy_pod_eviction_policy == "AlwaysAllow"
-        if not state.pod_ready[pod] and (always or status.current_healthy >= status.desired_healthy > 0):
+        if not state.pod_ready[pod] and passes_unready(budget, status):
             return None
         if status.disruptions_allowed < 1:
             why = f"needs {status.desired_healthy} healthy pods and has {status.current_healthy} currently"
@@ -169,11 +168,17 @@ class Eviction:
         return None
 
 
+def passes_unready(budget: PodDisruptionBudget, status: Budget) -> bool:
+    """Whether *budget*, which has this *status*, lets pods go that are not ready."""
+    always = budget.unhealthy_pod_eviction_policy == "AlwaysAllow"
+    return always or status.current_healthy >= status.desired_healthy > 0
+
+
 def _is_idle(drain: Drain, pod: int, still_s: float) -> bool:
     return pod in drain.refused and drain.refused[pod].time_s > still_s
 
 
-def _is_unguarded(state: ClusterState, pod: int) -> bool:
+def is_unguarded(state: ClusterState, pod: int) -> bool:
     """Whether budgets do not count for the pod: it has not started, is over, or is deleted already (canIgnorePDB)."""
     phase = state.pod_phase[pod]
     return bool(phase == PHASE_PENDING or phase > PHASE_RUNNING or state.pod_terminating[pod])

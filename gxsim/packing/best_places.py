@@ -64,7 +64,7 @@ class BestPlaces:
             program.row([(figure, 1), *((is_kept, -1) for is_kept in kept.values())], least=staying)
         elif goal == LOAD:
             staying_loads = layout.loads(np.zeros_like(waiting.free))
-            for node in np.flatnonzero(layout.is_open).tolist():
+            for node in np.flatnonzero(waiting.state.node_exists).tolist():
                 for column, resource in enumerate((CPU, MEMORY)):
                     terms = model.weighted(node, 100 * requests[:, resource] / layout.offered[node, column])
                     program.row([*terms, (figure, -1)], most=-staying_loads[node, column])

@@ -58,14 +58,19 @@ class Waiting(NamedTuple):
 
     def means(self, term: PodAffinityTerm, own: PodTemplate, other: PodTemplate) -> bool:
         """Whether the *term* of pods like *own* is about those like *other*."""
-        labels = self.state.cluster.namespaces.get(other.namespace, {})
-        return term.covers(other.namespace, labels) and term.selects(own.labels, other.labels)
+        return is_meant(self.state, term, own, other)
 
     def is_alone(self, group: Group, key: str = HOSTNAME) -> bool:
         """Whether no two pods of *group* share a node, or a domain of *key*."""
         own = group.template
         terms = (term for term in own.pod_anti_affinity.required if term.topology_key == key)
         return (bool(own.host_ports) and key == HOSTNAME) or any(self.means(term, own, own) for term in terms)
+
+
+def is_meant(state: ClusterState, term: PodAffinityTerm, own: PodTemplate, other: PodTemplate) -> bool:
+    """Whether the *term* of pods like *own* is about those like *other* in *state*."""
+    labels = state.cluster.namespaces.get(other.namespace, {})
+    return term.covers(other.namespace, labels) and term.selects(own.labels, other.labels)
 
 
 def waiting_in(state: ClusterState, profile: Profile) -> Waiting:

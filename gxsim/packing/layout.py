@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from gxsim.packing.groups import Waiting
 from gxsim.packing.patterns import MOST_SETS, Floats, Ints
-from gxsim.state import CPU, MEMORY, PENDING, READY
+from gxsim.state import CPU, MEMORY, PENDING
 
 NODES, PENDING_PODS, LOAD = "nodes", "pending", "load"
 GOALS = (NODES, PENDING_PODS, LOAD)  # nodes in use, Pending pods, percent requested on the fullest node
@@ -37,7 +37,6 @@ class Layout:
         self.is_open[self.places[self.places != PENDING]] = True
         for group in groups:
             self.is_open |= group.allowed
-        self.is_open &= state.node_exists & (state.node_ready == READY)
 
     def used(self, places: Ints) -> Ints:
         """(nodes, resources) what the pods request at *places*."""
@@ -50,9 +49,9 @@ class Layout:
         return np.asarray(self.may_go & (np.bincount(places + 1, minlength=len(self.may_go) + 1)[1:] == 0))
 
     def loads(self, used: Ints) -> Floats:
-        """(nodes, 2) the percent of CPU and memory that is requested; 0 where no pod can come or go."""
+        """(nodes, 2) the percent of CPU and memory that is requested."""
         requested = (self.waiting.state.requested + used[:, : len(self.waiting.state.resources)])[:, [CPU, MEMORY]]
-        return np.asarray(100 * requested / self.offered * self.is_open[:, None])
+        return np.asarray(100 * requested / self.offered * self.waiting.state.node_exists[:, None])
 
     def free_below(self, percent: float) -> Ints:
         """(nodes, resources) what is free for the pods if each node is to stay below *percent*."""
@@ -85,6 +84,29 @@ class Layout:
                 allowed = allowed | np.isin(np.arange(len(allowed)), own)
             groups += [group._replace(pods=pods, allowed=allowed)] * bool(pods)
         return self.waiting._replace(groups=groups, free=np.maximum(self.waiting.free, self.used(self.places)))
+
+    @cached_property
+    def keys_of_others(self) -> dict[int, set[str]]:
+        """By group, the topology keys of the affinity terms, and of the spreads of others, that count its pods."""
+        waiting, keys, in_namespace = self.waiting, defaultdict[int, set[str]](set), defaultdict[str, list[int]](list)
+        templates = [group.template for group in waiting.groups]
+        for row, template in enumerate(templates):
+            in_namespace[template.namespace].append(row)
+        for own in templates:
+            for term in own.pod_affinity.required:
+                for row in (row for row, other in enumerate(templates) if waiting.means(term, own, other)):
+                    keys[row].add(term.topology_key)
+            for rule in own.topology_spread_constraints:
+                is_hard = rule.when_unsatisfiable == "DoNotSchedule"
+                for row in in_namespace[own.namespace] if is_hard and rule.selector else ():
+                    other = templates[row]
+                    if (
+                        rule.selector
+                        and rule not in other.topology_spread_constraints
+                        and rule.selector.matches(other.labels)
+                    ):
+                        keys[row].add(rule.topology_key)
+        return keys
 
     def least_load(self) -> int:
         """The percent below which no placement gets the fullest node: by what stays, single pods, and means.

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.model.node import HOSTNAME
+from gxsim.model.node import HOSTNAME, Node
 from gxsim.packing.layout import LOAD, NODES, whole_percent
 from gxsim.packing.patterns import Ints
 from gxsim.plan.edited import edited_cluster
@@ -15,6 +15,7 @@ from gxsim.plan.edits import Documents, Edit
 from gxsim.plan.movable import Movable
 from gxsim.plan.place import Placed, place_case
 from gxsim.plan.revisions import Revision
+from gxsim.plan.rollouts import gap_s
 from gxsim.plan.scale_down import belongs_to_node
 from gxsim.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, roots, workload_of
 
@@ -29,41 +30,45 @@ TERMS = (
 class Patches(NamedTuple):
     """Strategic merge *patches*, with which the scheduler reaches *figure*; None: pods lose their nodes by them.
 
-    They are *rolled_out* where the input says where its pods run; else all pods are placed anew.
+    They are *rolled_out* where the input says where its pods run; else all pods are placed anew. *gaps_s* has the
+    Services that the rollout leaves without a ready endpoint, and for how long. They *confine* pods to their nodes, or
+    only keep them off those that are emptied.
     """
 
     patches: list[dict[str, Any]]
     figure: int | None
-    rolled_out: bool
+    rolled_out: bool = False
+    gaps_s: tuple[tuple[str, float], ...] = ()
+    confine: bool = True
 
 
-def patches_for(placed: Placed, pods: Movable, goal: str, places: Ints) -> Patches:
-    """The patches that confine each workload of *pods* to the nodes that it has at *places*."""
+def patches_for(placed: Placed, pods: Movable, goal: str, places: Ints, *, confine: bool) -> Patches:
+    """The patches that *confine* each workload of *pods* to its nodes at *places*, or keep it off the emptied ones."""
     case, layout = placed.case, pods.layout
     is_running = case.placement is not None or any(pod.node_name for pod in case.cluster.pods)
     nodes, moving = placed.state.pod_node.astype(np.int64), np.array(pods.rows, np.intp)
     nodes[moving] = places
-    hosts = _hosts(placed.state, nodes, moving[places != layout.places] if is_running else moving)
+    is_moved = (places != layout.places) & (layout.places != PENDING)
+    hosts = _hosts(placed.state, nodes, moving[is_moved] if is_running else moving)
+    emptied = [_host(placed.state.nodes[node]) for node in np.flatnonzero(layout.emptied(places)).tolist()]
     first, patches = Revision.first(case), list[dict[str, Any]]()
 
     def patched(documents: Documents) -> Documents:
         result, last = [*documents], {one.identity[1:]: row for row, one in enumerate(documents) if one.identity}
         for key in sorted(hosts.keys() & last.keys()):
             value = documents[last[key]].value
-            terms = _terms(value, hosts[key])
+            terms = _terms(value, *(("In", hosts[key]) if confine else ("NotIn", emptied)))
             result[last[key]] = documents[last[key]].with_value(_with(value, TERMS, terms))
             metadata = {"name": key[2], "namespace": key[1]}
             patches.append(_with({"apiVersion": "apps/v1", "kind": key[0], "metadata": metadata}, TERMS, terms))
         return result
 
     revision = first.edited([Edit(name="patches", apply=patched)])
-    if is_running:
-        after = revision.placed.state
-    else:
-        after = place_case(
-            replace(case, cluster=edited_cluster(case.cluster, first.documents, revision.documents))
-        ).state
-    return Patches(patches, _figure(after, placed.state, pods, goal), is_running)
+    if not is_running:
+        anew = place_case(replace(case, cluster=edited_cluster(case.cluster, first.documents, revision.documents)))
+        return Patches(patches, _figure(anew.state, placed.state, pods, goal), confine=confine)
+    gaps_s = tuple((row["service"], gap_s(row)) for row in revision.rolled_out.interrupted)
+    return Patches(patches, _figure(revision.placed.state, placed.state, pods, goal), True, gaps_s, confine)
 
 
 def _hosts(state: ClusterState, nodes: Ints, pods: Ints) -> dict[Key, list[str]]:
@@ -71,16 +76,19 @@ def _hosts(state: ClusterState, nodes: Ints, pods: Ints) -> dict[Key, list[str]]
     root, names = roots(state), defaultdict[Key, set[str]](set)
     is_meant = state.pod_active & (nodes != PENDING) & (root != NO_OWNER) & np.isin(root, root[pods])
     for pod in np.flatnonzero(is_meant).tolist():
-        node = state.nodes[nodes[pod]]
-        names[state.owners[root[pod]].full_key].add(node.labels.get(HOSTNAME, node.name))
+        names[state.owners[root[pod]].full_key].add(_host(state.nodes[nodes[pod]]))
     return {key: sorted(own) for key, own in names.items() if key[0] in PATCHED_KINDS}
 
 
-def _terms(manifest: Any, hosts: list[str]) -> list[dict[str, Any]]:
-    """The terms of the node affinity of *manifest*, each confined to *hosts*; a patch replaces the whole list."""
+def _host(node: Node) -> str:
+    return node.labels.get(HOSTNAME, node.name)
+
+
+def _terms(manifest: Any, operator: str, hosts: list[str]) -> list[dict[str, Any]]:
+    """The terms of the node affinity of *manifest*, each with a rule on *hosts*; a patch replaces the whole list."""
     for name in TERMS:
         manifest = (manifest or {}).get(name)
-    confined = {"key": HOSTNAME, "operator": "In", "values": hosts}
+    confined = {"key": HOSTNAME, "operator": operator, "values": hosts}
     return [
         {**term, "matchExpressions": [*(term.get("matchExpressions") or ()), confined]} for term in manifest or [{}]
     ]
@@ -97,7 +105,7 @@ def _figure(state: ClusterState, before: ClusterState, pods: Movable, goal: str)
         return None
     layout = pods.layout
     if goal == LOAD:
-        return whole_percent((100 * state.requested[:, [CPU, MEMORY]] / layout.offered)[layout.is_open].max())
+        return whole_percent((100 * state.requested[:, [CPU, MEMORY]] / layout.offered)[state.node_exists].max())
     if goal == NODES:
         running = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
         others = [pod for pod in running if not belongs_to_node(state, pod)]

@@ -1,19 +1,21 @@
 """Which pods of a placed cluster an operator can move by an eviction, and why each of the others stays."""
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.controllers.disruption import covering, key, live_budgets
+from gxsim.controllers.disruption import budget_status, covering, key, live_budgets
+from gxsim.controllers.eviction import is_unguarded, passes_unready
 from gxsim.loader.servers import ROLES
 from gxsim.model.volume_drivers import is_exclusive
-from gxsim.packing.groups import waiting_in
+from gxsim.packing.groups import is_meant, waiting_in
 from gxsim.packing.layout import Layout
 from gxsim.plan.scale_down import DO_NOT_DISRUPT, SAFE, belongs_to_node
 from gxsim.scheduler import trial_state
+from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugins.node_unschedulable import CORDON
 from gxsim.scheduler.plugins.taint_toleration import tolerates
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, kind_of, workload_of
@@ -39,24 +41,46 @@ def movable(start: Start, held: Mapping[str, str] | None = None) -> Movable:
     Pods that are being deleted are taken to be gone.
     """
     state, profile = start.state, start.case.profile
-    reasons, staying = _Reasons(state, held or {}), dict[int, str]()
+    staying = _staying(state, _Reasons(state, held or {}))
     trial, nodes, rows = trial_state(state), dict[int, int](), dict[int, int]()
     for pod in np.flatnonzero(state.pod_exists & state.pod_terminating & (state.pod_phase <= PHASE_RUNNING)).tolist():
         trial.delete(pod)
     for pod in np.flatnonzero(state.pod_active).tolist():
         node = int(state.pod_node[pod])
-        if node == PENDING and state.templates[state.pod_template[pod]].scheduling_gates:
-            staying[pod] = "it has a scheduling gate"
+        if node == PENDING and pod in staying:
             trial.delete(pod)
-        elif node != PENDING and belongs_to_node(state, pod):
-            continue
-        elif node != PENDING and (why := reasons.of(pod)):
-            staying[pod] = why
-        else:
+        elif node == PENDING or not (pod in staying or belongs_to_node(state, pod)):
             row = pod if node == PENDING else recreate(trial, pod)
             nodes[row], rows[row] = node, pod
-    layout = Layout(waiting_in(trial, profile), nodes, nodes_that_may_go(state, staying, {*start.servers, *start.etcd}))
+    waiting = waiting_in(trial, profile)
+    groups = [group._replace(allowed=group.allowed & (state.node_ready == READY)) for group in waiting.groups]
+    may_go = nodes_that_may_go(state, staying, {*start.servers, *start.etcd})
+    layout = Layout(waiting._replace(groups=groups), nodes, may_go)
     return Movable(layout, [rows[row] for row in layout.rows], staying)
+
+
+def _staying(state: ClusterState, reasons: "_Reasons") -> dict[int, str]:
+    """Why pods stay, by their rows; also those that the required affinity of such a pod needs where they are."""
+    pods = np.flatnonzero(state.pod_active).tolist()
+    of_nodes = {pod for pod in pods if state.pod_node[pod] != PENDING and belongs_to_node(state, pod)}
+    staying = {pod: why for pod in pods if pod not in of_nodes and (why := reasons.of(pod))}
+    fixed = sorted(of_nodes | {pod for pod in staying if state.pod_node[pod] != PENDING})
+    for pod in fixed:  # which grows
+        for neighbours in _neighbours(state, pod):
+            if neighbours and not any(other in staying or other in of_nodes for other in neighbours):
+                staying[neighbours[0]] = f"{state.pod_key(pod)} stays, and requires it beside itself"
+                fixed.append(neighbours[0])
+    return staying
+
+
+def _neighbours(state: ClusterState, pod: int) -> Iterator[list[int]]:
+    """For each term of the required affinity of *pod*, the other pods that meet it."""
+    own = state.templates[state.pod_template[pod]]
+    for term in own.pod_affinity.required:
+        codes = NodeTable(state).topology(term.topology_key).codes
+        is_near = state.pod_active & (state.pod_node != PENDING) & (codes[state.pod_node] == codes[state.pod_node[pod]])
+        near = ((other, state.templates[state.pod_template[other]]) for other in np.flatnonzero(is_near).tolist())
+        yield [other for other, template in near if other != pod and is_meant(state, term, own, template)]
 
 
 def nodes_that_may_go(state: ClusterState, staying: Iterable[int], servers: Collection[str]) -> NDArray[np.bool_]:
@@ -82,9 +106,11 @@ class _Reasons:
         self._users = Counter(f"{one.namespace}/{name}" for one in templates for name in one.lasting_claims)
 
     def of(self, pod: int) -> str:
-        """Empty where *pod*, which has a node, can be moved."""
+        """Empty where *pod* can be moved, or can get a node."""
         state = self.state
         template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
+        if node == PENDING:
+            return "it has a scheduling gate" if template.scheduling_gates else ""
         if state.pod_owner[pod] == NO_OWNER:
             return "no controller makes it anew"
         if state.node_ready[node] != READY:
@@ -102,11 +128,15 @@ class _Reasons:
         return self._of_budgets(pod) or self._of_claims(pod) or self.held.get(workload_of(state, pod), "")
 
     def _of_budgets(self, pod: int) -> str:
-        budgets = covering(self.state, pod)
+        state = self.state
+        budgets = [] if is_unguarded(state, pod) else covering(state, pod)
         if len(budgets) > 1:
             return "it has several disruption budgets, which the eviction API refuses"
-        is_blocked = budgets and self._allowed[key(budgets[0])] < 1
-        return f"the disruption budget {budgets[0].name} allows no eviction" if is_blocked else ""
+        if not budgets or self._allowed[key(budgets[0])] > 0:
+            return ""
+        if not state.pod_ready[pod] and passes_unready(budgets[0], budget_status(state, budgets[0])):
+            return ""
+        return f"the disruption budget {budgets[0].name} allows no eviction"
 
     def _of_claims(self, pod: int) -> str:
         template, claims = self.state.templates[self.state.pod_template[pod]], self.state.storage.claims

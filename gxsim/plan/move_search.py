@@ -1,6 +1,5 @@
 """Few moves that better a placement of any size, found greedily; ``packing/best_places.py`` is exact for small ones."""
 
-from collections import defaultdict
 from collections.abc import Callable, Iterator
 
 import numpy as np
@@ -22,7 +21,6 @@ class MoveSearch:
 
     def __init__(self, layout: Layout):
         self.layout, self.mover = layout, Mover(layout)
-        self._keys = _keys_of_others(layout)
         self._nodes = NodeTable(self.mover.state)
 
     def targets(self, goal: str, bound: int, progress: Callable[[int], None]) -> dict[int, int]:
@@ -124,7 +122,7 @@ class MoveSearch:
         mover, group = self.mover, int(self.layout.group[pod])
         has_spread = self.layout.waiting.groups[group].has_spread
         spread = mover.framework.prepared(mover.rows[pod], PodTopologySpread.name) if has_spread else None
-        keys = {*self._keys.get(group, ())}
+        keys = {*self.layout.keys_of_others.get(group, ())}
         for rule, _, _, layout, counts in spread.hard if spread else ():
             if layout.codes[source] >= 0 and counts[:-1].max() - counts[layout.codes[source]] > rule.max_skew:
                 keys.add(rule.topology_key)
@@ -146,26 +144,3 @@ class MoveSearch:
                     return True
             mover.undo(before)
         return False
-
-
-def _keys_of_others(layout: Layout) -> dict[int, set[str]]:
-    """By group, the topology keys of the affinity terms, and of the spreads of other groups, that count its pods."""
-    waiting, keys, in_namespace = layout.waiting, defaultdict[int, set[str]](set), defaultdict[str, list[int]](list)
-    templates = [group.template for group in waiting.groups]
-    for row, template in enumerate(templates):
-        in_namespace[template.namespace].append(row)
-    for own in templates:
-        for term in own.pod_affinity.required:
-            for row in (row for row, other in enumerate(templates) if waiting.means(term, own, other)):
-                keys[row].add(term.topology_key)
-        for rule in own.topology_spread_constraints:
-            is_hard = rule.when_unsatisfiable == "DoNotSchedule"
-            for row in in_namespace[own.namespace] if is_hard and rule.selector else ():
-                other = templates[row]
-                if (
-                    rule.selector
-                    and rule not in other.topology_spread_constraints
-                    and rule.selector.matches(other.labels)
-                ):
-                    keys[row].add(rule.topology_key)
-    return keys

@@ -1,6 +1,6 @@
 """Moves pods one at a time, each only to where the scheduler's own filters let it; no clock runs."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 import numpy as np
@@ -135,10 +135,13 @@ class Mover:
                 refused.add(group)
 
 
-def plan_to(layout: Layout, goal: str, targets: Mapping[int, int], *, is_steered: bool = True) -> Plan:
+def plan_to(
+    layout: Layout, goal: str, targets: Mapping[int, int], *, is_steered: bool = True, is_whole: bool = False
+) -> Plan:
     """The moves of pods to their *targets* in an order that works, as far as they lower the figure of *goal*.
 
     Pending pods get a node from the scheduler as soon as one has room. Unless it *is_steered*, all others do, too.
+    A plan that *is_whole* has all moves or none, as a part of them may leave pods apart that belong together.
     """
     mover, places = Mover(layout), layout.places.copy()
     places[[*targets]] = [*targets.values()]
@@ -151,7 +154,8 @@ def plan_to(layout: Layout, goal: str, targets: Mapping[int, int], *, is_steered
         return Plan([*mover.moves], mover.places.copy(), figure, closed, is_steered)
 
     mover.place_pending()
-    best, detours = plan(), set[int]()
+    first = best = plan()
+    detours = set[int]()
 
     def is_moved(pod: int, choose: Choice) -> bool:
         nonlocal best
@@ -173,13 +177,9 @@ def plan_to(layout: Layout, goal: str, targets: Mapping[int, int], *, is_steered
                 break
             detours.add(pod)
             left = [pod for pod in left if mover.places[pod] != targets[pod]]
-    if not left and layout.figure(goal, mover.places, mover.used) == best.figure and _has_affinity(layout, mover.moves):
-        return plan()  # the later moves bring pods together again
+    if is_whole:
+        return first if left else plan()
     return best
-
-
-def _has_affinity(layout: Layout, moves: Iterable[Move]) -> bool:
-    return any(layout.waiting.groups[layout.group[move.pod]].template.pod_affinity.required for move in moves)
 
 
 def passes_filters(layout: Layout, places: Ints) -> bool:

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 from math import inf
 from operator import itemgetter
 from pathlib import Path
@@ -180,10 +181,16 @@ def optimise(
 
 
 def _patches(placed: Placed, pods: Movable, found: Optimum) -> Patches:
-    """Those of the best placement, or of that after the moves if these gain more; none without a gain."""
-    candidates = [found.places, *[found.plan.places] * (found.best < found.plan.figure < found.now)]
-    tried = [patches_for(placed, pods, found.goal, places) for places in candidates if found.best < found.now]
-    best = min(tried, key=lambda one: inf if one.figure is None else one.figure, default=Patches([], found.now, False))
+    """The first that reach the best placement, else those that gain most; none without a gain."""
+    best = None
+    places = [found.places, *[found.plan.places] * (found.best < found.plan.figure < found.now)]
+    for confine, own in product((False, True) if found.goal == NODES else (True,), places * (found.best < found.now)):
+        tried = patches_for(placed, pods, found.goal, own, confine=confine)
+        best = min(best or tried, tried, key=lambda one: inf if one.figure is None else one.figure)
+        if best.figure == found.best:
+            break
+    if best is None:
+        return Patches([], found.now)
     return best if best.figure is not None and best.figure < found.now else best._replace(patches=[])
 
 

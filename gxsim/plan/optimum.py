@@ -50,11 +50,15 @@ def optimum(layout: Layout, goal: str) -> Optimum:
         if found.best > found.bound and goal != LOAD:
             found = _packed(found, layout, fewest)
     plan = found.plan
-    if plan.moves and plan.is_steered:
+    if plan.moves and not any(layout.group[move.pod] in layout.keys_of_others for move in plan.moves):
         targets = {move.pod: move.target for move in plan.moves}
         plan = min(plan_to(layout, goal, targets, is_steered=False), plan, key=_rank)
     fewest_moves = max(found.fewest_moves, layout.fewest_moves(goal, plan.figure), bool(plan.moves))
-    return found._replace(plan=plan, fewest_moves=min(fewest_moves, len(plan.moves)))
+    if plan.figure < found.best:
+        found = found._replace(best=plan.figure, places=plan.places)
+    return found._replace(
+        plan=plan, bound=min(found.bound, found.best), fewest_moves=min(fewest_moves, len(plan.moves))
+    )
 
 
 def bound_of(layout: Layout, goal: str) -> int:
@@ -102,7 +106,10 @@ def _with(found: Optimum, layout: Layout, places: Ints) -> Optimum:
     """*found* with *places*, and with the plan towards them, where these are better."""
     goal, moved = found.goal, np.flatnonzero(places != layout.places).tolist()
     moved.sort(key=lambda pod: -layout.sizes[pod])
-    figure, plan = layout.figure(goal, places), plan_to(layout, goal, {pod: int(places[pod]) for pod in moved})
+    groups = {int(layout.group[pod]) for pod in moved}
+    is_whole = any(row in layout.keys_of_others or layout.waiting.groups[row].has_spread for row in groups)
+    figure = layout.figure(goal, places)
+    plan = plan_to(layout, goal, {pod: int(places[pod]) for pod in moved}, is_whole=is_whole)
     if _rank(plan) < _rank(found.plan):
         found = found._replace(plan=plan)
     if found.plan.figure <= min(found.best, figure):

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
+from math import inf
 from typing import Any, NamedTuple
 
 import msgspec
@@ -24,11 +25,11 @@ TITLES = {NODES: "nodes in use", PENDING_PODS: "Pending pods", LOAD: "fullest no
 def optimise_answer(answer: Optimised) -> Answer:
     """The chosen goal with its moves, then the other goals."""
     goals = {one["goal"]: one for one in answer.goals.rows()}
+    chosen = goals[answer.goal]
     others = [one for one in goals.values() if one["goal"] != answer.goal and (one["now"] or one["goal"] == LOAD)]
     return Answer(
-        sentences=[_of_goal(answer, goals[answer.goal]), *_of_moves(answer, goals[answer.goal])],
+        sentences=[_of_goal(answer, chosen), *_of_moves(answer, chosen), *_patches(answer, chosen)],
         lines=[
-            *_patches(answer, goals[answer.goal]),
             *_costs(answer),
             *(_of_goal(answer, one) for one in others),
             *_staying(answer),
@@ -63,7 +64,8 @@ def _of_goal(answer: Optimised, goal: Row) -> str:
     if goal["best"] == goal["reached"]:
         return f"{reached}; no better placement was found, and the bound is {terms(goal['bound'])}."
     proof = "proven" if goal["best"] == goal["bound"] else f"the bound is {terms(goal['bound'])}"
-    return f"{reached} by single moves; {terms(goal['best'])} if all pods may move at the same time ({proof})."
+    best = f"the best placement reaches {terms(goal['best'])} ({proof})"
+    return f"{reached}; {best}, but no order of single moves to it was found."
 
 
 def _nodes(answer: Optimised, goal: Row) -> Wording:
@@ -120,19 +122,22 @@ def _of_moves(answer: Optimised, goal: Row) -> Iterator[str]:
 def _patches(answer: Optimised, goal: Row) -> Iterator[str]:
     if answer.patches is None:
         return
-    patches, figure, rolled_out = answer.patches
+    patches, figure, rolled_out, gaps_s, confine = answer.patches
     how = "rolled out together" if rolled_out else "with all pods placed anew"
-    if patches:
-        count = f"{len(patches)} {'patch' if len(patches) == 1 else 'patches'}"
-        title, unit = ("fullest node", "%") if answer.goal == LOAD else (TITLES[answer.goal], "")
-        reached = f"{title} {goal['now']}{unit} → {figure}{unit}" + f", not {goal['best']}{unit}" * (
-            figure != goal["best"]
+    if not patches:
+        outcome = "leave pods without a node" if figure is None else "gain nothing"
+        why = (
+            f"{how}, those that were tried {outcome}" if goal["best"] < goal["now"] else "no better placement was found"
         )
-        yield f"{count} of node affinity, {how} in the simulation: {reached}. Pods then wait for these very nodes."
-    elif goal["best"] == goal["now"]:
-        yield "No patches: no better placement was found."
-    else:
-        yield f"No patches: {how}, they {'leave pods without a node' if figure is None else 'gain nothing'}."
+        yield f"No patches: {why}."
+        return
+    title, unit = ("fullest node", "%") if answer.goal == LOAD else (TITLES[answer.goal], "")
+    reached = f"{title} {goal['now']}{unit} → {figure}{unit}" + f", not {goal['best']}{unit}" * (figure != goal["best"])
+    count = f"{len(patches)} {'patch' if len(patches) == 1 else 'patches'}"
+    text = f"In place of moves, {count} of node affinity, {how}: {reached}."
+    gaps = [f"{name} ({_lasting(None if seconds == inf else seconds)})" for name, seconds in gaps_s]
+    text += f" That leaves Services without a ready endpoint: {listed(gaps, MOST_NAMED)}." * bool(gaps)
+    yield text + " Their pods then go to no other nodes, also after a loss." * confine
 
 
 def patches_text(answer: Optimised) -> str:
