@@ -60,7 +60,7 @@ class BestPlaces:
             kept = {node: program.variable(1) for node in np.flatnonzero(layout.may_go).tolist()}
             for node, is_kept in kept.items():
                 model.fill(node, is_kept)
-            staying = int(waiting.state.node_exists.sum()) - len(kept)
+            staying = layout.nodes - len(kept)
             program.row([(figure, 1), *((is_kept, -1) for is_kept in kept.values())], least=staying)
         elif goal == LOAD:
             staying_loads = layout.loads(np.zeros_like(waiting.free))

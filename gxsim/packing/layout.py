@@ -30,7 +30,7 @@ class Layout:
         self.places = np.array([nodes[row] for row in self.rows], np.int64)
         self.requests = np.array([group.requests for group in groups], np.int64).reshape(-1, waiting.free.shape[1])
         self.requests = self.requests[self.group]
-        state = waiting.state
+        state, self.nodes = waiting.state, int(waiting.state.node_exists.sum())
         self.offered = np.maximum(state.allocatable[:, [CPU, MEMORY]], 1).astype(float)
         self.sizes = (self.requests[:, [CPU, MEMORY]] / self.offered.mean(axis=0)).sum(axis=1)
         self.is_open = np.zeros(len(may_go), bool)  # nodes that have such a pod, or take one
@@ -63,7 +63,7 @@ class Layout:
     def figure(self, goal: str, places: Ints, used: Ints | None = None) -> int:
         """What *goal* wants to be low; *used* is that of *places*, where it is known."""
         if goal == NODES:
-            return int(self.waiting.state.node_exists.sum() - self.emptied(places).sum())
+            return self.nodes - int(self.emptied(places).sum())
         if goal == PENDING_PODS:
             return int(np.count_nonzero(places == PENDING))
         return whole_percent(self.loads(self.used(places) if used is None else used).max())
@@ -146,7 +146,7 @@ class Layout:
         """The moves below which no plan gets *goal* to *figure*, by what has to leave each node."""
         if goal == NODES:
             pods = np.bincount(self.places + 1, minlength=len(self.may_go) + 1)[1:]
-            return int(np.sort(pods[self.may_go])[: self.waiting.state.node_exists.sum() - figure].sum())
+            return int(np.sort(pods[self.may_go])[: self.nodes - figure].sum())
         if goal == PENDING_PODS:
             return 0
         excess, moves = (self.loads(self.used(self.places)) - figure - ROUNDING) * self.offered / 100, 0

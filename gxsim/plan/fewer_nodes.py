@@ -1,33 +1,28 @@
 """The nodes of a cluster that can go, so that every pod still has a node, also after a loss."""
 
 from collections.abc import Collection, Iterator, Sequence
-from itertools import islice
 from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.loader.case import Case
-from gxsim.loader.servers import ROLES
 from gxsim.packing.groups import Waiting
-from gxsim.packing.kinds import Kinds, Survive
-from gxsim.packing.mixes import Mixes
-from gxsim.packing.patterns import Floats, Ints
+from gxsim.packing.kinds import Survive
+from gxsim.packing.patterns import Floats
 from gxsim.plan.edits import edits
-from gxsim.plan.packing_after_losses import MOST_PACKINGS, further_nodes, packing_after_losses
-from gxsim.plan.repacking import alike_nodes, waiting_without
+from gxsim.plan.fewest_nodes import ROUNDING, FewestNodes
+from gxsim.plan.movable import nodes_that_may_go
 from gxsim.plan.revisions import Revision
 from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.scheduled import Shortage, shortage_of
 from gxsim.progress import SIMULATE, step
-from gxsim.scheduler import Profile, trial_state
-from gxsim.state import CPU, MEMORY, READY, ClusterState
-from gxsim.state.volume_nodes import disk_nodes
+from gxsim.scheduler import Profile
+from gxsim.state import CPU, MEMORY, ClusterState
 from gxsim.study.node_loss_headroom import lose, may_move
+from gxsim.study.play import Start
 
 PODS_BY_ROLLOUTS = 6000  # chosen: pods of the cluster times removals that are also played on the clock
 MOST_REFUSALS = 8  # of nodes in a row that cannot be emptied for lack of room, after which no more are tried
-MOST_REFUTED = 4  # chosen: sets of nodes that are shown to hold no packing, each of which may lower the bound
-ROUNDING = 1 + 1e-9  # of sums of costs
 
 
 class Removal(NamedTuple):
@@ -56,18 +51,20 @@ def removal(
     """
     if lacking := shortage_of(state, case.profile, survive, left_out):
         return Removal([], state, lacking, None)
-    with_data = {
-        node for volume in state.storage.volumes.values() if volume.claim for node in disk_nodes(state, volume)
-    }
-    free_nodes = [node for node in range(len(state.nodes)) if node not in with_data and _may_go(state, node)]
-    emptying, packings = _Emptying(case, state, costs, survive, left_out), _Packings(probe, free_nodes, costs, survive)
+    may_go = nodes_that_may_go(Start(case, state=state), ())
+    free_nodes = [node for node in np.flatnonzero(may_go).tolist() if can_be_emptied(state, node)]
+    emptying, packings = (
+        _Emptying(case, state, costs, survive, left_out),
+        FewestNodes(probe, free_nodes, costs, survive),
+    )
     found = None
     with step(SIMULATE, "nodes that can go", lambda: min(1.0, emptying.saved / (packings.bound or 1))) as shown:
         try:
             for _ in emptying.take_out(free_nodes, packings.bound):
                 shown.subject = f"nodes that can go, gap {1 - (costs.sum() - packings.bound) / emptying.cost_left:.1%}"
             found = emptying.checked()
-            found = packings.added_to(found)
+            if packing := packings.packing(float(costs[found.nodes].sum())):
+                found = found._replace(packed=packing.gone, packing=packing.state)
         except KeyboardInterrupt:
             found = (found or emptying.checked())._replace(is_interrupted=True)
     return found._replace(bound=max(packings.bound, float(costs[found.nodes].sum())))
@@ -95,7 +92,7 @@ class _Emptying:
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
         every, refusals = max(1, len(nodes) // 40), 0
         for node in sorted(nodes, key=lambda node: (-costs[node], load[node], -node)):
-            if self.saved + costs[node] > most_saved * ROUNDING or not _may_go(state, node):
+            if self.saved + costs[node] > most_saved * ROUNDING or not can_be_emptied(state, node):
                 continue
             after = _without(state, node, profile)
             if failure := shortage_of(after, profile, self.survive if every == 1 else Survive(), self.left_out):
@@ -125,9 +122,8 @@ class _Emptying:
         return Removal([], state, shortage, None)
 
 
-def _may_go(state: ClusterState, node: int) -> bool:
-    if state.node_ready[node] != READY or not state.nodes[node].labels.keys().isdisjoint(ROLES):
-        return False
+def can_be_emptied(state: ClusterState, node: int) -> bool:
+    """Whether each pod of *node* ends with it, or is made anew where its volumes are reached."""
     pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
     return all(
         belongs_to_node(state, pod) or may_move(state, pod, [node, *np.flatnonzero(~state.node_exists).tolist()])
@@ -141,60 +137,3 @@ def _without(state: ClusterState, node: int, profile: Profile) -> ClusterState:
         after.delete(pod)
     after.remove_node(node)
     return after
-
-
-class _Packings:
-    """What can go if all pods of *probe* may move, and only *free_nodes* may go; nothing saves more than ``bound``."""
-
-    def __init__(self, probe: Waiting, free_nodes: Collection[int], costs: Floats, survive: Survive):
-        self.probe, self.costs, free = probe, costs, set(free_nodes)
-        marks = [(cost, node in free) for node, cost in enumerate(costs.tolist())]
-        self._alike = alike_nodes(probe, range(len(costs)), marks)
-        firsts, self._all = [nodes[0] for nodes in self._alike], np.array([len(nodes) for nodes in self._alike])
-        self._kinds, least = Kinds(probe, firsts, survive), self._all * [node not in free for node in firsts]
-        sizes, zones = np.ones(len(firsts)), self._kinds.zones
-        self._mixes = Mixes(costs=costs[firsts], least=least, most=self._all, sizes=sizes, zones=zones)
-        self._cheapest(by_patterns=False)
-
-    def added_to(self, found: Removal) -> Removal:
-        """*found* with a packing that saves more, if there is one; ``bound`` falls on the way."""
-        saved = float(self.costs[found.nodes].sum()) * ROUNDING
-        for _ in range(MOST_REFUTED):
-            if self.bound <= saved or (least := self._cheapest(by_patterns=True)) is None or self._kinds.is_open:
-                break
-            for kept in islice(self._to_pack(least, saved), MOST_PACKINGS):
-                if isinstance(packing := self._packing(kept), ClusterState):
-                    return found._replace(packed=self._gone(kept), packing=packing)
-                if packing is False and (kept == least).all():
-                    self._mixes.exclude(least)
-                    break
-            else:
-                break
-        return found
-
-    def _cheapest(self, *, by_patterns: bool) -> Ints | None:
-        kept = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
-        self.bound = 0.0 if kept is None else float(self.costs[self._gone(kept)].sum())
-        return kept
-
-    def _gone(self, kept: Ints) -> list[int]:
-        """The nodes beyond the first so many *kept* (kinds,)."""
-        return sorted(node for nodes, count in zip(self._alike, kept.tolist(), strict=True) for node in nodes[count:])
-
-    def _to_pack(self, least: Ints, saved: float) -> Iterator[Ints]:
-        """*least* (kinds,) and ever more nodes, the kinds in turn, as long as that saves more than *saved*."""
-        spare = self._all - least
-        kinds = [kind for turn in range(spare.max()) for kind in np.flatnonzero(spare > turn).tolist()]
-        for more in further_nodes(int(least.sum())):
-            kept = least + np.bincount(np.array(kinds[:more], np.intp), minlength=len(least))
-            if self.costs[self._gone(kept)].sum() > saved and not self._kinds.leaves_pods(kept):
-                yield kept
-
-    def _packing(self, kept: Ints) -> ClusterState | bool:
-        state, kind_of = trial_state(self.probe.state), np.full(len(self.probe.free), -1)
-        for kind, nodes in enumerate(self._alike):
-            kind_of[nodes[: kept[kind]]] = kind
-        for pod in set(state.pending_pods()).difference(*(group.pods for group in self.probe.groups)):
-            state.delete(pod)  # for which no node is planned
-        waiting = waiting_without(self.probe._replace(state=state), np.flatnonzero(kind_of < 0).tolist())
-        return packing_after_losses(waiting, self._kinds, kind_of)

@@ -1,7 +1,7 @@
 """Which pods of a placed cluster an operator can move by an eviction, and why each of the others stays."""
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 import numpy as np
@@ -54,7 +54,7 @@ def movable(start: Start, held: Mapping[str, str] | None = None) -> Movable:
             nodes[row], rows[row] = node, pod
     waiting = waiting_in(trial, profile)
     groups = [group._replace(allowed=group.allowed & (state.node_ready == READY)) for group in waiting.groups]
-    may_go = nodes_that_may_go(state, staying, {*start.servers, *start.etcd})
+    may_go = nodes_that_may_go(start, staying)
     layout = Layout(waiting._replace(groups=groups), nodes, may_go)
     return Movable(layout, [rows[row] for row in layout.rows], staying)
 
@@ -83,11 +83,9 @@ def _neighbours(state: ClusterState, pod: int) -> Iterator[list[int]]:
         yield [other for other, template in near if other != pod and is_meant(state, term, own, template)]
 
 
-def nodes_that_may_go(state: ClusterState, staying: Iterable[int], servers: Collection[str]) -> NDArray[np.bool_]:
-    """(nodes,) True for those that are Ready, and have neither a claimed volume nor a *staying* pod.
-
-    The *servers* of the Model stay, as do nodes with the label of one.
-    """
+def nodes_that_may_go(start: Start, staying: Iterable[int]) -> NDArray[np.bool_]:
+    """(nodes,) True for those that are Ready, no servers, and have neither a claimed volume nor a *staying* pod."""
+    state, servers = start.state, {*start.servers, *start.etcd}
     may_go: NDArray[np.bool_] = state.node_exists & (state.node_ready == READY)
     may_go &= [node.name not in servers and node.labels.keys().isdisjoint(ROLES) for node in state.nodes]
     may_go[[node for pod in staying if (node := int(state.pod_node[pod])) != PENDING]] = False

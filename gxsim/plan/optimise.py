@@ -91,7 +91,7 @@ NODE_LOADS = TableSchema(
 )
 STAYING = TableSchema(
     "staying",
-    "The pods that no plan moves, and that the bounds take as given; without those of DaemonSets and static ones",
+    "The pods that no plan moves; without those of DaemonSets and static ones",
     (
         Column("pod", str, "Namespace and name of the pod", "Pod"),
         Column("node", str, "Its node; empty: it is Pending", "Node"),
@@ -138,6 +138,7 @@ class Optimised(Answer):
     together: tuple[str, ...] = ()
     worst_loss: WorstLoss | None = None
     has_spread_over_nodes: bool = False
+    has_affinity: bool = False  # whether pods require others beside them
     patches: Patches | None = None  # where they were asked for
 
 
@@ -163,10 +164,12 @@ def optimise(
     placed = place(paths, node_shapes=node_shapes, scheduler=scheduler, variables=variables, strict=strict)
     if not placed.state.pod_active.any():
         raise ScenarioError("optimise", "the input has no pods; give manifests or a snapshot")
-    start, held = Start(placed.case, state=placed.state), dict[str, str]()
+    start, held, bounds = Start(placed.case, state=placed.state), dict[str, str](), dict[str, int]()
     for _ in range(MOST_PLANS):
         pods = movable(start, held)
         optima = {one: optimum(pods.layout, one) for one in GOALS}
+        bounds = bounds or {one: found.bound for one, found in optima.items()}  # another order may move what is held
+        optima = {one: found._replace(bound=min(found.bound, bounds[one])) for one, found in optima.items()}
         chosen = goal or _first_with_gain(optima)
         plan = optima[chosen].plan
         run = played(start, plan, pods.rows) if plan.moves else Played()
@@ -231,6 +234,7 @@ def _answer(placed: Placed, pods: Movable, optima: Mapping[str, Optimum], goal: 
             sorted(_on_one_node(state, pods.rows, plan.places) - _on_one_node(state, pods.rows, layout.places))
         ),
         worst_loss=_worse_loss(layout, plan, goal) if plan.moves else None,
+        has_affinity=any(template.pod_affinity.required for template in state.templates),
         has_spread_over_nodes=any(
             (rule.when_unsatisfiable, rule.topology_key) == ("DoNotSchedule", HOSTNAME)
             and rule.node_taints_policy != "Honor"

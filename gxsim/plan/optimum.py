@@ -5,13 +5,13 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.packing.best_places import BestPlaces
-from gxsim.packing.layout import LOAD, NODES, Layout
+from gxsim.packing.kinds import Survive
+from gxsim.packing.layout import LOAD, NODES, PENDING_PODS, Layout
 from gxsim.packing.patterns import Ints
 from gxsim.plan.fewest_nodes import FewestNodes
 from gxsim.plan.move_search import MoveSearch
 from gxsim.plan.mover import Plan, passes_filters, plan_to
 from gxsim.progress import SIMULATE, step
-from gxsim.state import PENDING, ClusterState
 
 
 class Optimum(NamedTuple):
@@ -75,14 +75,15 @@ def _rank(plan: Plan) -> tuple[int, int]:
 
 
 def _fewest_nodes(layout: Layout) -> FewestNodes | None:
-    return FewestNodes(layout.relaxed, layout.may_go, np.ones(len(layout.may_go))) if layout.relaxed.groups else None
+    """None where no pod that may move has a node."""
+    free_nodes, costs = np.flatnonzero(layout.may_go).tolist(), np.ones(len(layout.may_go))
+    return FewestNodes(layout.relaxed, free_nodes, costs, Survive(), cordons=True) if layout.relaxed.groups else None
 
 
 def _bound_by_sums(layout: Layout, goal: str, fewest: FewestNodes | None) -> int:
     if goal != NODES:
         return layout.least_load() if goal == LOAD else layout.least_pending()
-    staying = int(np.count_nonzero(layout.waiting.state.node_exists & ~layout.may_go))
-    return staying + (round(fewest.bound) if fewest and np.isfinite(fewest.bound) else 0)
+    return layout.nodes - (round(fewest.bound) if fewest else int(layout.may_go.sum()))
 
 
 def _solved(found: Optimum, solver: BestPlaces) -> Optimum:
@@ -121,20 +122,13 @@ def _with(found: Optimum, layout: Layout, places: Ints) -> Optimum:
 
 def _packed(found: Optimum, layout: Layout, fewest: FewestNodes | None) -> Optimum:
     """*found* with a packing by patterns, in which nearly all pods have other nodes, and with their bound."""
-    if fewest is None:
-        if found.goal == NODES or found.bound:
-            return found
-        everywhere = FewestNodes(layout.waiting, np.zeros(len(layout.may_go), bool), np.ones(len(layout.may_go)))
-        packing = everywhere.packing()
-    else:
-        staying = int(np.count_nonzero(layout.waiting.state.node_exists & ~layout.may_go))
-        packing = fewest.packing(below=found.best - staying)
-        found = found._replace(bound=min(found.best, max(found.bound, _bound_by_sums(layout, NODES, fewest))))
-    places = found.places if packing is None else _places_in(packing.state, layout)
+    packing = None
+    if fewest:
+        packing = fewest.packing(saved=layout.nodes - found.best)
+        found = found._replace(bound=max(found.bound, _bound_by_sums(layout, NODES, fewest)))
+    elif found.goal == PENDING_PODS and not found.bound:
+        packing = FewestNodes(layout.waiting, (), np.ones(len(layout.may_go)), Survive(), cordons=True).packing(
+            saved=-1
+        )
+    places = found.places if packing is None else packing.state.pod_node[layout.rows].astype(np.int64)
     return found._replace(best=layout.figure(found.goal, places), places=places)
-
-
-def _places_in(state: ClusterState, layout: Layout) -> Ints:
-    places: Ints = state.pod_node[layout.rows].astype(np.int64)
-    assert (places != PENDING)[layout.places != PENDING].all()
-    return places

@@ -45,7 +45,8 @@ def waiting_without(waiting: Waiting, nodes: Sequence[int]) -> Waiting:
 
 def alike_nodes(waiting: Waiting, nodes: Sequence[int], marks: Sequence[Hashable] | None = None) -> list[list[int]]:
     """*nodes* in kinds: the same room, the same pods allowed, the same zone, and the same of *marks*."""
-    allowed, kinds = np.unique([group.allowed for group in waiting.groups], axis=0), dict[Hashable, list[int]]()
+    allowed = np.array([*{group.allowed.tobytes(): group.allowed for group in waiting.groups}.values()])
+    kinds = dict[Hashable, list[int]]()
     for place_of_node, node in enumerate(nodes):
         key = waiting.free[node].tobytes(), allowed[:, node].tobytes(), waiting.state.nodes[node].labels.get(ZONE)
         kinds.setdefault((key, marks and marks[place_of_node]), []).append(node)

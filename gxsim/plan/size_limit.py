@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from gxsim.loader.servers import ROLES
 from gxsim.packing.kinds import Survive
+from gxsim.plan.fewer_nodes import can_be_emptied
 from gxsim.plan.headroom import without_stranded
 from gxsim.plan.place import place_case
 from gxsim.plan.pools import Pools
@@ -19,7 +20,7 @@ from gxsim.scheduler import Framework, Profile, place, trial_state
 from gxsim.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.scheduler.registry import filters_of
 from gxsim.state import CPU, MEMORY, ClusterState, workload_of
-from gxsim.study.node_loss_headroom import UNREACHABLE, may_move, pods_on, recreate
+from gxsim.study.node_loss_headroom import UNREACHABLE, pods_on, recreate
 
 RESOURCE, RULE, LOSS, STAYING = "resource", "rule", "loss", "nodes that stay"
 MOST_ASKED = 20  # chosen: owners of Pending pods of which one pod is looked at
@@ -65,7 +66,7 @@ class Fewer(NamedTuple):
         state = self.state
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
         workers = [node for node in np.flatnonzero(state.node_exists).tolist() if _is_worker(state, node)]
-        node = next((node for node in sorted(workers, key=load.__getitem__) if _can_be_emptied(state, node)), None)
+        node = next((node for node in sorted(workers, key=load.__getitem__) if can_be_emptied(state, node)), None)
         if node is None:
             return Limit(STAYING)
         trial, moved = trial_state(state), list[int]()
@@ -135,8 +136,3 @@ def _rule(framework: Framework, pod: int, is_left: NDArray[np.bool_]) -> Limit |
 
 def _is_worker(state: ClusterState, node: int) -> bool:
     return state.nodes[node].labels.keys().isdisjoint(ROLES)
-
-
-def _can_be_emptied(state: ClusterState, node: int) -> bool:
-    gone = [node, *np.flatnonzero(~state.node_exists).tolist()]
-    return all(belongs_to_node(state, pod) or may_move(state, pod, gone) for pod in pods_on(state, [node]))

@@ -165,7 +165,7 @@ def _staying(answer: Optimised) -> Iterator[str]:
         pods, (why, count) = len(answer.staying), reasons[0]
         first = next(one["pod"] for one in answer.staying.rows() if one["why"] == why)
         others = f"; {pods - count} for other reasons" * (count < pods)
-        yield f"Not moved in any plan or bound: {first}{f' and {count - 1} more' * (count > 1)} ({why}){others}."
+        yield f"Taken to stay: {first}{f' and {count - 1} more' * (count > 1)} ({why}){others}."
 
 
 def _closing(answer: Optimised) -> Iterator[str]:
@@ -180,6 +180,8 @@ def _closing(answer: Optimised) -> Iterator[str]:
         yield f"{first}{how} Wait until the successor is ready and the old pod is gone."
     if any(one["best"] > one["bound"] and not one["covers_rules"] for one in answer.goals.rows()):
         yield "On so many pods the bounds know requests, node filters and volumes; of rules between pods only a part."
+    if answer.has_affinity:
+        yield "Only placements count in which pods keep the neighbours that their required affinity asks for."
     if answer.has_spread_over_nodes:
         yield "An emptied node counts as an empty domain of a spread until it is deleted; gxsim size plans without it."
 
