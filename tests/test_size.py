@@ -274,6 +274,14 @@ def test_a_pod_that_is_pending_for_good_in_a_snapshot_needs_no_node(tmp_path):
         assert [note.reason.endswith("shop/stuck") for note in answer.notes if note.first] == [True]
 
 
+def test_a_pod_that_names_its_node_keeps_that_one_and_no_other(tmp_path):
+    pinned = workload("pinned", 1, 1)
+    pinned["spec"]["template"]["spec"]["nodeSelector"] = {HOST: "n-3"}
+    answer = gxsim.size(written(tmp_path, pinned, workload("a", 2, 1)), node_shapes=f"{FOUR},count=4,name=n")
+    assert (len(answer.rows_of("remove")), answer.is_proven, len(answer.waiting_pods)) == (2, True, 1)
+    assert "n-3" not in answer.mixes.columns["shape"]
+
+
 def test_the_architecture_in_a_file_of_shapes_counts(tmp_path):
     web = workload("web", 1, 1)
     web["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "amd64"}

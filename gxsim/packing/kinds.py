@@ -7,6 +7,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.model.node import HOSTNAME
+from gxsim.model.pod import PodTemplate
+from gxsim.model.selectors import NodeSelectorTerm
 from gxsim.model.volume_drivers import ZONE
 from gxsim.packing.assignment import assignment
 from gxsim.packing.binding import Shares, packed
@@ -38,9 +41,24 @@ class Remainder(NamedTuple):
 
 
 def tied_pods(state: ClusterState, group: Group) -> bool:
-    """Whether the pods of *group* have a volume already, and so wait for the nodes that reach it."""
+    """Whether the pods of *group* name their nodes or have a volume already, and so wait for lost nodes."""
     claims = (state.storage.claims.get(f"{group.template.namespace}/{name}") for name in group.template.lasting_claims)
-    return any(claim and claim.bound for claim in claims)
+    return names_nodes(group.template) or any(claim and claim.bound for claim in claims)
+
+
+def names_nodes(template: PodTemplate) -> bool:
+    """Whether pods like *template* select their nodes by name, so that no new node can take them."""
+
+    def has_names(term: NodeSelectorTerm) -> bool:
+        rules = (*term.fields, *(rule for rule in term.expressions if rule.key == HOSTNAME))
+        return any(rule.operator == "In" for rule in rules)
+
+    affinity = template.node_affinity
+    return HOSTNAME in template.node_selector or bool(affinity and all(map(has_names, affinity.terms)))
+
+
+def _may_wait(group: Group) -> bool:
+    return bool(group.template.lasting_claims) or names_nodes(group.template)
 
 
 def _distinct(cuts: Sequence[Cut]) -> list[Cut]:
@@ -59,7 +77,7 @@ class Kinds:
         self.is_local = all(group.is_local for group in probe.groups)
         # A lost node stays an empty domain of a spread, and a pod that waits for its volume keeps no other away:
         ruled = (group for group in probe.groups if group.has_rules)
-        self.is_open = any(survive) and any(group.has_spread or group.template.lasting_claims for group in ruled)
+        self.is_open = any(survive) and any(group.has_spread or _may_wait(group) for group in ruled)
         sizes, self._size_of = dict[Hashable, int](), dict[str, int]()
         self._apart, self._apart_after_loss = list[Cut](), list[Cut]()
         rows, demand = list[tuple[Ints, NDArray[np.bool_], bool]](), list[int]()
@@ -73,7 +91,7 @@ class Kinds:
             self._size_of |= dict.fromkeys(map(probe.state.pod_key, group.pods), size)
             apart = [*self._own_nodes(probe, group, row[1])]
             self._apart += apart
-            self._apart_after_loss += () if group.template.lasting_claims else apart  # others may wait for their node
+            self._apart_after_loss += () if _may_wait(group) else apart  # others may wait for their node
         self._apart, self._apart_after_loss = (_distinct(cuts) for cuts in (self._apart, self._apart_after_loss))
         requests, allowed, self._is_tied = map(np.array, zip(*rows, strict=True))
         self._patterns, self._demand = Patterns(requests, allowed, probe.free[nodes]), np.array(demand)

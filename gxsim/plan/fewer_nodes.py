@@ -14,7 +14,7 @@ from gxsim.plan.fewest_nodes import ROUNDING, FewestNodes
 from gxsim.plan.movable import nodes_that_may_go
 from gxsim.plan.revisions import Revision
 from gxsim.plan.scale_down import belongs_to_node
-from gxsim.plan.scheduled import Shortage, shortage_of
+from gxsim.plan.scheduled import Shortage, names_only, shortage_of
 from gxsim.progress import SIMULATE, step
 from gxsim.scheduler import Profile
 from gxsim.state import CPU, MEMORY, ClusterState
@@ -123,11 +123,11 @@ class _Emptying:
 
 
 def can_be_emptied(state: ClusterState, node: int) -> bool:
-    """Whether each pod of *node* ends with it, or is made anew where its volumes are reached."""
+    """Whether each pod of *node* ends with it, or may go to another."""
     pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
+    gone = [node, *np.flatnonzero(~state.node_exists).tolist()]
     return all(
-        belongs_to_node(state, pod) or may_move(state, pod, [node, *np.flatnonzero(~state.node_exists).tolist()])
-        for pod in pods
+        belongs_to_node(state, pod) or (may_move(state, pod, gone) and not names_only(state, pod, gone)) for pod in pods
     )
 
 

@@ -5,8 +5,9 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.controllers.named_node import selects_node
 from gxsim.model.volume_drivers import ZONE
-from gxsim.packing.kinds import Survive
+from gxsim.packing.kinds import Survive, names_nodes
 from gxsim.scheduler import Framework, Profile
 from gxsim.state import ClusterState, workload_of
 from gxsim.study.node_loss_headroom import lose, losses
@@ -45,13 +46,20 @@ def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, st
         yield from ((nodes, "") for nodes in losses(state, survive.nodes) or [everything])
 
 
+def names_only(state: ClusterState, pod: int, lost: Collection[int]) -> bool:
+    """Whether *pod* selects its nodes by name, and all of them are *lost*."""
+    template = state.templates[state.pod_template[pod]]
+    others = (state.nodes[row] for row in np.flatnonzero(state.node_exists).tolist() if row not in lost)
+    return names_nodes(template) and not any(selects_node(template, node) for node in others)
+
+
 def shortage_of(state: ClusterState, profile: Profile, survive: Survive, left_out: Collection[str]) -> Shortage | None:
     """The first case in which pods of *state* have no node, but for those *left_out*, by ``namespace/name``."""
     if pods := [pod for pod in state.pending_pods() if state.pod_key(pod) not in left_out]:
         return Shortage(state, profile, pods)
     for nodes, zone in losses_of(state, survive):
         loss = lose(state, nodes, profile)
-        if loss.pending:
+        if pods := [one.pod for one in loss.pending if not names_only(loss.state, one.pod, nodes)]:
             lost = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
-            return Shortage(loss.state, profile, [decision.pod for decision in loss.pending], lost, zone)
+            return Shortage(loss.state, profile, pods, lost, zone)
     return None

@@ -33,7 +33,7 @@ from gxsim.plan.pools import Pool, Pools, pools_of, shapes_with, without_nodes
 from gxsim.plan.repacking import unbound
 from gxsim.plan.revisions import Revision, changed_case
 from gxsim.plan.scale_down import belongs_to_node
-from gxsim.plan.scheduled import Shortage, losses_of, shortage_of
+from gxsim.plan.scheduled import Shortage, losses_of, names_only, shortage_of
 from gxsim.plan.size_levels import LEVELS, RESILIENCE, Rows, level_row, unreached_row
 from gxsim.plan.size_limit import LOSS, Fewer, Limit, nodes_left
 from gxsim.progress import PLACE, SIMULATE, step
@@ -119,12 +119,12 @@ class Sizing(Answer):
 
     @property
     def waiting_pods(self) -> list[str]:
-        """The pods that wait for their node after one of the losses: without a controller, or with a volume there."""
+        """The pods that wait for a lost node: they have no controller or a volume there, or name it."""
         if (state := self.state) is None:
             return []
         lost = ((pod, nodes) for nodes, _ in losses_of(state, self.survive) for pod in pods_on(state, nodes))
-        pods = {pod for pod, nodes in lost if not (belongs_to_node(state, pod) or may_move(state, pod, nodes))}
-        return sorted(map(state.pod_key, pods))
+        pods = {pod for pod, nodes in lost if names_only(state, pod, nodes) or not may_move(state, pod, nodes)}
+        return sorted(state.pod_key(pod) for pod in pods if not belongs_to_node(state, pod))
 
     def rows_of(self, plan: str) -> Rows:
         """The rows of ``mixes`` that belong to *plan*."""
@@ -200,7 +200,11 @@ class _Question:
         if loss.zone and not any(pool.zone for pool in pools):
             return None
         if (key := tuple(pool.shape for pool in pools)) not in self._markets:
-            stuck = {pod.key for pod in case.cluster.pods if (pod.uid or pod.unschedulable) and not pod.node_name}
+            stuck = {
+                pod.key
+                for pod in case.cluster.pods
+                if (pod.uid or pod.owner or pod.unschedulable) and not pod.node_name
+            }
             case = without_nodes(case) if self._new_nodes else case
             self._markets[key] = _Market(replace(case, notes=(*case.notes, *notes)), pools, stuck)
         return self._markets[key].answer(loss)

@@ -154,7 +154,7 @@ def _lines(answer: Sizing) -> Iterator[str]:
     yield f"{have} {'has' if len(running) == 1 else 'have'} a node{_spread(state)}."
     if waiting:
         names = listed(waiting, MOST_NAMED)
-        yield f"After a loss, no node helps a pod that has no controller, or whose volume is lost with it: {names}."
+        yield f"After a loss, no node helps a pod that has no controller, names its node, or loses its volume: {names}."
 
 
 def _limited(answer: Sizing, state: ClusterState) -> str:
