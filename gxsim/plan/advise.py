@@ -40,6 +40,7 @@ class Improvements(Answer):
     ``played_nodes`` of ``nodes`` were lost and ``played_zones`` of ``zones``; each goal got up to ``tries`` changes.
     ``usage`` says of how many pods that is known; lower requests were tried if the question ``is_by_usage``, and
     ``too_low`` are the workloads that use more than they request. ``shapes`` are those that were offered.
+    ``unready`` are the nodes that are not Ready.
     """
 
     gains: Table
@@ -55,6 +56,7 @@ class Improvements(Answer):
     too_low: tuple[str, ...]
     shapes: tuple[str, ...]
     price_dates: tuple[str, ...]
+    unready: tuple[str, ...]
 
 
 def advise(
@@ -118,6 +120,7 @@ def advise(
         too_low=tuple(row["workload"] for row in requests.rows() if RAISE in (row["cpu_advice"], row["memory_advice"])),
         shapes=tuple(offered),
         price_dates=tuple(sorted({price.listed for price in prices if price} - {""})),
+        unready=tuple(node.name for node in state.nodes if not node.ready),
     )
 
 

@@ -6,10 +6,12 @@ from functools import partial
 from math import inf
 from typing import Any
 
+from gxsim.controllers.named_node import allowed_nodes
 from gxsim.dependencies.graph import SERVICE
 from gxsim.loader.targets import Target
-from gxsim.plan.advice import Trials, advice
-from gxsim.plan.advice_changes import written
+from gxsim.plan.advice import WORDS, Trials, advice
+from gxsim.plan.advice_changes import ANY_NODE, Change, written
+from gxsim.plan.advice_changes import NODE as ONE_MORE_NODE
 from gxsim.plan.damage import with_callers
 from gxsim.plan.gains import (
     BEYOND_TRIES,
@@ -29,9 +31,11 @@ from gxsim.plan.outages import CHANCE_S, MAJORITY, Subject
 from gxsim.plan.resilience import NODE, NOTHING, ZONE, Lost, Resilience, play_loss
 from gxsim.plan.server_advice import SUBJECT as CONTROL_PLANE
 from gxsim.plan.server_advice import server_advice
+from gxsim.plan.worker_pool import OS
 from gxsim.progress import SIMULATE, step
 from gxsim.state import PENDING, workload_of
 from gxsim.state.names import is_in_namespace
+from gxsim.units import listed
 
 MOST_OWN = 3  # nodes of a changed workload whose loss is played beside the others, to see a risk that has only moved
 
@@ -43,6 +47,8 @@ def outage_gains(before: Resilience, *, tries: int, namespace: str = "") -> Iter
             yield NoAdvice(OUTAGE, NONE_APPLIES, "it is down without any loss: repair it first", name_of(subject))
     trials, outages = dict[Lost, Trials](), _worst_first(before, namespace)
     tried, helped = set[tuple[Target | None, str]](), set[tuple[Subject, str]]()
+    nodes = before.start.state.nodes  # nothing outlasts the loss of the only one without a second
+    made = [] if nodes[1:] else [Change(ONE_MORE_NODE, Target(kind="Node", name=nodes[0].name))]
     with step(SIMULATE, "changes against outages", lambda: len(tried) / max(1, min(tries, len(outages)))):
         for subject, lost in outages:
             if (subject, lost.kind) in helped:
@@ -50,7 +56,7 @@ def outage_gains(before: Resilience, *, tries: int, namespace: str = "") -> Iter
             if lost not in trials:
                 replay = partial(play_loss, lost=lost)
                 trials[lost] = Trials(
-                    before.outages(lost), before.start.case, replay, (), is_of_zones=lost.kind == ZONE
+                    before.outages(lost), before.start.case, replay, made, is_of_zones=lost.kind == ZONE
                 )
             target = trials[lost].workload_of(subject)
             if (target or subject == CONTROL_PLANE) and (target, lost.kind) not in tried and len(tried) >= tries:
@@ -99,10 +105,15 @@ def _trial(before: Resilience, trials: Trials, subject: Subject, lost: Lost) -> 
     is_servers = subject == CONTROL_PLANE
     rows = server_advice(trials, is_tried=True) if is_servers else advice([subject], trials, most_trials=inf)
     row: dict[str, Any] = next(rows, {"change": "", "caveat": "", "tried": ""})
+    if row["change"]:
+        made = (WORDS[change.name].format(change.target.name) for change in trials.made)
+        row["change"] = " and ".join((*made, row["change"]))
     no_advice = partial(NoAdvice, OUTAGE, object=name_of(subject), change=row["change"], lost=lost.words)
     if not row["change"]:
         why = "; ".join(filter(None, [row["caveat"], row["tried"]])) or "none of the changes that gxsim tries applies"
         return no_advice(NO_GAIN if row["tried"] else NONE_APPLIES, why), set()
+    if systems := _other_systems(trials, subject):
+        return no_advice(HARMS, f"its pods would be let on nodes with {listed(systems)}, another system"), set()
     start, own = trials.start(trials.chosen[subject]), (row["workload"], f"{row['workload']}-standby")
     state = start.state
     pods = (pod for pod in state.pod_active.nonzero()[0].tolist() if workload_of(state, pod) in own)
@@ -120,6 +131,14 @@ def _trial(before: Resilience, trials: Trials, subject: Subject, lost: Lost) -> 
     return _gain(before, trials, subject, lost=lost, row=row, shorter_s=shorter_s), set(gains_s)
 
 
+def _other_systems(trials: Trials, subject: Subject) -> list[str]:
+    """The operating systems that a selector keeps pods off now, and no longer with the change for *subject*."""
+    nodes = trials.before.state.nodes
+    freed = (trials.workloads[change.target] for change in trials.chosen[subject] if change.name == ANY_NODE)
+    own = {nodes[row].labels.get(OS) for workload in freed for row in allowed_nodes(workload.template, nodes)}
+    return sorted({node.labels[OS] for node in nodes if OS in node.labels} - own) if own else []
+
+
 def _gain(
     before: Resilience,
     trials: Trials,
@@ -131,7 +150,7 @@ def _gain(
 ) -> Gain:
     """The change in the *row* of advice, which makes the longest outages so much *shorter*."""
     changes, gain_s, callers = trials.chosen[subject], shorter_s[subject], _callers(before, [*shorter_s])
-    options = [word for change in changes for word in ("--with", written(change, trials.case.cluster))]
+    options = [word for change in (*trials.made, *changes) for word in ("--with", written(change, trials.case.cluster))]
     return gain(
         OUTAGE,
         (lost.kind == NODE, round(gain_s / 60), subject == CONTROL_PLANE, callers, len(shorter_s)),

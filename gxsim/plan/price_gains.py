@@ -12,6 +12,7 @@ from gxsim.loader.machine_types import MachineType, machine_type_of, machine_typ
 from gxsim.loader.prices import money
 from gxsim.loader.servers import ROLES
 from gxsim.model.node import Node
+from gxsim.plan.cost import cost_of
 from gxsim.plan.edits import Edit, edits
 from gxsim.plan.gains import (
     BEYOND_TRIES,
@@ -21,14 +22,18 @@ from gxsim.plan.gains import (
     NOT_TRIED,
     PRICE,
     UNKNOWN,
+    Gain,
     NoAdvice,
     Trial,
     gain,
     saving,
 )
+from gxsim.plan.node_swaps import NodeSwap
 from gxsim.plan.resilience import NODE, NOTHING, ZONE, Resilience
 from gxsim.plan.revisions import Revision
-from gxsim.plan.size import REMOVED, SCHEDULED, size
+from gxsim.plan.size import REMOVED, SCHEDULED, Sizing, size
+from gxsim.plan.size_limit import LOSS, STAYING
+from gxsim.plan.worker_pool import WorkerPool, pool_of
 from gxsim.progress import SIMULATE, step
 from gxsim.state import CPU, MEMORY, PODS, ClusterState
 from gxsim.units import counted, listed
@@ -44,7 +49,6 @@ SIZE_IN_NAME = {
     "digitalocean": r"-.*",
 }
 FEWER = "fewer nodes"
-NO_PRICES = "what it saves is unknown: price= in a shape and the annotation gxsim/price of a Node give prices"
 
 
 def workers_of(before: Resilience) -> list[Node]:
@@ -91,82 +95,123 @@ def price_gains(before: Resilience, first: Revision, shapes: Sequence[str], *, t
     zones = [lost for lost in before.losses if lost.kind == ZONE]
     has_room = bool(zones) and not any(before.pending(lost) - before.pending(NOTHING) for lost in zones)
     survive = [NODE, *[ZONE] * has_room]
-    trials = {FEWER: partial(_without_nodes, before, first)}
+    trials = {FEWER: partial(_without_nodes, before, first, tries=tries)}
     trials |= {f"nodes {shape}": partial(_with_shape, before, first, shape) for shape in shapes[:tries]}
     with step(SIMULATE, "other nodes") as all_trials:
         for done, (words, trial) in enumerate(trials.items()):
             all_trials.advance(done, len(trials))
             try:
-                yield trial(survive=survive)
+                yield from trial(survive=survive)
             except ScenarioError as error:  # all pods may belong to their nodes, or a Model may name those that go
                 yield NoAdvice(PRICE, NONE_APPLIES, f"cannot be played: {error}", change=words)
     yield from (NoAdvice(PRICE, NOT_TRIED, BEYOND_TRIES, change=f"nodes {shape}") for shape in shapes[tries:])
 
 
-def _without_nodes(before: Resilience, first: Revision, *, survive: Sequence[str]) -> Trial:
+def _without_nodes(before: Resilience, first: Revision, *, survive: Sequence[str], tries: int) -> Iterator[Trial]:
+    """The nodes that ``size`` lets go; where that does harm, those of them that can be drained, else half of them."""
     sizing = size(first.case, survive=survive)
-    names = [row["shape"] for row in sizing.mixes.rows() if row["plan"] == REMOVED]
+    names, shown = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_options("--survive", survive)]
     if not names:
-        return NoAdvice(
-            PRICE, NO_GAIN, "with one less there is no room for a loss, or none can be emptied", change=FEWER
-        )
-    words = f"{counted(len(names), 'node')} less ({listed(names, 3)})"
-    return _trial(before, _at_once(first, words, remove_node=names), words, options=_options(survive))
+        yield NoAdvice(PRICE, NO_GAIN, _why_none_goes(sizing), change=FEWER)
+    for _ in range(tries):
+        if not names:
+            return
+        words = f"{counted(len(names), 'node')} less ({listed(names, 3)})"
+        swap = NodeSwap(first, _at_once(first, words, edits({"remove_node": names})))
+        yield (trial := _trial(before, swap, words, shown=shown))
+        if isinstance(trial, Gain) or trial.verdict != HARMS:
+            return
+        drained = [name for name in names if name not in swap.blocked]
+        names = drained if drained != names else names[: len(names) // 2]
+        shown = ["whatif", *_options("--remove-node", names)]
 
 
-def _with_shape(before: Resilience, first: Revision, shape: str, *, survive: Sequence[str]) -> Trial:
-    workers = workers_of(before)
-    no_advice = partial(NoAdvice, PRICE, change=f"nodes {shape}")
-    if not workers:
-        return no_advice(NONE_APPLIES, "all nodes are servers of the control plane")
+def _why_none_goes(sizing: Sizing) -> str:
+    lack = ""
+    if shortage := sizing.shortage:
+        lack = f"a pod of {shortage.workload} has no node" + f" if {shortage.lost} is lost" * bool(shortage.lost)
+    if sizing.state is None:
+        return f"size looks for none to remove, as {lack or 'pods lack a node'} with any number of nodes"
+    if not sizing.is_enough:
+        more = counted(sum(row["nodes"] for row in sizing.rows_of(SCHEDULED)), "more node")
+        return f"the cluster needs {more} to have room for all pods after a loss"
+    if lack:
+        return f"already now {lack}" if sizing.most_saved is None else f"with one less, {lack}"
+    limit = sizing.limit
+    if limit and limit.kind == STAYING:
+        return "each is a server, or has a pod that cannot leave"
+    if limit and limit.kind == LOSS:
+        return "with one less, a loss would leave no node"
+    return f"with one less, there is no room for {limit.workload if limit else 'all pods'} after a loss"
+
+
+def _with_shape(before: Resilience, first: Revision, shape: str, *, survive: Sequence[str]) -> Iterator[Trial]:
+    workers, nodes = workers_of(before), before.start.state.nodes
+    pool, no_advice = pool_of(workers, first.case.cluster), partial(NoAdvice, PRICE, change=f"nodes {shape}")
+    if why := _why_no_shape(workers, pool):
+        yield no_advice(NONE_APPLIES, why)
+        return
+    shape = pool.shape_like(shape, nodes)
     sizing = size(first.case, shape, survive=survive, new_nodes=True)
-    rows = [row for row in sizing.mixes.rows() if row["plan"] == SCHEDULED]
-    if not rows:
+    if not (rows := sizing.rows_of(SCHEDULED)):
         why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
-        return no_advice(HARMS, f"no number of them is enough{why}")
+        yield no_advice(HARMS, f"no number of them is enough{why}")
+        return
     words = f"{counted(sum(row['nodes'] for row in rows), 'node')} {rows[0]['shape']}"
     words += f" in place of {counted(len(workers), 'worker')}"
-    added = [row["option"].partition(" ")[2] for row in rows]
-    changed = _at_once(first, words, add_node=added, remove_node=[node.name for node in workers])
-    prices = [row["cost_per_month"] for row in rows]
-    cost = None if None in prices else round(sum(prices), 2)
-    options = ["--shape", shape, "--new-nodes", *_options(survive)]
-    return _trial(before, changed, words, options=options, cost=cost, needs_price=True)
+    steps = [
+        *edits({"add_node": [row["option"].partition(" ")[2] for row in rows]}),
+        Edit(name="taints", apply=partial(pool.with_taints, old=nodes)),
+        *edits({"remove_node": [node.name for node in workers]}),
+    ]
+    taints = listed(sorted({taint.key for taint in pool.taints}))
+    caveats = [f"they need the workers' taint {taints}, which size does not show"] if pool.taints else []
+    shown = ["size", "--shape", shape, "--new-nodes", *_options("--survive", survive)]
+    yield _trial(before, NodeSwap(first, _at_once(first, words, steps)), words, shown=shown, caveats=caveats)
 
 
-def _options(survive: Sequence[str]) -> list[str]:
-    return [word for kind in survive for word in ("--survive", kind)]
+def _why_no_shape(workers: Sequence[Node], pool: WorkerPool) -> str:
+    """Why no shape is tried in place of *workers*; empty: one can be."""
+    if not workers:
+        return "all nodes are servers of the control plane"
+    if pool.apart:
+        return f"the workers are several pools, told apart by {listed(pool.apart, 3)}, and a shape would replace all"
+    if empty := [key for key, value in pool.labels.items() if not value]:
+        return f"pods select the workers by {listed(empty, 3)}, and a shape cannot have a label without a value"
+    return ""
 
 
-def _at_once(first: Revision, name: str, **changes: Sequence[str]) -> Revision:
-    """*first* with all *changes* of nodes as one, so that a pod moves once only."""
-    steps = edits(changes)
+def _options(option: str, values: Sequence[str]) -> list[str]:
+    return [word for value in values for word in (option, value)]
+
+
+def _at_once(first: Revision, name: str, steps: Sequence[Edit]) -> Revision:
+    """*first* with all *steps* as one, so that a pod moves once only."""
     return first.edited([Edit(name=name, apply=partial(reduce, lambda documents, edit: edit.apply(documents), steps))])
 
 
 def _trial(
-    before: Resilience,
-    changed: Revision,
-    words: str,
-    *,
-    options: Sequence[str],
-    cost: float | None = None,
-    needs_price: bool = False,
+    before: Resilience, swap: NodeSwap, words: str, *, shown: Sequence[str], caveats: Sequence[str] = ()
 ) -> Trial:
-    """What comes of the *changed* nodes, of which the new ones have this *cost*.
-
-    With *needs_price* they gain only if they are known to cost less.
-    """
-    no_advice, start = partial(NoAdvice, PRICE, change=words), changed.start
-    saved = saving(before.start.state.nodes, start.state.nodes)
+    """What comes of *swap*, which the command *shown* shows; new nodes gain only if they are known to cost less."""
+    no_advice, start = partial(NoAdvice, PRICE, change=words), swap.changed.start
+    saved = saving(swap.old, swap.new)
     amount = saved["saved_per_month"]
-    if amount is None and needs_price:
-        return no_advice(UNKNOWN, NO_PRICES)
     if amount is not None and amount <= 0:
         more = f"{money(-amount, saved['currency'])} a month more" if amount else "the same"
         return no_advice(NO_GAIN, f"they cost {more}")
-    if harm := before.harm(Resilience(start, before.most, before.played_nodes)):
+    if harm := next(swap.harms(), "") or before.harm(Resilience(start, before.most, before.played_nodes)):
         saves = "" if amount is None else f"it would save {money(amount, saved['currency'])} a month, but "
         return no_advice(HARMS, saves + harm)
-    merit = (amount is not None, amount or 0.0)
-    return gain(PRICE, merit, change=words, **saved, cost_per_month=cost, command="size", options=shlex.join(options))
+    if amount is None and swap.new:
+        return no_advice(UNKNOWN, f"what it saves is unknown, as {swap.why_no_saving()}")
+    return gain(
+        PRICE,
+        (amount is not None, amount or 0.0),
+        change=words,
+        **saved,
+        cost_per_month=cost_of(swap.new)["cost_per_month"] if swap.new else None,
+        caveat="; ".join([*([swap.why_no_saving()] if amount is None else ()), *swap.caveats(), *caveats]),
+        command=shown[0],
+        options=shlex.join(shown[1:]),
+    )

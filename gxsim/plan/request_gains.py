@@ -7,13 +7,14 @@ from functools import partial
 from typing import Any
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.memory_peaks import memory_peaks
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.observe.table import Table
 from gxsim.plan.edits import WORKLOADS, edits
 from gxsim.plan.gains import BEYOND_TRIES, HARMS, HEADROOM, NO_GAIN, NONE_APPLIES, NOT_TRIED, NoAdvice, Trial, gain
 from gxsim.plan.increments import OnePod
 from gxsim.plan.quality import quality
-from gxsim.plan.request_advice import LOWER, RESOURCES, needed
+from gxsim.plan.request_advice import LOWER, RESOURCES, TOO_HIGH, needed
 from gxsim.plan.requested_increment import median_pod
 from gxsim.plan.resilience import Resilience
 from gxsim.plan.revisions import Revision
@@ -21,6 +22,7 @@ from gxsim.progress import SIMULATE, step
 from gxsim.units import human_bytes, human_cpu, listed
 
 MARGIN = 1.25  # of a new request over the usage; chosen
+STAYS = "stays"  # the advice on memory that only a peak needs
 MEBIBYTE = 2**20
 STEPS = {"cpu": 10, "memory": 16 * MEBIBYTE}  # to which the request of a container is rounded up
 Requests = dict[str, dict[str, int]]  # by resource and container
@@ -34,11 +36,13 @@ def request_gains(before: Resilience, first: Revision, usage: Table, *, tries: i
     cluster, typical, tried = first.case.cluster, median_pod(first.placed.state), 0
     workloads = {one.key: one for one in cluster.workloads if one.kind in WORKLOADS and one.owner is None}
     with step(SIMULATE, "lower requests", lambda: tried / min(tries, len(rows))):
-        room = _room(first, typical)
-        for row in rows:
+        room, peaks = _room(first, typical), memory_peaks(cluster, first.case.objects)
+        for row in (_with_peak(row, peaks.get(row["workload"], 0)) for row in rows):
             if (workload := workloads.get(row["workload"])) is None:
                 why = "no Deployment, StatefulSet or DaemonSet of the input decides the requests of its pods"
                 yield NoAdvice(HEADROOM, NONE_APPLIES, why, row["workload"])
+            elif LOWER not in (row["cpu_advice"], row["memory_advice"]):
+                yield NoAdvice(HEADROOM, NONE_APPLIES, _peak_words(row), row["workload"])
             elif not (requests := _lowered(workload, row)):
                 why = "its containers request little; init containers, sidecars or admission make the request"
                 yield NoAdvice(HEADROOM, NONE_APPLIES, why, row["workload"])
@@ -48,6 +52,21 @@ def request_gains(before: Resilience, first: Revision, usage: Table, *, tries: i
                 caveats = [*_caveats(cluster, workload, row)]
                 yield _trial(before, first, workload, requests=requests, typical=typical, room=room, caveats=caveats)
                 tried += 1
+
+
+def _with_peak(row: Mapping[str, Any], peak_bytes: int) -> dict[str, Any]:
+    """The *row* of usage with the most memory that a pod is known to have had, to which its advice is held.
+
+    A pod that lacks CPU in a peak is slow; one that lacks memory is evicted or killed.
+    """
+    peak_bytes = max(peak_bytes, row["usage_memory_bytes"], needed(row, "memory_bytes"))
+    stays = row["memory_advice"] == LOWER and row["requests_memory_bytes"] <= TOO_HIGH * peak_bytes
+    return {**row, "peak_bytes": peak_bytes, "memory_advice": STAYS if stays else row["memory_advice"]}
+
+
+def _peak_words(row: Mapping[str, Any]) -> str:
+    request, peak = human_bytes(row["requests_memory_bytes"]), human_bytes(row["peak_bytes"])
+    return f"its memory stays at {request} for a peak of {peak}"
 
 
 def _room(revision: Revision, typical: OnePod) -> tuple[int, int]:
@@ -62,7 +81,8 @@ def _lowered(workload: Workload, row: Mapping[str, Any]) -> Requests:
     for amount, (_, name, _) in RESOURCES.items():
         old = {one.name: one.requests[name] for one in workload.template.containers if one.requests.get(name)}
         if row[f"{name}_advice"] == LOWER and old:
-            factor, unit = MARGIN * needed(row, amount) / sum(old.values()), STEPS[name]
+            used = row["peak_bytes"] if name == "memory" else needed(row, amount)
+            factor, unit = MARGIN * used / sum(old.values()), STEPS[name]
             new = {container: unit * max(1, math.ceil(factor * was / unit)) for container, was in old.items()}
             lowered[name] = {container: request for container, request in new.items() if request < old[container]}
     return {name: requests for name, requests in lowered.items() if requests}
@@ -94,6 +114,8 @@ def _caveats(cluster: Cluster, workload: Workload, row: Mapping[str, Any]) -> It
     containers = workload.template.containers
     if row["p95_cpu_milli"] is None:
         yield "only if its peaks are no higher than the one usage that is known"
+    if row["memory_advice"] == STAYS:
+        yield _peak_words(row)
     if containers[1:]:
         yield "its containers keep their shares, whatever each uses"
     if any(one.target == workload.full_key for one in cluster.autoscalers):

@@ -11,6 +11,7 @@ import numpy as np
 
 from gxsim.dependencies.health import Health
 from gxsim.loader.targets import find_target, place_of
+from gxsim.observe.event_harms import memory_events
 from gxsim.plan.loss import faults_of, horizon_s
 from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.plan.outages import CHANCE_S, Outages, Subject
@@ -127,6 +128,10 @@ class Resilience:
         workloads = (workload_of(state, pod) for pod in state.pending_pods())
         return Counter(name for name in workloads if name not in but)
 
+    def out_of_memory(self, lost: Lost) -> dict[str, str]:
+        """The workloads whose pods are killed or evicted for want of memory after the loss of *lost*, with a node."""
+        return {workload: node for node, workload in reversed(memory_events(self.outages(lost).timeline, 0.0))}
+
     @property
     def refused(self) -> int:
         """How many pods admission refuses when nothing is lost."""
@@ -147,6 +152,12 @@ class Resilience:
             yield f"pods of {listed(names, 2)} are Pending ({why})"
         if changed.refused > self.refused:
             yield "admission refuses more pods"
+        had = {(one.kind, name) for one in (NOTHING, *self.losses) for name in self.out_of_memory(one)}
+        for lost in (NOTHING, *changed.losses):
+            killed = changed.out_of_memory(lost)
+            if names := sorted(name for name in killed if (lost.kind, name) not in had):
+                when = f" if {lost.words} is lost" * bool(lost.kind)
+                yield f"pods of {listed(names, 2)} run out of memory on {killed[names[0]]}{when}"
         anyway = self.down_s(NOTHING)
         if names := [subject.name for subject in changed.down_s(NOTHING) if subject not in anyway]:
             yield f"it takes down {listed(names, 2)}"

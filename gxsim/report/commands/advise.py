@@ -7,7 +7,8 @@ from typing import Any
 
 from gxsim.loader.prices import money
 from gxsim.plan.advise import Improvements
-from gxsim.plan.gains import GAINS, HARMS, HEADROOM, NO_ADVICE, NOT_TRIED, OUTAGE, PRICE, UNKNOWN
+from gxsim.plan.gains import GAINS, HARMS, HEADROOM, NO_ADVICE, NONE_APPLIES, NOT_TRIED, OUTAGE, PRICE, UNKNOWN
+from gxsim.plan.price_gains import FEWER
 from gxsim.plan.resilience import lasts
 from gxsim.report.advice_text import AdviceList
 from gxsim.report.answer import Answer
@@ -78,7 +79,7 @@ def _best(one: Row, count: int) -> str:
 def _gain(one: Row) -> str:
     if one["goal"] == PRICE:
         saved = one["saved_per_month"]
-        return "what it saves is unknown without prices" if saved is None else f"it saves {_monthly(saved, one)}"
+        return "what it saves is unknown" if saved is None else f"it saves {_monthly(saved, one)}"
     if one["goal"] == HEADROOM:
         return (
             f"room for pods of the median size {one['room']} → {one['room_with_change']}, "
@@ -161,6 +162,11 @@ def _of_prices(answer: Improvements) -> Iterator[str]:
         yield "What another node shape saves is unknown, as gxsim knows no type near the workers'; --shape offers one."
     for one in (one for one in answer.no_advice.rows() if one["verdict"] == UNKNOWN):
         yield f"{one['change']} would hold the pods; {one['why']}."
+    shapes = (one for one in answer.no_advice.rows() if one["goal"] == PRICE and one["change"] != FEWER)
+    for why in dict.fromkeys(one["why"] for one in shapes if one["verdict"] == NONE_APPLIES):
+        yield f"Other shapes are not tried: {why}."
+    if answer.unready:
+        yield f"Not Ready, and not among the nodes that can go: {listed(answer.unready, MOST_NAMED)}; repair or remove."
     if answer.price_dates:
         yield f"List prices on demand of {listed(answer.price_dates)}, unless given; without disks and traffic."
 

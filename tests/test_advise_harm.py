@@ -1,0 +1,172 @@
+"""``gxsim advise``: what other nodes and lower requests must not do, and what their gains depend on."""
+
+from pathlib import Path
+
+import pytest
+
+import gxsim
+from gxsim.plan.worker_pool import pool_of
+from tests.test_advise import folder, printed, prose, served  # noqa: F401  the fixture
+from tests.test_diff_beside_snapshot import deployment, manifest, write
+
+SMALL = "cpu=2,memory=8Gi,price=0.1"
+TAINT = {"key": "team", "value": "shop", "effect": "NoSchedule"}
+
+
+def node(name, labels=None, price="1", **spec):
+    own = {"kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
+    labels = own | (labels or {})
+    metadata = {"name": name, "labels": labels, "annotations": {"gxsim/price": price} if price else {}}
+    status = {"allocatable": {"cpu": "4", "memory": "16Gi", "pods": "50"}}
+    return {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec, "status": status}
+
+
+def nodes(count, labels=None, price="1", **spec):
+    return [node(f"n{number}", labels, price, **spec) for number in range(count)]
+
+
+def daemon_set(cpu, **selector):
+    agent = deployment("agent", replicas=None, resources={"requests": {"cpu": cpu}}) | {"kind": "DaemonSet"}
+    agent["spec"]["template"]["spec"]["nodeSelector"] = selector
+    return agent
+
+
+def advised(items, shape=(), csv="", **options):
+    """The rows of ``gains`` and the reasons of ``no_advice``, both by their changes."""
+    Path("usage.csv").write_text(csv)
+    answer = gxsim.advise([write("case.json", items), *["usage.csv"] * bool(csv)], shape, **options)
+    return {row["change"]: row for row in answer.gains.rows()}, {
+        row["change"]: row["why"] for row in answer.no_advice.rows()
+    }
+
+
+def test_nodes_on_which_pods_run_out_of_memory_are_no_advice_also_without_the_option_usage():
+    usage = "namespace,workload,cpu,memory\nshop,hog,100m,9Gi\n"
+    gains, why = advised([*nodes(3), *served("hog", 2)], SMALL, usage)
+    assert not gains
+    assert "pods of shop/hog run out of memory on" in why["1 node less (n2)"]
+    assert "out of memory" in why["2 nodes cpu=2 in place of 3 workers"]
+
+
+def test_new_workers_have_the_label_that_a_daemon_set_selects():
+    gains, _ = advised([*nodes(2, {"pool": "apps"}), *served("web", 2, cpu="1"), daemon_set("1", pool="apps")], SMALL)
+    assert f"--shape {SMALL},label:pool=apps " in gains["3 nodes cpu=2 in place of 2 workers"]["options"]
+
+
+def test_new_workers_have_the_taint_that_keeps_other_pods_off():
+    web = served("web", 2, tolerations=[{"key": "team", "operator": "Exists"}])
+    gains, _ = advised([*nodes(2, taints=[TAINT]), *web], SMALL)
+    assert "the workers' taint team" in gains["2 nodes cpu=2 in place of 2 workers"]["caveat"]
+
+
+def test_a_shape_that_a_daemon_set_does_not_select_is_no_advice():
+    agent = daemon_set("100m", **{"kubernetes.io/arch": "amd64"})
+    _, why = advised([*nodes(2), *served("web", 2), agent], f"{SMALL},label:kubernetes.io/arch=arm64")
+    assert why["2 nodes cpu=2 in place of 2 workers"].endswith("shop/agent has no pod on the new nodes")
+
+
+@pytest.mark.parametrize(
+    ("other", "apart"),
+    [
+        (node("x", {"pool": "db"}), ["pool"]),
+        (node("x", {"pool": "apps"}, taints=[TAINT]), ["team"]),
+        (node("x", {"pool": "apps", "bought": "2024"}, taints=[TAINT | {"key": "node.kubernetes.io/not-ready"}]), []),
+    ],
+)
+def test_only_what_matters_to_pods_tells_pools_apart(other, apart):
+    items = [*nodes(1, {"pool": "apps"}), other, *served("web", nodeSelector={"pool": "apps"})]
+    cluster = gxsim.load(write("case.json", items)).cluster
+    assert pool_of(cluster.nodes, cluster).apart == apart
+
+
+def test_the_answer_says_that_no_shape_is_tried_for_several_pools():
+    case = write("case.json", [*nodes(2), node("x", taints=[TAINT]), *served("web", 2)])
+    text = prose(printed("advise", "-f", case, "--shape", SMALL).stdout)
+    assert "Other shapes are not tried: the workers are several pools, told apart by team" in text
+
+
+@pytest.mark.parametrize(
+    ("peak", "change", "caveat"),
+    [
+        ("6000Mi", "requests of 130m CPU in place of 1", "its memory stays at 6Gi for a peak of 5.9Gi"),
+        ("1024Mi", "requests of 130m CPU in place of 1 and 1.2Gi in place of 6Gi", ""),
+    ],
+)
+def test_memory_is_held_to_a_rare_peak_of_a_pod_that_is_gone(peak, change, caveat):
+    web = deployment("web", replicas=2, resources={"requests": {"cpu": "1", "memory": "6Gi"}})
+    memory = {(pod, moment): "300Mi" for pod in ("x2x4z", "b7b9c") for moment in range(30)} | {("x2x4z", 7): peak}
+    rows = (f"{1770000000 + 300 * at},shop,web-5d4f8c7b9d-{pod},100m,{used}" for (pod, at), used in memory.items())
+    items = [*nodes(2), web, *served("small", 4)]
+    gains, _ = advised(items, csv="\n".join(["time,namespace,pod,cpu,memory", *rows]), usage=True)
+    assert gains[change]["caveat"] == caveat
+
+
+def test_a_node_whose_drain_does_not_end_stays_and_another_goes():
+    budget = manifest(
+        "policy/v1", "PodDisruptionBudget", "web", maxUnavailable=0, selector={"matchLabels": {"app": "web"}}
+    )
+    gains, why = advised([*nodes(4), *served("web", 3), budget])
+    assert "does not end (shop/web-" in why["2 nodes less (n3 and n2)"]
+    assert [(row["command"], row["options"]) for row in gains.values()] == [("whatif", "--remove-node n3")]
+
+
+def test_a_shape_that_ends_a_bare_pod_is_no_advice():
+    bare = manifest("v1", "Pod", "bare", nodeName="n0", containers=[{"name": "main", "image": "a:1"}])
+    _, why = advised([*nodes(2), *served("web", 2), bare], SMALL)
+    assert why["2 nodes cpu=2 in place of 2 workers"].endswith("it ends shop/bare, which no controller makes anew")
+
+
+@pytest.mark.parametrize(
+    ("count", "cpu", "reason"),
+    [
+        (2, "100m", "with one less, a loss would leave no node"),
+        (2, "3", "the cluster needs 1 more node to have room for all pods after a loss"),
+        (3, "3", "with one less, there is no room for shop/web after a loss"),
+    ],
+)
+def test_the_reason_why_no_node_can_go_is_that_of_size(count, cpu, reason):
+    assert advised([*nodes(count), *served("web", 2, cpu=cpu)])[1]["fewer nodes"] == reason
+
+
+@pytest.mark.parametrize(
+    ("own", "price", "said"),
+    [
+        ("1 USD", "0.1", "146 a month in no currency and the workers 1,460 USD; write price=0.1USD in the shape"),
+        (
+            "1 USD",
+            "0.1EUR",
+            "EUR a month and the workers 1,460 USD; give the shape its price for an hour in USD: price=…USD",
+        ),
+        ("", "0.1", "no price is known of n0 and n1 (the annotation gxsim/price of a Node gives one)"),
+    ],
+)
+def test_prices_that_do_not_compare_are_named_with_the_cause(own, price, said):
+    _, why = advised([*nodes(2, price=own), *served("web", 2)], f"cpu=2,memory=8Gi,price={price}")
+    assert why["2 nodes cpu=2 in place of 2 workers"].endswith(said)
+
+
+def test_another_architecture_and_spot_nodes_are_caveats():
+    spot = {"node.kubernetes.io/instance-type": "m6i.xlarge", "eks.amazonaws.com/capacityType": "SPOT"}
+    gains, _ = advised([*nodes(2, spot, price=""), *served("web", 2)], "m6g.large")
+    caveat = gains["2 nodes m6g.large in place of 2 workers"]["caveat"]
+    assert "only if all images are built for arm64" in caveat
+    assert "2 Spot nodes at the price on demand" in caveat
+
+
+def test_a_single_node_gets_a_second():
+    gains, _ = advised([*nodes(1), *served("web")])
+    assert [row["options"] for row in gains.values()] == ["--with node=n0 --with replica=shop/web"]
+
+
+def test_no_pod_is_let_on_nodes_of_another_operating_system():
+    windows = {"kubernetes.io/os": "windows"}
+    gains, why = advised([*nodes(2), node("win", windows), *served("iis", nodeSelector=windows)])
+    assert "outage" not in {row["goal"] for row in gains.values()}
+    assert "its pods would be let on nodes with linux, another system" in why.values()
+
+
+def test_a_node_that_is_not_ready_is_named():
+    down = node("down")
+    down["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
+    text = prose(printed("advise", "-f", write("case.json", [*nodes(2), down, *served("web", 2)])).stdout)
+    assert "Not Ready, and not among the nodes that can go: down" in text
