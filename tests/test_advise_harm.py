@@ -88,8 +88,8 @@ def test_the_answer_says_that_no_shape_is_tried_for_several_pools():
 @pytest.mark.parametrize(
     ("peak", "change", "caveat"),
     [
-        ("6000Mi", "requests of 130m CPU in place of 1", "its memory stays at 6Gi for a peak of 5.9Gi"),
-        ("1024Mi", "requests of 130m CPU in place of 1 and 1.2Gi in place of 6Gi", ""),
+        ("6000Mi", "requests of 130m CPU in place of 1", "its memory stays at 6Gi for a peak of 5.86Gi"),
+        ("1024Mi", "requests of 130m CPU in place of 1 and 1.25Gi in place of 6Gi", ""),
     ],
 )
 def test_memory_is_held_to_a_rare_peak_of_a_pod_that_is_gone(peak, change, caveat):

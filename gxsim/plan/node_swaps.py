@@ -50,7 +50,7 @@ class NodeSwap:
             yield f"a drain of {node} does not end ({': '.join(filter(None, [row['pod'], row['why'].rstrip('.')]))})"
         for row in self.changed.rolled_out.drain_obstacles:
             if not row["blocks"]:
-                yield f"after the drain, {row['node']} runs out of memory by what its pods use"
+                yield f"after the drain, {row['why']}"
 
     def _ended_daemon_sets(self) -> list[str]:
         """Those that ran on the old nodes and do not on the new ones; without new ones, on no node."""
