@@ -282,6 +282,22 @@ def test_a_pod_that_names_its_node_keeps_that_one_and_no_other(tmp_path):
     assert "n-3" not in answer.mixes.columns["shape"]
 
 
+def test_a_network_disk_outlives_its_node_and_needs_another_in_its_zone(tmp_path):
+    database = workload("db", 2, 1, "zones apart") | {"kind": "StatefulSet"}
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    database["spec"] |= {"serviceName": "db", "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}]}
+    file, shapes = written(tmp_path, database), [f"{FOUR},zone={zone},name={zone}" for zone in "ab"]
+    answer = gxsim.size(file, node_shapes=[f"{shape},count=1" for shape in shapes], survive="node")
+    assert sorted((row["zone"], row["nodes"]) for row in answer.rows_of("scheduler")) == [("a", 1), ("b", 1)]
+    assert not answer.waiting_pods
+
+
+def test_many_cheap_nodes_go_where_that_saves_more_than_a_dear_one(tmp_path):
+    shapes = ["cpu=16,memory=64Gi,price=1,count=2,name=big", f"{FOUR},price=0.6,count=5,name=small"]
+    answer = gxsim.size(written(tmp_path, workload("a", 12, 1)), node_shapes=shapes)
+    assert (answer.cost_of("remove"), answer.is_proven) == (pytest.approx(3), True)
+
+
 def test_the_architecture_in_a_file_of_shapes_counts(tmp_path):
     web = workload("web", 1, 1)
     web["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "amd64"}

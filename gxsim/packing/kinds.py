@@ -17,6 +17,7 @@ from gxsim.packing.groups import Group, Waiting
 from gxsim.packing.mixes import Mixes
 from gxsim.packing.patterns import Cut, Ints, Pattern, Patterns
 from gxsim.state import CPU, MEMORY, ClusterState
+from gxsim.state.volume_nodes import disk_nodes
 
 MOST_KINDS = 24  # for patterns, and for trying the loss of each
 MOST_ZONES = 6  # of which all sets are asked for a node
@@ -40,10 +41,14 @@ class Remainder(NamedTuple):
     zone: str = ""
 
 
-def tied_pods(state: ClusterState, group: Group) -> bool:
-    """Whether the pods of *group* name their nodes or have a volume already, and so wait for lost nodes."""
+def tied_pods(state: ClusterState, group: Group, *, to_zone: bool) -> bool:
+    """Whether the pods of *group* wait for lost nodes: they name them, or have a volume on their disks already.
+
+    They are tied *to_zone* by a network disk, too; after the loss of a node, another in its zone would take them.
+    """
     claims = (state.storage.claims.get(f"{group.template.namespace}/{name}") for name in group.template.lasting_claims)
-    return names_nodes(group.template) or any(claim and claim.bound for claim in claims)
+    volumes = (state.storage.volumes.get(claim.volume) for claim in claims if claim and claim.bound)
+    return names_nodes(group.template) or any(one and (to_zone or disk_nodes(state, one)) for one in volumes)
 
 
 def names_nodes(template: PodTemplate) -> bool:
@@ -80,9 +85,10 @@ class Kinds:
         self.is_open = any(survive) and any(group.has_spread or _may_wait(group) for group in ruled)
         sizes, self._size_of = dict[Hashable, int](), dict[str, int]()
         self._apart, self._apart_after_loss = list[Cut](), list[Cut]()
-        rows, demand = list[tuple[Ints, NDArray[np.bool_], bool]](), list[int]()
+        rows, demand = list[tuple[Ints, NDArray[np.bool_], tuple[bool, bool]]](), list[int]()
         for group in probe.groups:
-            row = group.requests, group.allowed[nodes], tied_pods(probe.state, group)
+            ties = tied_pods(probe.state, group, to_zone=False), tied_pods(probe.state, group, to_zone=True)
+            row = group.requests, group.allowed[nodes], ties
             size = sizes.setdefault((row[0].tobytes(), row[1].tobytes(), row[2]), len(sizes))
             if size == len(rows):
                 rows.append(row)
@@ -144,7 +150,7 @@ class Kinds:
                 mixes.require(Cut(np.ones(len(counts)), self.survive.nodes + 1))
             return True
         for left in self.remainders(counts):
-            demand = self._demand_on(left.counts, counts)
+            demand = self._demand_on(left.counts, counts, is_zone=bool(left.zone))
             apart = self._apart if (left.counts == counts).all() else self._apart_after_loss
             cuts = [cut for cut in (*self._patterns.sums(demand), *apart) if cut.is_broken_by(left.counts)]
             if not cuts and by_patterns and isinstance(cover := self._cover(demand, left.counts), Cut):
@@ -163,7 +169,10 @@ class Kinds:
         That is known long before a packing is tried, and proves nothing.
         """
         for left in self.distinct_remainders(counts) if self._demand.sum() > MOST_FOR_GREEDY else ():
-            demand, kinds = self._demand_on(left, counts), np.repeat(np.arange(len(counts)), left)
+            demand, kinds = (
+                self._demand_on(left, counts, is_zone=self.survive.zone),
+                np.repeat(np.arange(len(counts)), left),
+            )
             if self._is_small and demand.any() and self._fillings(demand, kinds).sum() < demand.sum():
                 return True
         return False
@@ -183,10 +192,10 @@ class Kinds:
         exact = assignment(waiting)
         return exact if isinstance(exact, bool) else packed(waiting, exact) or True
 
-    def _demand_on(self, left: Ints, counts: Ints) -> Ints:
-        """(sizes,) the pods that need one of the nodes *left* of *counts*."""
+    def _demand_on(self, left: Ints, counts: Ints, *, is_zone: bool) -> Ints:
+        """(sizes,) the pods that need one of the nodes *left* of *counts* by a loss that *is_zone* or not."""
         allowed = self._patterns.allowed
-        waits = self._is_tied & allowed[:, counts > 0].any(axis=1) & ~allowed[:, left > 0].any(axis=1)
+        waits = self._is_tied[:, int(is_zone)] & allowed[:, counts > 0].any(axis=1) & ~allowed[:, left > 0].any(axis=1)
         return np.asarray(self._demand * ~waits, np.int64)
 
     def _own_nodes(self, probe: Waiting, group: Group, allowed: NDArray[np.bool_]) -> Iterator[Cut]:

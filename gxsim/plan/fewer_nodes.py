@@ -14,11 +14,11 @@ from gxsim.plan.fewest_nodes import ROUNDING, FewestNodes
 from gxsim.plan.movable import nodes_that_may_go
 from gxsim.plan.revisions import Revision
 from gxsim.plan.scale_down import belongs_to_node
-from gxsim.plan.scheduled import Shortage, names_only, shortage_of
+from gxsim.plan.scheduled import Shortage, shortage_of, waits_for
 from gxsim.progress import SIMULATE, step
 from gxsim.scheduler import Profile
 from gxsim.state import CPU, MEMORY, ClusterState
-from gxsim.study.node_loss_headroom import lose, may_move
+from gxsim.study.node_loss_headroom import lose
 from gxsim.study.play import Start
 
 PODS_BY_ROLLOUTS = 6000  # chosen: pods of the cluster times removals that are also played on the clock
@@ -65,9 +65,27 @@ def removal(
             found = emptying.checked()
             if packing := packings.packing(float(costs[found.nodes].sum())):
                 found = found._replace(packed=packing.gone, packing=packing.state)
+            if _differ(state, free_nodes, costs) and costs[found.nodes].sum() * ROUNDING < packings.bound:
+                found = _or_as_packed(found, _Emptying(case, state, costs, survive, left_out), packings)
         except KeyboardInterrupt:
             found = (found or emptying.checked())._replace(is_interrupted=True)
     return found._replace(bound=max(packings.bound, float(costs[found.nodes].sum())))
+
+
+def _differ(state: ClusterState, nodes: Sequence[int], costs: Floats) -> bool:
+    """Whether it matters which of *nodes* go."""
+    return len({(costs[node], state.allocatable[node].tobytes()) for node in nodes}) > 1
+
+
+def _or_as_packed(found: Removal, emptying: "_Emptying", packings: FewestNodes) -> Removal:
+    """*found*, unless the scheduler saves more with the nodes that the best packing does without."""
+    for _ in emptying.take_out(found.packed or packings.gone, packings.bound):
+        pass
+    other, costs = emptying.checked(), emptying.costs
+    if (saved := costs[other.nodes].sum()) <= costs[found.nodes].sum() * ROUNDING:
+        return found
+    is_less = saved * ROUNDING < costs[list(found.packed)].sum()
+    return other._replace(packed=found.packed, packing=found.packing) if is_less else other
 
 
 class _Emptying:
@@ -126,9 +144,7 @@ def can_be_emptied(state: ClusterState, node: int) -> bool:
     """Whether each pod of *node* ends with it, or may go to another."""
     pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
     gone = [node, *np.flatnonzero(~state.node_exists).tolist()]
-    return all(
-        belongs_to_node(state, pod) or (may_move(state, pod, gone) and not names_only(state, pod, gone)) for pod in pods
-    )
+    return all(belongs_to_node(state, pod) or not waits_for(state, pod, gone, is_zone=True) for pod in pods)
 
 
 def _without(state: ClusterState, node: int, profile: Profile) -> ClusterState:

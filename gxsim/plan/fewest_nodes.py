@@ -29,7 +29,8 @@ class Packing(NamedTuple):
 class FewestNodes:
     """The pods of *probe* on its first nodes, with *costs* (nodes,), also after a loss that they are to *survive*.
 
-    Only *free_nodes* may go, and no placement saves more than ``bound``. If it *cordons*, they stay in the cluster.
+    Only *free_nodes* may go, and no placement saves more than ``bound``, the cost of the nodes ``gone``. If it
+    *cordons*, they stay in the cluster.
     """
 
     def __init__(
@@ -62,7 +63,8 @@ class FewestNodes:
 
     def _cheapest(self, *, by_patterns: bool) -> Ints | None:
         kept = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
-        self.bound = 0.0 if kept is None else float(self.costs[self._gone(kept)].sum())
+        self.gone = [] if kept is None else self._gone(kept)
+        self.bound = float(self.costs[self.gone].sum())
         return kept
 
     def _gone(self, kept: Ints) -> list[int]:

@@ -21,6 +21,7 @@ from gxsim.plan.place import Placed
 from gxsim.plan.refusals import who_refuses
 from gxsim.plan.requested_increment import median_pod
 from gxsim.plan.revisions import Revision
+from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.situations import NodeLosses, node_losses
 from gxsim.plan.webhook_losses import WebhookLosses
 from gxsim.scheduler import Decision
@@ -28,7 +29,7 @@ from gxsim.state import ClusterState, top_owner, workload_of
 from gxsim.state.columns import NOT_CREATED
 from gxsim.storage.drivers import MONTH_DAYS
 from gxsim.study.each_loss import Nodes, for_each_loss
-from gxsim.study.node_loss_headroom import lose
+from gxsim.study.node_loss_headroom import lose, may_move, pods_on
 
 NOW, ONE_LESS = "now", "n-1"  # as the situations of headroom
 PERIODS_PER_MONTH = {"week": MONTH_DAYS / 7, "month": 1.0, "year": 1 / 12}
@@ -120,6 +121,7 @@ class Growth:
     nodes: int
     losses: NodeLosses | None
     node_autoscaler: str
+    staying: tuple[str, ...] = ()  # pods that no other node takes, for want of a controller or for their volume
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -196,7 +198,13 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
         nodes=int(np.count_nonzero(today.state.node_exists)),
         losses=_losses(today),
         node_autoscaler=autoscaler_of(today.state.cluster),
+        staying=tuple(sorted(_staying(today.state, _scheduling(today)))),
     )
+
+
+def _staying(state: ClusterState, losses: Sequence[Nodes]) -> Iterator[str]:
+    lost = ((pod, nodes) for nodes in losses for pod in pods_on(state, nodes) if not belongs_to_node(state, pod))
+    return (state.pod_key(pod) for pod, nodes in lost if not may_move(state, pod, nodes))
 
 
 def _first_month(lacks: Callable[[int], bool], last: int, stride: int) -> int | None:

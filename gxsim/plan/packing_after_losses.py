@@ -27,7 +27,8 @@ def packing_after_losses(waiting: Waiting, kinds: Kinds, kind_of: Ints) -> Clust
             continue
         spared = _sparing(waiting, lost) if kinds.is_local or not lost else None
         others = np.where(np.isin(np.arange(len(kind_of)), lost), -1, kind_of)
-        if (result := kinds.packing(spared or waiting_without(waiting, lost), others)) is False:
+        left_over = spared or waiting_without(waiting, lost, is_zone=kinds.survive.zone)
+        if (result := kinds.packing(left_over, others)) is False:
             return False
         is_open |= result is True
         state = result if spared and isinstance(result, ClusterState) else state

@@ -28,13 +28,14 @@ def unbound(case: Case, left_out: Collection[str] = ()) -> ClusterState:
     return state
 
 
-def waiting_without(waiting: Waiting, nodes: Sequence[int]) -> Waiting:
-    """*waiting* once *nodes* are gone with their pods, and with those whose volumes only they reach."""
+def waiting_without(waiting: Waiting, nodes: Sequence[int], *, is_zone: bool = False) -> Waiting:
+    """*waiting* once *nodes* are gone with their pods and those that wait for them; *is_zone*: they may be a zone."""
     if not nodes:
         return waiting
     state = trial_state(waiting.state)
     is_left = state.node_exists & ~np.isin(np.arange(len(state.nodes)), nodes)
-    tied = [group for group in waiting.groups if tied_pods(state, group) and not (group.allowed & is_left).any()]
+    homeless = (group for group in waiting.groups if not (group.allowed & is_left).any())
+    tied = [group for group in homeless if tied_pods(state, group, to_zone=is_zone)]
     there = np.flatnonzero(state.pod_exists & np.isin(state.pod_node, nodes)).tolist()
     for pod in (*there, *(pod for group in tied for pod in group.pods)):
         state.delete(pod)

@@ -10,7 +10,8 @@ from gxsim.model.volume_drivers import ZONE
 from gxsim.packing.kinds import Survive, names_nodes
 from gxsim.scheduler import Framework, Profile
 from gxsim.state import ClusterState, workload_of
-from gxsim.study.node_loss_headroom import lose, losses
+from gxsim.state.volume_nodes import disk_nodes
+from gxsim.study.node_loss_headroom import lose, losses, may_move, pods_on, volume_within
 
 Nodes = tuple[int, ...]
 
@@ -46,10 +47,15 @@ def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, st
         yield from ((nodes, "") for nodes in losses(state, survive.nodes) or [everything])
 
 
-def names_only(state: ClusterState, pod: int, lost: Collection[int]) -> bool:
-    """Whether *pod* selects its nodes by name, and all of them are *lost*."""
-    template = state.templates[state.pod_template[pod]]
-    others = (state.nodes[row] for row in np.flatnonzero(state.node_exists).tolist() if row not in lost)
+def waits_for(state: ClusterState, pod: int, lost: Collection[int], *, is_zone: bool = False) -> bool:
+    """Whether no further node would take *pod* in place of the *lost* ones; *is_zone*: their zone is lost with them.
+
+    A network disk outlives its node, and another in its zone would reach it.
+    """
+    template, volume = state.templates[state.pod_template[pod]], volume_within(state, pod, lost)
+    if not may_move(state, pod, ()) or (volume and (is_zone or disk_nodes(state, volume))):
+        return True
+    others = (node for row, node in enumerate(state.nodes) if state.node_exists[row] and row not in lost)
     return names_nodes(template) and not any(selects_node(template, node) for node in others)
 
 
@@ -58,8 +64,9 @@ def shortage_of(state: ClusterState, profile: Profile, survive: Survive, left_ou
     if pods := [pod for pod in state.pending_pods() if state.pod_key(pod) not in left_out]:
         return Shortage(state, profile, pods)
     for nodes, zone in losses_of(state, survive):
-        loss = lose(state, nodes, profile)
-        if pods := [one.pod for one in loss.pending if not names_only(loss.state, one.pod, nodes)]:
+        moving = [pod for pod in pods_on(state, nodes) if not waits_for(state, pod, nodes, is_zone=bool(zone))]
+        loss = lose(state, nodes, profile, moving=moving)
+        if pods := [decision.pod for decision in loss.pending]:
             lost = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
             return Shortage(loss.state, profile, pods, lost, zone)
     return None

@@ -20,7 +20,7 @@ from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.packing.groups import Waiting, waiting_in
-from gxsim.packing.kinds import Survive
+from gxsim.packing.kinds import Survive, tied_pods
 from gxsim.packing.patterns import Floats
 from gxsim.plan.cost import COST
 from gxsim.plan.edited import edited_cluster
@@ -33,14 +33,14 @@ from gxsim.plan.pools import Pool, Pools, pools_of, shapes_with, without_nodes
 from gxsim.plan.repacking import unbound
 from gxsim.plan.revisions import Revision, changed_case
 from gxsim.plan.scale_down import belongs_to_node
-from gxsim.plan.scheduled import Shortage, losses_of, names_only, shortage_of
+from gxsim.plan.scheduled import Shortage, losses_of, shortage_of, waits_for
 from gxsim.plan.size_levels import LEVELS, RESILIENCE, Rows, level_row, unreached_row
 from gxsim.plan.size_limit import LOSS, Fewer, Limit, nodes_left
 from gxsim.progress import PLACE, SIMULATE, step
 from gxsim.state import PENDING, ClusterState, workload_of
 from gxsim.study.beginning import Beginning, refused_pods
 from gxsim.study.case import Input, case_of
-from gxsim.study.node_loss_headroom import may_move, pods_on
+from gxsim.study.node_loss_headroom import pods_on
 from gxsim.units import counted, listed
 
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
@@ -102,6 +102,7 @@ class Sizing(Answer):
     shortage: Shortage | None = None
     is_interrupted: bool = False
     limit: Limit | None = None
+    keeps_room: bool = False  # whether the bound asks room after a loss for some of the ``waiting_pods``
     resilience: Table | None = None
     levels: Mapping[str, "Sizing"] = field(default_factory=dict, repr=False)
 
@@ -122,8 +123,8 @@ class Sizing(Answer):
         """The pods that wait for a lost node: they have no controller or a volume there, or name it."""
         if (state := self.state) is None:
             return []
-        lost = ((pod, nodes) for nodes, _ in losses_of(state, self.survive) for pod in pods_on(state, nodes))
-        pods = {pod for pod, nodes in lost if names_only(state, pod, nodes) or not may_move(state, pod, nodes)}
+        lost = ((pod, *loss) for loss in losses_of(state, self.survive) for pod in pods_on(state, loss[0]))
+        pods = {pod for pod, nodes, zone in lost if waits_for(state, pod, nodes, is_zone=bool(zone))}
         return sorted(state.pod_key(pod) for pod in pods if not belongs_to_node(state, pod))
 
     def rows_of(self, plan: str) -> Rows:
@@ -252,8 +253,13 @@ class _Market:
         if answer.state is None or found.scheduled is None or found.is_interrupted:
             return answer
         fewer = Fewer(answer.state, self._case.profile, loss, self._left_out)
-        limit = fewer.limit_of(found.shortage) if found.shortage else fewer.limit_of_mix(self._pools, found.scheduled)
-        return replace(answer, limit=limit)
+        has_other_shapes = any(one and not own for one, own in zip(found.packed or (), found.scheduled, strict=False))
+        shortage = None if has_other_shapes else found.shortage
+        limit = fewer.limit_of(shortage) if shortage else fewer.limit_of_mix(self._pools, found.scheduled)
+        probe, waiting = self._probe, set(answer.waiting_pods)
+        free = (group for group in probe.groups if not tied_pods(probe.state, group, to_zone=loss.zone))
+        keeps_room = found.bound > 0 and any(probe.state.pod_key(pod) in waiting for one in free for pod in one.pods)
+        return replace(answer, limit=limit, keeps_room=keeps_room)
 
 
 def _with_levels(answer: Sizing, question: _Question) -> Sizing:
@@ -382,7 +388,8 @@ def _costs(nodes: Sequence[Node], notes: list[Note]) -> tuple[Floats, list[Price
     if per_month(prices) is not None and any(price.per_hour for price in known):
         return np.array([price.per_hour for price in known]), known
     if known:
-        why = "they are in several currencies" if len(known) == len(prices) else "some shapes have none"
+        why = "they are all 0" if per_month(prices) is not None else "they are in several currencies"
+        why = why if len(known) == len(prices) else "some shapes have none"
         notes.append(Note(category=UNKNOWN, subject="prices", reason=f"{why}, so that nodes are counted", first=True))
     return np.ones(len(nodes)), []
 

@@ -106,7 +106,7 @@ class Fewer(NamedTuple):
         """The resource that is *lacking* on most nodes; of several the fullest."""
         state, meant = self.state, self.state.node_exists
         own = (pod for pod in np.flatnonzero(state.pod_active).tolist() if workload_of(state, pod) == workload)
-        if (pod := next(own, None)) is not None:
+        if (pod := next(own, None)) is not None and not belongs_to_node(state, pod):
             meant = meant & Framework(state, replace(self.profile, filters=OF_NODES)).feasible(pod)
         shares = dict(zip(state.resources, requested_shares(state, meant).tolist(), strict=True))
         name = max(lacking, key=lambda name: (lacking[name], shares.get(name, 0.0)))

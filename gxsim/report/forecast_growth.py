@@ -37,6 +37,9 @@ def growth_lines(growth: Growth, start: date | None) -> Iterator[str]:
             yield f"Not counted: the loss of {counted(others, 'node')} after which no pod starts ({losses.why})."
         if (asked := len(losses.scheduling) + others) < growth.nodes:
             yield f"The losses of {asked} of {growth.nodes} nodes are looked at, those that cost most."
+    if growth.staying:
+        names = listed(growth.staying, MOST)
+        yield f"Not counted: pods that wait for a lost node, for their volume or without a controller ({names})."
     if caps := [
         f"{cap['workload']} at {counted(cap['max_replicas'], 'replica')} {_when(cap['month'], start)}"
         for cap in growth.caps.rows()

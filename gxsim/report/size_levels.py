@@ -56,7 +56,7 @@ def resilience_sentence(answer: Sizing) -> str:
     if _keeps_room(answer):  # so that the first level is not the least on which all pods have a node
         aims["none"] = "as it is"
         reached = reached[1:] if reached[0]["nodes_added"] and reached[1:] else reached
-    amounts = [_amount(level, is_priced) for level in reached]
+    amounts = ["at most " * (not level["proven"]) + _amount(level, is_priced) for level in reached]
     amounts[0] += " a month" * is_priced
     takes = listed([f"{amount} {aims[level['survive']]}" for amount, level in zip(amounts, reached, strict=True)])
     return f"It takes {takes}{f'; there is no plan for {others}' * bool(others)}."

@@ -155,6 +155,8 @@ def _lines(answer: Sizing) -> Iterator[str]:
     if waiting:
         names = listed(waiting, MOST_NAMED)
         yield f"After a loss, no node helps a pod that has no controller, names its node, or loses its volume: {names}."
+    if answer.keeps_room:
+        yield "Only mixes count that have room for these pods, too, for when they are made anew."
 
 
 def _limited(answer: Sizing, state: ClusterState) -> str:
