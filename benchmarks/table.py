@@ -66,6 +66,8 @@ REALISTIC = {
     "`survive`, all losses": "survive -f cluster.yaml",
     "`size --new-nodes`": f"size -f cluster.yaml --new-nodes --shape {SHAPE}",
     "`size`: nodes that can go": "size -f cluster.yaml",
+    "`optimise`": "optimise -f cluster.yaml",
+    "`advise`": "advise -f cluster.yaml",
 }
 NOTEBOOK_NODES = 100
 NOTEBOOK = {
@@ -86,7 +88,7 @@ CHANGES = {"comment": "a comment", "image": "an image tag", "replicas": "3 → 1
 DIFF = "diff --base HEAD -o markdown"
 DIFF_NODES = 1_000
 MOST_NODES = {"`whatif` without a node": 1_000, "`survive`, all losses": 100}  # larger sizes would take minutes each
-MOST_NODES |= {"`size --new-nodes`": 1_000, "`size`: nodes that can go": 1_000}
+MOST_NODES |= {"`size --new-nodes`": 1_000, "`size`: nodes that can go": 1_000, "`optimise`": 1_000, "`advise`": 100}
 THREE_SHAPES = ("cpu=4,memory=16Gi,price=0.2", "cpu=8,memory=32Gi,price=0.38", "cpu=16,memory=64Gi,price=0.64")
 SIZE = f"size -f apps.json --shape {' --shape '.join(THREE_SHAPES)} --survive node --growth 30%"
 APPS_NODES = 26  # of the cluster whose workloads have some 200 pods

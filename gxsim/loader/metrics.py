@@ -123,7 +123,7 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) 
     measured = _measured(cluster, running, pods=pods, means=means, nodes=nodes, source=source)
     flaws.notes += _notes_on_hosts(cluster, running, measured)
     p95 = _entries(_completed(sampled.p95, {}), source)
-    return replace(cluster, measured=replace(measured, containers=containers, p95=p95))
+    return replace(cluster, measured=replace(measured, containers=containers, p95=p95, most_memory=sampled.most_memory))
 
 
 def _completed(first: Mapping[str, Amounts], second: Mapping[str, Amounts]) -> dict[str, Amounts]:

@@ -52,6 +52,7 @@ class SampledUsage:
     workloads: dict[str, Amounts] = field(default_factory=_by_name)
     nodes: dict[str, Amounts] = field(default_factory=_by_name)
     p95: dict[str, Amounts] = field(default_factory=_by_name)
+    most_memory: dict[str, int] = field(default_factory=dict)  # of one pod of workloads, in bytes
     containers: dict[str, dict[str, float]] = field(default_factory=dict)
     period_s: tuple[float, ...] = ()
     has_moments: bool = False
@@ -176,6 +177,8 @@ def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> lis
     for (workload, resource), pods in pooled.items():
         values = np.concatenate([pod.values for pod in pods])
         usage.workloads[workload][resource] = values.mean()
+        if resource == MEMORY:
+            usage.most_memory[workload] = round(float(values.max()))
         if len(np.unique(np.concatenate([pod.times_s[:LEAST_MOMENTS] for pod in pods]))) >= LEAST_MOMENTS:
             usage.p95[workload][resource] = np.percentile(values, 95)
     return times_s

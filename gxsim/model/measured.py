@@ -17,7 +17,8 @@ class Measured:
     """``pods`` and the mean of those of ``workloads`` by ``namespace/name``; what ``hosts`` use outside pods, by node.
 
     The ``source`` of each entry says when it was measured. ``containers`` has the most memory that a container of
-    each name used, in bytes, by workload. ``p95`` is the 95th percentile of one pod, by workload.
+    each name used, in bytes, by workload. ``p95`` is the 95th percentile of one pod, by workload, and
+    ``most_memory`` its largest sample, in bytes.
     """
 
     pods: Mapping[str, Usage] = field(default_factory=dict)
@@ -25,3 +26,4 @@ class Measured:
     hosts: Mapping[str, HostUsage] = field(default_factory=dict)
     containers: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     p95: Mapping[str, Usage] = field(default_factory=dict)
+    most_memory: Mapping[str, int] = field(default_factory=dict)

@@ -7,7 +7,6 @@ from functools import partial
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.memory_peaks import memory_peaks
 from gxsim.model.cluster import Cluster, Workload
 from gxsim.observe.table import Table
 from gxsim.plan.edits import WORKLOADS, edits
@@ -36,7 +35,7 @@ def request_gains(before: Resilience, first: Revision, usage: Table, *, tries: i
     cluster, typical, tried = first.case.cluster, median_pod(first.placed.state), 0
     workloads = {one.key: one for one in cluster.workloads if one.kind in WORKLOADS and one.owner is None}
     with step(SIMULATE, "lower requests", lambda: tried / min(tries, len(rows))):
-        room, peaks = _room(first, typical), memory_peaks(cluster, first.case.objects)
+        room, peaks = _room(first, typical), cluster.measured.most_memory
         for row in (_with_peak(row, peaks.get(row["workload"], 0)) for row in rows):
             if (workload := workloads.get(row["workload"])) is None:
                 why = "no Deployment, StatefulSet or DaemonSet of the input decides the requests of its pods"
