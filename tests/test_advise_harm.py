@@ -82,7 +82,7 @@ def test_only_what_matters_to_pods_tells_pools_apart(other, apart):
 def test_the_answer_says_that_no_shape_is_tried_for_several_pools():
     case = write("case.json", [*nodes(2), node("x", taints=[TAINT]), *served("web", 2)])
     text = prose(printed("advise", "-f", case, "--shape", SMALL).stdout)
-    assert "Other shapes are not tried: the workers are several pools, told apart by team" in text
+    assert "Other shapes are not tried: the workers are several pools, which differ in team" in text
 
 
 @pytest.mark.parametrize(

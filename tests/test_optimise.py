@@ -113,7 +113,7 @@ def test_a_node_is_emptied_by_the_fewest_moves_and_the_loss_of_another_is_warned
         "1 of 3 nodes can be emptied (n-2), which saves 73.00 a month if it goes; no placement empties more (proven). "
         "2 moves lead there (the fewest possible)."
     )
-    assert "Then the loss of n-0 leaves 2 pods Pending, before: none." in text
+    assert "Then the loss of n-0 leaves 2 more pods Pending, before: none." in text
 
 
 def test_a_pending_pod_gets_room_by_a_move_that_the_scheduler_would_not_make(tmp_path):

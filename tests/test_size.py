@@ -298,6 +298,14 @@ def test_many_cheap_nodes_go_where_that_saves_more_than_a_dear_one(tmp_path):
     assert (answer.cost_of("remove"), answer.is_proven) == (pytest.approx(3), True)
 
 
+def test_an_own_price_without_a_currency_compares_with_list_prices(tmp_path):
+    answer = gxsim.size(written(tmp_path, workload("a", 12, 1)), ["m6i.xlarge,price=0.1", "m6i.4xlarge"])
+    assert [(row["nodes"], row["cost_per_month"], row["currency"]) for row in answer.rows_of("scheduler")] == [
+        (4, 292, "USD")
+    ]
+    assert "prices without a currency" in {note.subject for note in answer.notes}
+
+
 def test_the_architecture_in_a_file_of_shapes_counts(tmp_path):
     web = workload("web", 1, 1)
     web["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "amd64"}
@@ -322,7 +330,7 @@ def test_shapes_come_from_a_file_too(asked, tmp_path):
             [workload("web", 1, 5)],
             FOUR,
             1,
-            "is enough: kube-scheduler leaves 1 pod Pending; for default/web no node fits (CPU)",
+            "is enough: for default/web no node fits (CPU), not even an empty one",
         ),
         ([workload("web", 9, 1)], f"{FOUR},max=2", 1, "No number of these nodes up to their max is enough"),
         (

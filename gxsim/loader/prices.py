@@ -1,12 +1,14 @@
 """What a node costs: as its shape or annotation says, or by the list price of its machine type."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.machine_types import machine_type_of, machine_types
 from gxsim.model.node import Node
+from gxsim.model.notes import ASSUMED, Note
 
 PRICE = "gxsim/price"  # the annotation of a Node with its price for an hour, such as "0.38" or "0.38 EUR"
 HOURS_PER_MONTH = 730  # a twelfth of a year, as the price calculators of AWS, Azure and Google Cloud count
@@ -44,6 +46,22 @@ def checked_price(node: Node) -> Price | None:
         return price_of(node)
     except ValueError as error:
         raise ScenarioError(node.source or f"Node {node.name}", f"annotation {PRICE}: {error}") from None
+
+
+def in_one_currency(nodes: Sequence[Node]) -> tuple[list[Node], list[Note]]:
+    """*nodes*, whose prices without a currency have that of all others, and the note on that. Raises ScenarioError."""
+    prices = [*map(checked_price, nodes)]
+    currencies = sorted({price.currency for price in prices if price})
+    if len(currencies) != 2 or currencies[0]:
+        return [*nodes], []
+    named = [
+        replace(node, annotations={**node.annotations, PRICE: f"{node.annotations[PRICE]} {currencies[1]}"})
+        if price and not price.currency
+        else node
+        for node, price in zip(nodes, prices, strict=True)
+    ]
+    reason = f"in {currencies[1]}, as the others are"
+    return named, [Note(category=ASSUMED, subject="prices without a currency", reason=reason, first=True)]
 
 
 def per_month(prices: Iterable[Price | None]) -> float | None:

@@ -28,7 +28,7 @@ TERMS = (
 
 
 class Patches(NamedTuple):
-    """Strategic merge *patches*, with which the scheduler reaches *figure*; None: pods lose their nodes by them.
+    """Strategic merge *patches*, with which the scheduler reaches *figure*; None: pods get stuck by them.
 
     They are *rolled_out* where the input says where its pods run; else all pods are placed anew. *gaps_s* has the
     Services that the rollout leaves without a ready endpoint, and for how long. They *confine* pods to their nodes, or
@@ -68,7 +68,9 @@ def patches_for(placed: Placed, pods: Movable, goal: str, places: Ints, *, confi
         anew = place_case(replace(case, cluster=edited_cluster(case.cluster, first.documents, revision.documents)))
         return Patches(patches, _figure(anew.state, placed.state, pods, goal), confine=confine)
     gaps_s = tuple((row["service"], gap_s(row)) for row in revision.rolled_out.interrupted)
-    return Patches(patches, _figure(revision.placed.state, placed.state, pods, goal), True, gaps_s, confine)
+    is_stuck = any(row["stuck"] for row in revision.rolled_out.unready)
+    figure = None if is_stuck else _figure(revision.placed.state, placed.state, pods, goal)
+    return Patches(patches, figure, True, gaps_s, confine)
 
 
 def _hosts(state: ClusterState, nodes: Ints, pods: Ints) -> dict[Key, list[str]]:

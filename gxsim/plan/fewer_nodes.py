@@ -134,10 +134,23 @@ class _Emptying:
             revisions = [first := first.edited(edits({"remove_node": state.nodes[node].name})) for node in self._gone]
         for count in sorted(states, reverse=True)[:-1]:
             current = revisions[count - 1].placed.state if is_played else states[count]
-            if not (failure := shortage_of(current, self.case.profile, self.survive, self.left_out)):
+            failure = shortage_of(current, self.case.profile, self.survive, self.left_out)
+            if not (failure := failure or (self._after_removal(revisions[count - 1]) if is_played else None)):
                 return Removal(self._gone[:count], current, shortage, None)
             shortage = failure
         return Removal([], state, shortage, None)
+
+    def _after_removal(self, revision: Revision) -> Shortage | None:
+        """The first further node without which ``whatif`` leaves pods Pending; its controllers have another order."""
+        state, profile = revision.placed.state, self.case.profile
+        nodes = np.flatnonzero(nodes_that_may_go(revision.start, ())).tolist()
+        if int(np.count_nonzero(state.pod_active)) * len(nodes) > PODS_BY_ROLLOUTS:
+            return None
+        for name in (state.nodes[node].name for node in nodes if can_be_emptied(state, node)):
+            after = revision.edited(edits({"remove_node": name})).placed.state
+            if shortage := shortage_of(after, profile, Survive(), self.left_out):
+                return shortage._replace(lost=name)
+        return None
 
 
 def can_be_emptied(state: ClusterState, node: int) -> bool:

@@ -46,6 +46,7 @@ class Findings:
     runner_up: Counts | None = None
     shortage: Shortage | None = None
     largest: Counts | None = None
+    fits_no_node: bool = False  # whether the pods of the shortage fit none even alone
     is_interrupted: bool = False
 
 
@@ -108,6 +109,7 @@ class MixSearch:
             state = unbound(case, self.left_out)
             pods = [pod for pod in state.pending_pods() if state.pod_key(pod) in self._homeless]
             found.bound, found.shortage = math.inf, Shortage(state, case.profile, pods) if pods else None
+            found.fits_no_node = True
             return
         self._step.advance(0)  # a step with a share is shown in place of those within it
         first = self._next(by_patterns=self._pods > MOST_FOR_GREEDY)

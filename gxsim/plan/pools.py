@@ -17,6 +17,7 @@ from gxsim.loader.files import text_of
 from gxsim.loader.machine_types import machine_type_of
 from gxsim.loader.missing_claims import with_missing_storage
 from gxsim.loader.node_shape import TYPE, nodes_of_shape, written_fields
+from gxsim.loader.prices import in_one_currency
 from gxsim.loader.servers import ROLES
 from gxsim.loader.storage_classes import NO_CLASS
 from gxsim.loader.typed_nodes import Present, notes_on_types, without_types
@@ -143,7 +144,9 @@ def pools_of(
     if not any(pool.most for pool in pools):
         raise ScenarioError("size", "every shape has max=0, so that no node can be bought")
     assumed = Note(category=ASSUMED, subject="zones", reason="a, b and c; zone= in a shape names one", first=True)
-    notes = [assumed] * (are_assumed and any(pool.zone for pool in pools))
+    priced, notes = in_one_currency([pool.node for pool in pools])
+    pools = [pool._replace(node=node) for pool, node in zip(pools, priced, strict=True)]
+    notes += [assumed] * (are_assumed and any(pool.zone for pool in pools))
     return _with_own_names(_told_apart(pools)), [*notes, *notes_on_types(pool.node for pool in pools)]
 
 

@@ -175,7 +175,7 @@ def _why_no_shape(workers: Sequence[Node], pool: WorkerPool) -> str:
     if not workers:
         return "all nodes are servers of the control plane"
     if pool.apart:
-        return f"the workers are several pools, told apart by {listed(pool.apart, 3)}, and a shape would replace all"
+        return f"the workers are several pools, which differ in {listed(pool.apart, 3)}, and a shape would replace all"
     if empty := [key for key, value in pool.labels.items() if not value]:
         return f"pods select the workers by {listed(empty, 3)}, and a shape cannot have a label without a value"
     return ""

@@ -13,7 +13,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
-from gxsim.loader.prices import HOURS_PER_MONTH, Price, checked_price, per_month
+from gxsim.loader.prices import HOURS_PER_MONTH, Price, checked_price, in_one_currency, per_month
 from gxsim.model.node import Node
 from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.volume_drivers import ZONE
@@ -99,6 +99,7 @@ class Sizing(Answer):
     most_saved: float | None = None
     is_enough: bool = False  # whether the nodes of the input are
     is_at_most: bool = False  # whether a shape has all the nodes that it may have, and too few
+    fits_no_node: bool = False  # whether the pods of the shortage fit none even alone
     shortage: Shortage | None = None
     is_interrupted: bool = False
     limit: Limit | None = None
@@ -238,13 +239,14 @@ class _Market:
 
     def _to_remove(self, loss: Survive, notes: list[Note]) -> Sizing:
         case, (placed, state) = self._case, self._present
-        costs, prices = _costs(case.cluster.nodes, notes)
+        nodes, assumed = in_one_currency(case.cluster.nodes)
+        costs, prices = _costs(nodes, notes := [*notes, *assumed])
         gone = removal(case, state, self._probe, costs=costs, survive=loss, left_out=self._left_out)
         fewer = Fewer(gone.state, case.profile, loss, self._left_out)
         limit = fewer.limit_of(gone.shortage) if gone.shortage else fewer.limit_of_rest()
         if gone.bound is None and limit and limit.kind == LOSS:  # a single node, of which no loss was asked
             limit = None
-        return replace(_with_fewer(gone, case.cluster.nodes, loss, _beginning(placed, notes), prices), limit=limit)
+        return replace(_with_fewer(gone, nodes, loss, _beginning(placed, notes), prices), limit=limit)
 
     def _to_add(self, loss: Survive, notes: list[Note]) -> Sizing:
         costs, prices = _costs([pool.node for pool in self._pools.pools], notes)
@@ -461,6 +463,7 @@ def _with_more(found: Findings, market: Pools, survive: Survive, notes: list[Not
         shortage=found.shortage,
         is_at_most=has_nodes and any(count == pool.most for pool, count in tried),
         is_interrupted=found.is_interrupted,
+        fits_no_node=found.fits_no_node,
     )
 
 

@@ -125,7 +125,7 @@ def _patches(answer: Optimised, goal: Row) -> Iterator[str]:
     patches, figure, rolled_out, gaps_s, confine = answer.patches
     how = "rolled out together" if rolled_out else "with all pods placed anew"
     if not patches:
-        outcome = "leave pods without a node" if figure is None else "gain nothing"
+        outcome = "get stuck or leave pods without a node" if figure is None else "gain nothing"
         why = (
             f"{how}, those that were tried {outcome}" if goal["best"] < goal["now"] else "no better placement was found"
         )
@@ -152,7 +152,7 @@ def _lasting(seconds: float | None) -> str:
 def _costs(answer: Optimised) -> Iterator[str]:
     """What is worse after the moves."""
     if loss := answer.worst_loss:
-        pods = f"the loss of {loss.node} leaves {counted(loss.pending, 'pod')} Pending, before: {loss.before or 'none'}"
+        pods = f"the loss of {loss.node} leaves {counted(loss.pending, 'more pod')} Pending, before: {loss.before or 'none'}"
         yield f"Then {pods}." + " gxsim size says which nodes can go with room for a loss." * (answer.goal == NODES)
     if answer.together:
         yield f"Then all pods run on one node: {listed(answer.together, MOST_NAMED)}."

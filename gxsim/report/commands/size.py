@@ -7,6 +7,7 @@ import numpy as np
 
 from gxsim.loader.node_shape import LABEL
 from gxsim.loader.prices import HOURS_PER_MONTH, money
+from gxsim.model.volume_drivers import ZONE
 from gxsim.plan.scheduled import losses_of
 from gxsim.plan.size import MIXES, NEXT, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Sizing, is_at
 from gxsim.plan.size_levels import RESILIENCE, Rows, cost_of, mix_text
@@ -100,7 +101,8 @@ def _not_enough(answer: Sizing) -> Iterator[str]:
         yield f"The pods fit only if they are moved into the best packing, with {nodes}: {_short(answer)}."
     else:
         verb = "is enough" if math.isinf(answer.bound) else "was found to be enough"
-        yield f"No number of these nodes{' up to their max' * answer.is_at_most} {verb}: {_short(answer)}."
+        why = f"{refusal_words(answer.shortage)}, not even an empty one" if answer.fits_no_node else _short(answer)
+        yield f"No number of these nodes{' up to their max' * answer.is_at_most} {verb}: {why}."
         state, pod = answer.shortage.state, answer.shortage.pods[0]
         if "node affinity" in answer.shortage.refusal and (
             selector := state.templates[state.pod_template[pod]].node_selector
@@ -152,11 +154,28 @@ def _lines(answer: Sizing) -> Iterator[str]:
     pods = int(np.count_nonzero(state.pod_active))
     have = f"{len(running)} of {pods} pods" if len(running) < pods else f"All {pods} pods" if pods > 1 else "The pod"
     yield f"{have} {'has' if len(running) == 1 else 'have'} a node{_spread(state)}."
+    yield from _hints(answer, state)
     if waiting:
         names = listed(waiting, MOST_NAMED)
         yield f"After a loss, no node helps a pod that has no controller, names its node, or loses its volume: {names}."
     if answer.keeps_room:
         yield "Only mixes count that have room for these pods, too, for when they are made anew."
+
+
+def _hints(answer: Sizing, state: ClusterState) -> Iterator[str]:
+    """What the order of the manifests costs, and a spread over zones that the nodes leave without effect."""
+    if (shortage := answer.shortage) and not shortage.lost and kind_of(shortage.state, shortage.pods[0]) == "DaemonSet":
+        yield (
+            f"The DaemonSet {shortage.workload} is applied after pods that take its room; "
+            "first in the input, or with a higher priority, it may let cheaper nodes do."
+        )
+    zones = {node.labels.get(ZONE, "") for node, exists in zip(state.nodes, state.node_exists, strict=True) if exists}
+    spread = (one for one in state.cluster.workloads if one.replicas > 1 and one.owner is None)
+    names = [
+        one.key for one in spread if ZONE in (rule.topology_key for rule in one.template.topology_spread_constraints)
+    ]
+    if names and len(zones) == 1 and all(zones):
+        yield f"All nodes are in zone {min(zones)}, so that no spread over zones acts: {listed(names, MOST_NAMED)}."
 
 
 def _limited(answer: Sizing, state: ClusterState) -> str:
