@@ -200,7 +200,7 @@ def in_snapshot(tmp_path, pods, *objects):
     listed = [*objects]
     for number, (owner, node, is_ready) in enumerate(pods):
         metadata = {"name": f"{owner['metadata']['name']}-{number}", "uid": str(number)}
-        if owner in objects:
+        if owner["kind"] == "ReplicaSet":
             reference = {"apiVersion": "apps/v1", "kind": owner["kind"], "name": owner["metadata"]["name"], "uid": "o"}
             metadata["ownerReferences"] = [reference | {"controller": True}]
         template, ready = owner["spec"]["template"], [{"type": "Ready", "status": str(is_ready)}]
@@ -224,6 +224,12 @@ def test_a_budget_that_is_met_lets_a_pod_go_that_is_not_ready(tmp_path):
     own = replica_set("a", 2, 1)
     case = in_snapshot(tmp_path, [(own, "n-0", True), (own, "n-1", False)], own, budget("a", minAvailable=1))
     assert optimise(case).planned_moves.columns["pod"] == ["default/a-1"]
+
+
+def test_a_pod_with_other_requests_than_its_template_moves_on_a_stated_assumption(tmp_path):
+    own, resized = replica_set("a", 2, 3), replica_set("a", 2, 1)
+    case = in_snapshot(tmp_path, [(resized, "n-0", True), (resized, "n-1", True)], own)
+    assert "requests of default/a" in {note.subject for note in optimise(case).notes}
 
 
 def test_patches_name_the_services_that_their_rollout_interrupts(tmp_path):

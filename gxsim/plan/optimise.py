@@ -16,6 +16,7 @@ from gxsim.garbage import collector_paused
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.prices import checked_price, per_month
 from gxsim.model.node import HOSTNAME
+from gxsim.model.notes import ASSUMED, Note
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.packing.layout import GOALS, LOAD, NODES, PENDING_PODS, Layout
@@ -34,6 +35,7 @@ from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input
 from gxsim.study.node_loss_headroom import lose, single_losses
 from gxsim.study.play import Start
+from gxsim.units import listed
 
 MOST_PLANS = 4  # that are played, each without the workloads at which those before have failed; chosen
 GIVEN_BY = ("gxsim optimise",)
@@ -225,7 +227,7 @@ def _answer(placed: Placed, pods: Movable, optima: Mapping[str, Optimum], goal: 
         node_loads=NODE_LOADS.table(_node_rows(layout, plan.places)),
         staying=STAYING.table({"pod": pod, "node": _name(state, node), "why": why} for pod, node, why in staying),
         best_placement=BEST_PLACEMENT.table({"pod": pod, "node": _name(state, node)} for pod, node in best),
-        beginning=placed.beginning,
+        beginning=placed.beginning.with_notes(_notes_on_requests(state, [pods.rows[move.pod] for move in plan.moves])),
         goal=goal,
         are_steered=plan.is_steered,
         took_s=run.took_s,
@@ -241,6 +243,19 @@ def _answer(placed: Placed, pods: Movable, optima: Mapping[str, Optimum], goal: 
             for rule in rules
         ),
     )
+
+
+def _notes_on_requests(state: ClusterState, pods: Sequence[int]) -> Iterator[Note]:
+    """That the successors of *pods* are taken to request what these do, where their templates say otherwise."""
+    own = ((pod, state.templates[state.pod_template[pod]], state.owners[state.pod_owner[pod]]) for pod in pods)
+    other = (
+        pod
+        for pod, template, owner in own
+        if any(template.requests.get(name, 0) != amount for name, amount in owner.template.requests.items())
+    )
+    if names := sorted({workload_of(state, pod) for pod in other}):
+        reason = "they differ from the template; new pods are taken to get them, as by a webhook, not by a resize"
+        yield Note(category=ASSUMED, subject=f"requests of {listed(names, 3)}", reason=reason, first=True)
 
 
 def _name(state: ClusterState, node: int) -> str:

@@ -152,7 +152,8 @@ def _lasting(seconds: float | None) -> str:
 def _costs(answer: Optimised) -> Iterator[str]:
     """What is worse after the moves."""
     if loss := answer.worst_loss:
-        pods = f"the loss of {loss.node} leaves {counted(loss.pending, 'more pod')} Pending, before: {loss.before or 'none'}"
+        pods = f"the loss of {loss.node} leaves {counted(loss.pending, 'more pod')} Pending"
+        pods += f", before: {loss.before or 'none'}"
         yield f"Then {pods}." + " gxsim size says which nodes can go with room for a loss." * (answer.goal == NODES)
     if answer.together:
         yield f"Then all pods run on one node: {listed(answer.together, MOST_NAMED)}."
