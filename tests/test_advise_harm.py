@@ -1,13 +1,18 @@
 """``gxsim advise``: what other nodes and lower requests must not do, and what their gains depend on."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 import gxsim
+from gxsim.plan import price_gains
+from gxsim.plan.gains import HARMS, HEADROOM, NO_ADVICE, NoAdvice
+from gxsim.plan.size import size
 from gxsim.plan.worker_pool import pool_of
+from gxsim.report.commands.advise import advise_answer
 from tests.test_advise import folder, printed, prose, served  # noqa: F401  the fixture
-from tests.test_diff_beside_snapshot import deployment, manifest, write
+from tests.test_diff_beside_snapshot import SCALER, deployment, manifest, owned, write
 
 SMALL = "cpu=2,memory=8Gi,price=0.1"
 TAINT = {"key": "team", "value": "shop", "effect": "NoSchedule"}
@@ -170,3 +175,90 @@ def test_a_node_that_is_not_ready_is_named():
     down["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
     text = prose(printed("advise", "-f", write("case.json", [*nodes(2), down, *served("web", 2)])).stdout)
     assert "Not Ready, and not among the nodes that can go: down" in text
+
+
+def pod_on(name, kind, node_name, **spec):
+    """A workload of *kind* and its running pod."""
+    workload = served(name, **spec)[0] | {"kind": kind}
+    if kind == "Job":
+        workload |= {"apiVersion": "batch/v1", "spec": {"template": workload["spec"]["template"]}}
+        workload["spec"]["template"]["spec"]["restartPolicy"] = "Never"
+    own = workload["spec"]["template"]["spec"] | {"nodeName": node_name}
+    return [workload, owned("Pod", f"{name}-0", workload, spec=own, status={"phase": "Running"})]
+
+
+def busy(*node_names):
+    return [one for name in node_names for one in pod_on(f"on-{name}", "ReplicaSet", name, cpu="500m")]
+
+
+def removals(gains):
+    return {change: row for change, row in gains.items() if row["goal"] == "price"}
+
+
+def test_a_node_with_data_in_a_host_path_stays_and_another_goes():
+    store = pod_on("pg", "ReplicaSet", "n2", volumes=[{"name": "d", "hostPath": {"path": "/data/pg"}}])
+    gains, why = advised([*nodes(3), *busy("n0", "n1"), *store], SMALL, tries=1)
+    assert [row["options"] for row in removals(gains).values()] == ["--remove-node n1"]
+    assert "without its data in /data/pg" in why["1 node less (n2)"]
+    assert "without its data in /data/pg" in why["2 nodes cpu=2 in place of 3 workers"]
+
+
+def test_a_local_volume_that_no_pod_uses_keeps_its_node():
+    term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["n1"]}]}
+    modes, room = ["ReadWriteOnce"], {"storage": "1Gi"}
+    where = {"local": {"path": "/disk"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
+    volume = manifest("v1", "PersistentVolume", "disk", accessModes=modes, capacity=room, **where)
+    del volume["metadata"]["namespace"]
+    claim = manifest(
+        "v1", "PersistentVolumeClaim", "old", accessModes=modes, resources={"requests": room}, volumeName="disk"
+    )
+    _, why = advised([*nodes(2), *served("web", 2), volume, claim], SMALL)
+    assert why["2 nodes cpu=2 in place of 2 workers"].endswith("the claim shop/old is on a disk of n1")
+
+
+def test_a_node_stays_whose_job_would_fail_for_good():
+    job, pod = pod_on("train", "Job", "n2")
+    job["spec"]["backoffLimit"] = 0
+    gains, why = advised([*nodes(3), *busy("n0", "n1"), job, pod], tries=1)
+    assert "its Job is not tried again" in why["1 node less (n2)"]
+    assert [*removals(gains)] == ["1 node less (n1)"]
+
+
+def test_a_job_that_starts_again_and_a_mark_against_eviction_are_caveats():
+    job, pod = pod_on("train", "Job", "n2")
+    pod["metadata"]["annotations"] = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "false"}
+    caveat = advised([*nodes(3), *busy("n0", "n1"), job, pod], tries=1)[0]["1 node less (n2)"]["caveat"]
+    assert "running pods of shop/train lose their work" in caveat
+    assert "would keep n2 (1 pod marked as not safe to evict)" in caveat
+
+
+def test_a_shape_that_the_pod_of_a_cron_job_does_not_fit_is_no_advice():
+    job = pod_on("report", "Job", "", cpu="3")[0]
+    cron = manifest("batch/v1", "CronJob", "report", schedule="0 3 1 1 *", jobTemplate={"spec": job["spec"]})
+    _, why = advised([*nodes(2), *served("web", 2), cron], SMALL)
+    assert "the next pod of CronJob shop/report finds no node" in why["2 nodes cpu=2 in place of 2 workers"]
+
+
+def test_other_nodes_keep_room_for_the_maximum_of_an_autoscaler():
+    gains, why = advised([*nodes(3), *served("api", 2, cpu="1"), SCALER], SMALL)
+    assert why["1 node less (n2)"].endswith("shop/api has room for 8 of its 9 pods in place of 9")
+    assert why["2 nodes cpu=2 in place of 3 workers"].endswith("room for 4 of its 9 pods in place of 9")
+    assert gains["6 nodes cpu=2 in place of 3 workers"]["options"].endswith("--max-replicas")
+
+
+def test_less_room_for_an_autoscaler_that_lacks_some_already_is_a_caveat():
+    gains, _ = advised([*nodes(2), *served("api", 2, cpu="1"), SCALER], SMALL)
+    assert "room for 4 of its 9 pods in place of 8" in gains["2 nodes cpu=2 in place of 2 workers"]["caveat"]
+
+
+def test_the_gap_of_size_is_a_caveat(monkeypatch):
+    monkeypatch.setattr(price_gains, "size", lambda *words, **options: replace(size(*words, **options), bound=0.1))
+    gains, _ = advised([*nodes(2), *served("web", 2)], SMALL)
+    assert "a gap of 50.0%" in gains["2 nodes cpu=2 in place of 2 workers"]["caveat"]
+
+
+def test_lower_requests_that_harm_are_not_said_to_give_no_room():
+    Path("usage.csv").write_text("namespace,workload,cpu,memory\nshop,web,100m,1Mi\n")
+    answer = gxsim.advise([write("case.json", [*nodes(2), *served("web", 2)]), "usage.csv"], usage=True)
+    harmful = NO_ADVICE.table([NoAdvice(HEADROOM, HARMS, "its rollout does not end", "shop/web")._asdict()])
+    assert "No lower request gives more room without harm." in advise_answer(replace(answer, no_advice=harmful)).closing

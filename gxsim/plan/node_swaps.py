@@ -1,6 +1,7 @@
 """What speaks against taking nodes away, as ``whatif`` finds it on the way, and what the figures depend on."""
 
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from typing import Any
 
 from gxsim.loader.prices import checked_price, money
@@ -8,6 +9,8 @@ from gxsim.model.node import Node
 from gxsim.plan.blocked_drains import held_up
 from gxsim.plan.cost import cost_of
 from gxsim.plan.drain import blockers_alone
+from gxsim.plan.later_pods import LaterPods
+from gxsim.plan.left_on_nodes import destroyed, lesser_costs
 from gxsim.plan.revisions import Revision
 from gxsim.plan.rollouts import MOST_DRAINS
 from gxsim.plan.worker_pool import ARCH
@@ -23,14 +26,21 @@ CAPACITY_TYPES = (
 
 
 class NodeSwap:
-    """The cluster *first*, and *changed* so that the *old* nodes are gone and *new* ones, if any, have come."""
+    """The cluster *first*, and *changed* so that the *old* nodes are gone and *new* ones, if any, have come.
 
-    def __init__(self, first: Revision, changed: Revision):
-        self.first, self.changed = first, changed
+    *later* is the room that *first* has for pods that do not run now.
+    """
+
+    def __init__(self, first: Revision, changed: Revision, later: LaterPods):
+        self.first, self.changed, self.later = first, changed, later
         before, after = first.placed.state, changed.placed.state
         self.old = [node for node in before.nodes if node.name not in after.node_index]
         self.new = [node for node in after.nodes if node.name not in before.node_index]
         self.blocked = {row["node"]: row for row in reversed(self._obstacles()) if row["blocks"]}
+
+    @cached_property
+    def changed_later(self) -> LaterPods:
+        return LaterPods(self.changed.placed)
 
     def _obstacles(self) -> Sequence[dict[str, Any]]:
         """Those of the drains; of more nodes than ``whatif`` drains, those that are likeliest to block, each alone."""
@@ -44,6 +54,7 @@ class NodeSwap:
         """What is lost or stuck on the way; the losses after it are not played here."""
         if bare := [pod.key for pod in self.changed.case.removed.pods if pod not in self.first.case.removed.pods]:
             yield f"it ends {listed(bare, 2)}, which no controller makes anew"
+        yield from (why for _, why in sorted(destroyed(self.first.start, {node.name for node in self.old}).items()))
         if self.new and (names := self._ended_daemon_sets()):
             yield f"the DaemonSet of {listed(names, 2)} has no pod on the new nodes"
         for node, row in sorted(self.blocked.items()):
@@ -63,6 +74,8 @@ class NodeSwap:
             yield f"the drains leave {listed(away, 2)} without a ready endpoint for a while"
         if len(self.old) > MOST_DRAINS:
             yield "not all drains were played"
+        yield from lesser_costs(self.first.placed.state, {node.name for node in self.old})
+        yield from self.later.caveats(self.changed_later)
         if names := self._ended_daemon_sets():
             yield f"no node is left for the DaemonSet of {listed(names, 2)}"
         had, has = ({node.labels.get(ARCH, "") for node in nodes} - {""} for nodes in (self.old, self.new))

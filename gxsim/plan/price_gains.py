@@ -14,6 +14,7 @@ from gxsim.loader.servers import ROLES
 from gxsim.model.node import Node
 from gxsim.plan.cost import cost_of
 from gxsim.plan.edits import Edit, edits
+from gxsim.plan.fewer_nodes import can_be_emptied
 from gxsim.plan.gains import (
     BEYOND_TRIES,
     HARMS,
@@ -28,9 +29,13 @@ from gxsim.plan.gains import (
     gain,
     saving,
 )
+from gxsim.plan.later_pods import LaterPods
+from gxsim.plan.left_on_nodes import destroyed, lost_at_once, running_jobs
+from gxsim.plan.movable import nodes_that_may_go
 from gxsim.plan.node_swaps import NodeSwap
 from gxsim.plan.resilience import NODE, NOTHING, ZONE, Resilience
 from gxsim.plan.revisions import Revision
+from gxsim.plan.scale_down import keeps_node
 from gxsim.plan.size import REMOVED, SCHEDULED, Sizing, size
 from gxsim.plan.size_limit import LOSS, STAYING
 from gxsim.plan.worker_pool import WorkerPool, pool_of
@@ -94,36 +99,59 @@ def price_gains(before: Resilience, first: Revision, shapes: Sequence[str], *, t
     """
     zones = [lost for lost in before.losses if lost.kind == ZONE]
     has_room = bool(zones) and not any(before.pending(lost) - before.pending(NOTHING) for lost in zones)
-    survive = [NODE, *[ZONE] * has_room]
+    survive, later = [NODE, *[ZONE] * has_room], LaterPods(first.placed)
     trials = {FEWER: partial(_without_nodes, before, first, tries=tries)}
     trials |= {f"nodes {shape}": partial(_with_shape, before, first, shape) for shape in shapes[:tries]}
     with step(SIMULATE, "other nodes") as all_trials:
         for done, (words, trial) in enumerate(trials.items()):
             all_trials.advance(done, len(trials))
             try:
-                yield from trial(survive=survive)
+                yield from trial(survive=survive, later=later)
             except ScenarioError as error:  # all pods may belong to their nodes, or a Model may name those that go
                 yield NoAdvice(PRICE, NONE_APPLIES, f"cannot be played: {error}", change=words)
     yield from (NoAdvice(PRICE, NOT_TRIED, BEYOND_TRIES, change=f"nodes {shape}") for shape in shapes[tries:])
 
 
-def _without_nodes(before: Resilience, first: Revision, *, survive: Sequence[str], tries: int) -> Iterator[Trial]:
-    """The nodes that ``size`` lets go; where that does harm, those of them that can be drained, else half of them."""
+def _without_nodes(
+    before: Resilience, first: Revision, *, survive: Sequence[str], later: LaterPods, tries: int
+) -> Iterator[Trial]:
+    """The nodes that ``size`` lets go, with others in place of those with which data or work ends.
+
+    Where that does harm, those of them that can be drained are tried, else half of them.
+    """
     sizing = size(first.case, survive=survive)
     names, shown = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_options("--survive", survive)]
     if not names:
         yield NoAdvice(PRICE, NO_GAIN, _why_none_goes(sizing), change=FEWER)
+    if lost := destroyed(first.start, names):
+        yield NoAdvice(PRICE, HARMS, lost[min(lost)], change=_less(names))
+        names = [*(name for name in names if name not in lost), *_others(first, names)[: len(lost)]]
+        shown = ["whatif", *_options("--remove-node", names)]
     for _ in range(tries):
         if not names:
             return
-        words = f"{counted(len(names), 'node')} less ({listed(names, 3)})"
-        swap = NodeSwap(first, _at_once(first, words, edits({"remove_node": names})))
+        words = _less(names)
+        swap = NodeSwap(first, _at_once(first, words, edits({"remove_node": names})), later)
         yield (trial := _trial(before, swap, words, shown=shown))
         if isinstance(trial, Gain) or trial.verdict != HARMS:
             return
         drained = [name for name in names if name not in swap.blocked]
         names = drained if drained != names else names[: len(names) // 2]
         shown = ["whatif", *_options("--remove-node", names)]
+
+
+def _less(names: Sequence[str]) -> str:
+    return f"{counted(len(names), 'node')} less ({listed(names, 3)})"
+
+
+def _others(first: Revision, names: Sequence[str]) -> list[str]:
+    """The nodes beside *names* that can be emptied without a loss; first those that an autoscaler would let go."""
+    state = first.placed.state
+    rows = (row for row in nodes_that_may_go(first.start, ()).nonzero()[0].tolist() if can_be_emptied(state, row))
+    free = {state.nodes[row].name: row for row in rows if state.nodes[row].name not in names}
+    held = {*dict(lost_at_once(state, free)), *running_jobs(state, free)}
+    order = {name: (bool(keeps_node(state, row)), state.requested[row, CPU], -row) for name, row in free.items()}
+    return sorted(free.keys() - held, key=order.__getitem__)
 
 
 def _why_none_goes(sizing: Sizing) -> str:
@@ -145,14 +173,23 @@ def _why_none_goes(sizing: Sizing) -> str:
     return f"with one less, there is no room for {limit.workload if limit else 'all pods'} after a loss"
 
 
-def _with_shape(before: Resilience, first: Revision, shape: str, *, survive: Sequence[str]) -> Iterator[Trial]:
+def _with_shape(
+    before: Resilience,
+    first: Revision,
+    shape: str,
+    *,
+    survive: Sequence[str],
+    later: LaterPods,
+    max_replicas: bool = False,
+) -> Iterator[Trial]:
+    """As many of *shape* as ``size`` asks for; where autoscalers lose their maximum with that, as many as it takes."""
     workers, nodes = workers_of(before), before.start.state.nodes
     pool, no_advice = pool_of(workers, first.case.cluster), partial(NoAdvice, PRICE, change=f"nodes {shape}")
     if why := _why_no_shape(workers, pool):
         yield no_advice(NONE_APPLIES, why)
         return
-    shape = pool.shape_like(shape, nodes)
-    sizing = size(first.case, shape, survive=survive, new_nodes=True)
+    labelled = pool.shape_like(shape, nodes)
+    sizing = size(first.case, labelled, survive=survive, new_nodes=True, max_replicas=max_replicas)
     if not (rows := sizing.rows_of(SCHEDULED)):
         why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
         yield no_advice(HARMS, f"no number of them is enough{why}")
@@ -166,8 +203,16 @@ def _with_shape(before: Resilience, first: Revision, shape: str, *, survive: Seq
     ]
     taints = listed(sorted({taint.key for taint in pool.taints}))
     caveats = [f"they need the workers' taint {taints}, which size does not show"] if pool.taints else []
-    shown = ["size", "--shape", shape, "--new-nodes", *_options("--survive", survive)]
-    yield _trial(before, NodeSwap(first, _at_once(first, words, steps)), words, shown=shown, caveats=caveats)
+    if sizing.bound and not sizing.is_proven:
+        gap = 1 - sizing.bound / sizing.cost_of(SCHEDULED)
+        caveats.append(f"fewer may do if pods are packed (a gap of {gap:.1%} to the bound of size)")
+    shown = ["size", "--shape", labelled, "--new-nodes", *_options("--survive", survive)]
+    shown += ["--max-replicas"] * max_replicas
+    swap = NodeSwap(first, _at_once(first, words, steps), later)
+    yield (trial := _trial(before, swap, words, shown=shown, caveats=caveats))
+    is_harm = isinstance(trial, NoAdvice) and trial.verdict == HARMS
+    if is_harm and not max_replicas and later.lost_maxima(swap.changed_later):
+        yield from _with_shape(before, first, shape, survive=survive, later=later, max_replicas=True)
 
 
 def _why_no_shape(workers: Sequence[Node], pool: WorkerPool) -> str:
@@ -200,7 +245,8 @@ def _trial(
     if amount is not None and amount <= 0:
         more = f"{money(-amount, saved['currency'])} a month more" if amount else "the same"
         return no_advice(NO_GAIN, f"they cost {more}")
-    if harm := next(swap.harms(), "") or before.harm(Resilience(start, before.most, before.played_nodes)):
+    harm = next(swap.harms(), "") or next(swap.later.harms(swap.changed_later), "")
+    if harm := harm or before.harm(Resilience(start, before.most, before.played_nodes)):
         saves = "" if amount is None else f"it would save {money(amount, saved['currency'])} a month, but "
         return no_advice(HARMS, saves + harm)
     if amount is None and swap.new:

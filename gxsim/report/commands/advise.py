@@ -147,7 +147,9 @@ def _of_requests(answer: Improvements) -> Iterator[str]:
         if answer.usage.is_partial:
             yield f"Usage is known for {answer.usage.known} of {_pods(answer)}; the others keep their requests."
         if HEADROOM not in answer.gains.columns["goal"]:
-            yield "No lower request gives more room."
+            verdicts = {one["verdict"] for one in answer.no_advice.rows() if one["goal"] == HEADROOM}
+            tried, harm = " that was tried" * (NOT_TRIED in verdicts), " without harm" * (HARMS in verdicts)
+            yield f"No lower request{tried} gives more room{harm}."
         if answer.too_low:
             names = listed(answer.too_low, MOST_NAMED)
             yield f"Usage is above the requests of {names}, which takes room; gxsim headroom --usage has the figures."

@@ -1,0 +1,72 @@
+"""The data and the work that end with nodes which go for good, as ``drain`` finds them."""
+
+from collections.abc import Collection, Iterator
+
+import numpy as np
+
+from gxsim.nodes.host_paths import required_paths
+from gxsim.observe.causes import FAILED_JOB
+from gxsim.plan.drain import drain
+from gxsim.plan.drain_obstacles import LOCAL_DATA, obstacle_of
+from gxsim.plan.lost_data import claims_of
+from gxsim.plan.place import TO_AN_END
+from gxsim.plan.rollouts import MOST_DRAINS
+from gxsim.plan.scale_down import belongs_to_node, keeps_node
+from gxsim.state import ClusterState, kind_of, workload_of
+from gxsim.state.volume_nodes import disk_nodes
+from gxsim.study.play import Start
+from gxsim.units import listed
+
+DESTROYING = ("hostPath", LOCAL_DATA, "one-off pod")  # causes of obstacles that no room elsewhere settles
+
+
+def destroyed(start: Start, names: Collection[str]) -> dict[str, str]:
+    """What is lost for good with each of the nodes *names* with which something is."""
+    found = [*lost_at_once(start.state, names), *_failed_jobs(start, names)]
+    return dict(reversed(found))
+
+
+def lost_at_once(state: ClusterState, names: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Nodes of *names* with what is lost with them, as far as it takes no clock to see."""
+    for pod in _moving(state, names):
+        if (row := obstacle_of(state, pod, (), "")) and row.cause in DESTROYING:
+            yield row.node, f"{row.pod} is on {row.node}: {row.why}"
+    used = {claim for pod in np.flatnonzero(state.pod_active).tolist() for claim in claims_of(state, pod)}
+    for claim in state.storage.claims.values():  # the pods of the others are Pending, which tells more
+        if claim.key not in used and (volume := state.storage.volumes.get(claim.volume)):
+            nodes = [state.nodes[node].name for node in disk_nodes(state, volume)]
+            if nodes and all(name in names for name in nodes):
+                yield nodes[0], f"the data of the claim {claim.key} is on a disk of {listed(nodes, 2)}"
+
+
+def _failed_jobs(start: Start, names: Collection[str]) -> Iterator[tuple[str, str]]:
+    if nodes := sorted(running_jobs(start.state, names))[:MOST_DRAINS]:
+        for row in drain(start.with_endless_jobs().case, nodes, with_range=False).obstacles.rows():
+            if row["cause"] == FAILED_JOB:
+                yield row["node"], f"{row['pod']} is on {row['node']}: {row['why']}"
+
+
+def running_jobs(state: ClusterState, names: Collection[str]) -> dict[str, set[str]]:
+    """The Jobs and CronJobs with a pod on each of the nodes *names* that has one."""
+    jobs = dict[str, set[str]]()
+    for pod in _moving(state, names):
+        if kind_of(state, pod) in TO_AN_END:
+            jobs.setdefault(state.nodes[state.pod_node[pod]].name, set()).add(workload_of(state, pod))
+    return jobs
+
+
+def lesser_costs(state: ClusterState, names: Collection[str]) -> Iterator[str]:
+    """What else it costs or takes that the nodes *names* go."""
+    if jobs := sorted({job for own in running_jobs(state, names).values() for job in own}):
+        yield f"running pods of {listed(jobs, 2)} lose their work unless they end first"
+    needs = {workload_of(state, pod): paths for pod in _moving(state, names) if (paths := required_paths(state, pod))}
+    if needs:
+        paths = sorted({path for own in needs.values() for path in own})
+        yield f"only if the other nodes have {listed(paths, 2)} for {listed(sorted(needs), 2)}"
+    if kept := [f"{name} ({why})" for name in sorted(names) if (why := keeps_node(state, state.node_index[name]))]:
+        yield f"an autoscaler of nodes would keep {listed(kept, 2)}"
+
+
+def _moving(state: ClusterState, names: Collection[str]) -> list[int]:
+    here = state.pod_active & np.isin(state.pod_node, [state.node_index[name] for name in names])
+    return [pod for pod in np.flatnonzero(here).tolist() if not belongs_to_node(state, pod)]
