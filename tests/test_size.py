@@ -306,6 +306,14 @@ def test_an_own_price_without_a_currency_compares_with_list_prices(tmp_path):
     assert "prices without a currency" in {note.subject for note in answer.notes}
 
 
+def test_data_that_ends_with_a_node_that_can_go_is_named(asked, tmp_path):
+    own = workload("a", 3, 1)
+    spec = own["spec"]["template"]["spec"]
+    spec["volumes"] = [{"name": "data", "hostPath": {"path": "/data"}}]
+    spec["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+    assert "Data or work ends with them" in asked(written(tmp_path, own), f"--node-shape {FOUR},count=3")[1]
+
+
 def test_the_architecture_in_a_file_of_shapes_counts(tmp_path):
     web = workload("web", 1, 1)
     web["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "amd64"}

@@ -103,6 +103,7 @@ class Sizing(Answer):
     shortage: Shortage | None = None
     is_interrupted: bool = False
     limit: Limit | None = None
+    lost_with_nodes: tuple[str, ...] = ()  # data and work that end with the nodes that can go
     keeps_room: bool = False  # whether the bound asks room after a loss for some of the ``waiting_pods``
     resilience: Table | None = None
     levels: Mapping[str, "Sizing"] = field(default_factory=dict, repr=False)
@@ -246,7 +247,8 @@ class _Market:
         limit = fewer.limit_of(gone.shortage) if gone.shortage else fewer.limit_of_rest()
         if gone.bound is None and limit and limit.kind == LOSS:  # a single node, of which no loss was asked
             limit = None
-        return replace(_with_fewer(gone, nodes, loss, _beginning(placed, notes), prices), limit=limit)
+        answer = _with_fewer(gone, nodes, loss, _beginning(placed, notes), prices)
+        return replace(answer, limit=limit, lost_with_nodes=_lost_with(state, gone.nodes))
 
     def _to_add(self, loss: Survive, notes: list[Note]) -> Sizing:
         costs, prices = _costs([pool.node for pool in self._pools.pools], notes)
@@ -262,6 +264,14 @@ class _Market:
         free = (group for group in probe.groups if not tied_pods(probe.state, group, to_zone=loss.zone))
         keeps_room = found.bound > 0 and any(probe.state.pod_key(pod) in waiting for one in free for pod in one.pods)
         return replace(answer, limit=limit, keeps_room=keeps_room)
+
+
+def _lost_with(state: ClusterState, nodes: Sequence[int]) -> tuple[str, ...]:
+    from gxsim.plan.left_on_nodes import lost_at_once, running_jobs  # start-up time: it imports the drain
+
+    names = [state.nodes[node].name for node in nodes]
+    jobs = (f"the work of {job} on {node}" for node, own in running_jobs(state, names).items() for job in sorted(own))
+    return *(why for _, why in lost_at_once(state, names)), *jobs
 
 
 def _with_levels(answer: Sizing, question: _Question) -> Sizing:

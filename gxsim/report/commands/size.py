@@ -123,6 +123,9 @@ def _fewer(answer: Sizing) -> Iterator[str]:
         yield f"No node is needed, and {len(rows)} of {counted(answer.present, 'node')} can go ({names}){saved}."
     else:
         yield f"No node is needed, and none of the {answer.present} can go."
+    if lost := answer.lost_with_nodes:
+        more = f", and {len(lost) - 1} more" * bool(lost[1:])
+        yield f"Data or work ends with them ({lost[0]}{more}); gxsim drain says what."
     if answer.is_proven:
         yield f"No packing frees more while every pod has a place {_after(answer)} (proven)."
         return
