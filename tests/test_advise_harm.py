@@ -11,7 +11,7 @@ from gxsim.plan.gains import HARMS, HEADROOM, NO_ADVICE, NoAdvice
 from gxsim.plan.size import size
 from gxsim.plan.worker_pool import pool_of
 from gxsim.report.commands.advise import advise_answer
-from tests.test_advise import folder, printed, prose, served  # noqa: F401  the fixture
+from tests.test_advise import ZONE, folder, printed, prose, resilience, served  # noqa: F401  the fixture
 from tests.test_diff_beside_snapshot import SCALER, deployment, manifest, owned, write
 
 SMALL = "cpu=2,memory=8Gi,price=0.1"
@@ -262,3 +262,53 @@ def test_lower_requests_that_harm_are_not_said_to_give_no_room():
     answer = gxsim.advise([write("case.json", [*nodes(2), *served("web", 2)]), "usage.csv"], usage=True)
     harmful = NO_ADVICE.table([NoAdvice(HEADROOM, HARMS, "its rollout does not end", "shop/web")._asdict()])
     assert "No lower request gives more room without harm." in advise_answer(replace(answer, no_advice=harmful)).closing
+
+
+def db_with_a_disk(zone, node_name):
+    """A workload behind a Service, whose pod has a ReadWriteOnce disk in *zone*."""
+    term = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": [zone]}]}
+    modes, room = ["ReadWriteOnce"], {"storage": "1Gi"}
+    disk = {"csi": {"driver": "ebs.csi.aws.com"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
+    volume = manifest("v1", "PersistentVolume", "disk", accessModes=modes, capacity=room, **disk)
+    del volume["metadata"]["namespace"]
+    claim = manifest(
+        "v1", "PersistentVolumeClaim", "data", accessModes=modes, resources={"requests": room}, volumeName="disk"
+    )
+    volumes = [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]
+    db, pod = pod_on("db", "ReplicaSet", node_name, volumes=volumes)
+    pod["metadata"]["uid"] = "db-0"  # as in a snapshot, to which a change is rolled out
+    return [volume, claim, db, pod, served("db")[1]]
+
+
+def in_zones(zones):
+    return [node(f"n{number}", {ZONE: zone}) for number, zone in enumerate(zones)]
+
+
+def test_the_only_zone_that_a_change_leaves_is_lost_too():
+    before = resilience([*in_zones("ac"), *served("web", 2)], ())
+    after = before.after_change(resilience([*in_zones("cc"), *served("web", 2)], ()).start)
+    assert before.harm(after) == "worse for shop/web if zone c is lost: 0 → until repaired"
+
+
+def test_a_pod_that_waits_for_the_disk_of_its_zone_leaves_the_others_their_room():
+    gains, _ = advised([*in_zones("aacc"), *served("web", 4), *db_with_a_disk("c", "n3")], tries=1)
+    assert [row["options"] for row in removals(gains).values()] == ["--survive node --survive zone"]
+
+
+def test_a_pod_with_a_disk_for_one_node_gets_a_standby_and_no_second_replica():
+    gains, _ = advised([*in_zones("cc"), *db_with_a_disk("c", "n1")])
+    assert [row["options"] for row in gains.values()] == ["--with standby=shop/db"]
+
+
+@pytest.mark.parametrize(
+    ("cpu", "harm"),
+    [
+        ("3200m", "the pods use 9.6 CPU, and the nodes have 8"),
+        ("2500m", "use 5 CPU, and it has 4"),
+        ("2", ""),
+        ("5", ""),  # every node lacks CPU already
+    ],
+)
+def test_nodes_that_have_less_cpu_than_their_pods_use_are_no_advice(cpu, harm):
+    gains, why = advised([*nodes(3), *served("web", 3)], csv=f"namespace,workload,cpu,memory\nshop,web,{cpu},1Mi\n")
+    assert why["1 node less (n2)"].endswith(harm) if harm else "1 node less (n2)" in gains

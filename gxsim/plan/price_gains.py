@@ -33,7 +33,7 @@ from gxsim.plan.later_pods import LaterPods
 from gxsim.plan.left_on_nodes import destroyed, lost_at_once, running_jobs
 from gxsim.plan.movable import nodes_that_may_go
 from gxsim.plan.node_swaps import NodeSwap
-from gxsim.plan.resilience import NODE, NOTHING, ZONE, Resilience
+from gxsim.plan.resilience import NODE, ZONE, Resilience
 from gxsim.plan.revisions import Revision
 from gxsim.plan.scale_down import keeps_node
 from gxsim.plan.size import REMOVED, SCHEDULED, Sizing, size
@@ -98,7 +98,7 @@ def price_gains(before: Resilience, first: Revision, shapes: Sequence[str], *, t
     Room is left for the loss of a node, and for that of a zone where there is room for it now.
     """
     zones = [lost for lost in before.losses if lost.kind == ZONE]
-    has_room = bool(zones) and not any(before.pending(lost) - before.pending(NOTHING) for lost in zones)
+    has_room = bool(zones) and all(map(before.has_room_without, zones))
     survive, later = [NODE, *[ZONE] * has_room], LaterPods(first.placed)
     trials = {FEWER: partial(_without_nodes, before, first, tries=tries)}
     trials |= {f"nodes {shape}": partial(_with_shape, before, first, shape) for shape in shapes[:tries]}
@@ -246,7 +246,7 @@ def _trial(
         more = f"{money(-amount, saved['currency'])} a month more" if amount else "the same"
         return no_advice(NO_GAIN, f"they cost {more}")
     harm = next(swap.harms(), "") or next(swap.later.harms(swap.changed_later), "")
-    if harm := harm or before.harm(Resilience(start, before.most, before.played_nodes)):
+    if harm := harm or before.harm(before.after_change(start)):
         saves = "" if amount is None else f"it would save {money(amount, saved['currency'])} a month, but "
         return no_advice(HARMS, saves + harm)
     if amount is None and swap.new:

@@ -149,7 +149,7 @@ def _trial(
     if (less, now) <= room[::-1]:
         why = "its rollout is paused or waits for pods to be deleted" if rollout.held else "no more pods fit"
         return no_advice(NO_GAIN, why)
-    if harm := before.harm(Resilience(changed.start, before.most, before.played_nodes)):
+    if harm := before.harm(before.after_change(changed.start)):
         return no_advice(HARMS, harm)
     if away := [row["service"] for row in rollout.interrupted]:
         caveats = [f"the rollout leaves {listed(away, 2)} without a ready endpoint for a while", *caveats]

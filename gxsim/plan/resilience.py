@@ -17,8 +17,10 @@ from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.plan.outages import CHANCE_S, Outages, Subject
 from gxsim.plan.scheduled import Shortage
 from gxsim.plan.server_advice import SUBJECT as CONTROL_PLANE
+from gxsim.plan.starved_pods import without_cpu, without_volume
 from gxsim.state import READY, workload_of
 from gxsim.study.beginning import refused_pods
+from gxsim.study.node_loss_headroom import may_move, pods_on
 from gxsim.study.play import Future, Loss, Start, play
 from gxsim.units import human_duration, listed
 
@@ -61,16 +63,21 @@ def play_loss(start: Start, lost: Lost) -> Future:
 class Resilience:
     """The cluster at *start* without any one of up to *most* nodes, and of as many zones.
 
-    The nodes that are *first* are played in any case; then those on which most Services have all their pods.
+    The nodes that are *first* are played in any case; then those on which most Services have all their pods. An only
+    zone is lost only where the cluster *had_zones*, several, before a change.
     """
 
-    def __init__(self, start: Start, most: int, first: Collection[str] = ()):
+    def __init__(self, start: Start, most: int, first: Collection[str] = (), *, had_zones: bool = False):
         self.start, self.most, self._first = start, most, first
         state = start.state
         self.nodes = [state.nodes[row] for row in np.flatnonzero(state.node_exists & (state.node_ready == READY))]
         zones = sorted({place_of(node, "Zone") for node in self.nodes} - {""})
-        self.zones = zones if zones[1:] else []
+        self.zones = zones if zones[1:] or had_zones else []
         self._outages: dict[Lost, Outages] = {}
+
+    def after_change(self, start: Start, also: Collection[str] = ()) -> Resilience:
+        """The changed cluster at *start*, held against the same losses, and *also* those of some nodes."""
+        return Resilience(start, self.most, [*self.played_nodes, *also], had_zones=bool(self.zones))
 
     def outages(self, lost: Lost) -> Outages:
         """Those after the loss of *lost*, which is played once."""
@@ -88,7 +95,7 @@ class Resilience:
 
     @cached_property
     def losses(self) -> list[Lost]:
-        """Those that are played: nodes, then zones where there are several."""
+        """Those that are played: nodes, then zones."""
         alone, state = Counter(self.only_node.values()), self.start.state
         pods = Counter(state.pod_node[state.pod_active].tolist())
         names = sorted(
@@ -128,6 +135,13 @@ class Resilience:
         workloads = (workload_of(state, pod) for pod in state.pending_pods())
         return Counter(name for name in workloads if name not in but)
 
+    def has_room_without(self, zone: Lost) -> bool:
+        """Whether all pods find a node after the loss of *zone*, but for those that no node elsewhere would help."""
+        state = self.start.state
+        rows = [row for row, node in enumerate(state.nodes) if place_of(node, "Zone") == zone.name]
+        tied = Counter(workload_of(state, pod) for pod in pods_on(state, rows) if not may_move(state, pod, rows))
+        return not self.pending(zone) - self.pending(NOTHING) - tied
+
     def out_of_memory(self, lost: Lost) -> dict[str, str]:
         """The workloads whose pods are killed or evicted for want of memory after the loss of *lost*, with a node."""
         return {workload: node for node, workload in reversed(memory_events(self.outages(lost).timeline, 0.0))}
@@ -152,6 +166,9 @@ class Resilience:
             yield f"pods of {listed(names, 2)} are Pending ({why})"
         if changed.refused > self.refused:
             yield "admission refuses more pods"
+        if why := without_volume(self.start, changed.start):
+            yield why
+        yield from without_cpu(self.start, changed.start)
         had = {(one.kind, name) for one in (NOTHING, *self.losses) for name in self.out_of_memory(one)}
         for lost in (NOTHING, *changed.losses):
             killed = changed.out_of_memory(lost)
