@@ -314,6 +314,28 @@ def test_data_that_ends_with_a_node_that_can_go_is_named(asked, tmp_path):
     assert "Data or work ends with them" in asked(written(tmp_path, own), f"--node-shape {FOUR},count=3")[1]
 
 
+def test_a_node_stays_whose_pod_a_lowered_quota_would_refuse(tmp_path):
+    (tmp_path / "quota.json").write_text(json.dumps(QUOTA | {"spec": {"hard": {"pods": "2"}}}))
+    running = gxsim.cluster(written(tmp_path, workload("a", 3, 1)), node_shapes=f"{FOUR},count=3")
+    answer = running.apply(tmp_path / "quota.json").size().answer
+    assert (answer.rows_of("remove"), "exceeded quota" in answer.refusal) == ([], True)
+
+
+def test_plans_by_requests_name_the_node_whose_pods_use_more_memory_than_it_has(tmp_path):
+    usage = [{"namespace": "default", "workload": "a", "source": "test", "cpu": "100m", "memory": "10Gi"}]
+    model = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "m"}, "spec": {"usage": usage}}
+    (tmp_path / "model.json").write_text(json.dumps(model))
+    case = gxsim.load([written(tmp_path, workload("a", 3, 1)), tmp_path / "model.json"], f"{FOUR},count=3")
+    assert gxsim.size(case).overuse[1:3] == ("memory", 20 / 16)
+    assert gxsim.optimise(case).overuse[1:3] == ("memory", 30 / 16)
+
+
+def test_the_disk_that_a_shape_is_taken_to_have_is_named_where_pods_request_some(tmp_path):
+    own = workload("a", 2, 1)
+    own["spec"]["template"]["spec"]["containers"][0]["resources"]["requests"]["ephemeral-storage"] = "60Gi"
+    assert "disks of new nodes" in {note.subject for note in gxsim.size(written(tmp_path, own), FOUR).notes}
+
+
 def test_the_architecture_in_a_file_of_shapes_counts(tmp_path):
     web = workload("web", 1, 1)
     web["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "amd64"}

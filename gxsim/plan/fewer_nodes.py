@@ -18,6 +18,7 @@ from gxsim.plan.scheduled import Shortage, shortage_of, waits_for
 from gxsim.progress import SIMULATE, step
 from gxsim.scheduler import Profile
 from gxsim.state import CPU, MEMORY, ClusterState
+from gxsim.study.beginning import refused_pods
 from gxsim.study.node_loss_headroom import lose
 from gxsim.study.play import Start
 
@@ -39,6 +40,7 @@ class Removal(NamedTuple):
     packed: Sequence[int] = ()
     packing: ClusterState | None = None
     is_interrupted: bool = False
+    refusal: str = ""  # by admission, in place of a shortage
 
 
 def removal(
@@ -63,7 +65,7 @@ def removal(
             for _ in emptying.take_out(free_nodes, packings.bound):
                 shown.subject = f"nodes that can go, gap {1 - (costs.sum() - packings.bound) / emptying.cost_left:.1%}"
             found = emptying.checked()
-            if packing := packings.packing(float(costs[found.nodes].sum())):
+            if not found.refusal and (packing := packings.packing(float(costs[found.nodes].sum()))):
                 found = found._replace(packed=packing.gone, packing=packing.state)
             if _differ(state, free_nodes, costs) and costs[found.nodes].sum() * ROUNDING < packings.bound:
                 found = _or_as_packed(found, _Emptying(case, state, costs, survive, left_out), packings)
@@ -127,18 +129,21 @@ class _Emptying:
 
     def checked(self) -> Removal:
         """The most nodes so far without which the cluster survives each loss; a small one as ``whatif`` leaves it."""
-        state, states, shortage = self._states[0], self._states, self._shortage
+        state, states, shortage, refusal = self._states[0], self._states, self._shortage, ""
         is_played = int(np.count_nonzero(state.pod_active)) * len(self._gone) <= PODS_BY_ROLLOUTS
         if is_played:
             first = Revision.first(self.case)
             revisions = [first := first.edited(edits({"remove_node": state.nodes[node].name})) for node in self._gone]
         for count in sorted(states, reverse=True)[:-1]:
             current = revisions[count - 1].placed.state if is_played else states[count]
+            if more := _newly_refused(state, current):
+                refusal, shortage = more, None
+                continue
             failure = shortage_of(current, self.case.profile, self.survive, self.left_out)
             if not (failure := failure or (self._after_removal(revisions[count - 1]) if is_played else None)):
-                return Removal(self._gone[:count], current, shortage, None)
-            shortage = failure
-        return Removal([], state, shortage, None)
+                return Removal(self._gone[:count], current, shortage, None, refusal=refusal)
+            refusal, shortage = "", failure
+        return Removal([], state, shortage, None, refusal=refusal)
 
     def _after_removal(self, revision: Revision) -> Shortage | None:
         """The first further node without which ``whatif`` leaves pods Pending; its controllers have another order."""
@@ -151,6 +156,13 @@ class _Emptying:
             if shortage := shortage_of(after, profile, Survive(), self.left_out):
                 return shortage._replace(lost=name)
         return None
+
+
+def _newly_refused(before: ClusterState, after: ClusterState) -> str:
+    """That admission refuses a pod *after* that it did not refuse *before*; empty: it does not."""
+    missing = {row["workload"]: row["missing"] for row in refused_pods(before).rows()}
+    rows = (row for row in refused_pods(after).rows() if row["missing"] > missing.get(row["workload"], 0))
+    return next((f"admission refuses a pod of {row['workload']} ({row['why']})" for row in rows), "")
 
 
 def can_be_emptied(state: ClusterState, node: int) -> bool:

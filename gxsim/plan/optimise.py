@@ -31,6 +31,7 @@ from gxsim.plan.place import Placed, place
 from gxsim.plan.played_moves import Played, played
 from gxsim.plan.scale_down import has_local_volume
 from gxsim.state import CPU, MEMORY, PENDING, ClusterState, workload_of
+from gxsim.state.usage import Overuse, overuse
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input
 from gxsim.study.node_loss_headroom import lose, single_losses
@@ -139,6 +140,7 @@ class Optimised(Answer):
     failure: str = ""
     together: tuple[str, ...] = ()
     worst_loss: WorstLoss | None = None
+    overuse: Overuse | None = None  # after the moves
     has_spread_over_nodes: bool = False
     has_affinity: bool = False  # whether pods require others beside them
     patches: Patches | None = None  # where they were asked for
@@ -235,6 +237,9 @@ def _answer(placed: Placed, pods: Movable, optima: Mapping[str, Optimum], goal: 
         together=tuple(
             sorted(_on_one_node(state, pods.rows, plan.places) - _on_one_node(state, pods.rows, layout.places))
         ),
+        overuse=overuse(state, placed.case.model.usage, _nodes_at(state, pods.rows, plan.places))
+        if plan.moves
+        else None,
         worst_loss=_worse_loss(layout, plan, goal) if plan.moves else None,
         has_affinity=any(template.pod_affinity.required for template in state.templates),
         has_spread_over_nodes=any(
@@ -312,10 +317,16 @@ def _node_rows(layout: Layout, places: Ints) -> Iterator[dict[str, Any]]:
         }
 
 
+def _nodes_at(state: ClusterState, rows: Sequence[int], places: Ints) -> Ints:
+    """(pods,) the nodes of all pods of *state*, once those in *rows* are at *places*."""
+    nodes = state.pod_node.astype(np.int64)
+    nodes[list(rows)] = places
+    return nodes
+
+
 def _on_one_node(state: ClusterState, rows: Sequence[int], places: Ints) -> set[str]:
     """The workloads of *state* that have several pods and all on one node, once those in *rows* are at *places*."""
-    nodes, of_workload = state.pod_node.copy(), defaultdict[str, list[int]](list)
-    nodes[list(rows)] = places
+    nodes, of_workload = _nodes_at(state, rows, places), defaultdict[str, list[int]](list)
     for pod in np.flatnonzero(state.pod_active & (nodes != PENDING)).tolist():
         of_workload[workload_of(state, pod)].append(int(nodes[pod]))
     return {name for name, own in of_workload.items() if len(own) > 1 and len(set(own)) == 1}

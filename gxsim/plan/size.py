@@ -13,6 +13,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
+from gxsim.loader.node_shape import DEFAULTS, written_fields
 from gxsim.loader.prices import HOURS_PER_MONTH, Price, checked_price, in_one_currency, per_month
 from gxsim.model.node import Node
 from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, UNKNOWN, Note
@@ -38,6 +39,7 @@ from gxsim.plan.size_levels import LEVELS, RESILIENCE, Rows, level_row, unreache
 from gxsim.plan.size_limit import LOSS, Fewer, Limit, nodes_left
 from gxsim.progress import PLACE, SIMULATE, step
 from gxsim.state import PENDING, ClusterState, workload_of
+from gxsim.state.usage import Overuse, overuse
 from gxsim.study.beginning import Beginning, refused_pods
 from gxsim.study.case import Input, case_of
 from gxsim.study.node_loss_headroom import pods_on
@@ -103,6 +105,8 @@ class Sizing(Answer):
     shortage: Shortage | None = None
     is_interrupted: bool = False
     limit: Limit | None = None
+    overuse: Overuse | None = None  # on the nodes of the answer
+    refusal: str = ""  # why admission keeps a pod from leaving one more node
     lost_with_nodes: tuple[str, ...] = ()  # data and work that end with the nodes that can go
     keeps_room: bool = False  # whether the bound asks room after a loss for some of the ``waiting_pods``
     resilience: Table | None = None
@@ -230,7 +234,9 @@ class _Market:
         else:
             answers, find = self._more, self._to_add
         if loss not in answers:
-            answers[loss] = find(loss, [*self._notes, *_nodes_without_zone(self._case, loss)])
+            answer = find(loss, [*self._notes, *_nodes_without_zone(self._case, loss)])
+            overused = overuse(answer.state, self._case.model.usage) if answer.state else None
+            answers[loss] = replace(answer, overuse=overused)
         return answers[loss]
 
     @cached_property
@@ -248,11 +254,12 @@ class _Market:
         if gone.bound is None and limit and limit.kind == LOSS:  # a single node, of which no loss was asked
             limit = None
         answer = _with_fewer(gone, nodes, loss, _beginning(placed, notes), prices)
-        return replace(answer, limit=limit, lost_with_nodes=_lost_with(state, gone.nodes))
+        return replace(answer, limit=limit, lost_with_nodes=_lost_with(state, gone.nodes), refusal=gone.refusal)
 
     def _to_add(self, loss: Survive, notes: list[Note]) -> Sizing:
         costs, prices = _costs([pool.node for pool in self._pools.pools], notes)
         found = MixSearch(self._pools, self._probe, costs=costs, survive=loss, left_out=self._left_out).findings()
+        notes += _notes_on_disks(self._pools.pools, self._probe)
         answer = _with_more(found, self._pools, loss, notes, prices)
         if answer.state is None or found.scheduled is None or found.is_interrupted:
             return answer
@@ -264,6 +271,15 @@ class _Market:
         free = (group for group in probe.groups if not tied_pods(probe.state, group, to_zone=loss.zone))
         keeps_room = found.bound > 0 and any(probe.state.pod_key(pod) in waiting for one in free for pod in one.pods)
         return replace(answer, limit=limit, keeps_room=keeps_room)
+
+
+def _notes_on_disks(pools: Sequence[Pool], probe: Waiting) -> list[Note]:
+    """What shapes without ``storage`` are taken to have, where pods request some."""
+    is_asked = any(group.template.requests.get("ephemeral-storage") for group in probe.groups)
+    if not (is_asked and any(not pool.like and "storage" not in dict(written_fields(pool.shape)) for pool in pools)):
+        return []
+    reason = f"{DEFAULTS['storage']} for pods; storage= in a shape gives another size"
+    return [Note(category=ASSUMED, subject="disks of new nodes", reason=reason, first=True)]
 
 
 def _lost_with(state: ClusterState, nodes: Sequence[int]) -> tuple[str, ...]:

@@ -2,6 +2,7 @@
 
 import re
 
+from gxsim.state.usage import Overuse
 from gxsim.units import listed
 
 SHORT_REASONS = {  # by a part of the scheduler's message; the first that matches counts
@@ -28,6 +29,17 @@ SHORT_REASONS = {  # by a part of the scheduler's message; the first that matche
 CLOSED_NODES = ("taints", "node affinity", "cordons")  # these keep the first copy off a node, too
 COUNT_OF_NODES = re.compile(r"(?:^|, )\d+ ")
 NO_NODE = re.compile(r"0/\d+ nodes are available: (.*?)\.?(?: preemption: .*)?")
+
+
+def overuse_sentences(found: Overuse | None) -> list[str]:
+    """That a plan by requests does not hold by usage."""
+    if found is None:
+        return []
+    what, outcome = ("CPU", "are slowed down") if found.resource == "cpu" else ("memory", "are killed or evicted")
+    more = f" (and too much on {found.nodes - 1} more)" * (found.nodes > 1)
+    return [
+        f"That holds by requests only: pods use {found.share:.0%} of the {what} of {found.node}{more}, and {outcome}."
+    ]
 
 
 def short_limits(reasons: str, *, all_nodes: bool = False) -> str:

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from gxsim.model.model import HostUsage, Usage, host_usage_of, usage_of
 from gxsim.state.cluster_state import ClusterState
-from gxsim.state.columns import PENDING
+from gxsim.state.columns import CPU, MEMORY, PENDING
 from gxsim.state.names import workload_of
 
 
@@ -101,6 +101,27 @@ def usage_coverage(state: ClusterState, stated: Sequence[Usage], hosts: Sequence
     bound = state.pod_active & (state.pod_node != PENDING)
     known = int(np.count_nonzero(bound & has_pod_usage(state, stated)))
     return UsageCoverage(known, int(np.count_nonzero(bound)), bool(has_host_usage(state, hosts).any()))
+
+
+class Overuse(NamedTuple):
+    """The pods of *node* use this *share* of its ``cpu`` or ``memory``, the *resource*; *nodes* are overused in all."""
+
+    node: str
+    resource: str
+    share: float
+    nodes: int
+
+
+def overuse(state: ClusterState, stated: Sequence[Usage], nodes: NDArray[np.integer] | None = None) -> Overuse | None:
+    """The worst node whose pods use more than it can give them, memory first; *nodes* (pods,) are other places."""
+    nodes, used = state.pod_node if nodes is None else nodes, np.zeros((len(state.nodes), 2))
+    pods = np.flatnonzero(state.pod_active & (nodes != PENDING))
+    np.add.at(used, nodes[pods], pod_usage(state, stated)[pods])
+    shares = used / np.maximum(state.allocatable[:, [CPU, MEMORY]], 1)
+    for column, resource in ((1, "memory"), (0, "cpu")):
+        if count := int(np.count_nonzero(shares[:, column] > 1)):
+            return Overuse(state.nodes[shares[:, column].argmax()].name, resource, shares[:, column].max(), count)
+    return None
 
 
 def _host_entries(state: ClusterState, stated: Sequence[HostUsage]) -> list[HostUsage | None]:

@@ -15,6 +15,7 @@ from gxsim.plan.played_moves import DISRUPTED
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Grid, headings, row
+from gxsim.report.limits import overuse_sentences
 from gxsim.units import counted, human_duration, listed
 
 Row = Mapping[str, Any]
@@ -28,7 +29,12 @@ def optimise_answer(answer: Optimised) -> Answer:
     chosen = goals[answer.goal]
     others = [one for one in goals.values() if one["goal"] != answer.goal and (one["now"] or one["goal"] == LOAD)]
     return Answer(
-        sentences=[_of_goal(answer, chosen), *_of_moves(answer, chosen), *_patches(answer, chosen)],
+        sentences=[
+            _of_goal(answer, chosen),
+            *_of_moves(answer, chosen),
+            *overuse_sentences(answer.overuse),
+            *_patches(answer, chosen),
+        ],
         lines=[
             *_costs(answer),
             *(_of_goal(answer, one) for one in others),
@@ -156,7 +162,7 @@ def _costs(answer: Optimised) -> Iterator[str]:
         pods += f", before: {loss.before or 'none'}"
         yield f"Then {pods}." + " gxsim size says which nodes can go with room for a loss." * (answer.goal == NODES)
     if answer.together:
-        yield f"Then all pods run on one node: {listed(answer.together, MOST_NAMED)}."
+        yield f"Then all replicas of {listed(answer.together, MOST_NAMED)} share one node."
     if names := sorted({one["workload"] for one in answer.planned_moves.rows() if one["loses_files"]}):
         yield f"An emptyDir or a hostPath stays behind: {listed(names, MOST_NAMED)}."
 

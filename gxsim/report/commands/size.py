@@ -15,6 +15,7 @@ from gxsim.plan.size_limit import LOSS, RESOURCE, RULE, requested_shares
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Grid, headings, row
+from gxsim.report.limits import overuse_sentences
 from gxsim.report.size_levels import limit_words, refusal_words, resilience_grid, resilience_sentence, resource_words
 from gxsim.state import PENDING, ClusterState, kind_of, workload_of
 from gxsim.state.names import pods_by_root
@@ -28,7 +29,7 @@ STAY = ": servers, and those with a pod that cannot leave"
 def size_answer(answer: Sizing) -> Answer:
     """The nodes to add or to remove, how far that is from the best packing, and what limits it."""
     first = _fewer if answer.is_enough else _not_enough if answer.state is None else _more
-    sentences = [*first(answer), *_refused(answer)]
+    sentences = [*first(answer), *overuse_sentences(answer.overuse), *_refused(answer)]
     sentences += [resilience_sentence(answer)] if answer.resilience else []
     sentences += ["The search was stopped; this is the best answer so far."] * answer.is_interrupted
     bound = answer.bound if math.isfinite(answer.bound) else None
@@ -130,8 +131,8 @@ def _fewer(answer: Sizing) -> Iterator[str]:
         yield f"No packing frees more while every pod has a place {_after(answer)} (proven)."
         return
     limit = f"{_hourly(most)} an hour" if answer.is_priced else counted(round(most), "node")
-    if answer.shortage:
-        yield f"With one more gone, {_short(answer)}."
+    if answer.refusal or answer.shortage:
+        yield f"With one more gone, {answer.refusal or _short(answer)}."
     if packed := answer.rows_of(REMOVED_IF_PACKED):
         proof = "proven" if is_at(answer.cost_of(REMOVED_IF_PACKED), most) else f"none frees more than {limit}"
         figures = "; ".join(filter(None, (_price(packed), proof)))
