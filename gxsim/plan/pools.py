@@ -147,10 +147,10 @@ def pools_of(
     priced, notes = in_one_currency([pool.node for pool in pools])
     pools = [pool._replace(node=node) for pool, node in zip(pools, priced, strict=True)]
     notes += [assumed] * (are_assumed and any(pool.zone for pool in pools))
-    return _with_own_names(_told_apart(pools)), [*notes, *notes_on_types(pool.node for pool in pools)]
+    return _with_own_names(_with_own_labels(pools)), [*notes, *notes_on_types(pool.node for pool in pools)]
 
 
-def _told_apart(pools: Sequence[Pool]) -> list[Pool]:
+def _with_own_labels(pools: Sequence[Pool]) -> list[Pool]:
     """*pools*, of which those with the same label in one zone get the fields in which they differ."""
     alike = defaultdict[tuple[str, str], list[dict[str, str]]](list)
     fields = [{**dict(written_fields(pool.shape)), "name": ""} for pool in pools]
