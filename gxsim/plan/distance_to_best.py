@@ -10,7 +10,6 @@ from gxsim.plan.place import Placed
 from gxsim.plan.repacking import unbound
 from gxsim.plan.scale_down import belongs_to_node
 from gxsim.state import PENDING
-from gxsim.study.play import Start
 
 
 def distance_to_best(placed: Placed) -> dict[str, float]:
@@ -21,7 +20,7 @@ def distance_to_best(placed: Placed) -> dict[str, float]:
         if free.pod_key(pod) not in nodes or free.templates[free.pod_template[pod]].scheduling_gates:
             free.delete(pod)
     bound = np.flatnonzero(free.pod_active & (free.pod_node != PENDING)).tolist()
-    may_go = nodes_that_may_go(Start(placed.case, state=free), (pod for pod in bound if not belongs_to_node(free, pod)))
+    may_go = nodes_that_may_go(free, placed.case.model, (pod for pod in bound if not belongs_to_node(free, pod)))
     places = {pod: nodes[free.pod_key(pod)] for pod in free.pending_pods()}
     layout = Layout(waiting_in(free, placed.case.profile), places, may_go)
     figures = {"nodes_above_best": NODES, "pending_above_best": PENDING_PODS}

@@ -20,7 +20,6 @@ from gxsim.scheduler import Profile
 from gxsim.state import CPU, MEMORY, ClusterState
 from gxsim.study.beginning import refused_pods
 from gxsim.study.node_loss_headroom import lose
-from gxsim.study.play import Start
 
 PODS_BY_ROLLOUTS = 6000  # chosen: pods of the cluster times removals that are also played on the clock
 MOST_REFUSALS = 8  # of nodes in a row that cannot be emptied for lack of room, after which no more are tried
@@ -53,7 +52,7 @@ def removal(
     """
     if lacking := shortage_of(state, case.profile, survive, left_out):
         return Removal([], state, lacking, None)
-    may_go = nodes_that_may_go(Start(case, state=state), ())
+    may_go = nodes_that_may_go(state, case.model, ())
     free_nodes = [node for node in np.flatnonzero(may_go).tolist() if can_be_emptied(state, node)]
     emptying, packings = (
         _Emptying(case, state, costs, survive, left_out),
@@ -148,7 +147,7 @@ class _Emptying:
     def _after_removal(self, revision: Revision) -> Shortage | None:
         """The first further node without which ``whatif`` leaves pods Pending; its controllers have another order."""
         state, profile = revision.placed.state, self.case.profile
-        nodes = np.flatnonzero(nodes_that_may_go(revision.start, ())).tolist()
+        nodes = np.flatnonzero(nodes_that_may_go(state, self.case.model, ())).tolist()
         if int(np.count_nonzero(state.pod_active)) * len(nodes) > PODS_BY_ROLLOUTS:
             return None
         for name in (state.nodes[node].name for node in nodes if can_be_emptied(state, node)):

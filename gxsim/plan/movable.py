@@ -7,9 +7,11 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.consensus.members import member_nodes
 from gxsim.controllers.disruption import budget_status, covering, key, live_budgets
 from gxsim.controllers.eviction import is_unguarded, passes_unready
 from gxsim.loader.servers import ROLES
+from gxsim.model.model import Model
 from gxsim.model.volume_drivers import is_exclusive
 from gxsim.packing.groups import is_meant, waiting_in
 from gxsim.packing.layout import Layout
@@ -54,7 +56,7 @@ def movable(start: Start, held: Mapping[str, str] | None = None) -> Movable:
             nodes[row], rows[row] = node, pod
     waiting = waiting_in(trial, profile)
     groups = [group._replace(allowed=group.allowed & (state.node_ready == READY)) for group in waiting.groups]
-    may_go = nodes_that_may_go(start, staying)
+    may_go = nodes_that_may_go(state, start.case.model, staying)
     layout = Layout(waiting._replace(groups=groups), nodes, may_go)
     return Movable(layout, [rows[row] for row in layout.rows], staying)
 
@@ -83,9 +85,10 @@ def _neighbours(state: ClusterState, pod: int) -> Iterator[list[int]]:
         yield [other for other, template in near if other != pod and is_meant(state, term, own, template)]
 
 
-def nodes_that_may_go(start: Start, staying: Iterable[int]) -> NDArray[np.bool_]:
+def nodes_that_may_go(state: ClusterState, model: Model, staying: Iterable[int]) -> NDArray[np.bool_]:
     """(nodes,) True for those that are Ready, no servers, and have neither a claimed volume nor a *staying* pod."""
-    state, servers = start.state, {*start.servers, *start.etcd}
+    etcd = (node for group in model.consensus_groups if group.control_plane for node in member_nodes(state, group))
+    servers = {*model.control_plane.servers, *(state.nodes[node].name for node in etcd)}
     may_go: NDArray[np.bool_] = state.node_exists & (state.node_ready == READY)
     may_go &= [node.name not in servers and node.labels.keys().isdisjoint(ROLES) for node in state.nodes]
     may_go[[node for pod in staying if (node := int(state.pod_node[pod])) != PENDING]] = False

@@ -147,7 +147,11 @@ def _less(names: Sequence[str]) -> str:
 def _others(first: Revision, names: Sequence[str]) -> list[str]:
     """The nodes beside *names* that can be emptied without a loss; first those that an autoscaler would let go."""
     state = first.placed.state
-    rows = (row for row in nodes_that_may_go(first.start, ()).nonzero()[0].tolist() if can_be_emptied(state, row))
+    rows = (
+        row
+        for row in nodes_that_may_go(first.start.state, first.case.model, ()).nonzero()[0].tolist()
+        if can_be_emptied(state, row)
+    )
     free = {state.nodes[row].name: row for row in rows if state.nodes[row].name not in names}
     held = {*dict(lost_at_once(state, free)), *running_jobs(state, free)}
     order = {name: (bool(keeps_node(state, row)), state.requested[row, CPU], -row) for name, row in free.items()}
