@@ -167,6 +167,15 @@ def test_greedy_moves_on_a_cluster_too_large_for_the_solver_keep_replicas_apart_
     assert (layout.used(found.plan.places) <= layout.waiting.free).all()
 
 
+def test_a_bound_that_a_plan_passes_proves_nothing(tmp_path, monkeypatch):
+    layout = movable(Start(gxsim.load(written(tmp_path, workload("a", 4, 1)), nodes(4)))).layout
+    monkeypatch.setattr("gxsim.plan.optimum._packed", lambda found, *_: found._replace(bound=found.best + 1))
+    monkeypatch.setattr("gxsim.plan.optimum._solved", lambda found, _: found._replace(bound=0))
+    monkeypatch.setattr("gxsim.plan.optimum._bound_by_sums", lambda *_: 0)
+    found = optimum(layout, "nodes")
+    assert (found.best, found.bound, found.is_exact) == (1, 0, False)
+
+
 def test_the_distance_to_the_best_placement_counts_nodes_and_pending_pods(tmp_path):
     placed = gxsim.place(written(tmp_path, workload("a", 2, 1), workload("b", 1, 4)), nodes(2))
     assert distance_to_best(placed) == {"nodes_above_best": 1, "pending_above_best": 1}

@@ -32,9 +32,7 @@ class Optimum(NamedTuple):
 
 def optimum(layout: Layout, goal: str) -> Optimum:
     """Greedy moves first; unless a bound by sums proves these the best, the solver looks for a better placement."""
-    now = layout.figure(goal, layout.places)
-    fewest = _fewest_nodes(layout) if goal == NODES else None
-    bound = min(now, _bound_by_sums(layout, goal, fewest))
+    now, bound, fewest = _first_bound(layout, goal)
     if bound == now:
         return Optimum(goal, now, Plan([], layout.places, now, []), now, layout.places, now, 0, is_exact=True)
     with step(SIMULATE, "moves") as progress:
@@ -44,7 +42,7 @@ def optimum(layout: Layout, goal: str) -> Optimum:
             progress.advance(now - figure, now - bound)
 
         plan = plan_to(layout, goal, MoveSearch(layout).targets(goal, bound, show))
-        found = Optimum(goal, now, plan, plan.figure, plan.places, min(bound, plan.figure), 0, is_exact=False)
+        found = Optimum(goal, now, plan, plan.figure, plan.places, bound, 0, is_exact=False)
         if (solver := BestPlaces(layout)).is_small:
             found = _solved(found, solver)
         if found.best > found.bound and goal != LOAD:
@@ -56,18 +54,23 @@ def optimum(layout: Layout, goal: str) -> Optimum:
     fewest_moves = max(found.fewest_moves, layout.fewest_moves(goal, plan.figure), bool(plan.moves))
     if plan.figure < found.best:
         found = found._replace(best=plan.figure, places=plan.places)
-    return found._replace(
-        plan=plan, bound=min(found.bound, found.best), fewest_moves=min(fewest_moves, len(plan.moves))
-    )
+    if found.best < found.bound:  # a placement that passes a bound refutes it, and the simpler one stands
+        found = found._replace(bound=bound if bound <= found.best else 0, is_exact=False)
+    return found._replace(plan=plan, fewest_moves=min(fewest_moves, len(plan.moves)))
 
 
 def bound_of(layout: Layout, goal: str) -> int:
     """A figure of *goal* below which no placement gets: by sums, and on a small cluster by the solver."""
-    now = layout.figure(goal, layout.places)
-    bound = min(now, _bound_by_sums(layout, goal, _fewest_nodes(layout) if goal == NODES else None))
+    now, bound, _ = _first_bound(layout, goal)
     if bound < now and (solver := BestPlaces(layout)).is_small:
         return max(bound, int(solver.better_than(goal, now).bound))
     return bound
+
+
+def _first_bound(layout: Layout, goal: str) -> tuple[int, int, FewestNodes | None]:
+    """The present figure of *goal*, its bound by sums, and the search for nodes that gave it."""
+    now, fewest = layout.figure(goal, layout.places), _fewest_nodes(layout) if goal == NODES else None
+    return now, min(now, _bound_by_sums(layout, goal, fewest)), fewest
 
 
 def _rank(plan: Plan) -> tuple[int, int]:
