@@ -312,3 +312,9 @@ def test_a_pod_with_a_disk_for_one_node_gets_a_standby_and_no_second_replica():
 def test_nodes_that_have_less_cpu_than_their_pods_use_are_no_advice(cpu, harm):
     gains, why = advised([*nodes(3), *served("web", 3)], csv=f"namespace,workload,cpu,memory\nshop,web,{cpu},1Mi\n")
     assert why["1 node less (n2)"].endswith(harm) if harm else "1 node less (n2)" in gains
+
+
+def test_a_second_replica_that_waits_for_the_disk_is_no_endpoint_in_a_snapshot_without_times():
+    case = write("case.json", [*in_zones("cc"), *db_with_a_disk("c", "n1")])
+    text = prose(printed("lose", "node/n1", "-f", case, "--with", "replica=shop/db").stdout)
+    assert "loses its last ready endpoint" in text

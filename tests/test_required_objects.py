@@ -57,6 +57,11 @@ def test_a_later_change_that_adds_it_lets_the_rollout_end(tmp_path, change, repa
     assert stuck(after(tmp_path, [web(), *EXPORT], change, repair)) == []
 
 
+def test_another_config_map_leaves_the_rollout_stuck(tmp_path):
+    answer = after(tmp_path, [web(), *EXPORT], web(container=SETTINGS), named("ConfigMap", "other"))
+    assert stuck(answer) == ['configmap "settings" not found']
+
+
 @pytest.mark.parametrize(
     ("change", "present", "subject"),
     [

@@ -13,6 +13,7 @@ from gxsim.controllers.failing import CRASHES_AFTER_S, FailingTemplates
 from gxsim.controllers.job_counts import replaces_only_failed
 from gxsim.controllers.replica_set import is_active
 from gxsim.controllers.volume_binder import provision
+from gxsim.loader.required_objects import lacks_for_certain
 from gxsim.model.cluster import CONFIGURING_KINDS, Claim, Volume, Workload
 from gxsim.model.job import INDEX_FAILURES
 from gxsim.model.node import Node
@@ -333,7 +334,8 @@ def known_s(state: ClusterState, unix_s: float | None) -> float:
 
 def has_no_status(pod: Pod) -> bool:
     """Whether *pod* was written by hand with its node: it counts as running."""
-    return pod.phase == PHASES[PHASE_PENDING] and pod.created_unix_s is None and pod.start_s is None
+    has_times = pod.created_unix_s is not None or pod.start_s is not None
+    return pod.phase == PHASES[PHASE_PENDING] and not has_times and not pod.placed
 
 
 def is_looping(state: ClusterState, pod: Pod) -> bool:
@@ -355,6 +357,8 @@ def _is_stuck(state: ClusterState, pod: Pod, usual_s: float) -> bool:
 
     Others of its workload took *usual_s*.
     """
+    if pod.placed and pod.template.unconfigured:  # a rollout left it, so that it is known what it waits for
+        return lacks_for_certain(state.cluster, pod.template)
     began_s = known_s(state, pod.start_s or pod.created_unix_s)
     if pod.waiting == UNCONFIGURED and state.cluster.applied_kinds & CONFIGURING_KINDS:
         return False

@@ -256,7 +256,7 @@ class Start:
 
     def _is_rejected(self, pod: Pod) -> bool:
         """Whether *pod* is of a manifest, and names a node whose kubelet has no place for it."""
-        is_new = pod.node_name in self.state.node_index and not pod.uid and not pod.placed and has_no_status(pod)
+        is_new = pod.node_name in self.state.node_index and not pod.uid and has_no_status(pod)
         return is_new and bool(rejection(self.state, pod.template, self.state.node_index[pod.node_name]))
 
     def _create_ephemeral_claims(self) -> None:

@@ -111,8 +111,13 @@ def _repaired(cluster: Cluster) -> dict[PodTemplate, PodTemplate]:
     return {
         template: replace(template, unconfigured="", refusal=template.refusal if template.unconfigured else "")
         for template in marked
-        if not any((one.kind, one.namespace) in cluster.whole_lists for one in lacking_objects(cluster, template))
+        if not lacks_for_certain(cluster, template)
     }
+
+
+def lacks_for_certain(cluster: Cluster, template: PodTemplate) -> bool:
+    """Whether *template* needs an object that is missing from a whole list of *cluster*."""
+    return any((one.kind, one.namespace) in cluster.whole_lists for one in lacking_objects(cluster, template))
 
 
 def _has_new_template(workload: Workload) -> bool:

@@ -8,7 +8,6 @@ from typing import Any
 
 from gxsim.controllers.named_node import allowed_nodes
 from gxsim.dependencies.graph import SERVICE
-from gxsim.errors import ScenarioError
 from gxsim.loader.targets import Target
 from gxsim.plan.advice import WORDS, Trials, advice
 from gxsim.plan.advice_changes import ANY_NODE, Change, written
@@ -32,12 +31,10 @@ from gxsim.plan.outages import CHANCE_S, MAJORITY, Subject
 from gxsim.plan.resilience import NODE, NOTHING, ZONE, Lost, Resilience, play_loss
 from gxsim.plan.server_advice import SUBJECT as CONTROL_PLANE
 from gxsim.plan.server_advice import server_advice
-from gxsim.plan.starved_pods import without_volume
 from gxsim.plan.worker_pool import OS
 from gxsim.progress import SIMULATE, step
 from gxsim.state import PENDING, workload_of
 from gxsim.state.names import is_in_namespace
-from gxsim.study.play import Future, Start
 from gxsim.units import listed
 
 MOST_OWN = 3  # nodes of a changed workload whose loss is played beside the others, to see a risk that has only moved
@@ -57,7 +54,7 @@ def outage_gains(before: Resilience, *, tries: int, namespace: str = "") -> Iter
             if (subject, lost.kind) in helped:
                 continue
             if lost not in trials:
-                replay = partial(_replay, before.start, lost=lost)
+                replay = partial(play_loss, lost=lost)
                 trials[lost] = Trials(
                     before.outages(lost), before.start.case, replay, made, is_of_zones=lost.kind == ZONE
                 )
@@ -70,13 +67,6 @@ def outage_gains(before: Resilience, *, tries: int, namespace: str = "") -> Iter
                 tried.add((target, lost.kind))
             helped |= shortened
             yield trial
-
-
-def _replay(before: Start, changed: Start, *, lost: Lost) -> Future:
-    """The loss after a change; raises ScenarioError where that never comes about, so that the next one is tried."""
-    if why := without_volume(before, changed):
-        raise ScenarioError("", why)
-    return play_loss(changed, lost)
 
 
 def name_of(subject: Subject) -> str:
