@@ -1,5 +1,6 @@
 """``gxsim advise``: what other nodes and lower requests must not do, and what their gains depend on."""
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,9 +9,12 @@ import pytest
 import gxsim
 from gxsim.plan import price_gains
 from gxsim.plan.gains import HARMS, HEADROOM, NO_ADVICE, NoAdvice
+from gxsim.plan.server_nodes import server_nodes
 from gxsim.plan.size import size
+from gxsim.plan.spare_nodes import barred_node
 from gxsim.plan.worker_pool import pool_of
 from gxsim.report.commands.advise import advise_answer
+from gxsim.study.play import Start
 from tests.test_advise import ZONE, folder, printed, prose, resilience, served  # noqa: F401  the fixture
 from tests.test_diff_beside_snapshot import SCALER, deployment, manifest, owned, write
 
@@ -163,13 +167,6 @@ def test_a_single_node_gets_a_second():
     assert [row["options"] for row in gains.values()] == ["--with node=n0 --with replica=shop/web"]
 
 
-def test_no_pod_is_let_on_nodes_of_another_operating_system():
-    windows = {"kubernetes.io/os": "windows"}
-    gains, why = advised([*nodes(2), node("win", windows), *served("iis", nodeSelector=windows)])
-    assert "outage" not in {row["goal"] for row in gains.values()}
-    assert "its pods would be let on nodes with linux, another system" in why.values()
-
-
 def test_a_node_that_is_not_ready_is_named():
     down = node("down")
     down["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
@@ -318,3 +315,63 @@ def test_a_second_replica_that_waits_for_the_disk_is_no_endpoint_in_a_snapshot_w
     case = write("case.json", [*in_zones("cc"), *db_with_a_disk("c", "n1")])
     text = prose(printed("lose", "node/n1", "-f", case, "--with", "replica=shop/db").stdout)
     assert "loses its last ready endpoint" in text
+
+
+@pytest.mark.parametrize("platform", [{"kubernetes.io/os": "windows"}, {"kubernetes.io/arch": "arm64"}])
+def test_neither_lose_nor_advise_lets_a_pod_on_another_platform(platform):
+    items = [*nodes(2), node("own", platform), *served("app", nodeSelector=platform)]
+    lost = gxsim.lose(write("case.json", items), "node/own").tables["advice"]
+    outages = [row["options"] for row in advised(items, tries=1)[0].values() if row["goal"] == "outage"]
+    assert [*lost.columns["options"]] == outages == ["--with node=own --with replica=shop/app"]
+
+
+def test_a_pod_that_is_let_on_any_node_keeps_the_platform_of_its_node():
+    windows = {"kubernetes.io/os": "windows"}
+    items = [*nodes(2), node("w0", windows), node("w1", windows)]
+    case = write("case.json", [*items, *served("app", nodeSelector={"kubernetes.io/hostname": "w0"})])
+    pods = gxsim.drain(case, ["w0", "w1"], changes="any-node=shop/app", with_range=False).pods
+    assert [*pods.columns["successor_node"]] == [""]
+
+
+def test_a_server_that_only_the_model_names_is_the_last_whose_taint_is_tolerated():
+    model = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "m"}}
+    Path("model.json").write_text(json.dumps(model | {"spec": {"controlPlane": {"servers": ["n0"]}}}))
+    start = Start(gxsim.load([write("case.json", [*nodes(2, taints=[TAINT]), *served("web")]), "model.json"]))
+    servers, template = server_nodes(start.state, start.case.model), start.case.cluster.workloads[0].template
+    assert barred_node(template, start.state.nodes, lost=(), servers=servers).name == "n1"
+
+
+def test_a_node_stays_whose_drain_leaves_a_webhook_without_an_endpoint():
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
+    hook = {"name": "a.example.com", "clientConfig": {"service": {"name": "hook", "namespace": "shop"}}}
+    hook |= {"rules": [rule], "objectSelector": {"matchLabels": {"app": "on-n0"}}}
+    kind = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
+    policy = kind | {"metadata": {"name": "policy"}, "webhooks": [hook]}
+    items = [*nodes(3), *busy("n0", "n1"), *pod_on("hook", "ReplicaSet", "n2"), served("hook")[1], policy]
+    assert "webhook a.example.com has no endpoint" in advised(items, tries=1)[1]["1 node less (n2)"]
+
+
+def test_a_shape_whose_drains_cost_a_majority_is_no_advice():
+    zk = deployment("zk", replicas=3, image="zookeeper:3.9") | {"kind": "StatefulSet"}
+    zk["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = {
+        "tcpSocket": {"port": 80},
+        "initialDelaySeconds": 120,
+    }
+    zk["spec"]["template"]["spec"]["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    zk["spec"] |= {"serviceName": "zk", "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}]}
+    disks = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "nfs.csi.k8s.io"}
+    disks["metadata"] = {"name": "nfs", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
+    _, why = advised([*nodes(3), zk, disks], SMALL, tries=1)
+    assert "which is no majority" in why["2 nodes cpu=2 in place of 3 workers"]
+
+
+def test_whatif_names_the_data_and_the_job_that_end_with_a_node():
+    store = pod_on("pg", "ReplicaSet", "n1", volumes=[{"name": "d", "hostPath": {"path": "/data/pg"}}])
+    job, pod = pod_on("train", "Job", "n1")
+    job["spec"]["backoffLimit"] = 0
+    case = write("case.json", [*nodes(2), *store, job, pod])
+    text = prose(printed("whatif", "-f", case, "--remove-node", "n1").stdout)
+    assert text.startswith("The change needs a drain that does harm")
+    assert "shop/pg-0 is on n1: it starts elsewhere without its data in /data/pg" in text
+    assert "shop/train-0 is on n1: its eviction is one failure too many" in text

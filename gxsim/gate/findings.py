@@ -21,7 +21,7 @@ RULES = {
     "node-loss": "The loss of one node stops a Service, a workload, a quorum or the control plane, or for longer",
     "zone-loss": "The same for the loss of one zone",
     "expectation": "What the suite expects does not hold any more, or is further from holding",
-    "drain": "A node cannot be drained any more, or the drain of one that goes does not end",
+    "drain": "A node cannot be drained any more, or the drain of one that goes does not end or does harm",
     NOT_JUDGED: "An edit concerns a workload that runs no pod before and after, so that its effect is unknown",
     "duplicate": "An object is defined twice, and the new or edited definition is not the one that holds",
     "replicas": "A workload has fewer replicas",

@@ -11,8 +11,9 @@ from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, key_of,
 from gxsim.gate.surge_rules import surge_findings
 from gxsim.gate.workload_rules import Pair
 from gxsim.loader.documents import steps
+from gxsim.plan.drain_obstacles import OUT_OF_MEMORY
 from gxsim.plan.refusals import FARGATE_SCHEDULER
-from gxsim.plan.rollouts import gap_s, is_longer
+from gxsim.plan.rollouts import drain_harm, gap_s, is_longer
 from gxsim.state import PENDING, workload_of
 from gxsim.state.selection import selected
 from gxsim.units import counted, human_duration
@@ -173,7 +174,12 @@ def _drains(change: Change) -> Iterator[Finding]:
     """The nodes that go, and what keeps them from being drained."""
     obstacles = sorted(change.rollout.drain_obstacles, key=itemgetter("node"))
     for node, rows in groupby(obstacles, itemgetter("node")):
-        first, *others = sorted(rows, key=lambda row: not row["blocks"])
+        first, *others = sorted(rows, key=lambda row: (not row["blocks"], row["cause"] != OUT_OF_MEMORY))
+        if not first["blocks"] and first["cause"] != OUT_OF_MEMORY:
+            text = drain_harm(first) + f" (and {len(others)} more)" * bool(others)
+            yield _finding(("Node", "", node), "drain", WARNING, ("", "harms"), text, f"a drain of {node} does harm")
+            continue
+        others = [row for row in others if row["blocks"] or row["cause"] == OUT_OF_MEMORY]
         more = f" (and {counted(len(others), 'more pod')})" if others else ""
         text = f"its drain does not end: {first['pod']}{more} is" if first["blocks"] else "after its drain,"
         summary = f"a drain of {node} does not end" if first["blocks"] else f"pods run out of memory without {node}"

@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 WITHOUT_CLOUD = ("k3s", "rke2", "kind", "kwok", "metal3")
 SPOT = ("cloud.google.com/gke-spot", "cloud.google.com/gke-preemptible")  # labels of GKE, with the value true
 HOSTNAME = "kubernetes.io/hostname"  # the label with which a node names itself
+OS, ARCH = "kubernetes.io/os", "kubernetes.io/arch"
+PLATFORM_LABELS = (OS, ARCH)  # what an image has to be built for
 HUGE_PAGES = "hugepages-"  # resources that begin so are bytes of memory in pages of one size: hugepages-2Mi
 
 

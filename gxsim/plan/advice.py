@@ -42,7 +42,8 @@ from gxsim.plan.advice_changes import (
     written,
 )
 from gxsim.plan.outages import CHANCE_S, MAJORITY, Outages, Subject
-from gxsim.plan.spare_nodes import barred_node, node_to_copy, untolerated_keys
+from gxsim.plan.server_nodes import server_nodes
+from gxsim.plan.spare_nodes import barred_node, node_to_copy, on_any_node, untolerated_keys
 from gxsim.plan.volume_moves import nodes_for
 from gxsim.state import NO_OWNER, root_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
@@ -300,7 +301,8 @@ class Trials:
         template, nodes, hit = self.workloads[target].template, self.before.state.nodes, self.silenced | self.drained
         if f"{target.namespace}/{target.name}" not in self._pending_after_faults or self._is_pinned(target):
             return
-        if node := barred_node(template, nodes, hit):
+        servers = server_nodes(self.before.state, self.case.model)
+        if node := barred_node(template, nodes, lost=hit, servers=servers):
             taints = (Change(TAINT, target, taint=key) for key in untolerated_keys(template, node))
             yield (*[Change(UNCORDON, Target(kind="Node", name=node.name))] * node.unschedulable, *taints)
         if node := node_to_copy(template, nodes, hit):
@@ -317,10 +319,11 @@ class Trials:
         return {workload_of(loss.state, one.pod) for one in loss.pending}
 
     def _is_pinned(self, target: Target) -> bool:
-        """Whether the selectors of a workload allow no node but those of the faults, which are not all."""
+        """Whether the selectors of a workload allow only nodes of the faults, and its platform has others."""
         template, nodes, hit = self.workloads[target].template, self.before.state.nodes, self.silenced | self.drained
         allowed = allowed_nodes(template, nodes)
-        return len(allowed) < len(nodes) and (len(allowed) == 1 or (allowed <= hit and len(hit) < len(nodes)))
+        has_others = allowed < allowed_nodes(on_any_node(template, nodes), nodes)
+        return has_others and (len(allowed) == 1 or (allowed <= hit and len(hit) < len(nodes)))
 
     def _volume_moves(self, subject: Subject) -> Changes:
         """Moves of half of the pods of *subject* that volumes pin to the nodes of the faults, or of its only one."""

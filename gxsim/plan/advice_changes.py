@@ -21,7 +21,7 @@ from gxsim.model.pod import Pod, PodAffinityTerm, PodTemplate, Toleration, Topol
 from gxsim.model.selectors import LabelSelector, Requirement
 from gxsim.plan.before_loss import with_nodes_up
 from gxsim.plan.more_servers import Servers, chosen_servers, with_servers_on
-from gxsim.plan.spare_nodes import uncordoned, with_toleration, with_worker_like
+from gxsim.plan.spare_nodes import on_any_node, uncordoned, with_toleration, with_worker_like
 from gxsim.plan.volume_moves import nodes_for, with_moved_volumes
 from gxsim.state import PENDING, kind_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
@@ -43,7 +43,7 @@ MEANINGS = {
     TOLERATION: f"tolerationSeconds {TOLERATED_S} for not-ready and unreachable nodes, with its pods where they are",
     BUDGET: "a PodDisruptionBudget with maxUnavailable 1, in place of those with its selector",
     STANDBY: "a second Deployment with one pod like its own, on another node and with volumes of its own",
-    ANY_NODE: "no nodeName, nodeSelector or required node affinity",
+    ANY_NODE: "no nodeName, nodeSelector or required node affinity, but for its operating system and architecture",
     TAINT: "a toleration of a taint",
     UNCORDON: "no cordon on it",
     NODE: "one more worker like it",
@@ -272,7 +272,7 @@ def _applied(cluster: Cluster, old: Workload, changes: Sequence[Change]) -> Clus
             for one in autoscalers
         )
     if ANY_NODE in names:
-        new = replace(new, template=replace(new.template, node_name="", node_selector={}, node_affinity=None))
+        new = replace(new, template=on_any_node(new.template, cluster.nodes))
     for key in (TOPOLOGY_KEYS[name] for name in names if name in TOPOLOGY_KEYS):
         new = replace(new, template=_spread(new, key))
     if old.kind in SETS and new.template is not old.template and _is_running(cluster, old):

@@ -37,6 +37,8 @@ BEGIN_S = 1.0  # on the clock of the run, whose change-points at 0 are its start
 LOCAL_DATA = "emptyDir"
 NO_ROOM = "nothing fits"
 LOST_VOTER = "lost voter"
+LOST_MAJORITY = "majority"
+LOST_WEBHOOK = "webhook"
 NODE_DOWN = "node down"
 NO_API_SERVER = "no API server"
 PREEMPTED = "preempted"
@@ -75,8 +77,8 @@ REMEDIES = {  # of causes as everywhere, but for a node that is going to come ba
     "one-off pod": "let it end first; the drain deletes it",
     OUT_OF_MEMORY: "let the pods request the memory that they use, or add a node first",
     LOST_VOTER: "give its log a persistent volume; else remove and add each such member before the next node",
-    "majority": "wait until all members are ready, and drain one of their nodes at a time",
-    "webhook": "give the webhook a ready pod on another node first, and a PodDisruptionBudget",
+    LOST_MAJORITY: "wait until all members are ready, and drain one of their nodes at a time",
+    LOST_WEBHOOK: "give the webhook a ready pod on another node first, and a PodDisruptionBudget",
     NODE_DOWN: f"once the machine is off: {' '.join(taint_command('{node}'))}",
     NO_ROOM: "add a node or free what is short first; else it is Pending until kubectl uncordon {node}",
 }
@@ -176,7 +178,7 @@ def without_majority(state: ClusterState, order: Sequence[int], future: Future, 
                 ready = f"{row['fewest_ready']} of {row['members']} members"
                 why = f"it leaves {store.name} {ready}, which is no majority: {row['effect']}"
                 node = state.nodes[state.pod_node[pod]].name
-                yield Obstacle(node, state.pod_key(pod), "majority", why, REMEDIES["majority"])
+                yield Obstacle(node, state.pod_key(pod), LOST_MAJORITY, why, REMEDIES[LOST_MAJORITY])
 
 
 def lost_webhooks(state: ClusterState, order: Sequence[int], future: Future) -> Iterator[Obstacle]:
@@ -193,7 +195,7 @@ def lost_webhooks(state: ClusterState, order: Sequence[int], future: Future) -> 
             if webhook.matches(template.namespace, template.labels, state.cluster.namespaces):
                 why += ", its own included: it may lock itself out"
             yield Obstacle(
-                state.nodes[state.pod_node[pod]].name, state.pod_key(pod), "webhook", why, REMEDIES["webhook"]
+                state.nodes[state.pod_node[pod]].name, state.pod_key(pod), LOST_WEBHOOK, why, REMEDIES[LOST_WEBHOOK]
             )
 
 

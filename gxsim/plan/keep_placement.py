@@ -50,7 +50,7 @@ def rolled_out_from(
     change = effects(before, run, place_case(case), lambda: shared or Start(as_running(before)))
     if gone:
         with_all = _going_on(state, replace(state.cluster, nodes=tuple((new | old).values())))
-        return with_drain(change, replace(before.case, cluster=with_all, placement=None), gone)
+        return with_drain(change, replace(before.case, cluster=with_all, placement=None), gone, before=start())
     return change
 
 

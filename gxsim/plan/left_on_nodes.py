@@ -7,43 +7,57 @@ import numpy as np
 from gxsim.nodes.host_paths import required_paths
 from gxsim.observe.causes import FAILED_JOB
 from gxsim.plan.drain import drain
-from gxsim.plan.drain_obstacles import LOCAL_DATA, obstacle_of
+from gxsim.plan.drain_obstacles import LOCAL_DATA, Obstacle, obstacle_of
 from gxsim.plan.lost_data import claims_of
 from gxsim.plan.place import TO_AN_END
-from gxsim.plan.rollouts import MOST_DRAINS
 from gxsim.plan.scale_down import belongs_to_node, keeps_node
 from gxsim.state import ClusterState, kind_of, workload_of
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.play import Start
 from gxsim.units import listed
 
+MOST_DRAINS = 10  # nodes that go in one change and whose drains are played
 DESTROYING = ("hostPath", LOCAL_DATA, "one-off pod")  # causes of obstacles that no room elsewhere settles
 
 
 def destroyed(start: Start, names: Collection[str]) -> dict[str, str]:
     """What is lost for good with each of the nodes *names* with which something is."""
-    found = [*lost_at_once(start.state, names), *_failed_jobs(start, names)]
-    return dict(reversed(found))
+    return {row.node: on_its_node(row.node, row.pod, row.why) for row in reversed(lost_for_good(start, names))}
+
+
+def lost_for_good(start: Start, names: Collection[str]) -> list[Obstacle]:
+    """The data that ends with the nodes *names*, and the Jobs that their drain fails."""
+    return [*_lost_data(start.state, names), *_failed_jobs(start, names)]
 
 
 def lost_at_once(state: ClusterState, names: Collection[str]) -> Iterator[tuple[str, str]]:
     """Nodes of *names* with what is lost with them, as far as it takes no clock to see."""
+    return ((row.node, on_its_node(row.node, row.pod, row.why)) for row in _lost_data(state, names))
+
+
+def on_its_node(node: str, pod: str, why: str) -> str:
+    """An obstacle that does not block the drain of *node*, in a sentence."""
+    return f"{pod} is on {node}: {why}" if pod else why
+
+
+def _lost_data(state: ClusterState, names: Collection[str]) -> Iterator[Obstacle]:
     for pod in _moving(state, names):
         if (row := obstacle_of(state, pod, (), "")) and row.cause in DESTROYING:
-            yield row.node, f"{row.pod} is on {row.node}: {row.why}"
+            yield row
     used = {claim for pod in np.flatnonzero(state.pod_active).tolist() for claim in claims_of(state, pod)}
     for claim in state.storage.claims.values():  # the pods of the others are Pending, which tells more
         if claim.key not in used and (volume := state.storage.volumes.get(claim.volume)):
             nodes = [state.nodes[node].name for node in disk_nodes(state, volume)]
             if nodes and all(name in names for name in nodes):
-                yield nodes[0], f"the data of the claim {claim.key} is on a disk of {listed(nodes, 2)}"
+                why = f"the data of the claim {claim.key} is on a disk of {listed(nodes, 2)}"
+                yield Obstacle(nodes[0], "", "volume", why, "move the data first")
 
 
-def _failed_jobs(start: Start, names: Collection[str]) -> Iterator[tuple[str, str]]:
+def _failed_jobs(start: Start, names: Collection[str]) -> Iterator[Obstacle]:
     if nodes := sorted(running_jobs(start.state, names))[:MOST_DRAINS]:
         for row in drain(start.with_endless_jobs().case, nodes, with_range=False).obstacles.rows():
             if row["cause"] == FAILED_JOB:
-                yield row["node"], f"{row['pod']} is on {row['node']}: {row['why']}"
+                yield Obstacle(**row)
 
 
 def running_jobs(state: ClusterState, names: Collection[str]) -> dict[str, set[str]]:

@@ -22,6 +22,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.loader.targets import find_target
 from gxsim.model.export_command import SNAPSHOT
+from gxsim.model.node import PLATFORM_LABELS
 from gxsim.model.notes import (
     ABOUT_ATTACHMENTS,
     ABOUT_CONTROL_PLANE,
@@ -83,7 +84,6 @@ from gxsim.study.seeds import check_runs, further_runs
 from gxsim.units import clock_s, listed
 
 DAY_S = 86_400.0
-PLATFORM_LABELS = ("kubernetes.io/os", "kubernetes.io/arch")  # of nodes: what an image has to be built for
 OF_NO_NAMESPACE = (PATH, CHANNEL, DNS.kind)
 WHY = Column("why", str, "Why it has no ready endpoint, or fewer; empty: it has")
 SERVICES_AFTER_LOSS = replace(SERVICES, columns=(*SERVICES.columns, WHY), given_by=("gxsim lose",))

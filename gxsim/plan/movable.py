@@ -7,15 +7,14 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.consensus.members import member_nodes
 from gxsim.controllers.disruption import budget_status, covering, key, live_budgets
 from gxsim.controllers.eviction import is_unguarded, passes_unready
-from gxsim.loader.servers import ROLES
 from gxsim.model.model import Model
 from gxsim.model.volume_drivers import is_exclusive
 from gxsim.packing.groups import is_meant, waiting_in
 from gxsim.packing.layout import Layout
 from gxsim.plan.scale_down import DO_NOT_DISRUPT, SAFE, belongs_to_node
+from gxsim.plan.server_nodes import server_nodes
 from gxsim.scheduler import trial_state
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugins.node_unschedulable import CORDON
@@ -87,10 +86,8 @@ def _neighbours(state: ClusterState, pod: int) -> Iterator[list[int]]:
 
 def nodes_that_may_go(state: ClusterState, model: Model, staying: Iterable[int]) -> NDArray[np.bool_]:
     """(nodes,) True for those that are Ready, no servers, and have neither a claimed volume nor a *staying* pod."""
-    etcd = (node for group in model.consensus_groups if group.control_plane for node in member_nodes(state, group))
-    servers = {*model.control_plane.servers, *(state.nodes[node].name for node in etcd)}
     may_go: NDArray[np.bool_] = state.node_exists & (state.node_ready == READY)
-    may_go &= [node.name not in servers and node.labels.keys().isdisjoint(ROLES) for node in state.nodes]
+    may_go[sorted(server_nodes(state, model))] = False
     may_go[[node for pod in staying if (node := int(state.pod_node[pod])) != PENDING]] = False
     may_go[[node for one in state.storage.volumes.values() if one.claim for node in disk_nodes(state, one)]] = False
     return may_go

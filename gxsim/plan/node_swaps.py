@@ -5,15 +5,15 @@ from functools import cached_property
 from typing import Any
 
 from gxsim.loader.prices import checked_price, money
-from gxsim.model.node import Node
+from gxsim.model.node import ARCH, Node
 from gxsim.plan.blocked_drains import held_up
 from gxsim.plan.cost import cost_of
 from gxsim.plan.drain import blockers_alone
+from gxsim.plan.drain_obstacles import LOST_VOTER, LOST_WEBHOOK
 from gxsim.plan.later_pods import LaterPods
-from gxsim.plan.left_on_nodes import destroyed, lesser_costs
+from gxsim.plan.left_on_nodes import MOST_DRAINS, lesser_costs
 from gxsim.plan.revisions import Revision
-from gxsim.plan.rollouts import MOST_DRAINS
-from gxsim.plan.worker_pool import ARCH
+from gxsim.plan.rollouts import drain_harm
 from gxsim.state import ClusterState, kind_of, workload_of
 from gxsim.units import counted, listed
 
@@ -54,14 +54,16 @@ class NodeSwap:
         """What is lost or stuck on the way; the losses after it are not played here."""
         if bare := [pod.key for pod in self.changed.case.removed.pods if pod not in self.first.case.removed.pods]:
             yield f"it ends {listed(bare, 2)}, which no controller makes anew"
-        yield from (why for _, why in sorted(destroyed(self.first.start, {node.name for node in self.old}).items()))
         if self.new and (names := self._ended_daemon_sets()):
             yield f"the DaemonSet of {listed(names, 2)} has no pod on the new nodes"
         for node, row in sorted(self.blocked.items()):
             yield f"a drain of {node} does not end ({': '.join(filter(None, [row['pod'], row['why'].rstrip('.')]))})"
-        for row in self.changed.rolled_out.drain_obstacles:
-            if not row["blocks"]:
-                yield f"after the drain, {row['why']}"
+        yield from (drain_harm(row) for row in self.changed.rolled_out.drain_obstacles if not row["blocks"])
+
+    def undrainable(self) -> set[str]:
+        """The old nodes whose drain is blocked, or costs a voter or a webhook."""
+        obstacles = self.changed.rolled_out.drain_obstacles
+        return {*self.blocked, *(row["node"] for row in obstacles if row["cause"] in (LOST_VOTER, LOST_WEBHOOK))}
 
     def _ended_daemon_sets(self) -> list[str]:
         """Those that ran on the old nodes and do not on the new ones; without new ones, on no node."""

@@ -6,12 +6,11 @@ from functools import partial
 from math import inf
 from typing import Any
 
-from gxsim.controllers.named_node import allowed_nodes
 from gxsim.dependencies.graph import SERVICE
 from gxsim.loader.targets import Target
 from gxsim.plan.advice import WORDS, Trials, advice
-from gxsim.plan.advice_changes import ANY_NODE, Change, written
 from gxsim.plan.advice_changes import NODE as ONE_MORE_NODE
+from gxsim.plan.advice_changes import Change, written
 from gxsim.plan.damage import with_callers
 from gxsim.plan.gains import (
     BEYOND_TRIES,
@@ -31,11 +30,9 @@ from gxsim.plan.outages import CHANCE_S, MAJORITY, Subject
 from gxsim.plan.resilience import NODE, NOTHING, ZONE, Lost, Resilience, play_loss
 from gxsim.plan.server_advice import SUBJECT as CONTROL_PLANE
 from gxsim.plan.server_advice import server_advice
-from gxsim.plan.worker_pool import OS
 from gxsim.progress import SIMULATE, step
 from gxsim.state import PENDING, workload_of
 from gxsim.state.names import is_in_namespace
-from gxsim.units import listed
 
 MOST_OWN = 3  # nodes of a changed workload whose loss is played beside the others, to see a risk that has only moved
 
@@ -112,8 +109,6 @@ def _trial(before: Resilience, trials: Trials, subject: Subject, lost: Lost) -> 
     if not row["change"]:
         why = "; ".join(filter(None, [row["caveat"], row["tried"]])) or "none of the changes that gxsim tries applies"
         return no_advice(NO_GAIN if row["tried"] else NONE_APPLIES, why), set()
-    if systems := _other_systems(trials, subject):
-        return no_advice(HARMS, f"its pods would be let on nodes with {listed(systems)}, another system"), set()
     start, own = trials.start(trials.chosen[subject]), (row["workload"], f"{row['workload']}-standby")
     state = start.state
     pods = (pod for pod in state.pod_active.nonzero()[0].tolist() if workload_of(state, pod) in own)
@@ -129,14 +124,6 @@ def _trial(before: Resilience, trials: Trials, subject: Subject, lost: Lost) -> 
         return no_advice(NO_GAIN, f"it only moves the risk to {after.longest[subject, lost.kind].lost.words}"), set()
     shorter_s = {other: gain_s for (other, kind), gain_s in gains_s.items() if kind == lost.kind}
     return _gain(before, trials, subject, lost=lost, row=row, shorter_s=shorter_s), set(gains_s)
-
-
-def _other_systems(trials: Trials, subject: Subject) -> list[str]:
-    """The operating systems that a selector keeps pods off now, and no longer with the change for *subject*."""
-    nodes = trials.before.state.nodes
-    freed = (trials.workloads[change.target] for change in trials.chosen[subject] if change.name == ANY_NODE)
-    own = {nodes[row].labels.get(OS) for workload in freed for row in allowed_nodes(workload.template, nodes)}
-    return sorted({node.labels[OS] for node in nodes if OS in node.labels} - own) if own else []
 
 
 def _gain(

@@ -10,7 +10,6 @@ from functools import partial, reduce
 from gxsim.errors import ScenarioError
 from gxsim.loader.machine_types import MachineType, machine_type_of, machine_types
 from gxsim.loader.prices import money
-from gxsim.loader.servers import ROLES
 from gxsim.model.node import Node
 from gxsim.plan.cost import cost_of
 from gxsim.plan.edits import Edit, edits
@@ -36,6 +35,7 @@ from gxsim.plan.node_swaps import NodeSwap
 from gxsim.plan.resilience import NODE, ZONE, Resilience
 from gxsim.plan.revisions import Revision
 from gxsim.plan.scale_down import keeps_node
+from gxsim.plan.server_nodes import server_nodes
 from gxsim.plan.size import REMOVED, SCHEDULED, Sizing, size
 from gxsim.plan.size_limit import LOSS, STAYING
 from gxsim.plan.worker_pool import WorkerPool, pool_of
@@ -58,9 +58,8 @@ FEWER = "fewer nodes"
 
 def workers_of(before: Resilience) -> list[Node]:
     """The nodes that another shape replaces: all but the servers of the control plane."""
-    servers = {*before.start.servers, *before.start.etcd}
-    nodes = before.start.state.nodes
-    return [node for node in nodes if node.name not in servers and node.labels.keys().isdisjoint(ROLES)]
+    servers = server_nodes(before.start.state, before.start.case.model)
+    return [node for row, node in enumerate(before.start.state.nodes) if row not in servers]
 
 
 def neighbours(state: ClusterState, workers: Sequence[Node]) -> list[str]:
@@ -135,7 +134,8 @@ def _without_nodes(
         yield (trial := _trial(before, swap, words, shown=shown))
         if isinstance(trial, Gain) or trial.verdict != HARMS:
             return
-        drained = [name for name in names if name not in swap.blocked]
+        staying = swap.undrainable()
+        drained = [name for name in names if name not in staying]
         names = drained if drained != names else names[: len(names) // 2]
         shown = ["whatif", *_options("--remove-node", names)]
 

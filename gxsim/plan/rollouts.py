@@ -12,7 +12,8 @@ from gxsim.loader.case import Case
 from gxsim.observe.services import service_table
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.drain import drain
-from gxsim.plan.drain_obstacles import OUT_OF_MEMORY
+from gxsim.plan.drain_obstacles import LOST_MAJORITY, LOST_VOTER, LOST_WEBHOOK, OUT_OF_MEMORY
+from gxsim.plan.left_on_nodes import MOST_DRAINS, lost_for_good, on_its_node
 from gxsim.plan.place import Placed
 from gxsim.plan.rolled_out import RolledOut
 from gxsim.state import kind_of, top_owner, workload_of
@@ -22,7 +23,7 @@ from gxsim.study.rollout import APPLIED_S, Rollout, left_alone
 from gxsim.timeline import Timeline
 
 CHANCE_S = 5.0  # by so much the gap of a rollout differs between two runs in which nothing else does; chosen
-MOST_DRAINS = 10  # nodes that go in one change and whose drains are played
+HARMING = (LOST_VOTER, LOST_MAJORITY, LOST_WEBHOOK, OUT_OF_MEMORY)  # causes of obstacles to a drain that ends
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
 REFUSED_UPDATES = TableSchema(
     "refused_updates",
@@ -85,12 +86,13 @@ INTERRUPTED = TableSchema(
 )
 DRAIN_OBSTACLES = TableSchema(
     "drain_obstacles",
-    "Pods that block the drain of a node that is to go, or run out of memory after it",
+    "What blocks the drain of a node that goes, and what it costs: data, Jobs, voters, majorities, webhooks, memory",
     (
         Column("node", str, "Name of the node", "Node"),
-        Column("pod", str, "Namespace and name of the pod", "Pod"),
+        Column("pod", str, "Namespace and name of the pod; empty: the cause is none of a pod", "Pod"),
         Column("why", str, "What becomes of it", "Why"),
         Column("blocks", bool, "Whether the drain does not end because of it"),
+        Column("cause", str, "The cause in a word or two, as in the table obstacles of gxsim drain"),
     ),
     GIVEN_BY,
 )
@@ -234,16 +236,28 @@ def is_longer(row: Mapping[str, Any], other: Mapping[str, Any] | None) -> bool:
     return gap_s(row) > gap_s(other) + CHANCE_S * bool(gap_s(other))
 
 
-def with_drain(change: RolledOut, case: Case, nodes: Sequence[str]) -> RolledOut:
-    """*change*, in which *nodes* go, with what it costs to drain them in *case* first."""
+def with_drain(change: RolledOut, case: Case, nodes: Sequence[str], *, before: Start) -> RolledOut:
+    """*change*, in which *nodes* go, with what they have *before* it and what it costs to drain them in *case*."""
+    lost = [row._asdict() for row in lost_for_good(before, nodes)]
     if len(nodes) > MOST_DRAINS:
-        return replace(change, rolled_out=False)  # nothing is known of the way
+        return replace(change, rolled_out=False, drain_obstacles=_drain_obstacles(lost))  # no more is known of the way
     plan = drain(case, nodes, with_range=False)
     lasting = {row["service"] for row in change.interrupted if row["for_good"]}
-    obstacles = [row for row in plan.obstacles.rows() if row["blocks"] or row["cause"] == OUT_OF_MEMORY]
+    obstacles = [row for row in plan.obstacles.rows() if row["blocks"] or row["cause"] in HARMING]
     gaps = [row for row in plan.services.rows() if not row["lasts"] and row["service"] not in lasting]
     return replace(
         change,
-        drain_obstacles=tuple({name: row[name] for name in ("node", "pod", "why", "blocks")} for row in obstacles),
+        drain_obstacles=_drain_obstacles([*lost, *obstacles]),
         drain_gaps=tuple({"service": row["service"], "none_s": row["none_s"]} for row in gaps),
     )
+
+
+def _drain_obstacles(rows: Sequence[Mapping[str, Any]]) -> tuple[dict[str, Any], ...]:
+    return tuple({column.name: row[column.name] for column in DRAIN_OBSTACLES.columns} for row in rows)
+
+
+def drain_harm(row: Mapping[str, Any]) -> str:
+    """A *row* of ``DRAIN_OBSTACLES`` that does not block, in a sentence."""
+    if row["cause"] == OUT_OF_MEMORY:
+        return f"after the drain, {row['why']}"
+    return on_its_node(row["node"], row["pod"], row["why"])

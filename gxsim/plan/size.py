@@ -250,7 +250,7 @@ class _Market:
         costs, prices = _costs(nodes, notes := [*notes, *assumed])
         gone = removal(case, state, self._probe, costs=costs, survive=loss, left_out=self._left_out)
         fewer = Fewer(gone.state, case.profile, loss, self._left_out)
-        limit = fewer.limit_of(gone.shortage) if gone.shortage else fewer.limit_of_rest()
+        limit = fewer.limit_of(gone.shortage) if gone.shortage else fewer.limit_of_rest(case.model)
         if gone.bound is None and limit and limit.kind == LOSS:  # a single node, of which no loss was asked
             limit = None
         answer = _with_fewer(gone, nodes, loss, _beginning(placed, notes), prices)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.loader.servers import ROLES
+from gxsim.model.model import Model
 from gxsim.packing.kinds import Survive
 from gxsim.plan.fewer_nodes import can_be_emptied
 from gxsim.plan.headroom import without_stranded
@@ -16,6 +16,7 @@ from gxsim.plan.place import place_case
 from gxsim.plan.pools import Pools
 from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.scheduled import Shortage, shortage_of
+from gxsim.plan.server_nodes import server_nodes
 from gxsim.scheduler import Framework, Profile, place, trial_state
 from gxsim.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.scheduler.registry import filters_of
@@ -61,11 +62,11 @@ class Fewer(NamedTuple):
             return None
         return self._limit_in(without_stranded(place_case(pools.case(fewer)).state, self.profile))
 
-    def limit_of_rest(self) -> Limit | None:
+    def limit_of_rest(self, model: Model) -> Limit | None:
         """Where the nodes are what a removal leaves: without the emptiest that could go."""
         state = self.state
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
-        workers = [node for node in np.flatnonzero(state.node_exists).tolist() if _is_worker(state, node)]
+        workers = sorted({*np.flatnonzero(state.node_exists).tolist()} - server_nodes(state, model))
         node = next((node for node in sorted(workers, key=load.__getitem__) if can_be_emptied(state, node)), None)
         if node is None:
             return Limit(STAYING)
@@ -132,7 +133,3 @@ def _rule(framework: Framework, pod: int, is_left: NDArray[np.bool_]) -> Limit |
         return None
     first = max(refusals, key=lambda one: (one.plugin not in (*OF_NODES, "NodeUnschedulable"), refusals[one]))
     return Limit(RULE, first.plugin, workload_of(framework.state, pod), first.reasons[0])
-
-
-def _is_worker(state: ClusterState, node: int) -> bool:
-    return state.nodes[node].labels.keys().isdisjoint(ROLES)

@@ -1,4 +1,4 @@
-"""What would give pods a node that find none after a loss: a toleration, an uncordon, or one more node."""
+"""What would give a node to pods without one after a loss: a wider selector, a toleration, an uncordon, a node."""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
@@ -8,8 +8,9 @@ from gxsim.controllers.node_lifecycle import UNSCHEDULABLE_KEY
 from gxsim.loader.servers import ROLES
 from gxsim.loader.twin_nodes import is_lasting
 from gxsim.model.cluster import Cluster
-from gxsim.model.node import Node
+from gxsim.model.node import PLATFORM_LABELS, Node
 from gxsim.model.pod import PodTemplate, Toleration
+from gxsim.model.selectors import NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.plan.upgrade_nodes import with_twins
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
 
@@ -20,11 +21,15 @@ def untolerated_keys(template: PodTemplate, node: Node) -> list[str]:
     return sorted({taint.key for taint in own if first_untolerated([taint], template.tolerations)})
 
 
-def barred_node(template: PodTemplate, nodes: Sequence[Node], lost: Collection[int]) -> Node | None:
-    """Of the nodes that only taints or a cordon keep *template* off, the one with the fewest; servers last."""
-    allowed = (nodes[row] for row in sorted(allowed_nodes(template, nodes)) if row not in lost)
-    barred = (node for node in allowed if node.ready and (node.unschedulable or untolerated_keys(template, node)))
-    return min(barred, key=lambda node: (_is_server(node), len(untolerated_keys(template, node))), default=None)
+def barred_node(
+    template: PodTemplate, nodes: Sequence[Node], *, lost: Collection[int], servers: Collection[int]
+) -> Node | None:
+    """Of the nodes that only taints or a cordon keep *template* off, the one with the fewest; *servers* last."""
+    rows = (row for row in sorted(allowed_nodes(template, nodes)) if row not in lost and nodes[row].ready)
+    taints = {row: len(untolerated_keys(template, nodes[row])) for row in rows}
+    barred = (row for row, count in taints.items() if count or nodes[row].unschedulable)
+    best = min(barred, key=lambda row: (row in servers, taints[row]), default=None)
+    return None if best is None else nodes[best]
 
 
 def node_to_copy(template: PodTemplate, nodes: Sequence[Node], lost: Collection[int]) -> Node | None:
@@ -35,8 +40,19 @@ def node_to_copy(template: PodTemplate, nodes: Sequence[Node], lost: Collection[
     return None if row is None else nodes[row]
 
 
-def _is_server(node: Node) -> bool:
-    return not node.labels.keys().isdisjoint(ROLES)
+def on_any_node(template: PodTemplate, nodes: Sequence[Node]) -> PodTemplate:
+    """*template* for all *nodes* with an operating system and an architecture of those that it allows now."""
+    allowed, rules = allowed_nodes(template, nodes), list[Requirement]()
+    for key in PLATFORM_LABELS:
+        own = {nodes[row].labels.get(key, "") for row in allowed}
+        if own and all(own) and (others := {node.labels[key] for node in nodes if key in node.labels} - own):
+            rules.append(Requirement(key, "NotIn", tuple(sorted(others))))
+    return replace(
+        template,
+        node_name="",
+        node_selector={key: value for key, value in template.node_selector.items() if key in PLATFORM_LABELS},
+        node_affinity=NodeSelector((NodeSelectorTerm(tuple(rules)),)) if rules else None,
+    )
 
 
 def with_toleration(template: PodTemplate, key: str) -> PodTemplate:

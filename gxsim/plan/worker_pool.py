@@ -8,14 +8,13 @@ from gxsim.loader.documents import Document
 from gxsim.loader.machine_types import TYPE_LABELS
 from gxsim.loader.node_shape import LABEL, TYPE, written_fields
 from gxsim.model.cluster import Cluster
-from gxsim.model.node import HOSTNAME, Node, Taint
+from gxsim.model.node import ARCH, HOSTNAME, OS, Node, Taint
 from gxsim.model.pod import PodTemplate
 from gxsim.model.selectors import Requirement
 from gxsim.model.volume_drivers import ZONE
 from gxsim.plan.edits import Documents
 from gxsim.plan.shapes import new_node_like
 
-OS, ARCH = "kubernetes.io/os", "kubernetes.io/arch"
 OF_MACHINE = {HOSTNAME, ZONE, ARCH, f"beta.{ARCH}", *TYPE_LABELS}  # labels that a new node has of its own
 OF_EVERY_SHAPE = {OS: "linux", f"beta.{OS}": "linux"}
 

@@ -7,8 +7,9 @@ from operator import itemgetter
 from typing import Any
 
 from gxsim.plan.diff import Difference
+from gxsim.plan.drain_obstacles import OUT_OF_MEMORY
 from gxsim.plan.quality import FIGURES, HIGHER, LOWER
-from gxsim.plan.rollouts import UNREADY_ROLLOUTS
+from gxsim.plan.rollouts import UNREADY_ROLLOUTS, drain_harm
 from gxsim.plan.whatif import EMPTYING, FIGURES_BY_CHANGE, STEPS, WhatIf
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, headings, row
 from gxsim.report.limits import NO_NODE, short_refusal
@@ -43,7 +44,8 @@ def change_sentences(
 def in_other_namespaces(difference: Difference, namespace: str) -> Iterator[str]:
     """That the change harms other namespaces than the one that was asked for."""
     sides = {name: difference.of_namespaces([name]) for name in sorted(difference.namespaces - {namespace})}
-    if harmed := [name for name, side in sides.items() if side.fails or len(side.preempted) or _is_blocked(side)]:
+    harmed = [name for name, side in sides.items() if side.fails or len(side.preempted) or len(side.drain_obstacles)]
+    if harmed:
         yield f"Not counted: trouble in {listed(harmed, MOST_NAMED)}, which the answer without -n shows."
 
 
@@ -54,7 +56,8 @@ def _is_blocked(difference: Difference) -> bool:
 def _outcome(difference: Difference, more_waiting: int) -> str:
     """``can be applied: no pod moves``."""
     if not (difference.fails or more_waiting > 0):
-        verdict = "needs a drain that is blocked" if _is_blocked(difference) else "can be applied"
+        verdict = "needs a drain that does harm" if len(difference.drain_obstacles) else "can be applied"
+        verdict = "needs a drain that is blocked" if _is_blocked(difference) else verdict
         return f"{verdict}: {moves_phrase(difference)}"
     pending, refused = difference.newly_pending, len(difference.refused_updates)
     unready, services = len(difference.unready_rollouts), len(difference.interrupted_services)
@@ -191,7 +194,12 @@ def _replacement_lines(difference: Difference) -> Iterator[str]:
 def _drain_lines(difference: Difference) -> Iterator[str]:
     """What it costs to drain the nodes that go."""
     obstacles = [*difference.drain_obstacles.rows()]
-    yield from (f"After the drain, {one['why']}." for one in obstacles if not one["blocks"])
+    harms = [one for one in obstacles if not one["blocks"]]
+    for one in harms[:MOST_LINES]:
+        yield f"After the drain, {one['why']}." if one["cause"] == OUT_OF_MEMORY else f"Harm: {drain_harm(one)}."
+    if further := harms[MOST_LINES:]:
+        nodes = listed(sorted({one["node"] for one in further}), MOST_NAMED)
+        yield f"The table drain_obstacles of -o json has {len(further)} more, on {nodes}."
     for node, rows in groupby((one for one in obstacles if one["blocks"]), itemgetter("node")):
         first, *others = rows
         more = f" (and {counted(len(others), 'more pod')})" if others else ""
