@@ -78,7 +78,7 @@ def test_the_answer_says_what_limits_growth(tmp_path: Path, more: tuple[str], sh
 
 
 def test_a_limit_of_several_workloads_is_named_once(tmp_path: Path) -> None:
-    api = (WEB % (4, "cpu: 1, memory: 7Gi", "")).replace("web", "api")
+    api = (WEB % (3, "cpu: 1, memory: 7Gi", "")).replace("web", "api")
     answer = forecast(written(tmp_path, api), growth="500%/month")
     assert str(answer).partition(". ")[0].count("CPU") == 1
 
@@ -132,3 +132,17 @@ def test_few_months_are_played(first: int) -> None:
     played = set()
     month = _first_month(lambda month: played.add(month) or month >= first, 36, 23)
     assert (month, len(played) <= 8) == (first if first <= 36 else None, True)
+
+
+def test_room_has_run_out_where_growing_pods_lack_it_today(tmp_path: Path) -> None:
+    (now, *_) = forecast(written(tmp_path, replicas=14), growth="3%/month").tables["months"].rows()
+    assert (now["month"], now["pods"]) == (0, 2)
+
+
+@pytest.mark.parametrize(("cpu", "month"), [(3, 0), (5, None)])
+def test_a_pod_that_does_not_grow_counts_today_if_an_empty_node_would_take_it(
+    tmp_path: Path, cpu: int, month: int | None
+) -> None:
+    db = (WEB % (1, f"cpu: {cpu}", "")).replace("web", "db").replace("Deployment", "StatefulSet")
+    answer = forecast(written(tmp_path, db, replicas=2, nodes="a"), growth="1%/year", horizon_days="1y")
+    assert answer.tables["months"].columns["month"] == [month]

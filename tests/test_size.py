@@ -381,3 +381,68 @@ def test_shapes_come_from_a_file_too(asked, tmp_path):
 def test_what_cannot_be_is_named(asked, tmp_path, objects, words, code, said):
     result = asked(written(tmp_path, *objects), f"--shape {words}")
     assert (result[0], said in result[1]) == (code, True), result
+
+
+def with_one_disk(folder, replicas, cpu):
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}}
+    claim["spec"] = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    db = workload("db", replicas, cpu)
+    db["spec"]["template"]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    return written(folder, claim, db)
+
+
+@pytest.mark.parametrize("present", ["", f"--node-shape {FOUR},count=2", f"--node-shape {FOUR},count=6"])
+def test_pods_that_cannot_attach_their_disk_come_first_and_fail_the_plan(tmp_path, asked, present):
+    code, text = asked(with_one_disk(tmp_path, 1, 3), f"--shape {FOUR} --scale db=4 {present}")
+    assert (code, text.partition(",")[0]) == (1, "Not all pods run: 3 pods of default/db do not start")
+
+
+def test_pods_that_share_a_disk_on_one_node_pass(tmp_path):
+    assert gxsim.size(with_one_disk(tmp_path, 3, 1), FOUR).passed
+
+
+def test_a_lowered_quota_keeps_only_the_nodes_of_its_pods_where_no_removal_is_played(tmp_path, monkeypatch):
+    monkeypatch.setattr(fewer_nodes, "PODS_BY_ROLLOUTS", 0)
+    running = gxsim.cluster(written(tmp_path, workload("a", 3, 1)), node_shapes=f"{FOUR},count=4")
+    for pods, removed in (("2", 1), ("3", 2)):
+        (quota := tmp_path / f"{pods}.json").write_text(json.dumps(QUOTA | {"spec": {"hard": {"pods": pods}}}))
+        answer = running.apply(quota).size().answer
+        assert (len(answer.rows_of("remove")), "exceeded quota" in answer.refusal) == (removed, pods == "2")
+
+
+@pytest.mark.parametrize(
+    ("words", "is_named"),
+    [
+        ("size --growth 30%", True),
+        ("size --growth default=30%", True),
+        ("size --growth 30% --growth db=30%", False),
+        ("size --growth web=30%", False),
+        ("whatif --grow 30%", True),
+        ("forecast --growth 30%/month --horizon 40d", True),
+    ],
+)
+def test_workloads_that_do_not_grow_are_named(tmp_path, words, is_named):
+    file = written(tmp_path, workload("web", 1, 1), workload("db", 1, 1) | {"kind": "StatefulSet"})
+    text = CliRunner().invoke(app, [*words.split(), "-f", str(file), "--node-shape", f"{FOUR},count=2"]).output
+    assert text
+    assert ("Without effect: growth on StatefulSet default/db" in " ".join(text.split())) == is_named
+
+
+def test_shapes_that_differ_have_different_names_in_different_zones(tmp_path):
+    shapes = [f"{FOUR},zone=a,max=1", "cpu=4,memory=32Gi,zone=b,max=1"]
+    answer = gxsim.size(written(tmp_path, workload("web", 2, 3)), shapes)
+    assert answer.mixes.columns["shape"] == ["cpu=4,memory=16Gi", "cpu=4,memory=32Gi"]
+
+
+def test_the_place_of_a_daemon_set_in_the_manifests_does_not_matter(tmp_path):
+    agent = workload("agent", 1, 1) | {"kind": "DaemonSet"}
+    del agent["spec"]["replicas"]
+    pods = [workload("large", 1, 3), workload("small", 4, 1), workload("late", 1, 2)]
+    last, first = (gxsim.size(written(tmp_path, *order), FOUR) for order in ([*pods, agent], [agent, *pods]))
+    assert [*last.mixes.rows()] == [*first.mixes.rows()]
+    assert last.state.pod_names == first.state.pod_names
+
+
+def test_a_spread_that_counts_a_lost_zone_is_named_with_what_to_change(tmp_path, asked):
+    code, text = asked(written(tmp_path, workload("web", 3, 1, "spread")), f"--shape {FOUR},max=1 --survive zone -q")
+    assert (code, "with nodeTaintsPolicy: Honor" in text) == (1, True)

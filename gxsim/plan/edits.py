@@ -21,11 +21,15 @@ from gxsim.loader.manifests import check_change
 from gxsim.loader.node_shape import SOURCE, nodes_of_shape
 from gxsim.loader.targets import Target, choose
 from gxsim.loader.twin_nodes import asks_for_twins, by_name, name_and_count, plain_shapes, twins
+from gxsim.model.cluster import Cluster
 from gxsim.model.node import Node
+from gxsim.model.notes import NO_EFFECT, Note
+from gxsim.units import listed
 
 Documents = list[Document]
 Steps = Sequence[tuple[str | None, str | None]]  # to a field: each a key of a mapping, or an item of a list
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")  # what a name without a kind may mean
+REPLICATED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
 SYSTEM = "kube-system"
 _GROWTH = re.compile(r"([+-]?\d{1,9}(?:\.\d{1,20})?) ?([%x])")
 _STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
@@ -205,6 +209,24 @@ def _grow(text: str, documents: Documents, autoscaled: Mapping[tuple[str, str, s
     largest = max(grown, key=lambda index: _spec(grown[index])["replicas"])
     check_change(documents[largest], grown[largest])  # all are of one kind, and differ in nothing else
     return [grown.get(index, document) for index, document in enumerate(documents)]
+
+
+def notes_on_growth(texts: Sequence[str], cluster: Cluster) -> list[Note]:
+    """The replicated workloads of *cluster* that the growths *texts* leave as they are, unless they were meant to."""
+    amounts = {name.strip(): amount.strip() for name, _, amount in (text.rpartition("=") for text in texts)}
+    replicated = (one for one in cluster.workloads if one.kind in REPLICATED and one.replicas and one.owner is None)
+    targets = [Target(kind=one.kind, name=one.name, namespace=one.namespace) for one in replicated]
+    namespaces = {one.namespace for one in targets if one.kind == "Deployment"} & amounts.keys()
+    named = {choose(name, targets, Argument("grow", name)) for name in amounts.keys() - namespaces - {""}}
+    meant = (one for one in targets if one not in named and ("" in amounts or one.namespace in namespaces))
+    staying = [one for one in meant if one.kind != "Deployment" or one.namespace in {SYSTEM} - namespaces]
+    if not staying:
+        return []
+    staying.sort(key=lambda one: (one.namespace == SYSTEM, one.namespace, one.name))
+    first, names = staying[0], [f"{one.kind} {one.namespace}/{one.name}" for one in staying]
+    example = f"{first.namespace}/{first.name}={amounts.get(first.namespace) or amounts['']}"
+    reason = f"only Deployments outside {SYSTEM} grow; name another workload, as in {example}"
+    return [Note(category=NO_EFFECT, subject=f"growth on {listed(names, 3)}", reason=reason, first=True)]
 
 
 def _set(text: str, documents: Documents) -> Documents:

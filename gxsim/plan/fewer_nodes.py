@@ -1,11 +1,17 @@
 """The nodes of a cluster that can go, so that every pod still has a node, also after a loss."""
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.controllers.admission import Admission, Refused
+from gxsim.controllers.admitted_pods import admitted
+from gxsim.controllers.refused_pods import refused_template
+from gxsim.controllers.webhook_calls import failed_call
 from gxsim.loader.case import Case
+from gxsim.model.denial import Denial
 from gxsim.packing.groups import Waiting
 from gxsim.packing.kinds import Survive
 from gxsim.packing.patterns import Floats
@@ -14,12 +20,12 @@ from gxsim.plan.fewest_nodes import ROUNDING, FewestNodes
 from gxsim.plan.movable import nodes_that_may_go
 from gxsim.plan.revisions import Revision
 from gxsim.plan.scale_down import belongs_to_node
-from gxsim.plan.scheduled import Shortage, shortage_of, waits_for
+from gxsim.plan.scheduled import Shortage, shortage_of, unattached_pods, waits_for
 from gxsim.progress import SIMULATE, step
 from gxsim.scheduler import Profile
-from gxsim.state import CPU, MEMORY, ClusterState
+from gxsim.state import CPU, MEMORY, ClusterState, workload_of
 from gxsim.study.beginning import refused_pods
-from gxsim.study.node_loss_headroom import lose
+from gxsim.study.node_loss_headroom import lose, pods_on
 
 PODS_BY_ROLLOUTS = 6000  # chosen: pods of the cluster times removals that are also played on the clock
 MOST_REFUSALS = 8  # of nodes in a row that cannot be emptied for lack of room, after which no more are tried
@@ -39,7 +45,7 @@ class Removal(NamedTuple):
     packed: Sequence[int] = ()
     packing: ClusterState | None = None
     is_interrupted: bool = False
-    refusal: str = ""  # by admission, in place of a shortage
+    refusal: str = ""  # by admission or for a volume, in place of a shortage
 
 
 def removal(
@@ -96,6 +102,7 @@ class _Emptying:
         self.case, self.costs, self.survive, self.left_out = case, costs, survive, left_out
         self._gone, self._states = list[int](), {0: state}  # some of those on the way, by the nodes that are gone
         self._shortage: Shortage | None = None
+        self._successors, self._refusal = _Successors(state), ""
 
     @property
     def saved(self) -> float:
@@ -113,11 +120,17 @@ class _Emptying:
         for node in sorted(nodes, key=lambda node: (-costs[node], load[node], -node)):
             if self.saved + costs[node] > most_saved * ROUNDING or not can_be_emptied(state, node):
                 continue
+            if refusal := self._successors.refusal(node):
+                self._refusal = refusal
+                continue
             after = _without(state, node, profile)
             if failure := shortage_of(after, profile, self.survive if every == 1 else Survive(), self.left_out):
                 self._shortage, refusals = self._shortage or failure, refusals + 1
                 if refusals >= MOST_REFUSALS and every > 1:
                     break
+                continue
+            if refusal := _newly_unattached(state, after):
+                self._refusal = refusal
                 continue
             state, refusals, self._shortage = after, 0, None
             gone.append(node)
@@ -128,14 +141,14 @@ class _Emptying:
 
     def checked(self) -> Removal:
         """The most nodes so far without which the cluster survives each loss; a small one as ``whatif`` leaves it."""
-        state, states, shortage, refusal = self._states[0], self._states, self._shortage, ""
+        state, states, shortage, refusal = self._states[0], self._states, self._shortage, self._refusal
         is_played = int(np.count_nonzero(state.pod_active)) * len(self._gone) <= PODS_BY_ROLLOUTS
         if is_played:
             first = Revision.first(self.case)
             revisions = [first := first.edited(edits({"remove_node": state.nodes[node].name})) for node in self._gone]
         for count in sorted(states, reverse=True)[:-1]:
             current = revisions[count - 1].placed.state if is_played else states[count]
-            if more := _newly_refused(state, current):
+            if more := _newly_refused(state, current) or _newly_unattached(state, current):
                 refusal, shortage = more, None
                 continue
             failure = shortage_of(current, self.case.profile, self.survive, self.left_out)
@@ -155,6 +168,43 @@ class _Emptying:
             if shortage := shortage_of(after, profile, Survive(), self.left_out):
                 return shortage._replace(lost=name)
         return None
+
+
+class _Successors:
+    """What admission says of the pods that take the places of those of *state*, without the clock."""
+
+    def __init__(self, state: ClusterState):
+        self._state, self._trial = state, state.copy()
+        self._admission = Admission(self._trial)
+
+    def refusal(self, node: int) -> str:
+        """That admission refuses the successor of a pod of *node*; empty: it does not. Each node is asked for once."""
+        state = self._state
+        for pod in pods_on(state, [node]):
+            if not belongs_to_node(state, pod) and (denial := self._denial(pod)):
+                return f"admission refuses a pod of {workload_of(state, pod)} ({denial})"
+        return ""
+
+    def _denial(self, pod: int) -> Denial | None:
+        """*pod* leaves its share of quotas to its successor, which counts from then on."""
+        state, trial, owner = self._state, self._trial, int(self._state.pod_owner[pod])
+        name, template = state.pod_names[pod], state.owners[owner].template
+        stored, refused = admitted(state, owner, template), refused_template(state, owner)
+        denial = refused.denial if refused and refused.share is None else failed_call(state, stored)
+        trial.delete(pod)
+        try:
+            self._admission.check_pod(trial, name, template, now=0.0, owner=owner)
+        except Refused as refusal:
+            denial = refusal.denial
+        trial.create(name, state.templates[state.pod_template[pod]] if denial else stored, now=0.0, owner=owner)
+        return denial
+
+
+def _newly_unattached(before: ClusterState, after: ClusterState) -> str:
+    """That more pods wait for the volume of another node *after* than *before*; empty: no more do."""
+    new = Counter(workload_of(after, pod) for pod in unattached_pods(after))
+    more = new and new - Counter(workload_of(before, pod) for pod in unattached_pods(before))
+    return f"a pod of {min(more)} does not start, as its volume is attached to another node" if more else ""
 
 
 def _newly_refused(before: ClusterState, after: ClusterState) -> str:

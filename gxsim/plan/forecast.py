@@ -11,6 +11,7 @@ from gxsim.loader.bounds import check_forecast
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.scope import Scope, scope_of
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.edits import notes_on_growth
 from gxsim.plan.growth import Growth, growth_of, rate_of
 from gxsim.plan.place import place_case
 from gxsim.plan.revisions import Revision
@@ -273,8 +274,11 @@ def forecast(
     today, model, streams = Revision.first(case), case.model, Streams(case.scenario.seed)
     placed = today.placed if rate and today.has_nodes else place_case(case)
     state, pod_growth = placed.state, growth_of(today, rate, whole_days) if rate else None
+    beginning = placed.beginning
+    if growth:
+        beginning = beginning.with_notes(notes_on_growth([growth], case.cluster))
     if pod_growth and not (model.growth or model.host_growth):
-        return _without_disks(pod_growth, placed.beginning, whole_days)
+        return _without_disks(pod_growth, beginning, whole_days)
     levels = storage.forecast(state, model, streams, horizon_days=whole_days, paths=paths, from_traffic=from_traffic)
     restarts = restarts_s(state, model)
     exposed = exposures(state, model, Draws(streams, paths), levels.claim_levels_bytes())
@@ -289,7 +293,7 @@ def forecast(
         statements=judge(state, model),
         growth=couplings(model),
         from_traffic=from_traffic,
-        beginning=replace(placed.beginning, notes=(*placed.beginning.notes, *repair_notes(model), *pairs.notes())),
+        beginning=replace(beginning, notes=(*beginning.notes, *repair_notes(model), *pairs.notes())),
         outages=outages(state, model, levels),
         lost_standbys=storage.lost_standbys(
             state, model, case.scenario.seed, horizon_days=whole_days, paths=paths, from_traffic=from_traffic

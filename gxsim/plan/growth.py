@@ -24,7 +24,9 @@ from gxsim.plan.revisions import Revision
 from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.situations import NodeLosses, node_losses
 from gxsim.plan.webhook_losses import WebhookLosses
-from gxsim.scheduler import Decision
+from gxsim.scheduler import Decision, Framework
+from gxsim.scheduler.plugins.node_resources_fit import NodeResourcesFit
+from gxsim.scheduler.registry import filters_of
 from gxsim.state import ClusterState, top_owner, workload_of
 from gxsim.state.columns import NOT_CREATED
 from gxsim.storage.drivers import MONTH_DAYS
@@ -49,7 +51,7 @@ MONTHS = TableSchema(
         Column("grow_before", str, "The same until the month before; empty: there is none"),
         Column("worst_loss", str, "Node whose loss leaves most pods Pending; empty: they lack room with all nodes"),
         Column("workload", str, "Namespace and name of the workload", "Workload"),
-        Column("pods", int, "Its pods that are Pending or refused, less those that are so today", "Pods"),
+        Column("pods", int, "Its pods that are Pending or refused", "Pods"),
         Column("limited_by", str, "The scheduler's reasons with their numbers of nodes, or what refuses", "Limited by"),
     ),
     GIVEN_BY,
@@ -108,8 +110,9 @@ class FirstShortage:
 class Growth:
     """The ``shortages`` by situation within so many ``months``, where so many ``workloads`` grow at ``rate``.
 
-    ``waiting`` pods are Pending or refused today. ``losses`` are those looked at today, of ``nodes``; None where there
-    is one node only. ``node_autoscaler`` names what would add nodes, which is not played.
+    ``waiting`` pods are Pending or refused today and do not count: they neither grow nor lack room that others have
+    taken. ``losses`` are those looked at today, of ``nodes``; None where there is one node only. ``node_autoscaler``
+    names what would add nodes, which is not played.
     """
 
     rate: Rate
@@ -163,7 +166,8 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
     if not months:
         raise ScenarioError(Argument("horizon_days"), "growth is counted in months; expected at least 31d")
     today, replicas = first.placed, _replicas(first, rate, 0)
-    waiting = Counter({lack.workload: lack.pods for lack in _waiting(today)})
+    counted = {"/".join(key[1:]) for key in replicas} | _crowded_out(today)
+    waiting = Counter({lack.workload: lack.pods for lack in _waiting(today) if lack.workload not in counted})
     caps = _caps(first, rate, months)
     growing = sum(map(bool, replicas.values()))
     last = max(caps.columns["month"], default=0) if len(caps) == growing else months  # nothing changes after it
@@ -184,7 +188,7 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
     month = _first_month(lambda month: bool(with_all(month).lacks), last, stride)
     shortages = {NOW: FirstShortage(month=None) if month is None else with_all(month)}
     if _scheduling(today):
-        month = _first_month(lacks_with_one_less, month or last, stride)
+        month = _first_month(lacks_with_one_less, last if month is None else month, stride)
         shortages[ONE_LESS] = (
             FirstShortage(month=None) if month is None else _worst_loss(placed(month), with_all(month))
         )
@@ -200,6 +204,21 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
         node_autoscaler=autoscaler_of(today.state.cluster),
         staying=tuple(sorted(_staying(today.state, _scheduling(today)))),
     )
+
+
+def _crowded_out(placed: Placed) -> set[str]:
+    """The workloads with a Pending pod that some node would take, but for what other pods request there."""
+    state, profile = placed.state, placed.framework.profile
+    pods = [pod for pod in state.pending_pods() if not state.templates[state.pod_template[pod]].scheduling_gates]
+    if not pods:
+        return set()
+    rules = tuple(name for name in filters_of(profile) if name != NodeResourcesFit.name)
+    with_room, names = Framework(state, replace(profile, filters=rules)), set[str]()
+    for pod in pods:
+        is_large_enough = (state.template_requests[state.pod_template[pod]] <= state.allocatable).all(axis=1)
+        if (name := workload_of(state, pod)) not in names and (with_room.feasible(pod) & is_large_enough).any():
+            names.add(name)
+    return names
 
 
 def _staying(state: ClusterState, losses: Sequence[Nodes]) -> Iterator[str]:

@@ -147,18 +147,27 @@ def pools_of(
     priced, notes = in_one_currency([pool.node for pool in pools])
     pools = [pool._replace(node=node) for pool, node in zip(pools, priced, strict=True)]
     notes += [assumed] * (are_assumed and any(pool.zone for pool in pools))
-    return _with_own_names(_with_own_labels(pools)), [*notes, *notes_on_types(pool.node for pool in pools)]
+    pools = _with_own_labels(pools, _selected_labels(cluster))
+    return _with_own_names(pools), [*notes, *notes_on_types(pool.node for pool in pools)]
 
 
-def _with_own_labels(pools: Sequence[Pool]) -> list[Pool]:
-    """*pools*, of which those with the same label in one zone get the fields in which they differ."""
-    alike = defaultdict[tuple[str, str], list[dict[str, str]]](list)
-    fields = [{**dict(written_fields(pool.shape)), "name": ""} for pool in pools]
-    for pool, own in zip(pools, fields, strict=True):
-        alike[pool.label, pool.zone].append(own)
+def _with_own_labels(pools: Sequence[Pool], selected: Sequence[str]) -> list[Pool]:
+    """*pools*, of which those with the same label get the fields in which they differ.
+
+    A shape keeps one label in all zones, whatever it costs there; so do copies of nodes with the same taints and the
+    same of the *selected* labels.
+    """
+    alike = defaultdict[str, list[tuple[str, object, dict[str, str]]]](list)
+    fields = [{**dict(written_fields(pool.shape)), "name": "", "zone": ""} for pool in pools]
+    kinds = [
+        (pool.node.taints, *map(pool.node.labels.get, selected)) if pool.like else {**own, "price": ""}
+        for pool, own in zip(pools, fields, strict=True)
+    ]
+    for pool, kind, own in zip(pools, kinds, fields, strict=True):
+        alike[pool.label].append((pool.zone, kind, own))
     result = list[Pool]()
-    for pool, own in zip(pools, fields, strict=True):
-        others = alike[pool.label, pool.zone]
+    for pool, kind, own in zip(pools, kinds, fields, strict=True):
+        others = [one for zone, other_kind, one in alike[pool.label] if zone == pool.zone or other_kind != kind]
         differing = {name: value for name, value in own.items() if any(one.get(name) != value for one in others)}
         if any(one.keys() - {"price"} != own.keys() - {"price"} for one in others) or len(differing) > 1:
             differing.pop("price", None)  # which the answer names anyway
@@ -166,12 +175,17 @@ def _with_own_labels(pools: Sequence[Pool]) -> list[Pool]:
     return result
 
 
-def _own_shapes(cluster: Cluster) -> list[str]:
-    """A worker of each of the commonest shapes, in each zone that has it; labels that pods select tell shapes apart."""
+def _selected_labels(cluster: Cluster) -> list[str]:
+    """The keys of the labels by which pods select nodes, but for zone and host name."""
     templates = cluster.templates
     terms = (term for one in templates if one.node_affinity for term in one.node_affinity.terms)
     keys = {key for one in templates for key in one.node_selector} | {one.key for t in terms for one in t.expressions}
-    selected = sorted(keys - {ZONE, HOSTNAME})
+    return sorted(keys - {ZONE, HOSTNAME})
+
+
+def _own_shapes(cluster: Cluster) -> list[str]:
+    """A worker of each of the commonest shapes, in each zone that has it; labels that pods select tell shapes apart."""
+    selected = _selected_labels(cluster)
     workers = [node for node in cluster.nodes if node.labels.keys().isdisjoint(ROLES) or not node.taints]
     workers = workers or [*cluster.nodes]
     workers.sort(key=lambda node: not node.labels.keys().isdisjoint(ROLES))

@@ -5,11 +5,12 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.controllers.attach_detach import VolumeHolders
 from gxsim.controllers.named_node import selects_node
 from gxsim.model.volume_drivers import ZONE
 from gxsim.packing.kinds import Survive, names_nodes
 from gxsim.scheduler import Framework, Profile
-from gxsim.state import ClusterState, workload_of
+from gxsim.state import ORIGIN_SNAPSHOT, PENDING, ClusterState, workload_of
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.node_loss_headroom import lose, losses, may_move, pods_on, volume_within
 
@@ -57,6 +58,19 @@ def waits_for(state: ClusterState, pod: int, lost: Collection[int], *, is_zone: 
         return True
     others = (node for row, node in enumerate(state.nodes) if state.node_exists[row] and row not in lost)
     return names_nodes(template) and not any(selects_node(template, node) for node in others)
+
+
+def unattached_pods(state: ClusterState) -> list[int]:
+    """The pods that have a node and do not start there, as another node has their volume.
+
+    Those that a snapshot shows running have theirs.
+    """
+    has_claims = np.array([bool(template.claims) for template in state.templates], bool)
+    bound = state.pod_active & (state.pod_node != PENDING) & has_claims[state.pod_template]
+    is_shown = state.pod_running & (state.pod_origin == ORIGIN_SNAPSHOT)
+    others = sorted(np.flatnonzero(bound & ~is_shown).tolist(), key=lambda pod: not state.pod_running[pod])
+    holders = VolumeHolders(state, np.flatnonzero(bound & is_shown).tolist() if others else ())
+    return [pod for pod in others if holders.take(pod) is not None]
 
 
 def shortage_of(state: ClusterState, profile: Profile, survive: Survive, left_out: Collection[str]) -> Shortage | None:

@@ -5,6 +5,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from operator import is_
 from pathlib import Path
 
 import numpy as np
@@ -25,7 +26,7 @@ from gxsim.packing.kinds import Survive, tied_pods
 from gxsim.packing.patterns import Floats
 from gxsim.plan.cost import COST
 from gxsim.plan.edited import edited_cluster
-from gxsim.plan.edits import edits
+from gxsim.plan.edits import edits, notes_on_growth
 from gxsim.plan.fewer_nodes import Removal, removal
 from gxsim.plan.headroom import without_stranded
 from gxsim.plan.mix_search import Counts, Findings, MixSearch
@@ -34,7 +35,7 @@ from gxsim.plan.pools import Pool, Pools, pools_of, shapes_with, without_nodes
 from gxsim.plan.repacking import unbound
 from gxsim.plan.revisions import Revision, changed_case
 from gxsim.plan.scale_down import belongs_to_node
-from gxsim.plan.scheduled import Shortage, losses_of, shortage_of, waits_for
+from gxsim.plan.scheduled import Shortage, losses_of, shortage_of, unattached_pods, waits_for
 from gxsim.plan.size_levels import LEVELS, RESILIENCE, Rows, level_row, unreached_row
 from gxsim.plan.size_limit import LOSS, Fewer, Limit, nodes_left
 from gxsim.progress import PLACE, SIMULATE, step
@@ -106,7 +107,7 @@ class Sizing(Answer):
     is_interrupted: bool = False
     limit: Limit | None = None
     overuse: Overuse | None = None  # on the nodes of the answer
-    refusal: str = ""  # why admission keeps a pod from leaving one more node
+    refusal: str = ""  # why admission or a shared volume keeps a pod from leaving one more node
     lost_with_nodes: tuple[str, ...] = ()  # data and work that end with the nodes that can go
     keeps_room: bool = False  # whether the bound asks room after a loss for some of the ``waiting_pods``
     resilience: Table | None = None
@@ -114,8 +115,14 @@ class Sizing(Answer):
 
     @property
     def passed(self) -> bool:
-        """Whether nodes were found on which the scheduler places every pod, and admission refuses none."""
-        return self.state is not None and not len(self.beginning.refused)
+        """Whether nodes were found on which the scheduler places every pod, and admission or a volume stops none."""
+        return self.state is not None and not len(self.beginning.refused) and not self.unattached
+
+    @property
+    def unattached(self) -> list[str]:
+        """The workload of each pod that has a node and does not start, as another node has its volume."""
+        state = self.state
+        return [workload_of(state, pod) for pod in unattached_pods(state)] if state else []
 
     @property
     def is_proven(self) -> bool:
@@ -178,8 +185,9 @@ def size(
     """
     loss = _survive(items_of(survive))
     texts, notes = shapes_with(shapes_file, items_of(shapes)) if shapes_file else (items_of(shapes), [])
-    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
-    case = _changed(case, scale=items_of(scale), growth=items_of(growth), max_replicas=max_replicas)
+    case = _daemon_sets_first(case_of(paths, node_shapes, variables, scheduler, strict=strict))
+    case = _daemon_sets_first(_changed(case, scale=items_of(scale), growth=items_of(growth), max_replicas=max_replicas))
+    notes += notes_on_growth(items_of(growth), case.cluster)
     if not (texts or case.cluster.nodes):
         raise ScenarioError(
             "size", "the input has no node; name what to buy, such as ", Argument("shape", "m6i.xlarge")
@@ -363,6 +371,17 @@ def _changed(case: Case, *, scale: Sequence[str], growth: Sequence[str], max_rep
             notes = tuple(dict.fromkeys((*case.notes, *cluster.notes)))
             case = replace(case, cluster=cluster, objects=tuple(documents), notes=notes)
     return case
+
+
+def _daemon_sets_first(case: Case) -> Case:
+    """*case* with the DaemonSets of its manifests before other workloads: a node that joins gets their pods first."""
+    given = case.cluster.workloads
+    workloads = tuple(sorted(given, key=lambda one: one.kind != "DaemonSet" or one.created_unix_s is not None))
+    if all(map(is_, workloads, given)):
+        return case
+    reason = "their pods are on each node first; place takes the manifests in their order"
+    notes = tuple(dict.fromkeys((*case.notes, Note(category=ASSUMED, subject="DaemonSets", reason=reason))))
+    return replace(case, cluster=replace(case.cluster, workloads=workloads), notes=notes)
 
 
 def _has_zone_rules(case: Case) -> bool:

@@ -31,7 +31,7 @@ def growth_sentences(growth: Growth, start: date | None) -> list[str]:
 def growth_lines(growth: Growth, start: date | None) -> Iterator[str]:
     """What is not counted, which autoscalers cap growth, and what growth means."""
     if growth.waiting:
-        yield f"Not counted: {counted(growth.waiting, 'pod')} Pending or refused already today."
+        yield f"Not counted: {counted(growth.waiting, 'pod')} Pending or refused already today, not for lack of room."
     if (losses := growth.losses) and losses.scheduling:
         if others := len(losses.stopping) + len(losses.refusing):
             yield f"Not counted: the loss of {counted(others, 'node')} after which no pod starts ({losses.why})."
@@ -47,7 +47,8 @@ def growth_lines(growth: Growth, start: date | None) -> Iterator[str]:
         yield f"The maximum of an autoscaler caps {listed(caps, MOST)}; load beyond it adds no pod."
     if growth.node_autoscaler:
         yield f"The nodes are those of today; {growth.node_autoscaler} may add more."
-    month = growth.shortages[NOW].month or growth.months
+    month = growth.shortages[NOW].month
+    month = growth.months if month is None else max(month, 1)
     yield (
         f"Growth adds replicas to {counted(growth.workloads, 'workload')}, rounded up for each; "
         f"gxsim whatif --grow {growth.rate.grow(month)} shows the cluster {_when(month, start)}."

@@ -7,6 +7,7 @@ import numpy as np
 
 from gxsim.loader.node_shape import LABEL
 from gxsim.loader.prices import HOURS_PER_MONTH, money
+from gxsim.model.pod import PodTemplate
 from gxsim.model.volume_drivers import ZONE
 from gxsim.plan.scheduled import losses_of
 from gxsim.plan.size import MIXES, NEXT, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Sizing, is_at
@@ -17,6 +18,7 @@ from gxsim.report.document import tables_document
 from gxsim.report.grid import Grid, headings, row
 from gxsim.report.limits import overuse_sentences
 from gxsim.report.size_levels import limit_words, refusal_words, resilience_grid, resilience_sentence, resource_words
+from gxsim.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.state import PENDING, ClusterState, kind_of, workload_of
 from gxsim.state.names import pods_by_root
 from gxsim.units import counted, human_bytes, human_cpu, listed
@@ -29,7 +31,8 @@ STAY = ": servers, and those with a pod that cannot leave"
 def size_answer(answer: Sizing) -> Answer:
     """The nodes to add or to remove, how far that is from the best packing, and what limits it."""
     first = _fewer if answer.is_enough else _not_enough if answer.state is None else _more
-    sentences = [*first(answer), *overuse_sentences(answer.overuse), *_refused(answer)]
+    sentences = [*_unattached(answer), *first(answer), *_lost_domains(answer), *_in_one_zone(answer)]
+    sentences += [*overuse_sentences(answer.overuse), *_refused(answer)]
     sentences += [resilience_sentence(answer)] if answer.resilience else []
     sentences += ["The search was stopped; this is the best answer so far."] * answer.is_interrupted
     bound = answer.bound if math.isfinite(answer.bound) else None
@@ -77,6 +80,48 @@ def _more(answer: Sizing) -> Iterator[str]:
     what = f"{mix_text(packed)} {'more ' * bool(answer.present)}would do" if packed else "the present nodes would do"
     what += " if all pods may move after a loss" * any(answer.survive)
     yield f"With the best packing, {what} ({'; '.join(filter(None, (_price(packed), proof)))}). There {_short(answer)}."
+
+
+def _unattached(answer: Sizing) -> Iterator[str]:
+    if names := answer.unattached:
+        pods = f"{counted(len(names), 'pod')} of {listed(sorted(set(names)), MOST_NAMED)}"
+        verb = "does not start, as its" if len(names) == 1 else "do not start, as their"
+        yield f"Not all pods run: {pods} {verb} ReadWriteOnce volume is attached to another node."
+        yield "More nodes do not help: pods that share such a volume need the same node. The plan has room for them."
+
+
+def _in_one_zone(answer: Sizing) -> Iterator[str]:
+    """That the nodes leave a spread over zones without effect."""
+    if (state := answer.state) is None:
+        return
+    zones = {node.labels.get(ZONE, "") for node, exists in zip(state.nodes, state.node_exists, strict=True) if exists}
+    spread = (one for one in state.cluster.workloads if one.replicas > 1 and one.owner is None)
+    names = [
+        one.key for one in spread if ZONE in (rule.topology_key for rule in one.template.topology_spread_constraints)
+    ]
+    if names and len(zones) == 1 and all(zones):
+        yield f"All nodes are in zone {min(zones)}, so that no spread over zones acts: {listed(names, MOST_NAMED)}."
+
+
+def _lost_domains(answer: Sizing) -> Iterator[str]:
+    """What to change where the spread that asks for more nodes counts the nodes that are lost."""
+    shortage, limit, state = answer.shortage, answer.limit, answer.state
+    if shortage and shortage.lost and "topology spread" in shortage.refusal:
+        name, state = shortage.workload, shortage.state
+    elif state and limit and limit.name == PodTopologySpread.name and any(answer.survive):
+        name = limit.workload
+    else:
+        return
+    if any(_counts_lost_nodes(one.template) for one in state.cluster.workloads if one.key == name):
+        yield (
+            f"The spread of {name} counts lost nodes, and keeps pods Pending for them; "
+            "with nodeTaintsPolicy: Honor or whenUnsatisfiable: ScheduleAnyway it does not."
+        )
+
+
+def _counts_lost_nodes(template: PodTemplate) -> bool:
+    rules = template.topology_spread_constraints
+    return any(rule.when_unsatisfiable == "DoNotSchedule" and rule.node_taints_policy != "Honor" for rule in rules)
 
 
 def _refused(answer: Sizing) -> Iterator[str]:
@@ -157,8 +202,9 @@ def _lines(answer: Sizing) -> Iterator[str]:
     yield f"{limited}."
     pods = int(np.count_nonzero(state.pod_active))
     have = f"{len(running)} of {pods} pods" if len(running) < pods else f"All {pods} pods" if pods > 1 else "The pod"
-    yield f"{have} {'has' if len(running) == 1 else 'have'} a node{_spread(state)}."
-    yield from _hints(answer, state)
+    rest = f", but only {len(running) - len(stuck)} can start" if (stuck := answer.unattached) else _spread(state)
+    yield f"{have} {'has' if len(running) == 1 else 'have'} a node{rest}."
+    yield from _hints(answer)
     if waiting:
         names = listed(waiting, MOST_NAMED)
         yield f"After a loss, no node helps a pod that has no controller, names its node, or loses its volume: {names}."
@@ -166,20 +212,13 @@ def _lines(answer: Sizing) -> Iterator[str]:
         yield "Only mixes count that have room for these pods, too, for when they are made anew."
 
 
-def _hints(answer: Sizing, state: ClusterState) -> Iterator[str]:
-    """What the order of the manifests costs, and a spread over zones that the nodes leave without effect."""
+def _hints(answer: Sizing) -> Iterator[str]:
+    """What the low priority of a DaemonSet costs."""
     if (shortage := answer.shortage) and not shortage.lost and kind_of(shortage.state, shortage.pods[0]) == "DaemonSet":
         yield (
-            f"The DaemonSet {shortage.workload} is applied after pods that take its room; "
-            "first in the input, or with a higher priority, it may let cheaper nodes do."
+            f"Other pods take the room of the DaemonSet {shortage.workload}; "
+            "with a higher priority it may let cheaper nodes do."
         )
-    zones = {node.labels.get(ZONE, "") for node, exists in zip(state.nodes, state.node_exists, strict=True) if exists}
-    spread = (one for one in state.cluster.workloads if one.replicas > 1 and one.owner is None)
-    names = [
-        one.key for one in spread if ZONE in (rule.topology_key for rule in one.template.topology_spread_constraints)
-    ]
-    if names and len(zones) == 1 and all(zones):
-        yield f"All nodes are in zone {min(zones)}, so that no spread over zones acts: {listed(names, MOST_NAMED)}."
 
 
 def _limited(answer: Sizing, state: ClusterState) -> str:
@@ -219,8 +258,7 @@ def _closing(answer: Sizing) -> Iterator[str]:
         yield f"List prices on demand of {listed(answer.price_dates)}, unless given; without disks and traffic."
     losses = [one for one in (answer, *answer.levels.values()) if any(one.survive) and one.state is not None]
     if losses and (state := losses[0].state) is not None:
-        rules = (rule for one in state.templates for rule in one.topology_spread_constraints)
-        if any(rule.when_unsatisfiable == "DoNotSchedule" and rule.node_taints_policy != "Honor" for rule in rules):
+        if any(map(_counts_lost_nodes, state.templates)):
             yield "A lost node still counts as an empty domain of a spread, unless that has nodeTaintsPolicy: Honor."
         some = next(filter(None, map(_some_played, losses)), "")
         yield f"Losses are judged by room alone; gxsim survive tells of outages and the control plane.{some}"
