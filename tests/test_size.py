@@ -446,3 +446,9 @@ def test_the_place_of_a_daemon_set_in_the_manifests_does_not_matter(tmp_path):
 def test_a_spread_that_counts_a_lost_zone_is_named_with_what_to_change(tmp_path, asked):
     code, text = asked(written(tmp_path, workload("web", 3, 1, "spread")), f"--shape {FOUR},max=1 --survive zone -q")
     assert (code, "with nodeTaintsPolicy: Honor" in text) == (1, True)
+
+
+def test_whatif_in_python_names_the_workloads_that_do_not_grow(tmp_path):
+    file = written(tmp_path, workload("web", 1, 1), workload("db", 1, 1) | {"kind": "StatefulSet"})
+    answer = gxsim.whatif(file, f"{FOUR},count=2", grow="30%")
+    assert "growth on StatefulSet default/db" in [note.subject for note in answer.notes]

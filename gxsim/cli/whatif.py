@@ -1,7 +1,5 @@
 """``gxsim whatif``: a change tried out before it is made."""
 
-from dataclasses import replace
-
 import typer
 
 from gxsim.cli.edits import Edits, with_edits
@@ -32,7 +30,6 @@ def whatif(
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
-    from gxsim.plan.edits import notes_on_growth
     from gxsim.plan.whatif import whatif as ask
     from gxsim.report.commands.whatif import whatif_answer
 
@@ -46,7 +43,6 @@ def whatif(
             strict=strict,
             **changes,
         )
-    beginning = answer.beginning.with_notes(notes_on_growth(changes["grow"], answer.after.case.cluster))
-    show_answer(replace(whatif_answer(answer, view.namespace), beginning=beginning), view)
+    show_answer(whatif_answer(answer, view.namespace), view)
     fails = answer.more_waiting(view.namespace) > 0 or answer.difference.in_namespace(view.namespace).fails
     raise typer.Exit(1 if fails else 0)

@@ -11,10 +11,11 @@ from gxsim.controllers.disruption import budget_status
 from gxsim.loader.inputs import items_of
 from gxsim.loader.servers import without_nodes
 from gxsim.model.model import Model
+from gxsim.model.notes import Note
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.diff import Difference, difference, moves_between, newly_pending
-from gxsim.plan.edits import Changes, edits
+from gxsim.plan.edits import Changes, edits, notes_on_growth
 from gxsim.plan.place import Placed
 from gxsim.plan.quality import FIGURES, quality
 from gxsim.plan.replacements import refused_replacements
@@ -93,6 +94,7 @@ class WhatIf(Answer):
     usage: UsageCoverage = UsageCoverage()
     difference: Difference
     typical: str = ""
+    notes_on_changes: tuple[Note, ...] = ()
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -110,7 +112,8 @@ class WhatIf(Answer):
         gone = self.before.state.node_index.keys() - self.after.state.node_index.keys()
         _, of_servers = without_nodes(self.before.case.model, gone)
         of_outages = self.difference.notes_on_outages
-        return started.with_notes((*self.after.case.cluster.notes, *new_volumes, *of_servers, *of_outages))
+        notes = (*self.after.case.cluster.notes, *new_volumes, *of_servers, *of_outages, *self.notes_on_changes)
+        return started.with_notes(notes)
 
 
 @takes_case
@@ -132,7 +135,9 @@ def whatif(
     """
     case = case_of(paths, [*items_of(shapes), *items_of(node_shapes)], variables, scheduler, strict=strict)
     first = Revision.first(case, strict=strict)
-    return compared_revisions(first, first.edited(edits(changes, variables)))
+    answer = compared_revisions(first, first.edited(edits(changes, variables)))
+    notes = notes_on_growth(items_of(changes.get("grow", ())), answer.after.case.cluster)
+    return replace(answer, notes_on_changes=tuple(notes))
 
 
 def compared_revisions(first: Revision, last: Revision) -> WhatIf:
