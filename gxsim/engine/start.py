@@ -405,6 +405,24 @@ class Start:
             runs = map(self._decide_refused, pods) if was_refused else self.framework.decide_runs(pods)
             for run in runs:
                 self._bind_run(run)
+        self._retry([pod for pod in pending if state.pod_node[pod] == PENDING and not self._was_refused(pod)])
+
+    def _retry(self, pods: list[int]) -> None:
+        """Try those of *pods* again that may have waited for another pod, until none of them gets a node.
+
+        The queue does so when a pod is bound (EventsToRegister in kubernetes pkg/scheduler/framework/plugins,
+        interpodaffinity and podtopologyspread).
+        """
+        state = self.state
+        waiting = [pod for pod in pods if _may_wait_for_pods(state.templates[state.pod_template[pod]])]
+        while waiting:
+            for _, alike in groupby(waiting, lambda pod: (state.pod_template[pod], state.pod_owner[pod])):
+                for pod in alike:
+                    self._bind_run([self.framework.decide(pod)])
+                    if state.pod_node[pod] == PENDING:
+                        break
+            left = [pod for pod in waiting if state.pod_node[pod] == PENDING]
+            waiting = left if len(left) < len(waiting) else []
 
     def _bind_run(self, run: list[Decision]) -> None:
         """Bind the pods of *run* that have a node; several have no claims."""
@@ -504,6 +522,12 @@ def _alike(template: PodTemplate, other: PodTemplate) -> bool:
         and template.priority == other.priority
         and template.annotations.get(DELETION_COST) == other.annotations.get(DELETION_COST)
     )
+
+
+def _may_wait_for_pods(template: PodTemplate) -> bool:
+    """Whether a further pod on a node can make room for one of *template*."""
+    spreads = template.topology_spread_constraints
+    return bool(template.pod_affinity.required) or any(one.when_unsatisfiable == "DoNotSchedule" for one in spreads)
 
 
 def _places(state: ClusterState, placement: Placement) -> dict[tuple[str, str, str], list[int]]:
