@@ -452,3 +452,76 @@ def test_whatif_in_python_names_the_workloads_that_do_not_grow(tmp_path):
     file = written(tmp_path, workload("web", 1, 1), workload("db", 1, 1) | {"kind": "StatefulSet"})
     answer = gxsim.whatif(file, f"{FOUR},count=2", grow="30%")
     assert "growth on StatefulSet default/db" in [note.subject for note in answer.notes]
+
+
+@pytest.mark.parametrize("order", itertools.permutations(range(3)))
+def test_a_pod_may_stand_before_the_pod_that_it_has_to_be_near(tmp_path, order):
+    chain = [workload("db", 1, 1), workload("api", 1, 1, "near", "db"), workload("web", 2, 1, "near", "api")]
+    file = written(tmp_path, *(chain[index] for index in order))
+    assert not gxsim.place(file, f"{FOUR},count=3").state.pending_pods()
+    assert str(gxsim.size(file, FOUR)).startswith("1 node cpu=4")
+
+
+def test_a_pod_stays_pending_where_the_pod_that_it_has_to_be_near_leaves_no_room(tmp_path):
+    file = written(tmp_path, workload("web", 3, 1, "near", "db"), workload("db", 1, 2))
+    assert len(gxsim.place(file, f"{FOUR},count=3").state.pending_pods()) == 1
+
+
+def with_disk_in_zone_b(folder, zone_label, selected):
+    """Nodes in the zones a and b, and a pod whose volume selects the labels of the second."""
+    nodes = []
+    for zone in "ab":
+        labels = {key: "eu" if key.endswith("region") else zone for key in (zone_label, *selected)}
+        metadata = {"name": f"in-{zone}", "labels": labels | {HOST: f"in-{zone}"}}
+        status = {"allocatable": {"cpu": "4", "memory": "16Gi", "pods": "110"}}
+        nodes.append({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": status})
+    terms = [{"matchExpressions": [{"key": key, "operator": "In", "values": [labels[key]]} for key in selected]}]
+    both = {"accessModes": ["ReadWriteOnce"], "storageClassName": "disk"}
+    disk = both | {"capacity": {"storage": "1Gi"}, "csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "v"}}
+    disk |= {"claimRef": {"name": "data", "namespace": "default"}}
+    disk |= {"nodeAffinity": {"required": {"nodeSelectorTerms": terms}}}
+    volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "pv"}, "spec": disk}
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}}
+    claim["spec"] = both | {"resources": {"requests": {"storage": "1Gi"}}, "volumeName": "pv"}
+    db = workload("db", 1, 1)
+    db["spec"]["template"]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    return written(folder, *nodes, volume, claim | {"status": {"phase": "Bound"}}, db, workload("web", 1, 1))
+
+
+FORMER_ZONE, FORMER_REGION = (f"failure-domain.beta.kubernetes.io/{name}" for name in ("zone", "region"))
+
+
+@pytest.mark.parametrize(
+    ("zone_label", "selected"),
+    [
+        (ZONE, ["topology.ebs.csi.aws.com/zone"]),
+        (ZONE, [ZONE, "topology.kubernetes.io/region"]),
+        (FORMER_ZONE, [FORMER_ZONE, FORMER_REGION]),
+    ],
+)
+@pytest.mark.parametrize(
+    ("words", "answer"),
+    [
+        (f"--new-nodes --shape {FOUR}", "1 node cpu=4 (1 in b)"),
+        (f"--survive node --shape {FOUR}", "Add 1 node cpu=4 (1 in b)"),
+        ("--new-nodes", "1 node like in-b (1 in b)"),
+    ],
+)
+def test_new_nodes_reach_the_disks_of_their_zone(tmp_path, asked, zone_label, selected, words, answer):
+    code, text = asked(with_disk_in_zone_b(tmp_path, zone_label, selected), words)
+    assert (code, text[: len(answer)]) == (0, answer)
+
+
+def test_a_zone_by_its_former_label_is_lost_as_any_other(tmp_path, asked):
+    words = f"--survive zone --shape {FOUR} --scale web=6 -q"
+    answers = [asked(with_disk_in_zone_b(tmp_path, label, [label]), words) for label in (ZONE, FORMER_ZONE)]
+    assert answers[0] == answers[1]
+    assert answers[0][1].startswith("Add 2 nodes")
+
+
+def test_pods_spread_over_new_nodes_by_the_former_zone_label(tmp_path, asked):
+    file = with_disk_in_zone_b(tmp_path, FORMER_ZONE, [FORMER_REGION])
+    apart = json.dumps(workload("apart", 2, 1, "zones apart")).replace(ZONE, FORMER_ZONE)
+    (tmp_path / "apart.json").write_text(apart)
+    _, text = asked(file, f"-f {tmp_path / 'apart.json'} --new-nodes --shape {FOUR}")
+    assert text.startswith("2 nodes cpu=4 (1 in a, 1 in b)")

@@ -73,7 +73,7 @@ def _with_labels(shaped: Sequence[Node], others: Sequence[Node], keys: Sequence[
     """The *shaped* nodes by name, with the labels *keys* as far as the *others* show what they follow from."""
     naming = [key for key in keys if _names_its_node(key, others)]
     zones = {node.labels.get(ZONE) for node in shaped}
-    by_zone = {zone: dict(_labels_of_zone(zone, others, keys)) for zone in zones}
+    by_zone = {zone: dict(labels_of_zone(zone, others, keys)) for zone in zones}
     return {
         node.name: replace(
             node, labels={**by_zone[node.labels.get(ZONE)], **dict.fromkeys(naming, node.name), **node.labels}
@@ -88,7 +88,7 @@ def _names_its_node(key: str, nodes: Sequence[Node]) -> bool:
     return bool(having) and all(node.labels[key] in (node.name, node.labels.get(HOSTNAME)) for node in having)
 
 
-def _labels_of_zone(zone: str | None, nodes: Sequence[Node], keys: Sequence[str]) -> Iterator[tuple[str, str]]:
+def labels_of_zone(zone: str | None, nodes: Sequence[Node], keys: Sequence[str]) -> Iterator[tuple[str, str]]:
     """The labels among *keys* that all *nodes* of *zone* share, or that are a driver's own name for the zone."""
     for key in keys:
         having = [node.labels for node in nodes if key in node.labels]

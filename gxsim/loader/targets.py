@@ -12,7 +12,7 @@ from gxsim.loader.failure_domains import domain_rows
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.flaws import refuse_if_left_out
 from gxsim.model.model import FailureDomain
-from gxsim.model.node import Node
+from gxsim.model.node import REGION_LABELS, ZONE_LABELS, Node
 from gxsim.state import NO_OWNER, ClusterState, Owner
 from gxsim.state.selection import selected
 
@@ -47,10 +47,7 @@ SHORT_NAMES = {  # of kinds that other APIs add, as these define them
     "DeploymentConfig": "dc",  # docs.openshift.com: oc get dc
     "Rollout": "ro",  # github.com/argoproj/argo-rollouts: pkg/apis/rollouts/v1alpha1/types.go
 }
-LABELS = {  # the second of each is what clusters before version 1.17 have
-    "Zone": ("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone"),
-    "Region": ("topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region"),
-}
+LABELS = {"Zone": ZONE_LABELS, "Region": REGION_LABELS}
 HASHES = {  # labels by which the pods of a ReplicaSet tell what made it; the value ends its name
     "pod-template-hash": "Deployment",
     "rollouts-pod-template-hash": "Rollout",

@@ -10,6 +10,9 @@ SPOT = ("cloud.google.com/gke-spot", "cloud.google.com/gke-preemptible")  # labe
 HOSTNAME = "kubernetes.io/hostname"  # the label with which a node names itself
 OS, ARCH = "kubernetes.io/os", "kubernetes.io/arch"
 PLATFORM_LABELS = (OS, ARCH)  # what an image has to be built for
+# The second of each is what clusters before version 1.17 have (kubernetes.io, Well-Known Labels).
+ZONE_LABELS = ("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone")
+REGION_LABELS = ("topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region")
 HUGE_PAGES = "hugepages-"  # resources that begin so are bytes of memory in pages of one size: hugepages-2Mi
 
 
@@ -73,6 +76,11 @@ class Node:
         """Whether a cloud controller manager deletes the Node once the cloud no longer has its instance."""
         cloud, separator, _ = self.provider_id.partition("://")
         return bool(separator) and cloud not in WITHOUT_CLOUD
+
+
+def zone_of(node: Node) -> str:
+    """The zone of *node*; empty where it has none."""
+    return next((node.labels[key] for key in ZONE_LABELS if key in node.labels), "")
 
 
 def labels_of_twin(labels: Mapping[str, str], original: str, name: str) -> dict[str, str]:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.model.node import HOSTNAME
+from gxsim.model.node import HOSTNAME, zone_of
 from gxsim.model.pod import PodTemplate
 from gxsim.model.selectors import NodeSelectorTerm
 from gxsim.model.volume_drivers import ZONE
@@ -78,7 +78,7 @@ class Kinds:
     """
 
     def __init__(self, probe: Waiting, nodes: Sequence[int], survive: Survive):
-        self.survive, self.zones = survive, [probe.state.nodes[node].labels.get(ZONE, "") for node in nodes]
+        self.survive, self.zones = survive, [zone_of(probe.state.nodes[node]) for node in nodes]
         self.is_local = all(group.is_local for group in probe.groups)
         # A lost node stays an empty domain of a spread, and a pod that waits for its volume keeps no other away:
         ruled = (group for group in probe.groups if group.has_rules)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.bounds import MOST_NODES
 from gxsim.loader.case import Case, without_node
+from gxsim.loader.csi_nodes import labels_of_zone
 from gxsim.loader.files import text_of
 from gxsim.loader.machine_types import machine_type_of
 from gxsim.loader.missing_claims import with_missing_storage
@@ -22,7 +23,7 @@ from gxsim.loader.servers import ROLES
 from gxsim.loader.storage_classes import NO_CLASS
 from gxsim.loader.typed_nodes import Present, notes_on_types, without_types
 from gxsim.model.cluster import Cluster
-from gxsim.model.node import HOSTNAME, Node, labels_of_twin
+from gxsim.model.node import HOSTNAME, ZONE_LABELS, Node, labels_of_twin, zone_of
 from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
 from gxsim.model.volume_drivers import ZONE
 from gxsim.plan.shapes import new_node_like
@@ -47,6 +48,7 @@ COLUMNS = {
     "max_nodes": "max={}",
 }
 NEEDED = (*COLUMNS,)[:3]
+_TOPOLOGY_KEY = re.compile(r"(topology|failure-domain)\..*/(zone|region)")  # such as topology.ebs.csi.aws.com/zone
 
 
 class Pool(NamedTuple):
@@ -63,7 +65,7 @@ class Pool(NamedTuple):
 
     @property
     def zone(self) -> str:
-        return self.node.labels.get(ZONE, "")
+        return zone_of(self.node)
 
 
 def shapes_with(file: str | Path, named: Sequence[str]) -> tuple[list[str], list[Note]]:
@@ -135,7 +137,7 @@ def pools_of(
     part of the plan, which *keeps_nodes* says. Raises ScenarioError.
     """
     present = cluster.nodes
-    zones = sorted({node.labels[ZONE] for node in present if ZONE in node.labels})
+    zones = sorted({*map(zone_of, present)} - {""})
     zones = zones or sorted({fields["zone"] for fields in map(dict, map(written_fields, shapes)) if "zone" in fields})
     are_assumed = needs_zones and not (zones or (present and keeps_nodes))
     zones = [*ZONES] if are_assumed else zones
@@ -148,7 +150,31 @@ def pools_of(
     pools = [pool._replace(node=node) for pool, node in zip(pools, priced, strict=True)]
     notes += [assumed] * (are_assumed and any(pool.zone for pool in pools))
     pools = _with_own_labels(pools, _selected_labels(cluster))
-    return _with_own_names(pools), [*notes, *notes_on_types(pool.node for pool in pools)]
+    keys = _topology_keys(cluster)
+    pools = [_with_topology(pool, present, keys) for pool in _with_own_names(pools)]
+    return pools, [*notes, *notes_on_types(pool.node for pool in pools)]
+
+
+def _topology_keys(cluster: Cluster) -> list[str]:
+    """The further labels for a zone or a region by which volumes or pods select nodes, or pods spread."""
+    terms = (term for volume in cluster.volumes if volume.node_affinity for term in volume.node_affinity.terms)
+    keys = {one.key for term in terms for one in term.expressions} | _selected_keys(cluster)
+    for one in cluster.templates:
+        rules = (*one.pod_affinity.required, *one.pod_anti_affinity.required)
+        keys |= {rule.topology_key for rule in rules} | {rule.topology_key for rule in one.topology_spread_constraints}
+    return sorted(filter(_TOPOLOGY_KEY.fullmatch, keys - {ZONE}))
+
+
+def _with_topology(pool: Pool, present: Sequence[Node], keys: Sequence[str]) -> Pool:
+    """*pool* with the labels *keys* of the *present* nodes of its zone: the cloud and its disk drivers set them."""
+    if pool.like or not keys:
+        return pool
+    peers = [replace(node, labels={**node.labels, ZONE: zone}) if (zone := zone_of(node)) else node for node in present]
+    labels = {
+        key: value for key, value in labels_of_zone(pool.zone or None, peers, keys) if key not in pool.node.labels
+    }
+    shape = ",".join([pool.shape, *(f"label:{key}={value}" for key, value in labels.items())])
+    return pool._replace(shape=shape, node=replace(pool.node, labels={**pool.node.labels, **labels}))
 
 
 def _with_own_labels(pools: Sequence[Pool], selected: Sequence[str]) -> list[Pool]:
@@ -177,10 +203,13 @@ def _with_own_labels(pools: Sequence[Pool], selected: Sequence[str]) -> list[Poo
 
 def _selected_labels(cluster: Cluster) -> list[str]:
     """The keys of the labels by which pods select nodes, but for zone and host name."""
+    return sorted(_selected_keys(cluster) - {*ZONE_LABELS, HOSTNAME})
+
+
+def _selected_keys(cluster: Cluster) -> set[str]:
     templates = cluster.templates
     terms = (term for one in templates if one.node_affinity for term in one.node_affinity.terms)
-    keys = {key for one in templates for key in one.node_selector} | {one.key for t in terms for one in t.expressions}
-    return sorted(keys - {ZONE, HOSTNAME})
+    return {key for one in templates for key in one.node_selector} | {one.key for t in terms for one in t.expressions}
 
 
 def _own_shapes(cluster: Cluster) -> list[str]:
@@ -194,7 +223,7 @@ def _own_shapes(cluster: Cluster) -> list[str]:
         for node in workers
     ]
     common = {shape for shape, _ in Counter(shapes).most_common(MOST_OWN)}
-    firsts = {(shape, node.labels.get(ZONE)): node for shape, node in [*zip(shapes, workers, strict=True)][::-1]}
+    firsts = {(shape, zone_of(node)): node for shape, node in [*zip(shapes, workers, strict=True)][::-1]}
     return sorted(f"like={node.name}" for (shape, _), node in firsts.items() if shape in common)
 
 

@@ -5,7 +5,7 @@ from collections.abc import Collection, Hashable, Sequence
 import numpy as np
 
 from gxsim.loader.case import Case
-from gxsim.model.volume_drivers import ZONE
+from gxsim.model.node import zone_of
 from gxsim.packing.groups import Waiting, waiting_in
 from gxsim.packing.kinds import tied_pods
 from gxsim.plan.scale_down import belongs_to_node
@@ -49,6 +49,6 @@ def alike_nodes(waiting: Waiting, nodes: Sequence[int], marks: Sequence[Hashable
     allowed = np.array([*{group.allowed.tobytes(): group.allowed for group in waiting.groups}.values()])
     kinds = dict[Hashable, list[int]]()
     for place_of_node, node in enumerate(nodes):
-        key = waiting.free[node].tobytes(), allowed[:, node].tobytes(), waiting.state.nodes[node].labels.get(ZONE)
+        key = waiting.free[node].tobytes(), allowed[:, node].tobytes(), zone_of(waiting.state.nodes[node])
         kinds.setdefault((key, marks and marks[place_of_node]), []).append(node)
     return [*kinds.values()]

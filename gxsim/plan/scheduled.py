@@ -7,7 +7,7 @@ import numpy as np
 
 from gxsim.controllers.attach_detach import VolumeHolders
 from gxsim.controllers.named_node import selects_node
-from gxsim.model.volume_drivers import ZONE
+from gxsim.model.node import zone_of
 from gxsim.packing.kinds import Survive, names_nodes
 from gxsim.scheduler import Framework, Profile
 from gxsim.state import ORIGIN_SNAPSHOT, PENDING, ClusterState, workload_of
@@ -40,7 +40,7 @@ class Shortage(NamedTuple):
 def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, str]]:
     """The nodes of each loss that is played, and its zone if it is one."""
     if survive.zone:
-        zones = np.array([node.labels.get(ZONE, "") for node in state.nodes])
+        zones = np.array([zone_of(node) for node in state.nodes])
         for zone in sorted(set(zones[state.node_exists].tolist()) - {""}):
             yield tuple(np.flatnonzero(state.node_exists & (zones == zone)).tolist()), zone
     if survive.nodes:

@@ -16,7 +16,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.loader.node_shape import DEFAULTS, written_fields
 from gxsim.loader.prices import HOURS_PER_MONTH, Price, checked_price, in_one_currency, per_month
-from gxsim.model.node import Node
+from gxsim.model.node import Node, zone_of
 from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.answer import Answer
@@ -342,7 +342,7 @@ def _why_not(shortage: Shortage) -> str:
 
 
 def _nodes_without_zone(case: Case, loss: Survive) -> list[Note]:
-    names = [node.name for node in case.cluster.nodes if loss.zone and ZONE not in node.labels]
+    names = [node.name for node in case.cluster.nodes if loss.zone and not zone_of(node)]
     reason = f"without the label {ZONE}, and taken to outlast the loss of any zone: {listed(names, 3)}"
     return [Note(category=ASSUMED, subject=counted(len(names), "node"), reason=reason, first=True)] * bool(names)
 
@@ -447,7 +447,7 @@ def _row(plan: str, node: Node, count: int, *, shape: str, option: str) -> dict[
     return {
         "plan": plan,
         "shape": shape,
-        "zone": node.labels.get(ZONE, ""),
+        "zone": zone_of(node),
         "nodes": count,
         "cpu_milli": node.allocatable.get("cpu", 0),
         "memory_bytes": node.allocatable.get("memory", 0),

@@ -7,6 +7,7 @@ import numpy as np
 
 from gxsim.loader.node_shape import LABEL
 from gxsim.loader.prices import HOURS_PER_MONTH, money
+from gxsim.model.node import zone_of
 from gxsim.model.pod import PodTemplate
 from gxsim.model.volume_drivers import ZONE
 from gxsim.plan.scheduled import losses_of
@@ -94,7 +95,7 @@ def _in_one_zone(answer: Sizing) -> Iterator[str]:
     """That the nodes leave a spread over zones without effect."""
     if (state := answer.state) is None:
         return
-    zones = {node.labels.get(ZONE, "") for node, exists in zip(state.nodes, state.node_exists, strict=True) if exists}
+    zones = {zone_of(node) for node, exists in zip(state.nodes, state.node_exists, strict=True) if exists}
     spread = (one for one in state.cluster.workloads if one.replicas > 1 and one.owner is None)
     names = [
         one.key for one in spread if ZONE in (rule.topology_key for rule in one.template.topology_spread_constraints)
