@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from gxsim.errors import ScenarioError
 from gxsim.model.cluster import Cluster
 from gxsim.model.model import HostUsage, Model, Usage
+from gxsim.model.node import Taint
 from gxsim.model.pod import PodTemplate, Toleration
 from gxsim.plan.free_capacity import Search, is_plain, room
 from gxsim.plan.headroom import Headroom, headroom, headroom_of
@@ -445,3 +446,19 @@ def test_the_node_to_add_has_the_gpus_and_huge_pages_that_a_copy_needs(tmp_path:
     assert (like["extended"], like["more"]) == ("", 0)
     bought = f"cpu={smallest['cpu_milli']}m,memory={smallest['memory_bytes']},{smallest['extended']}"
     assert not place([nodes, tmp_path / "pod.yaml"], bought).waiting
+
+
+def test_a_pending_pod_goes_to_the_node_that_is_emptiest_by_usage() -> None:
+    """Scored by requests it would take the last place on b, the only node that the new pod tolerates."""
+    usage = Usage(namespace="default", workload="app-*", cpu_milli=300, memory_bytes=2**28, source="test")
+    host = HostUsage(cpu_milli=200, memory_bytes=2**27, source="test")
+    counting = next(c for c in resource_measures(Model(usage=(usage,), host_usage=(host,))) if c.name == "usage")
+    anywhere = (Toleration("only", "Exists", "", ""),)
+    nodes = (node("a", 2000, 1536, 3, "a", Taint("only", "", "NoSchedule")), node("b", 2000, 1536, 5))
+    workloads = (
+        deployment("app-0", 2, template("app-0", 700, 0, tolerations=anywhere)),
+        deployment("app-1", 3, template("app-1", 250, 0)),
+        deployment("app-2", 2, template("app-2", 700, 0, tolerations=anywhere)),
+    )
+    state = running(Cluster(nodes=nodes, workloads=workloads))
+    assert room(state, OnePod(name="more", single=template("more", 0, 0)), counting).fits == 1

@@ -454,7 +454,7 @@ def test_whatif_in_python_names_the_workloads_that_do_not_grow(tmp_path):
     assert "growth on StatefulSet default/db" in [note.subject for note in answer.notes]
 
 
-@pytest.mark.parametrize("order", itertools.permutations(range(3)))
+@pytest.mark.parametrize("order", [*itertools.permutations(range(3))])
 def test_a_pod_may_stand_before_the_pod_that_it_has_to_be_near(tmp_path, order):
     chain = [workload("db", 1, 1), workload("api", 1, 1, "near", "db"), workload("web", 2, 1, "near", "api")]
     file = written(tmp_path, *(chain[index] for index in order))

@@ -15,7 +15,7 @@ from gxsim.model.model import Model, Usage
 from gxsim.model.node import Node
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler import Profile, place, provisioned_volume, trial_state
-from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, workload_of
+from gxsim.state import CPU, MEMORY, NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, workload_of
 from gxsim.state.usage import PodUsage, host_usage
 from gxsim.state.volume_nodes import disk_nodes
 from gxsim.study.node_loss_headroom import Loss
@@ -244,7 +244,10 @@ def with_pending_bound(
     if not (waiting := state.pending_pods()):
         return state
     trial, result, recount = trial_state(state), trial_state(state), Recount(counting)
-    trial.allocatable[:] = np.maximum(trial.requested + free(state, counting), 0)
+    for node, own in counting.of_nodes(state).items():
+        trial.allocatable[node] = np.maximum(state.allocatable[node] - state.vector(own), 0)
+    trial.requested[:] = trial.allocatable - free(state, counting)  # scores go by what is counted, too
+    trial.scored_requested[:] = trial.requested[:, [CPU, MEMORY]]
     trial.allocatable[[*lost]] = 0
     twins = {}
     for pod in waiting:
