@@ -525,3 +525,13 @@ def test_pods_spread_over_new_nodes_by_the_former_zone_label(tmp_path, asked):
     (tmp_path / "apart.json").write_text(apart)
     _, text = asked(file, f"-f {tmp_path / 'apart.json'} --new-nodes --shape {FOUR}")
     assert text.startswith("2 nodes cpu=4 (1 in a, 1 in b)")
+
+
+def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
+    web, logs = workload("web", 9, 1), workload("logs", 1, "200m") | {"kind": "DaemonSet"}
+    del logs["spec"]["replicas"]
+    web["spec"]["template"]["spec"]["priorityClassName"] = "high"
+    high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 1000}
+    file = written(tmp_path, high, logs, web)
+    code, text = asked(file, f"--node-shape {FOUR},count=3 --growth 30%")
+    assert (code, text[:11]) == (0, "Add 1 node ")

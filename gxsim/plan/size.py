@@ -363,7 +363,8 @@ def _changed(case: Case, *, scale: Sequence[str], growth: Sequence[str], max_rep
     most = [f"{one.target[1]}/{one.target[0].lower()}/{one.target[2]}={one.most}" for one in scalers]
     for changes in ({"scale": scale}, {"grow": growth}, {"scale": most}):
         if case.cluster.nodes and any(changes.values()):
-            case = changed_case(case, changes)
+            waiting = replace(case, profile=replace(case.profile, preemption=False))  # new pods wait for new nodes
+            case = replace(changed_case(waiting, changes), profile=case.profile)
         elif any(changes.values()):
             first = Revision.first(case)
             documents = first.edited(edits(changes)).documents
