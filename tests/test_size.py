@@ -535,3 +535,13 @@ def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
     file = written(tmp_path, high, logs, web)
     code, text = asked(file, f"--node-shape {FOUR},count=3 --growth 30%")
     assert (code, text[:11]) == (0, "Add 1 node ")
+
+
+@pytest.mark.parametrize(("workloads", "replicas", "is_said"), [(7, 1, True), (1, 12, False)])
+def test_forecast_says_where_rounding_decides_the_month(tmp_path, workloads, replicas, is_said):
+    file = written(tmp_path, *(workload(f"w{number}", replicas, 1) for number in range(workloads)))
+    words = ["forecast", "--growth", "1%/year", "-f", str(file), "--node-shape", f"{FOUR},count=3"]
+    text = " ".join(CliRunner().invoke(app, words).output.split())
+    assert "runs out in 1 month" in text
+    assert ("Rounding up adds far more than the rate: 7 pods today are 14 in 1 month." in text) == is_said
+    assert ("Rounding up" in text) == is_said

@@ -5,7 +5,7 @@ import re
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache
 
 import numpy as np
@@ -125,6 +125,7 @@ class Growth:
     losses: NodeLosses | None
     node_autoscaler: str
     staying: tuple[str, ...] = ()  # pods that no other node takes, for want of a controller or for their volume
+    pods: Mapping[int, int] = field(default_factory=dict)  # by month: of today, and of those in ``shortages``
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -203,6 +204,10 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
         losses=_losses(today),
         node_autoscaler=autoscaler_of(today.state.cluster),
         staying=tuple(sorted(_staying(today.state, _scheduling(today)))),
+        pods={
+            month: int(np.count_nonzero(placed(month).state.pod_active))
+            for month in sorted({0, *(shortage.month or 0 for shortage in shortages.values())})
+        },
     )
 
 
