@@ -545,3 +545,11 @@ def test_forecast_says_where_rounding_decides_the_month(tmp_path, workloads, rep
     assert "runs out in 1 month" in text
     assert ("Rounding up adds far more than the rate: 7 pods today are 14 in 1 month." in text) == is_said
     assert ("Rounding up" in text) == is_said
+
+
+def test_no_label_is_advised_for_pods_that_select_a_node_by_its_name(tmp_path, asked):
+    pinned = workload("pinned", 5, 1)
+    pinned["spec"]["template"]["spec"]["nodeSelector"] = {HOST: "old-0"}
+    code, text = asked(written(tmp_path, pinned), f"--node-shape {FOUR},name=old,count=2 --shape {FOUR},max=3")
+    assert code == 1
+    assert "Its pods select the node old-0 by its name, so that no new node takes them." in text

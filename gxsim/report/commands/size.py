@@ -7,7 +7,7 @@ import numpy as np
 
 from gxsim.loader.node_shape import LABEL
 from gxsim.loader.prices import HOURS_PER_MONTH, money
-from gxsim.model.node import zone_of
+from gxsim.model.node import HOSTNAME, zone_of
 from gxsim.model.pod import PodTemplate
 from gxsim.model.volume_drivers import ZONE
 from gxsim.plan.scheduled import losses_of
@@ -155,7 +155,10 @@ def _not_enough(answer: Sizing) -> Iterator[str]:
             selector := state.templates[state.pod_template[pod]].node_selector
         ):
             fields = ",".join(f"{LABEL}{key}={value}" for key, value in selector.items())
-            yield f"Its pods select labels; {fields} in a shape gives them."
+            if HOSTNAME in selector:
+                yield f"Its pods select the node {selector[HOSTNAME]} by its name, so that no new node takes them."
+            else:
+                yield f"Its pods select labels; {fields} in a shape gives them."
 
 
 def _fewer(answer: Sizing) -> Iterator[str]:
