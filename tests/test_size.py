@@ -537,6 +537,29 @@ def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
     assert (code, text[:11]) == (0, "Add 1 node ")
 
 
+@pytest.mark.parametrize("nodes", ["", f"--node-shape {FOUR},count=2"])
+def test_size_says_how_many_replicas_a_growth_makes(tmp_path, asked, nodes):
+    file = written(tmp_path, *(workload(f"w{number}", 1, 1) for number in range(7)))
+    _, text = asked(file, f"{nodes} --shape {FOUR} --growth 1%")
+    assert "Growth turns 7 replicas into 14 (+100%); it rounds up those of each workload." in text
+
+
+@pytest.mark.parametrize(("unavailable", "is_said"), [(0, True), (1, False)])
+def test_a_budget_that_allows_no_eviction_is_named_with_the_nodes_that_can_go(tmp_path, asked, unavailable, is_said):
+    web = workload("web", 4, 1)
+    spec = {"maxUnavailable": unavailable, "selector": web["spec"]["selector"]}
+    budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "keep"}, "spec": spec}
+    _, text = asked(written(tmp_path, web, budget), f"--node-shape {FOUR},count=4")
+    assert ("Their drain is blocked by a budget that allows no eviction: default/keep." in text) == is_said
+
+
+def test_forecast_says_that_rounding_decides_beside_many_pods_that_do_not_grow(tmp_path):
+    staying = workload("db", 30, "10m") | {"kind": "StatefulSet"}
+    file = written(tmp_path, staying, *(workload(f"w{number}", 1, 1) for number in range(7)))
+    words = ["forecast", "--growth", "1%/year", "-f", str(file), "--node-shape", f"{FOUR},count=3"]
+    assert "7 pods today are 14 in 1 month." in " ".join(CliRunner().invoke(app, words).output.split())
+
+
 @pytest.mark.parametrize(("workloads", "replicas", "is_said"), [(7, 1, True), (1, 12, False)])
 def test_forecast_says_where_rounding_decides_the_month(tmp_path, workloads, replicas, is_said):
     file = written(tmp_path, *(workload(f"w{number}", replicas, 1) for number in range(workloads)))

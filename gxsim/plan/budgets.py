@@ -57,7 +57,7 @@ def budget_remedy(state: ClusterState, pod: int, leaving: Sequence[int], profile
     edit = f"{_edit(budget)} for the time of the drain"
     if owner == NO_OWNER:
         return Remedy(f"{edit}: there is no controller to scale")
-    if _never_allows(budget):
+    if never_allows(budget):
         return Remedy(f"{_edit(budget)}: it allows no eviction, however many replicas there are")
     remedy = _unhealthy(state, budget) or _switchover(state, pod, budget, leaving)
     if remedy is not None:
@@ -158,7 +158,7 @@ def _second_for_role(owner: Owner, further: int) -> Remedy:
     return Remedy(f"set {controller.kind} {controller.name} to {pods} pods{through} and switch over to the new one")
 
 
-def _never_allows(budget: PodDisruptionBudget) -> bool:
+def never_allows(budget: PodDisruptionBudget) -> bool:
     """Whether *budget* allows no eviction of a ready pod, whatever the number of replicas."""
     return budget.max_unavailable in (0, "0%") or budget.min_available == "100%"
 

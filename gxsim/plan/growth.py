@@ -125,7 +125,7 @@ class Growth:
     losses: NodeLosses | None
     node_autoscaler: str
     staying: tuple[str, ...] = ()  # pods that no other node takes, for want of a controller or for their volume
-    pods: Mapping[int, int] = field(default_factory=dict)  # by month: of today, and of those in ``shortages``
+    pods: Mapping[int, int] = field(default_factory=dict)  # of what grows, by month: today and those in ``shortages``
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -193,6 +193,7 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
         shortages[ONE_LESS] = (
             FirstShortage(month=None) if month is None else _worst_loss(placed(month), with_all(month))
         )
+    others = max(0, int(np.count_nonzero(today.state.pod_active)) - sum(replicas.values()))  # these do not grow
     return Growth(
         rate=rate,
         months=months,
@@ -205,7 +206,7 @@ def growth_of(first: Revision, rate: Rate, horizon_days: int) -> Growth:
         node_autoscaler=autoscaler_of(today.state.cluster),
         staying=tuple(sorted(_staying(today.state, _scheduling(today)))),
         pods={
-            month: int(np.count_nonzero(placed(month).state.pod_active))
+            month: int(np.count_nonzero(placed(month).state.pod_active)) - others
             for month in sorted({0, *(shortage.month or 0 for shortage in shortages.values())})
         },
     )

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import numpy as np
 
+from gxsim.controllers.disruption import covering
+from gxsim.controllers.disruption import key as budget_key
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.loader.case import Case
@@ -24,6 +26,7 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.packing.groups import Waiting, waiting_in
 from gxsim.packing.kinds import Survive, tied_pods
 from gxsim.packing.patterns import Floats
+from gxsim.plan.budgets import never_allows
 from gxsim.plan.cost import COST
 from gxsim.plan.edited import edited_cluster
 from gxsim.plan.edits import edits, notes_on_growth
@@ -48,6 +51,7 @@ from gxsim.units import counted, listed
 
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
 REMOVED_IF_PACKED = "remove if packed"
+NO_PREEMPTION = Note(category=ASSUMED, subject="further replicas", reason="they wait for new nodes and preempt no pod")
 NO_ZONE = "no node and no shape has a zone"
 MIXES = TableSchema(
     "mixes",
@@ -109,6 +113,8 @@ class Sizing(Answer):
     overuse: Overuse | None = None  # on the nodes of the answer
     refusal: str = ""  # why admission or a shared volume keeps a pod from leaving one more node
     lost_with_nodes: tuple[str, ...] = ()  # data and work that end with the nodes that can go
+    blocking_budgets: tuple[str, ...] = ()  # of pods on the nodes that can go; they allow no eviction
+    grown: tuple[int, int] | None = None  # replicas of the workloads that growth changes, before and after it
     keeps_room: bool = False  # whether the bound asks room after a loss for some of the ``waiting_pods``
     resilience: Table | None = None
     levels: Mapping[str, "Sizing"] = field(default_factory=dict, repr=False)
@@ -186,8 +192,12 @@ def size(
     loss = _survive(items_of(survive))
     texts, notes = shapes_with(shapes_file, items_of(shapes)) if shapes_file else (items_of(shapes), [])
     case = _daemon_sets_first(case_of(paths, node_shapes, variables, scheduler, strict=strict))
-    case = _daemon_sets_first(_changed(case, scale=items_of(scale), growth=items_of(growth), max_replicas=max_replicas))
-    notes += notes_on_growth(items_of(growth), case.cluster)
+    scaled = _changed(case, {"scale": items_of(scale)})
+    grown = _changed(scaled, {"grow": items_of(growth)})
+    changed = _changed(grown, {"scale": _at_maximum(case) if max_replicas else ()})
+    notes += notes_on_growth(items_of(growth), changed.cluster)
+    notes += [NO_PREEMPTION] * bool(case.cluster.nodes and changed is not case)
+    case = _daemon_sets_first(changed)
     if not (texts or case.cluster.nodes):
         raise ScenarioError(
             "size", "the input has no node; name what to buy, such as ", Argument("shape", "m6i.xlarge")
@@ -198,6 +208,7 @@ def size(
     question = _Question(replace(case, notes=(*case.notes, *notes)), texts, new_nodes=new_nodes)
     if (answer := question.answer(loss)) is None:
         raise ScenarioError(Argument("survive", "zone"), f"{NO_ZONE}; give one, such as zone=a")
+    answer = replace(answer, grown=_replicas_changed(scaled, grown))
     return _with_levels(answer, question) if resilience and not answer.is_interrupted else answer
 
 
@@ -262,7 +273,13 @@ class _Market:
         if gone.bound is None and limit and limit.kind == LOSS:  # a single node, of which no loss was asked
             limit = None
         answer = _with_fewer(gone, nodes, loss, _beginning(placed, notes), prices)
-        return replace(answer, limit=limit, lost_with_nodes=_lost_with(state, gone.nodes), refusal=gone.refusal)
+        return replace(
+            answer,
+            limit=limit,
+            lost_with_nodes=_lost_with(state, gone.nodes),
+            blocking_budgets=_blocking_budgets(state, gone.nodes),
+            refusal=gone.refusal,
+        )
 
     def _to_add(self, loss: Survive, notes: list[Note]) -> Sizing:
         costs, prices = _costs([pool.node for pool in self._pools.pools], notes)
@@ -296,6 +313,11 @@ def _lost_with(state: ClusterState, nodes: Sequence[int]) -> tuple[str, ...]:
     names = [state.nodes[node].name for node in nodes]
     jobs = (f"the work of {job} on {node}" for node, own in running_jobs(state, names).items() for job in sorted(own))
     return *(why for _, why in lost_at_once(state, names)), *jobs
+
+
+def _blocking_budgets(state: ClusterState, nodes: Sequence[int]) -> tuple[str, ...]:
+    pods = (pod for pod in pods_on(state, tuple(nodes)) if not belongs_to_node(state, pod))
+    return tuple(sorted({budget_key(one) for pod in pods for one in covering(state, pod) if never_allows(one)}))
 
 
 def _with_levels(answer: Sizing, question: _Question) -> Sizing:
@@ -356,22 +378,33 @@ def _survive(texts: Sequence[str]) -> Survive:
     return survive
 
 
-def _changed(case: Case, *, scale: Sequence[str], growth: Sequence[str], max_replicas: bool) -> Case:
+def _changed(case: Case, changes: Mapping[str, Sequence[str]]) -> Case:
     """*case* with other replicas; without nodes there is nothing to roll out."""
+    if not any(changes.values()):
+        return case
+    if case.cluster.nodes:
+        waiting = replace(case, profile=replace(case.profile, preemption=False))
+        return replace(changed_case(waiting, changes), profile=case.profile)
+    first = Revision.first(case)
+    documents = first.edited(edits(changes)).documents
+    cluster = edited_cluster(case.cluster, first.documents, documents)
+    notes = tuple(dict.fromkeys((*case.notes, *cluster.notes)))
+    return replace(case, cluster=cluster, objects=tuple(documents), notes=notes)
+
+
+def _at_maximum(case: Case) -> list[str]:
+    """The most replicas of each autoscaler that acts, as ``scale`` takes them."""
     there = {workload.full_key for workload in case.cluster.workloads if workload.replicas}
-    scalers = (one for one in case.cluster.autoscalers if max_replicas and one.target in there)
-    most = [f"{one.target[1]}/{one.target[0].lower()}/{one.target[2]}={one.most}" for one in scalers]
-    for changes in ({"scale": scale}, {"grow": growth}, {"scale": most}):
-        if case.cluster.nodes and any(changes.values()):
-            waiting = replace(case, profile=replace(case.profile, preemption=False))  # new pods wait for new nodes
-            case = replace(changed_case(waiting, changes), profile=case.profile)
-        elif any(changes.values()):
-            first = Revision.first(case)
-            documents = first.edited(edits(changes)).documents
-            cluster = edited_cluster(case.cluster, first.documents, documents)
-            notes = tuple(dict.fromkeys((*case.notes, *cluster.notes)))
-            case = replace(case, cluster=cluster, objects=tuple(documents), notes=notes)
-    return case
+    scalers = (one for one in case.cluster.autoscalers if one.target in there)
+    return [f"{one.target[1]}/{one.target[0].lower()}/{one.target[2]}={one.most}" for one in scalers]
+
+
+def _replicas_changed(old: Case, new: Case) -> tuple[int, int] | None:
+    """The replicas in *old* and in *new* of the workloads that differ in them; None where none does."""
+    before = {one.full_key: one.replicas for one in old.cluster.workloads if one.kind != "ReplicaSet" or not one.owner}
+    pairs = [(before.get(one.full_key, one.replicas), one.replicas) for one in new.cluster.workloads]
+    pairs = [(was, now) for was, now in pairs if was != now]
+    return (sum(was for was, _ in pairs), sum(now for _, now in pairs)) if pairs else None
 
 
 def _daemon_sets_first(case: Case) -> Case:

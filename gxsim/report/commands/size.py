@@ -39,7 +39,7 @@ def size_answer(answer: Sizing) -> Answer:
     bound = answer.bound if math.isfinite(answer.bound) else None
     return Answer(
         sentences=sentences,
-        lines=[*_lines(answer)],
+        lines=[*_lines(answer), *_growth(answer)],
         grids=lambda: [*([resilience_grid(answer)] if answer.resilience else ()), *_grids(answer)],
         document=lambda: tables_document(
             "SizeResult", answer.tables.values(), passed=answer.passed, bound=bound, mostSaved=answer.most_saved
@@ -176,6 +176,8 @@ def _fewer(answer: Sizing) -> Iterator[str]:
     if lost := answer.lost_with_nodes:
         more = f", and {len(lost) - 1} more" * bool(lost[1:])
         yield f"Data or work ends with them ({lost[0]}{more}); gxsim drain says what."
+    if budgets := answer.blocking_budgets:
+        yield f"Their drain is blocked by a budget that allows no eviction: {listed(budgets, MOST_NAMED)}."
     if answer.is_proven:
         yield f"No packing frees more while every pod has a place {_after(answer)} (proven)."
         return
@@ -214,6 +216,14 @@ def _lines(answer: Sizing) -> Iterator[str]:
         yield f"After a loss, no node helps a pod that has no controller, names its node, or loses its volume: {names}."
     if answer.keeps_room:
         yield "Only mixes count that have room for these pods, too, for when they are made anew."
+
+
+def _growth(answer: Sizing) -> Iterator[str]:
+    """What growth did to the replicas, which may be far more than its rate."""
+    if answer.grown:
+        before, after = answer.grown
+        share = f" ({after / before - 1:+.0%})" if before else ""
+        yield f"Growth turns {counted(before, 'replica')} into {after}{share}; it rounds up those of each workload."
 
 
 def _hints(answer: Sizing) -> Iterator[str]:
