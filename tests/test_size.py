@@ -576,3 +576,28 @@ def test_no_label_is_advised_for_pods_that_select_a_node_by_its_name(tmp_path, a
     code, text = asked(written(tmp_path, pinned), f"--node-shape {FOUR},name=old,count=2 --shape {FOUR},max=3")
     assert code == 1
     assert "Its pods select the node old-0 by its name, so that no new node takes them." in text
+
+
+def with_disks(name, replicas):
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    objects = workload(name, replicas, "500m") | {"kind": "StatefulSet"}
+    objects["spec"]["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": claim}]
+    return objects
+
+
+TWO_IN_EACH_ZONE = " ".join(f"--node-shape {FOUR},count=2,zone={zone},name={zone}" for zone in "abc")
+
+
+def test_disks_that_the_start_makes_keep_their_zones_in_the_best_packing(tmp_path, asked):
+    _, text = asked(written(tmp_path, with_disks("db", 3)), TWO_IN_EACH_ZONE)
+    assert text.startswith("No node is needed, and none of the 6 can go. No packing frees more while")
+
+
+def test_disks_that_the_start_makes_keep_their_zones_on_new_nodes(tmp_path, asked):
+    _, text = asked(written(tmp_path, with_disks("db", 3)), f"{TWO_IN_EACH_ZONE} --new-nodes --shape {FOUR}")
+    assert text.startswith("3 nodes cpu=4 (1 in a, 1 in b, 1 in c)")
+
+
+def test_no_packing_is_offered_that_moves_a_new_disk_to_another_zone(tmp_path, asked):
+    _, text = asked(written(tmp_path, with_disks("db", 3)), f"--shape {FOUR} --survive node --survive zone")
+    assert "No packing takes less than" in text

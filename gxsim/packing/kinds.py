@@ -62,6 +62,11 @@ def names_nodes(template: PodTemplate) -> bool:
     return HOSTNAME in template.node_selector or bool(affinity and all(map(has_names, affinity.terms)))
 
 
+def _lacks_volume(state: ClusterState, group: Group) -> bool:
+    claims = (state.storage.claims.get(f"{group.template.namespace}/{name}") for name in group.template.lasting_claims)
+    return not all(claim and claim.bound for claim in claims)
+
+
 def _may_wait(group: Group) -> bool:
     return bool(group.template.lasting_claims) or names_nodes(group.template)
 
@@ -83,6 +88,9 @@ class Kinds:
         # A lost node stays an empty domain of a spread, and a pod that waits for its volume keeps no other away:
         ruled = (group for group in probe.groups if group.has_rules)
         self.is_open = any(survive) and any(group.has_spread or _may_wait(group) for group in ruled)
+        # A disk that is still to be made ties its pod to a zone that no packing knows:
+        has_zones = any(survive) and len(set(self.zones)) > 1
+        self.is_open |= has_zones and any(_lacks_volume(probe.state, group) for group in probe.groups)
         sizes, self._size_of = dict[Hashable, int](), dict[str, int]()
         self._apart, self._apart_after_loss = list[Cut](), list[Cut]()
         rows, demand = list[tuple[Ints, NDArray[np.bool_], tuple[bool, bool]]](), list[int]()

@@ -277,6 +277,19 @@ def _renamed(node: Node, name: str) -> Node:
     return replace(node, name=name, labels=labels_of_twin(node.labels, node.name, name))
 
 
+def with_network_disks(case: Case, state: ClusterState) -> Case:
+    """*case* with the network disks that its claims got in *state*: they stay in their zones. Itself without any."""
+    cluster, storage = case.cluster, state.storage
+    bound = {claim.key for claim in cluster.claims if claim.bound}
+    new = ((claim, storage.volumes.get(claim.volume)) for claim in storage.claims.values() if claim.key not in bound)
+    disks = [(claim, one) for claim, one in new if one and one.node_affinity and not disk_nodes(state, one)]
+    if not disks:
+        return case
+    claims = {claim.key: claim for claim in (*cluster.claims, *(claim for claim, _ in disks))}
+    volumes = {volume.name: volume for volume in (*cluster.volumes, *(volume for _, volume in disks))}
+    return replace(case, cluster=replace(cluster, claims=tuple(claims.values()), volumes=tuple(volumes.values())))
+
+
 def without_nodes(case: Case) -> Case:
     """*case* with no node, and its pods as before they had one; volumes on the disks of nodes are made anew."""
     cluster, state = case.cluster, ClusterState(case.cluster)

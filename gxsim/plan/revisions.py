@@ -138,7 +138,7 @@ class Revision:
     def _outcome(self) -> tuple[RolledOut, Mapping[Key, RefusedUpdate]]:
         if self.earlier is None:
             if not self.loaded.cluster.nodes:
-                raise ScenarioError("what-if", "the input has no node; add some, for example ", EXAMPLE)
+                raise ScenarioError("nodes", "the input has no node; add some, for example ", EXAMPLE)
             return RolledOut(placed=place_case(self.loaded)), {}
         from gxsim.plan.keep_placement import rolled_out_from  # start-up time: only a change needs the clock
 

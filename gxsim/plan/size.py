@@ -34,7 +34,7 @@ from gxsim.plan.fewer_nodes import Removal, removal
 from gxsim.plan.headroom import without_stranded
 from gxsim.plan.mix_search import Counts, Findings, MixSearch
 from gxsim.plan.place import TO_AN_END, Placed, place_case
-from gxsim.plan.pools import Pool, Pools, pools_of, shapes_with, without_nodes
+from gxsim.plan.pools import Pool, Pools, pools_of, shapes_with, with_network_disks, without_nodes
 from gxsim.plan.repacking import unbound
 from gxsim.plan.revisions import Revision, changed_case
 from gxsim.plan.scale_down import belongs_to_node
@@ -231,16 +231,22 @@ class _Question:
                 for pod in case.cluster.pods
                 if (pod.uid or pod.owner or pod.unschedulable) and not pod.node_name
             }
-            case = without_nodes(case) if self._new_nodes else case
+            case = self._without_nodes if self._new_nodes else case
             self._markets[key] = _Market(replace(case, notes=(*case.notes, *notes)), pools, stuck)
         return self._markets[key].answer(loss)
+
+    @cached_property
+    def _without_nodes(self) -> Case:
+        case = self._case
+        has_disks = any(map(zone_of, case.cluster.nodes)) and _has_claims(case)
+        return without_nodes(with_network_disks(case, place_case(case).state) if has_disks else case)
 
 
 class _Market:
     """The nodes of *case* and the *pools* to buy from; the pods that are *stuck* are Pending in a snapshot."""
 
     def __init__(self, case: Case, pools: Sequence[Pool], stuck: Collection[str]):
-        self._case, self._pools = case, Pools(case, pools)
+        self._case, self._pools, self._stuck = case, Pools(case, pools), stuck
         self._probe, self._left_out, self._notes = _probe(self._pools, stuck)
         self._more: dict[Survive, Sizing] = {}
         self._fewer: dict[Survive, Sizing] = {}
@@ -267,7 +273,9 @@ class _Market:
         case, (placed, state) = self._case, self._present
         nodes, assumed = in_one_currency(case.cluster.nodes)
         costs, prices = _costs(nodes, notes := [*notes, *assumed])
-        gone = removal(case, state, self._probe, costs=costs, survive=loss, left_out=self._left_out)
+        with_disks = with_network_disks(case, state)
+        probe = self._probe if with_disks is case else _probe(Pools(with_disks, self._pools.pools), self._stuck)[0]
+        gone = removal(case, state, probe, costs=costs, survive=loss, left_out=self._left_out)
         fewer = Fewer(gone.state, case.profile, loss, self._left_out)
         limit = fewer.limit_of(gone.shortage) if gone.shortage else fewer.limit_of_rest(case.model)
         if gone.bound is None and limit and limit.kind == LOSS:  # a single node, of which no loss was asked
@@ -416,6 +424,10 @@ def _daemon_sets_first(case: Case) -> Case:
     reason = "their pods are on each node first; place takes the manifests in their order"
     notes = tuple(dict.fromkeys((*case.notes, Note(category=ASSUMED, subject="DaemonSets", reason=reason))))
     return replace(case, cluster=replace(case.cluster, workloads=workloads), notes=notes)
+
+
+def _has_claims(case: Case) -> bool:
+    return bool(case.cluster.claims) or any(one.claim_templates for one in case.cluster.workloads)
 
 
 def _has_zone_rules(case: Case) -> bool:

@@ -17,7 +17,7 @@ SHORT_REASONS = {  # by a part of the scheduler's message; the first that matche
     "enough free storage": "storage",
     "available persistent volumes": "PersistentVolumes",
     "unbound immediate": "claims that get no volume",
-    "PersistentVolume's node affinity": "the node of a volume",
+    "PersistentVolume's node affinity": "the node or zone of a volume",
     "volume zone": "the zone of a volume",
     "ReadWriteOncePod": "a ReadWriteOncePod volume",
     "ReadWriteOnce": "a ReadWriteOnce volume",
