@@ -14,14 +14,15 @@ ROOT = Path(__file__).parent.parent
 PACKAGE = ROOT / "gxsim"
 FILES = sorted(PACKAGE.rglob("*.py"))
 ORDER = (
-    "version errors units garbage progress whole_files kernels rng model api state timeline scheduler loader "
-    "controllers nodes consensus dependencies engine traffic storage observe fabric study packing plan gate "
+    "version errors units garbage progress whole_files kernels rng model promql api state timeline scheduler loader "
+    "controllers nodes consensus dependencies engine traffic storage observe fabric monitoring study packing plan gate "
     "recordings export report notebook cli"
 ).split()
 FREE = ("__init__", "__main__")  # the public surface, which imports lazily, and the entry point
 ONLY_IN = {
     "simpy": "engine",
     "highspy": "packing",
+    "promql_parser": "promql",
     "yaml": "loader",
     "typer": "cli",
     "jinja2": "report",
@@ -149,7 +150,7 @@ def test_engine_and_observers_meet_in_the_timeline_only(sources):
     offenders = [
         f"{source.path}: {module}"
         for source in sources
-        if source.unit in ("traffic", "storage", "observe", "fabric")
+        if source.unit in ("traffic", "storage", "observe", "fabric", "monitoring")
         for module in imports(source.nodes)
         if module.startswith("gxsim.engine")
     ]

@@ -1,0 +1,44 @@
+"""Labels of series and alerts, and the matchers of Prometheus and Alertmanager that select by them."""
+
+import re
+from collections.abc import Mapping
+from functools import cache
+from typing import NamedTuple
+
+NAME = "__name__"
+Labels = tuple[tuple[str, str], ...]  # sorted by name, without empty values
+
+
+def labels_of(mapping: Mapping[str, str]) -> Labels:
+    """*mapping* as Labels; a label with an empty value is no label."""
+    return tuple(sorted(item for item in mapping.items() if item[1]))
+
+
+def labels_text(labels: Labels) -> str:
+    """``up{job="cart"}``, as Prometheus writes a series."""
+    escapes = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})
+    pairs = ", ".join(f'{name}="{value.translate(escapes)}"' for name, value in labels if name != NAME)
+    name = dict(labels).get(NAME, "")
+    return f"{name}{{{pairs}}}" if pairs or not name else name
+
+
+@cache
+def pattern_of(expression: str) -> re.Pattern[str]:
+    """The regular expression of Go's RE2 *expression*, for ``fullmatch``; raises re.error."""
+    return re.compile(expression, re.DOTALL | re.ASCII)
+
+
+class Matcher(NamedTuple):
+    """``job=~"cart|web"``; *operator* is one of ``=``, ``!=``, ``=~`` and ``!~``."""
+
+    name: str
+    operator: str
+    value: str
+
+    def matches(self, value: str) -> bool:
+        """Whether a label with *value* matches; one that is absent has the empty value."""
+        is_equal = bool(pattern_of(self.value).fullmatch(value)) if "~" in self.operator else value == self.value
+        return is_equal != self.operator.startswith("!")
+
+    def __str__(self) -> str:
+        return f'{self.name}{self.operator}"{self.value}"'

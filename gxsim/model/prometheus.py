@@ -1,0 +1,114 @@
+"""A Prometheus of the input: what it scrapes, its rules, and where it sends alerts.
+
+Names and defaults are those of https://prometheus.io/docs/prometheus/latest/configuration/configuration/. Objects of
+the Prometheus operator are held as the configuration that it writes for them.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from gxsim.model.alert_rules import RuleGroup
+from gxsim.model.alertmanager import Routing
+from gxsim.model.notes import Note
+
+KUBELET, API_SERVER, ETCD = "kubelet", "kube-apiserver", "etcd"
+SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY = "kube-scheduler", "kube-controller-manager", "kube-proxy"
+NODE_EXPORTER, KUBE_STATE_METRICS = "node-exporter", "kube-state-metrics"
+
+
+class WorkloadName(NamedTuple):
+    """The workload whose pods run a program."""
+
+    kind: str
+    namespace: str
+    name: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Relabeling:
+    """One of ``relabel_configs``; *action* is in lower case."""
+
+    action: str = "replace"
+    source_labels: tuple[str, ...] = ()
+    separator: str = ";"
+    regex: str = "(.*)"
+    target_label: str = ""
+    replacement: str = "$1"
+    modulus: int = 0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Discovery:
+    """One of ``static_configs`` (role ``static``) or of ``kubernetes_sd_configs``; no *namespaces* means all.
+
+    The role ``process`` is gxsim's own, for a *process* such as the kubelet whose pods or endpoints the input lacks.
+    Its targets are where that process runs, with ``__address__``, ``__meta_kubernetes_node_name`` and *labels*.
+    """
+
+    role: str
+    namespaces: tuple[str, ...] = ()
+    targets: tuple[str, ...] = ()
+    labels: Mapping[str, str] = field(default_factory=dict)
+    process: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class ScrapeConfig:
+    """One of ``scrape_configs``, or of ``alerting.alertmanagers``."""
+
+    job_name: str
+    discoveries: tuple[Discovery, ...]
+    interval_s: float = 60.0
+    timeout_s: float = 10.0
+    metrics_path: str = "/metrics"
+    scheme: str = "http"
+    params: Mapping[str, str] = field(default_factory=dict)
+    honor_labels: bool = False
+    honor_timestamps: bool = True
+    relabelings: tuple[Relabeling, ...] = ()
+    metric_relabelings: tuple[Relabeling, ...] = ()
+    source: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Alertmanager:
+    """*routing* is None where the input lacks the configuration, *workload* where it lacks the pods: it always runs.
+
+    *targets* is how its Prometheus finds it; None: by the pods of *workload*.
+    """
+
+    routing: Routing | None
+    workload: WorkloadName | None = None
+    targets: ScrapeConfig | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Prometheus:
+    """*workload* is None where the input lacks the pods: it always runs and reaches everything then.
+
+    *version* is 2 or 3. It *keeps_data* if its samples are on a volume that outlives the pod. Without *alertmanagers*
+    its alerts are sent nowhere. *outage_tolerance_s* and *grace_period_s* are its options ``--rules.alert.for-*``.
+    """
+
+    name: str = "prometheus"
+    version: int = 3
+    workload: WorkloadName | None = None
+    keeps_data: bool = True
+    evaluation_interval_s: float = 60.0
+    lookback_s: float = 300.0
+    outage_tolerance_s: float = 3600.0
+    grace_period_s: float = 600.0
+    external_labels: Mapping[str, str] = field(default_factory=dict)
+    jobs: tuple[ScrapeConfig, ...] = ()
+    groups: tuple[RuleGroup, ...] = ()
+    alert_relabelings: tuple[Relabeling, ...] = ()
+    alertmanagers: tuple[Alertmanager, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MonitoringSetup:
+    """Each Prometheus of an input, and what is assumed, unknown or without effect in them."""
+
+    prometheuses: tuple[Prometheus, ...]
+    notes: tuple[Note, ...] = ()

@@ -1,0 +1,1 @@
+"""What Prometheus and Alertmanager make of a run: targets, series, alerts, notifications."""

@@ -1,0 +1,57 @@
+"""What a scrape reaches, and what a program has to declare so that its metrics are simulated."""
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import Signal
+
+NONE = -1
+
+
+class Endpoint(NamedTuple):
+    """A *container* of the pod in row *pod*, or a *process* of ``gxsim.model.prometheus`` on the node in row *node*.
+
+    A pod that runs such a process, as the static pod of an API server does, has all four. A process with neither pod
+    nor node runs outside the cluster. *image* is that of the container, *target* the parameter of a probe.
+    """
+
+    pod: int = NONE
+    container: str = ""
+    image: str = ""
+    process: str = ""
+    node: int = NONE
+    port: int = 0
+    path: str = "/metrics"
+    target: str = ""
+
+
+class Exposed(NamedTuple):
+    """One series as a program exposes it: without its name, and without the labels of the target."""
+
+    labels: Mapping[str, str]
+    signal: Signal
+
+
+Metric = Callable[[Run, Endpoint], Iterable[Exposed]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Exporter:
+    """The *metrics* of a program by name, at each endpoint that it *serves*; several may serve one endpoint.
+
+    ``answers`` is 1 while it answers a scrape, where more decides that than whether its pod or node runs.
+    ``not_simulated`` names, by the shell pattern of a metric, the cause that gxsim lacks for it, as a noun phrase such
+    as "expiry of certificates". Such a metric has no series, or one that stays healthy.
+    ``assumptions`` says for a metric of *metrics*, by pattern too, what its values rest on that the input may not give.
+    With ``has_timestamps`` its samples carry their own times and get no staleness marker.
+    """
+
+    name: str
+    serves: Callable[[Run, Endpoint], bool]
+    metrics: Mapping[str, Metric]
+    answers: Callable[[Run, Endpoint], Signal] | None = None
+    not_simulated: Mapping[str, str] = field(default_factory=dict)
+    assumptions: Mapping[str, str] = field(default_factory=dict)
+    has_timestamps: bool = False

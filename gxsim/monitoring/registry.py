@@ -1,0 +1,5 @@
+"""Every exporter that gxsim simulates."""
+
+from gxsim.monitoring.exporter import Exporter
+
+EXPORTERS: tuple[Exporter, ...] = ()

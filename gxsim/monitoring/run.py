@@ -1,0 +1,74 @@
+"""A run as monitoring reads it: the columns of its Timeline as signals, and what other parts computed from it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import numpy as np
+
+from gxsim.dependencies.health import Health
+from gxsim.loader.case import Case
+from gxsim.monitoring.signals import Signal, steps
+from gxsim.observe.table import Table
+from gxsim.promql.series import Floats
+from gxsim.state import ClusterState
+from gxsim.timeline import BLANKS, Timeline
+
+if TYPE_CHECKING:
+    from gxsim.fabric.series import LedgerSeries
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Run:
+    """*tables* are those of ``gxsim run`` by name; those of requests and *ledgers* only where they were played."""
+
+    case: Case
+    health: Health
+    tables: Mapping[str, Table]
+    ledgers: tuple[LedgerSeries, ...] = ()
+    _computed: dict[Hashable, Any] = field(default_factory=dict, repr=False)
+
+    @property
+    def timeline(self) -> Timeline:
+        return self.health.timeline
+
+    @property
+    def state(self) -> ClusterState:
+        """The cluster at the horizon, with all that ever existed in it."""
+        return self.timeline.state
+
+    def once(self, function: Callable[..., T], *arguments: Hashable) -> T:
+        """``function(run, *arguments)``, which is computed the first time only."""
+        key = (function, *arguments)
+        if key not in self._computed:
+            self._computed[key] = function(self, *arguments)
+        return self._computed[key]
+
+    def column(self, quantity: str, row: int) -> Signal:
+        """A quantity of the Timeline, such as ``pod_ready``, of one pod or node."""
+        return self.once(_column, quantity, row)
+
+    def level(self, *key: str, before: float = 0.0) -> Signal:
+        """A level of the Timeline, and *before* until it is first recorded."""
+        return steps(*self.timeline.levels(*key), before)
+
+    def starts_s(self, pod: int) -> Floats:
+        """When the containers of *pod* started within the run; their counters begin at 0 then."""
+        times_s, running, _ = self.column("pod_running", pod)
+        return np.union1d(times_s[1:][running[1:] > 0], self.column("pod_restarts", pod).times_s[1:])
+
+    def unix_ms(self, time_s: float) -> int:
+        """A time of the run in milliseconds since 1970, as series have it."""
+        return round((self.case.began_unix_s + time_s) * 1000)
+
+    def time_s(self, unix_ms: int) -> float:
+        """The time of the run that *unix_ms* is."""
+        return (unix_ms - self.unix_ms(0.0)) / 1000
+
+
+def _column(run: Run, quantity: str, row: int) -> Signal:
+    return steps(*run.timeline.changes(quantity).of(row), BLANKS.get(quantity, 0))

@@ -1,0 +1,112 @@
+"""Signals: what a program would answer for a metric at any moment, as straight pieces between change-points."""
+
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from gxsim.promql.series import Floats
+
+HISTORY_S = 3 * 86400.0  # the cluster was as it is at 0 for so long before: the longest window of a stock alert
+ABSENT = np.nan  # the value while the metric is not exposed
+
+
+class Signal(NamedTuple):
+    """From ``times_s[i]`` on it is ``values[i]`` and rises by ``slopes[i]`` per second; all are (pieces,).
+
+    Times are those of the run and rise strictly; the first is ``-HISTORY_S``.
+    """
+
+    times_s: Floats
+    values: Floats
+    slopes: Floats
+
+    def pieces_at(self, times_s: ArrayLike) -> np.ndarray:
+        """Which piece holds at each of *times_s*."""
+        return np.maximum(np.searchsorted(self.times_s, times_s, side="right") - 1, 0)
+
+    def at(self, times_s: ArrayLike) -> Floats:
+        """The values at *times_s*, changes at those very times included."""
+        piece = self.pieces_at(times_s)
+        return self.values[piece] + self.slopes[piece] * (np.asarray(times_s) - self.times_s[piece])
+
+    def scaled(self, factor: float, offset: float = 0.0) -> "Signal":
+        """*factor* times the signal, plus *offset*."""
+        return Signal(self.times_s, self.values * factor + offset, self.slopes * factor)
+
+    def during(self, condition: "Signal", otherwise: float = ABSENT) -> "Signal":
+        """The signal while the steps of *condition* are above 0, else *otherwise*."""
+        if len(condition.values) == 1 and condition.values[0] > 0:
+            return self
+        times_s = np.union1d(self.times_s, condition.times_s)
+        holds = condition.at(times_s) > 0
+        slopes = np.where(holds, self.slopes[self.pieces_at(times_s)], 0.0)
+        return _without_repeats(Signal(times_s, np.where(holds, self.at(times_s), otherwise), slopes))
+
+    def intervals(self, until_s: float = np.inf) -> list[tuple[float, float]]:
+        """From when to when its steps are above 0."""
+        edges = np.flatnonzero(np.diff(self.values > 0, prepend=False, append=False))
+        bounds = np.append(self.times_s, until_s)[edges].tolist()
+        return list(zip(bounds[::2], bounds[1::2], strict=True))
+
+
+def constant(value: float) -> Signal:
+    """*value* at all times."""
+    return Signal(np.array([-HISTORY_S]), np.array([value], float), np.zeros(1))
+
+
+def steps(times_s: ArrayLike, values: ArrayLike, before: float = 0.0) -> Signal:
+    """*values* from their sorted *times_s* on, and *before* until the first; of equal times the last counts.
+
+    What holds at 0 has held through the history.
+    """
+    times = np.asarray(times_s, float)
+    times = np.concatenate([[-HISTORY_S], np.where(times > 0, times, -HISTORY_S)])
+    is_last = np.append(times[1:] > times[:-1], True)
+    levels = np.concatenate([[before], np.asarray(values, float)])[is_last]
+    return _without_repeats(Signal(times[is_last], levels, np.zeros(len(levels))))
+
+
+def within(intervals: Iterable[tuple[float, float]]) -> Signal:
+    """1 in each of *intervals*, which may overlap, else 0."""
+    bounds = np.array([*intervals], float).reshape(-1)
+    order = np.argsort(bounds, kind="stable")
+    is_finite = np.isfinite(bounds[order]) | (bounds[order] < 0)
+    return steps(bounds[order][is_finite], (np.cumsum(1 - 2 * (order % 2)) > 0)[is_finite])
+
+
+def combined(function: Callable[..., ArrayLike], *signals: Signal) -> Signal:
+    """The steps of *function* of the steps of *signals*; it gets one array for each."""
+    times_s = np.unique(np.concatenate([signal.times_s for signal in signals]))
+    values = np.asarray(function(*(signal.at(times_s) for signal in signals)), float)
+    return _without_repeats(Signal(times_s, values, np.zeros(len(times_s))))
+
+
+def total(signals: Iterable[Signal]) -> Signal:
+    """The sum of *signals*, in which one that is absent counts as 0."""
+    parts = [constant(0.0), *signals]
+    times_s = np.unique(np.concatenate([part.times_s for part in parts]))
+    values, slopes = np.zeros(len(times_s)), np.zeros(len(times_s))
+    for part in parts:
+        values += np.nan_to_num(part.at(times_s))
+        slopes += part.slopes[part.pieces_at(times_s)]
+    return _without_repeats(Signal(times_s, values, slopes))
+
+
+def counter(rate: Signal, resets_s: ArrayLike = ()) -> Signal:
+    """The counter that rises by the steps of *rate* per second, and begins anew at 0 at each of *resets_s*."""
+    begins_s = np.union1d(resets_s, [-HISTORY_S])
+    times_s = np.union1d(rate.times_s, begins_s)
+    slopes = np.nan_to_num(rate.at(times_s))
+    sums = np.concatenate([[0.0], np.cumsum(slopes[:-1] * np.diff(times_s))])
+    last_reset = np.searchsorted(times_s, begins_s[np.searchsorted(begins_s, times_s, side="right") - 1])
+    return Signal(times_s, sums - sums[last_reset], slopes)
+
+
+def _without_repeats(signal: Signal) -> Signal:
+    """*signal* without the level pieces that go on as the one before."""
+    _, values, slopes = signal
+    is_same = (values[1:] == values[:-1]) | (np.isnan(values[1:]) & np.isnan(values[:-1]))
+    is_new = np.append(True, ~is_same | (slopes[1:] != 0) | (slopes[:-1] != 0))
+    return signal if is_new.all() else Signal(*(column[is_new] for column in signal))

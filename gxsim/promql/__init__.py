@@ -1,0 +1,1 @@
+"""PromQL on columns: series as runs of samples, and expressions evaluated at many times at once."""

@@ -1,0 +1,43 @@
+"""The series that a Prometheus has; those of a simulated cluster are made when an expression first names them."""
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+
+from gxsim.model.labels import NAME, Matcher
+from gxsim.promql.series import Series
+
+
+class Store:
+    """Series by their name: those that are added, and for each of *names* those that *source* gives."""
+
+    def __init__(self, names: Collection[str] = (), source: Callable[[str], Iterable[Series]] = lambda name: ()):
+        self._unread, self._source = dict.fromkeys(names), source
+        self._series: dict[str, list[Series]] = {}
+
+    @property
+    def names(self) -> list[str]:
+        """Every name that may have series, sorted."""
+        return sorted({*self._unread, *self._series})
+
+    def named(self, name: str) -> Sequence[Series]:
+        """The series of the metric *name*."""
+        if name in self._unread:
+            del self._unread[name]
+            self._series.setdefault(name, []).extend(self._source(name))
+        return self._series.get(name, ())
+
+    def add(self, series: Iterable[Series]) -> None:
+        """Keep *series*."""
+        for one in series:
+            self._series.setdefault(dict(one.labels).get(NAME, ""), []).append(one)
+
+    def select(self, matchers: Sequence[Matcher]) -> list[Series]:
+        """The series that all *matchers* match; the name is the label ``__name__``."""
+        exact = [matcher.value for matcher in matchers if matcher[:2] == (NAME, "=")]
+        of_name = [matcher for matcher in matchers if matcher.name == NAME]
+        names = [name for name in exact[:1] or self.names if all(matcher.matches(name) for matcher in of_name)]
+        candidates = ((series, dict(series.labels)) for name in names for series in self.named(name))
+        return [
+            series
+            for series, labels in candidates
+            if all(matcher.matches(labels.get(matcher.name, "")) for matcher in matchers)
+        ]

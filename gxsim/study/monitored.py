@@ -1,0 +1,21 @@
+"""A future as monitoring reads it."""
+
+from collections import ChainMap
+
+from gxsim.loader.case import Case
+from gxsim.monitoring.run import Run
+from gxsim.observe.answer import by_name
+from gxsim.study import data_plane
+from gxsim.study.play import Loss, Start, play
+from gxsim.study.tables import RunTables
+
+
+def monitored_run(start: Case | Start, loss: Loss | None = None) -> Run:
+    """The run of *start* under *loss*, or else under the faults of its scenario, with its data plane."""
+    case = start.case if isinstance(start, Start) else start
+    loss = loss or Loss(faults=case.scenario.faults, horizon_s=case.scenario.horizon_s)
+    future = next(play(start, (), [loss]))
+    tables = RunTables(case, future.timeline)
+    played = data_plane.play(case, tables.health, future.streams)
+    all_tables = ChainMap(by_name(*played.tables), tables)  # type: ignore[arg-type]  # only read
+    return Run(case=case, health=tables.health, tables=all_tables, ledgers=played.ledgers)
