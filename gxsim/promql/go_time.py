@@ -1,0 +1,124 @@
+"""Go's ``time.Time`` in UTC and ``time.Duration``, with the methods that a template may call (pkg.go.dev/time)."""
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any, ClassVar
+
+NANOS = 10**9
+MONTHS = "January February March April May June July August September October November December".split()
+WEEKDAYS = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday".split()
+_PARTS: dict[str, Callable[[datetime], str]] = {  # of a layout, each before those that it begins with
+    "January": lambda time: MONTHS[time.month - 1],
+    "Jan": lambda time: MONTHS[time.month - 1][:3],
+    "Monday": lambda time: WEEKDAYS[time.weekday()],
+    "Mon": lambda time: WEEKDAYS[time.weekday()][:3],
+    "MST": lambda time: "UTC",
+    "2006": lambda time: str(time.year),
+    "002": lambda time: f"{time:%j}",
+    "01": lambda time: f"{time:%m}",
+    "02": lambda time: f"{time:%d}",
+    "03": lambda time: f"{time:%I}",
+    "04": lambda time: f"{time:%M}",
+    "05": lambda time: f"{time:%S}",
+    "06": lambda time: f"{time:%y}",
+    "15": lambda time: f"{time:%H}",
+    "_2": lambda time: f"{time.day:2}",
+    "1": lambda time: str(time.month),
+    "2": lambda time: str(time.day),
+    "3": lambda time: str(time.hour % 12 or 12),
+    "4": lambda time: str(time.minute),
+    "5": lambda time: str(time.second),
+    "PM": lambda time: "PM" if time.hour >= 12 else "AM",
+    "pm": lambda time: "pm" if time.hour >= 12 else "am",
+}
+_LAYOUT = re.compile(rf"(?P<zone>[Z-]07(?::?00){{0,2}})|(?P<fraction>[.,](?:0+|9+)(?!\d))|{'|'.join(_PARTS)}")
+
+
+@dataclass(frozen=True, slots=True)
+class Duration:
+    """A length of time; ``str()`` is such as ``1h2m3.5s``."""
+
+    go_type: ClassVar[str] = "*time.Duration"
+    nanos: int
+
+    def __str__(self) -> str:
+        sign, nanos = "-" * (self.nanos < 0), abs(self.nanos)
+        if 0 < nanos < NANOS:
+            unit = (len(str(nanos)) - 1) // 3
+            return f"{sign}{_decimal(nanos, 3 * unit)}{('ns', 'µs', 'ms')[unit]}"
+        hours, minutes = divmod(nanos // (60 * NANOS), 60)
+        larger = f"{hours}h{minutes}m" if hours else f"{minutes}m" * bool(minutes)
+        return f"{sign}{larger}{_decimal(nanos % (60 * NANOS), 9)}s"
+
+    def members(self) -> Mapping[str, Any]:
+        """Its methods by their names in Go."""
+        return {
+            "String": lambda: str(self),
+            "Seconds": lambda: self.nanos / NANOS,
+            "Minutes": lambda: self.nanos / (60 * NANOS),
+            "Hours": lambda: self.nanos / (3600 * NANOS),
+            "Milliseconds": lambda: int(self.nanos / 10**6),
+            "Nanoseconds": lambda: self.nanos,
+        }
+
+
+@dataclass(frozen=True, slots=True)
+class Time:
+    """A moment, in nanoseconds since 1970."""
+
+    go_type: ClassVar[str] = "*time.Time"
+    nanos: int
+
+    def __str__(self) -> str:
+        return self.formatted("2006-01-02 15:04:05.999999999 -0700 MST")
+
+    def formatted(self, layout: str) -> str:
+        """The time as *layout* shows Go's reference time."""
+        return _LAYOUT.sub(self._part, layout)
+
+    def members(self) -> Mapping[str, Any]:
+        """Its methods by their names in Go."""
+        time = self._datetime()
+        return {
+            "String": lambda: str(self),
+            "Format": self.formatted,
+            "UTC": lambda: self,
+            "Add": self._later,
+            "Sub": self._since,
+            "Unix": lambda: self.nanos // NANOS,
+            "UnixMilli": lambda: self.nanos // 10**6,
+            "UnixNano": lambda: self.nanos,
+            "Year": lambda: time.year,
+            "Month": lambda: MONTHS[time.month - 1],
+            "Weekday": lambda: WEEKDAYS[time.weekday()],
+            "Day": lambda: time.day,
+            "Hour": lambda: time.hour,
+            "Minute": lambda: time.minute,
+            "Second": lambda: time.second,
+        }
+
+    def _later(self, by: Duration | int) -> "Time":
+        return Time(self.nanos + (by if isinstance(by, int) else by.nanos))
+
+    def _since(self, earlier: "Time") -> Duration:
+        return Duration(self.nanos - earlier.nanos)
+
+    def _datetime(self) -> datetime:
+        return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=self.nanos // NANOS)
+
+    def _part(self, part: re.Match[str]) -> str:
+        text = part[0]
+        if part["zone"]:
+            return "Z" if text[0] == "Z" else text.replace("-07", "+00")
+        if part["fraction"]:
+            fraction = f"{text[0]}{self.nanos % NANOS:09}"[: len(text)]
+            return fraction if text[1] == "0" else fraction.rstrip("0").rstrip(".,")
+        return _PARTS[text](self._datetime())
+
+
+def _decimal(amount: int, places: int) -> str:
+    """*amount* with the point moved left by *places*, without zeros at the end."""
+    whole, fraction = divmod(amount, 10**places)
+    return f"{whole}.{fraction:0{places}}".rstrip("0").rstrip(".")

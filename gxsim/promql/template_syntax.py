@@ -1,0 +1,316 @@
+"""Go's text/template as a tree; the grammar is that of https://pkg.go.dev/text/template."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+BLANKS = " \t\r\n"
+MOST_NESTED = 50  # actions and parentheses within each other
+_OPENING = re.compile(r"\{\{(-[ \t\r\n])?")
+_COMMENT = re.compile(r"/\*.*?\*/([ \t\r\n]-)?\}\}", re.DOTALL)
+_TOKEN = re.compile(
+    r"""(?P<end>(?:[ \t\r\n]+-)?\}\}) | (?P<blank>[ \t\r\n]+) | (?P<sign>:=|[=|(),])
+    | (?P<string>"(?:[^"\\\n]|\\.)*"|`[^`]*`) | (?P<letter>'(?:[^'\\\n]|\\.)+')
+    | (?P<number>[+-]?\.?\d(?:[eEpP][+-]|[\w.])*) | (?P<field>(?:\.\w+)+|\.) | (?P<variable>\$\w*) | (?P<word>\w+)""",
+    re.VERBOSE,
+)
+_ESCAPE = re.compile(rb"\\(?:x([0-9a-fA-F]{2})|([0-3][0-7]{2})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))")
+ESCAPES = dict(zip("abfnrtv\\\"'", "\a\b\f\n\r\t\v\\\"'", strict=True))
+_CONSTANTS = {"true": True, "false": False, "nil": None}
+
+
+class TemplateError(Exception):
+    """A template that Go refuses or cannot execute; *at* is the part of it that is meant."""
+
+    def __init__(self, problem: str, at: Term | Command | Token | None = None):
+        super().__init__(problem)
+        self.at = at
+
+
+class Token(NamedTuple):
+    """*kind* is ``text``, ``begin``, or a group of the pattern for tokens; *start* is its index in the template."""
+
+    kind: str
+    text: str
+    start: int
+
+
+@dataclass(frozen=True, slots=True)
+class Term:
+    """A constant, dot, variable, function or pipeline in parentheses, by *kind*, and the *fields* that follow it."""
+
+    kind: str
+    value: object
+    fields: tuple[str, ...]
+    text: str
+    start: int
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """A value, or a function or method with its arguments."""
+
+    terms: tuple[Term, ...]
+
+    @property
+    def text(self) -> str:
+        return " ".join(term.text for term in self.terms)
+
+    @property
+    def start(self) -> int:
+        return self.terms[0].start
+
+
+@dataclass(frozen=True, slots=True)
+class Pipeline:
+    """*commands* joined by ``|``; their value goes to *variables*, which are new unless it *assigns*."""
+
+    commands: tuple[Command, ...]
+    variables: tuple[str, ...] = ()
+    assigns: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Action:
+    """*keyword* is ``if``, ``with``, ``range``, ``template`` (with a *name*), ``break``, ``continue`` or empty."""
+
+    keyword: str
+    pipeline: Pipeline = Pipeline(())
+    body: Body = ()
+    otherwise: Body = ()
+    name: str = ""
+
+
+Body = tuple[str | Action, ...]
+
+
+class Template(NamedTuple):
+    """The *body* of a template, and the templates that it defines."""
+
+    body: Body
+    definitions: Mapping[str, Body]
+
+
+def parse_template(text: str, functions: Collection[str]) -> Template:
+    """The tree of *text*, which may call *functions*; raises TemplateError."""
+    parser = _Parser([*tokens(text), Token("eof", "EOF", len(text))], functions)
+    body, closing = parser.body()
+    if closing.kind != "eof":
+        raise TemplateError(f"unexpected {{{{{closing.text}}}}}", closing)
+    return Template(body, parser.definitions)
+
+
+def tokens(text: str) -> Iterator[Token]:
+    """The tokens of *text*, without blanks and comments and with the trim markers applied; raises TemplateError."""
+    start, is_trimmed = 0, False
+    while True:
+        opening = _OPENING.search(text, start)
+        plain = text[start : opening.start() if opening else None].lstrip(BLANKS if is_trimmed else "")
+        yield Token("text", plain.rstrip(BLANKS if opening and opening[1] else ""), start)
+        if not opening:
+            return
+        if comment := _COMMENT.match(text, opening.end()):
+            start, is_trimmed = comment.end(), bool(comment[1])
+            continue
+        yield Token("begin", "{{", opening.start())
+        for token in _action_tokens(text, opening.end()):
+            yield token
+        start, is_trimmed = token.start + len(token.text), token.text != "}}"
+
+
+def _action_tokens(text: str, start: int) -> Iterator[Token]:
+    """The tokens from *start* to the end of the action, which is the last."""
+    while found := _TOKEN.match(text, start):
+        if found.lastgroup != "blank":
+            yield Token(str(found.lastgroup), found[0], start)
+        if found.lastgroup == "end":
+            return
+        start = found.end()
+    letter = text[start : start + 1]
+    problems = {"": "unclosed action", '"': "unterminated quoted string", "`": "unterminated raw quoted string"}
+    raise TemplateError(problems.get(letter, f"bad character {letter!r}"), Token("sign", letter, start))
+
+
+class _Parser:
+    """Reads tokens from left to right, and knows the variables that are in scope."""
+
+    def __init__(self, all_tokens: list[Token], functions: Collection[str]):
+        self.definitions: dict[str, Body] = {}
+        self._unread, self._functions = all_tokens[::-1], functions
+        self._variables, self._open = ["$"], list[str]()
+
+    def body(self) -> tuple[Body, Token]:
+        """Text and actions up to an ``end``, an ``else`` or the end of the template, and that token."""
+        parts: list[str | Action] = []
+        while (token := self._unread.pop()).kind != "eof":
+            if token.kind == "text":
+                parts.append(token.text)
+            elif self._unread[-1].text in ("end", "else"):
+                return tuple(parts), self._unread.pop()
+            else:
+                parts.append(self._action())
+        return tuple(parts), token
+
+    def _action(self) -> str | Action:
+        if keyword := self._take("if", "with", "range"):
+            return self._control(keyword)
+        if keyword := self._take("define", "block", "template"):
+            return self._named(keyword)
+        if keyword := self._take("break", "continue"):
+            if "range" not in self._open:
+                raise TemplateError(f"{{{{{keyword}}}}} outside {{{{range}}}}", self._unread[-1])
+            self._expect("end", keyword)
+            return Action(keyword)
+        return Action("", self._closed_pipeline("command"))
+
+    def _control(self, keyword: str) -> Action:
+        declared = len(self._variables)
+        pipeline = self._closed_pipeline(keyword)
+        self._enter(keyword)
+        body, closing = self.body()
+        self._open[-1] = "else"
+        otherwise: Body = ()
+        if closing.text == "else" and keyword != "range" and self._take(keyword):
+            otherwise = (self._control(keyword),)
+        else:
+            if closing.text == "else":
+                self._expect("end", "else")
+                otherwise, closing = self.body()
+            self._close(closing)
+        self._open.pop()
+        del self._variables[declared:]
+        return Action(keyword, pipeline, body, otherwise)
+
+    def _named(self, keyword: str) -> str | Action:
+        """A call of a template, its definition, or a ``block``, which is both."""
+        name = _unquoted(self._expect("string", f"{keyword} clause"))
+        has_argument = keyword != "define" and self._unread[-1].kind != "end"
+        call = Action("template", self._pipeline(keyword) if has_argument else Pipeline(()), name=name)
+        self._expect("end", f"{keyword} clause")
+        if keyword != "template":
+            outer = self._variables, self._open
+            self._variables, self._open = ["$"], [keyword] * len(self._open)
+            self._enter(keyword)
+            self.definitions[name], closing = self.body()
+            self._close(closing)
+            self._variables, self._open = outer
+        return "" if keyword == "define" else call
+
+    def _closed_pipeline(self, context: str) -> Pipeline:
+        pipeline = self._pipeline(context)
+        self._expect("end", context)
+        return pipeline
+
+    def _pipeline(self, context: str) -> Pipeline:
+        ahead = self._unread[:-5:-1]
+        count = 2 if context == "range" and [token.text for token in ahead[1:2]] == [","] else 1
+        sign = "".join(token.text for token in ahead[2 * count - 1 : 2 * count])
+        variables: tuple[str, ...] = ()
+        if ahead[0].kind == "variable" and sign in (":=", "="):
+            variables = tuple(token.text for token in ahead[: 2 * count : 2])
+            del self._unread[-2 * count :]
+            self._variables += variables
+        commands = [self._command(context)]
+        while self._take("|") and self._unread[-1].kind != "end":
+            commands.append(self._command(context))
+            if commands[-1].terms[0].kind == "constant":
+                raise TemplateError(f"non executable command in pipeline stage {len(commands)}", commands[-1])
+        return Pipeline(tuple(commands), variables, sign == "=")
+
+    def _command(self, context: str) -> Command:
+        terms = []
+        while self._unread[-1].kind != "end" and self._unread[-1].text not in ("|", ")"):
+            terms.append(self._term())
+        if not terms:
+            raise TemplateError(f"missing value for {context}", self._unread[-1])
+        return Command(tuple(terms))
+
+    def _term(self) -> Term:
+        first = last = self._unread.pop()
+        if first.kind == "field":
+            return Term("dot", None, tuple(filter(None, first.text.split("."))), first.text, first.start)
+        if first.text == "(":
+            self._enter("(")
+            pipeline = self._pipeline("parenthesized pipeline")
+            self._open.pop()
+            last = self._unread.pop()
+            if last.text != ")":
+                raise TemplateError("unclosed left paren", last)
+            text = f"({' | '.join(command.text for command in pipeline.commands)})"
+            term = Term("pipeline", pipeline, (), text, pipeline.commands[0].start)
+        else:
+            term = Term(*self._meaning(first), (), first.text, first.start)
+        if self._unread[-1].kind == "field" and self._unread[-1].start == last.start + len(last.text):
+            fields = self._unread.pop()
+            return Term(term.kind, term.value, tuple(fields.text.split(".")[1:]), term.text + fields.text, fields.start)
+        return term
+
+    def _meaning(self, token: Token) -> tuple[str, object]:
+        """The kind and the value of the term that is one *token*."""
+        match token.kind:
+            case "variable" if token.text in self._variables:
+                return "variable", token.text
+            case "variable":
+                raise TemplateError(f'undefined variable "{token.text}"', token)
+            case "word" if token.text in _CONSTANTS:
+                return "constant", _CONSTANTS[token.text]
+            case "word" if token.text in self._functions:
+                return "function", token.text
+            case "word":
+                raise TemplateError(f'function "{token.text}" not defined', token)
+            case "string":
+                return "constant", _unquoted(token)
+            case "letter" if len(letter := _unquoted(token)) == 1:
+                return "constant", ord(letter)
+            case "number":
+                return "constant", _number(token)
+        raise TemplateError(f'unexpected "{token.text}" in operand', token)
+
+    def _take(self, *texts: str) -> str:
+        """The next token if it is one of *texts*, else nothing is read."""
+        return self._unread.pop().text if self._unread[-1].text in texts else ""
+
+    def _expect(self, kind: str, context: str) -> Token:
+        token = self._unread.pop()
+        if token.kind != kind:
+            raise TemplateError(f'unexpected "{token.text}" in {context}', token)
+        return token
+
+    def _enter(self, keyword: str) -> None:
+        self._open.append(keyword)
+        if len(self._open) > MOST_NESTED:
+            raise TemplateError("max expression depth exceeded", self._unread[-1])
+
+    def _close(self, closing: Token) -> None:
+        if closing.text != "end":
+            raise TemplateError(f"unexpected {closing.text}", closing)
+        self._expect("end", "end")
+
+
+def _number(token: Token) -> int | float:
+    text = token.text.lower()
+    try:
+        if re.search("[.p]" if "0x" in text else "[.e]", text):
+            return float.fromhex(text) if "0x" in text else float(text)
+        return int(text, 8 if re.fullmatch(r"[+-]?0\d+", text) else 0)
+    except (ValueError, OverflowError):
+        raise TemplateError(f'bad number syntax: "{token.text}"', token) from None
+
+
+def _unquoted(token: Token) -> str:
+    if token.text[0] == "`":
+        return token.text[1:-1].replace("\r", "")
+    try:
+        return _ESCAPE.sub(_unescaped, token.text[1:-1].encode()).decode(errors="replace")
+    except (KeyError, ValueError):
+        raise TemplateError("invalid syntax", token) from None
+
+
+def _unescaped(escape: re.Match[bytes]) -> bytes:
+    byte, octal, short, long, letter = escape.groups()
+    if byte or octal:
+        return bytes([int(byte, 16) if byte else int(octal, 8)])
+    return (ESCAPES[letter.decode()] if letter else chr(int(short or long, 16))).encode()
