@@ -2,8 +2,9 @@
 
 import re
 from collections.abc import Mapping
-from functools import cache
 from typing import NamedTuple
+
+from gxsim.model.re2 import compiled
 
 NAME = "__name__"
 Labels = tuple[tuple[str, str], ...]  # sorted by name, without empty values
@@ -22,10 +23,12 @@ def labels_text(labels: Labels) -> str:
     return f"{name}{{{pairs}}}" if pairs or not name else name
 
 
-@cache
-def pattern_of(expression: str) -> re.Pattern[str]:
-    """The regular expression of Go's RE2 *expression*, for ``fullmatch``; raises re.error."""
-    return re.compile(expression, re.DOTALL | re.ASCII)
+def pattern_of(expression: str, *, dot_matches_newline: bool = True) -> re.Pattern[str]:
+    """The regular expression of Go's RE2 *expression*, for ``fullmatch``; raises re.error.
+
+    ``.`` matches a newline in Prometheus 3, and not in Prometheus 2.
+    """
+    return compiled(expression, dot_matches_newline)
 
 
 class Matcher(NamedTuple):
@@ -35,9 +38,10 @@ class Matcher(NamedTuple):
     operator: str
     value: str
 
-    def matches(self, value: str) -> bool:
+    def matches(self, value: str, *, dot_matches_newline: bool = True) -> bool:
         """Whether a label with *value* matches; one that is absent has the empty value."""
-        is_equal = bool(pattern_of(self.value).fullmatch(value)) if "~" in self.operator else value == self.value
+        pattern = compiled(self.value, dot_matches_newline) if "~" in self.operator else None
+        is_equal = bool(pattern.fullmatch(value)) if pattern else value == self.value
         return is_equal != self.operator.startswith("!")
 
     def __str__(self) -> str:

@@ -1,6 +1,7 @@
 """The series that a Prometheus has; those of a simulated cluster are made when an expression first names them."""
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import chain
 
 from gxsim.model.labels import NAME, Matcher
 from gxsim.promql.series import Series
@@ -30,14 +31,18 @@ class Store:
         for one in series:
             self._series.setdefault(dict(one.labels).get(NAME, ""), []).append(one)
 
-    def select(self, matchers: Sequence[Matcher]) -> list[Series]:
-        """The series that all *matchers* match; the name is the label ``__name__``."""
+    def candidates(self, matchers: Sequence[Matcher]) -> list[Series]:
+        """The series whose name all *matchers* of the label ``__name__`` match."""
         exact = [matcher.value for matcher in matchers if matcher[:2] == (NAME, "=")]
         of_name = [matcher for matcher in matchers if matcher.name == NAME]
         names = [name for name in exact[:1] or self.names if all(matcher.matches(name) for matcher in of_name)]
-        candidates = ((series, dict(series.labels)) for name in names for series in self.named(name))
-        return [
-            series
-            for series, labels in candidates
-            if all(matcher.matches(labels.get(matcher.name, "")) for matcher in matchers)
-        ]
+        return list(chain.from_iterable(map(self.named, names)))
+
+    def select(self, matchers: Sequence[Matcher], *, dot_matches_newline: bool = True) -> list[Series]:
+        """The series that all *matchers* match; the name is the label ``__name__``."""
+        selected = [(series, dict(series.labels)) for series in self.candidates(matchers)]
+        for matcher in matchers:
+            values = {labels.get(matcher.name, "") for _, labels in selected}
+            matching = {value for value in values if matcher.matches(value, dot_matches_newline=dot_matches_newline)}
+            selected = [(series, labels) for series, labels in selected if labels.get(matcher.name, "") in matching]
+        return [series for series, _ in selected]

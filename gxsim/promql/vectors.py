@@ -7,7 +7,14 @@ from gxsim.promql.series import Bools, Floats
 
 
 class QueryError(Exception):
-    """An expression that Prometheus refuses or cannot evaluate; the message says why."""
+    """An expression that Prometheus refuses or cannot evaluate; the message says why.
+
+    *fails* is (times,) and true at the times of this error; it is None if the error does not depend on the time.
+    """
+
+    def __init__(self, message: str, fails: Bools | None = None):
+        super().__init__(message)
+        self.fails = fails
 
 
 class NotSupported(QueryError):
