@@ -81,7 +81,8 @@ class Case:
     ``file_names`` are what stored documents call the files of the input, by their paths as they were written;
     ``digests`` maps each such name to the SHA-256 of the file. ``objects`` are the documents that the cluster was made
     of, and ``document`` is that of the scenario, None where the input has none; ``own_documents`` are those of the
-    scenario, the Model and the Placement that there are.
+    scenario, the Model and the Placement that there are. ``monitoring_files`` are the rule files and the
+    configurations of Prometheus and Alertmanager that stand in no object.
 
     ``notes`` is the one list of what a reader has to know about the input; each part of gxsim that leaves out or
     assumes something adds to it.
@@ -105,6 +106,7 @@ class Case:
     document: Document | None = field(default=None, repr=False)
     own_documents: tuple[Document, ...] = field(default=(), repr=False)
     objects: tuple[Document, ...] = field(default=(), repr=False)
+    monitoring_files: tuple[Document, ...] = field(default=(), repr=False)
 
     @property
     def began_unix_s(self) -> float:
@@ -252,6 +254,7 @@ def _case(
         document=document,
         own_documents=tuple(one for one in (document, description, places) if one),
         objects=tuple(documents),
+        monitoring_files=tuple(inputs.monitoring),
     )
 
 

@@ -143,6 +143,11 @@ class Document:
         nodes = self._nodes(path)
         return nodes[-1].value if len(nodes) > len(path) and isinstance(nodes[-1].value, str) else ""
 
+    def is_block_at(self, path: Sequence[str | int]) -> bool:
+        """Whether the scalar at *path* is written after ``|``, so that its lines are those of the file."""
+        nodes = self._nodes(path)
+        return len(nodes) > len(path) and getattr(nodes[-1], "style", None) == "|"
+
     def _nodes(self, path: Sequence[str | int]) -> list[Any]:
         """The nodes of YAML from the document's own along *path*, as far as there are any."""
         if self._node is None:

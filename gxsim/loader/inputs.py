@@ -4,12 +4,14 @@ import functools
 import os
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import filterfalse
 from pathlib import Path, PurePath
 from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import STDIN, Document, read
 from gxsim.loader.fields import unknown_name
+from gxsim.loader.monitoring_files import format_of, note_on
 from gxsim.loader.needs import lists_needs_only
 from gxsim.loader.own_kinds import API_VERSION, CLUSTER, KINDS, bundled, scenario_names
 from gxsim.loader.skipped_files import recorded
@@ -33,7 +35,7 @@ def items_of(value: Any) -> list[Any]:
 class Inputs:
     """What an input consists of: the objects of the cluster, and the documents of each kind that says more.
 
-    ``needs`` are the Models that only list needs.
+    ``needs`` are the Models that only list needs, ``monitoring`` the files of Prometheus and Alertmanager.
     ``notes`` says what was skipped, ``digests`` maps each file to its SHA-256. *whole* objects keep what gxsim does not
     read.
     """
@@ -42,6 +44,7 @@ class Inputs:
     objects: list[Document] = field(default_factory=list)
     own: dict[str, list[Document]] = field(default_factory=lambda: {kind: [] for kind in (*KINDS, SCHEDULER)})
     needs: list[Document] = field(default_factory=list)
+    monitoring: list[Document] = field(default_factory=list)
     digests: dict[str, str] = field(default_factory=dict)
     notes: list[Note] = field(default_factory=list)
     named_files: set[str] = field(default_factory=set)
@@ -57,7 +60,7 @@ class Inputs:
             for document in documents:
                 if document.named:
                     self.named_files.add(_normal(document.file))
-                if _normal(document.file) in known:
+                if _normal(document.file) in known or self._take_monitoring(document):
                     continue
                 if document.named or _is_object(document):
                     self._sort(document)
@@ -65,6 +68,15 @@ class Inputs:
                     strangers.append(document)
             self.digests |= digests
         self._note_strangers(strangers)
+
+    def _take_monitoring(self, document: Document) -> bool:
+        """Take *document* if it is a file of Prometheus or Alertmanager, and return whether it is."""
+        if self.whole or document.kind or not format_of(document.value, is_meant=document.named):
+            return False
+        if all((_normal(one.file), one.line) != (_normal(document.file), document.line) for one in self.monitoring):
+            self.monitoring.append(document)
+            self.notes.append(note_on(document))
+        return True
 
     def _note_strangers(self, documents: Iterable[Document]) -> None:
         """Say which files of folders hold no object; empty ones and JSON Schemas were not meant to."""
@@ -97,7 +109,7 @@ class Inputs:
     def _manifests(self, documents: Iterable[Document], explained: Container[str]) -> list[Document]:
         """*documents* without those of folders that are no objects, which get a note unless they are *explained*."""
         manifests, strangers = list[Document](), list[Document]()
-        for document in documents:
+        for document in filterfalse(self._take_monitoring, documents):
             if document.named or (_is_object(document) and not _is_own(document)):
                 manifests.append(document)
             elif _normal(document.file) in explained:

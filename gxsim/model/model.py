@@ -20,7 +20,6 @@ ROLE = "node-role.kubernetes.io/"  # labels of nodes whose key says it all
 # of each protocol: --heartbeat-interval of etcd, pkg/etcd/etcd.go of K3s, TickInterval in configtx.yaml of Fabric
 HEARTBEATS_S = {"etcd": 0.1, "k3s": 0.5, "fabric": 0.5}
 LEAST_ETCD_TICKS = 5  # heartbeats in an election timeout: Validate in etcd server/embed/config.go
-NO_ALERTS = "alerts are not evaluated"  # why a field that only alerts need changes nothing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -228,22 +227,26 @@ class Monitoring:
 
     scrape_interval_s: float = spec(60.0, doc="Period of the scrapes", gt=0)
     evaluation_interval_s: float = spec(
-        60.0, doc="Period at which alerting rules are evaluated", gt=0, no_effect=NO_ALERTS
+        60.0, doc="Period at which alerting rules are evaluated", gt=0
     )
     jobs: tuple[ScrapeJob, ...] = spec((), doc="Jobs with their own period")
-    group_by: tuple[str, ...] = spec((), doc="Labels that put alerts into one notification", no_effect=NO_ALERTS)
+    group_by: tuple[str, ...] = spec((), doc="Labels that put alerts into one notification")
     group_wait_s: float = spec(
-        30.0, doc="From a group's first alert to its first notification", ge=0, no_effect=NO_ALERTS
+        30.0, doc="From a group's first alert to its first notification", ge=0
     )
     group_interval_s: float = spec(
-        300.0, doc="Between notifications of a group that changed", gt=0, no_effect=NO_ALERTS
+        300.0, doc="Between notifications of a group that changed", gt=0
     )
     repeat_interval_s: float = spec(
-        14400.0, doc="Between notifications of a group that did not", gt=0, no_effect=NO_ALERTS
+        14400.0, doc="Between notifications of a group that did not", gt=0
     )
-    routes: tuple[AlertRoute, ...] = spec((), doc="Who is notified of what", no_effect=NO_ALERTS)
+    routes: tuple[AlertRoute, ...] = spec((), doc="Who is notified of what")
     store: SampleStore | None = spec(None, doc="Where samples are stored")
-    source: str = spec(doc="Where the values come from")
+    prometheus_version: int | None = spec(
+        None, doc="2 or 3, which leaves out the left end of a range; absent: that of its image, else 3", ge=2, le=3
+    )
+    stock_jobs: bool = spec(False, doc="Add those jobs of kube-prometheus that the Prometheus of the input lacks")
+    source: str = spec("", doc="Where the values come from")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -272,7 +275,7 @@ class Model:
     failure_domains: tuple[FailureDomain, ...] = spec((), doc="Nodes that fail together")
     failure_rates: tuple[FailureRate, ...] = spec((), doc="How often things fail")
     monitoring: Monitoring | None = spec(None, doc="Periods of Prometheus and Alertmanager")
-    alerts: tuple[AlertRule, ...] = spec((), doc="Alerting rules", no_effect=NO_ALERTS)
+    alerts: tuple[AlertRule, ...] = spec((), doc="Alerting rules")
     kubernetes: str = spec(
         "", doc="Version whose defaults hold where this file says nothing, such as v1.33.5+k3s1; absent: the nodes'"
     )

@@ -1,0 +1,276 @@
+"""ServiceMonitors, PodMonitors, Probes and ScrapeConfigs as the jobs that the Prometheus operator writes for them.
+
+Source: pkg/prometheus/promcfg.go of prometheus-operator 0.93.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from gxsim.api.context import name_of, namespace_of
+from gxsim.loader.documents import Document, subject_of
+from gxsim.loader.monitoring_objects import MonitoringObjects
+from gxsim.loader.operator_selection import labels_in, selector_of
+from gxsim.loader.parts import Part
+from gxsim.loader.prometheus_configuration import (
+    NO_LIMIT,
+    NO_TARGETS,
+    ROLES,
+    ScrapeDefaults,
+    not_followed,
+    params_of,
+    static_targets,
+)
+from gxsim.loader.relabelings import META, copy_label, keep, keep_selected, label_name, relabelings_of, set_label
+from gxsim.loader.stock_jobs import JOB_OF, NODE_NAME, namespace_of_process
+from gxsim.model.cluster import Service
+from gxsim.model.notes import NO_EFFECT
+from gxsim.model.pod import PodTemplate
+from gxsim.model.prometheus import KUBELET, Discovery, Relabeling, ScrapeConfig
+from gxsim.model.selectors import LabelSelector
+from gxsim.units import listed
+
+MONITORS = ("ServiceMonitor", "PodMonitor", "Probe", "ScrapeConfig")
+REJECTED = "the operator rejects it"
+_NOT_ENDED = Relabeling(action="drop", source_labels=(f"{META}pod_phase",), regex="(Failed|Succeeded)")
+_OF_POD = (
+    copy_label(f"{META}namespace", "namespace"),
+    copy_label(f"{META}pod_name", "pod"),
+    copy_label(f"{META}pod_container_name", "container"),
+)
+_SERVICE_NAME = f"{META}service_name"
+
+
+def endpoints_role(*specs: Part) -> str:
+    """The role by which the endpoints of Services are found: that of the first of *specs* which names one."""
+    roles = (spec["serviceDiscoveryRole"] for spec in specs if spec["serviceDiscoveryRole"])
+    return next((role.choice(("endpoints", "endpointslice")) for role in roles), "endpoints")
+
+
+def keep_port(role: str, name: str) -> Relabeling:
+    """The relabeling that keeps the endpoints at the port of their Service with this *name*."""
+    return keep(f"{META}{'endpoint' if role == 'endpoints' else role}_port_name", name)
+
+
+@dataclass
+class MonitorReader:
+    """Makes the jobs of the Prometheus with the spec *prometheus*.
+
+    ``service_jobs`` receives the values of the label ``job`` that come from Services.
+    """
+
+    objects: MonitoringObjects
+    prometheus: Part
+    defaults: ScrapeDefaults
+    service_jobs: set[str] = field(default_factory=set)
+
+    def jobs(self, monitor: Document) -> list[ScrapeConfig]:
+        """The jobs of *monitor*; none, and a note, where the operator rejects it."""
+        readers = (self._of_service_monitor, self._of_pod_monitor, self._of_probe, self._of_scrape_config)
+        with self.objects.refusals_noted(subject_of(monitor), REJECTED):
+            spec = Part.of(monitor)["spec"]
+            for name in (name for name in spec.names() if name.endswith("Limit") and spec[name].value):
+                self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", NO_LIMIT))
+            return list(readers[MONITORS.index(monitor.kind)](monitor, spec))
+        return []
+
+    def _of_service_monitor(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
+        selector, namespaces = _required_selector(spec), self._namespaces(monitor, spec)
+        services = [
+            service
+            for service in self.objects.of_kind("Service")
+            if (not namespaces or namespace_of(service.value) in namespaces) and selector.matches(labels_in(service))
+        ]
+        role, job_label = endpoints_role(spec, self.prometheus), spec["jobLabel"].text()
+        self.service_jobs.update(labels_in(service).get(job_label) or name_of(service.value) for service in services)
+        if process := "" if any(map(self._has_pods, services)) else _process(monitor, selector, namespaces):
+            discovery = _of_process(process, selector, services)
+            self.service_jobs.add(JOB_OF[process])
+        else:
+            discovery = Discovery(role=role, namespaces=namespaces)
+            self._note_missed(monitor, services, namespaces)
+        for index, endpoint in enumerate(spec["endpoints"].entries()):
+            if process:
+                chosen = [copy_label(NODE_NAME, "node")] if process == KUBELET else []
+            else:
+                port = [keep_port(role, name)] if (name := endpoint["port"].text()) else _keep_target_port(endpoint)
+                chosen = [*keep_selected("service", selector), *port]
+            labels = [
+                *_copied("service", spec["targetLabels"].texts()),
+                copy_label(_SERVICE_NAME, "service"),
+                set_label("job", JOB_OF[process]) if process and not services else copy_label(_SERVICE_NAME, "job"),
+                *([copy_label(f"{META}service_label_{label_name(job_label)}", "job")] if job_label else []),
+            ]
+            yield self._of_endpoint(monitor, index, endpoint, discovery, [*chosen, *labels])
+
+    def _of_pod_monitor(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
+        selector, job_label = _required_selector(spec), spec["jobLabel"].text()
+        discovery = Discovery(role="pod", namespaces=self._namespaces(monitor, spec))
+        labels = [
+            set_label("job", f"{namespace_of(monitor.value)}/{name_of(monitor.value)}"),
+            *([copy_label(f"{META}pod_label_{label_name(job_label)}", "job")] if job_label else []),
+        ]
+        for index, endpoint in enumerate(spec["podMetricsEndpoints"].entries()):
+            port = _keep_target_port(endpoint, ("port", "portNumber", "targetPort"))
+            relabelings = [*keep_selected("pod", selector), *port, *labels]
+            yield self._of_endpoint(monitor, index, endpoint, discovery, relabelings)
+
+    def _of_endpoint(
+        self, monitor: Document, index: int, endpoint: Part, discovery: Discovery, first: list[Relabeling]
+    ) -> ScrapeConfig:
+        """The job for one *endpoint* of a ServiceMonitor or PodMonitor, with the relabelings of its kind *first*."""
+        of_pods = (*Part.of(monitor)["spec"]["podTargetLabels"].texts(), *self.prometheus["podTargetLabels"].texts())
+        port = endpoint["port"].text() or endpoint["targetPort"].text()
+        relabelings = [
+            *([_NOT_ENDED] if endpoint["filterRunning"].flag(default=True) else []),
+            *_OF_POD,
+            *first,
+            *_copied("pod", of_pods),
+            *([set_label("endpoint", port)] if port else []),
+        ]
+        job = self._job(monitor, endpoint, relabelings, endpoint["relabelings"])
+        path = endpoint["path"].text() or job.metrics_path
+        return replace(job, job_name=f"{job.job_name}/{index}", discoveries=(discovery,), metrics_path=path)
+
+    def _of_probe(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
+        static, prober = spec["targets"]["staticConfig"], spec["prober"]
+        if not static:
+            subject = f"targets.ingress of {subject_of(monitor)}"
+            self.objects.notes.append(not_followed(spec["targets"], subject, NO_TARGETS))
+            return
+        labels = {"namespace": namespace_of(monitor.value), **static["labels"].labels()}
+        relabelings = [
+            *_job_label(spec),
+            copy_label("__address__", "__param_target"),
+            copy_label("__param_target", "instance"),
+            set_label("__address__", prober["url"].required_text("the address of the prober")),
+        ]
+        yield replace(
+            self._job(monitor, spec, relabelings, static["relabelingConfigs"]),
+            discoveries=(Discovery(role="static", targets=static["static"].texts(), labels=labels),),
+            metrics_path=prober["path"].text("/probe"),
+            params={"module": spec["module"].text()} if spec["module"] else {},
+        )
+
+    def _of_scrape_config(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
+        discoveries = list(map(static_targets, spec["staticConfigs"].entries()))
+        for entry in spec["kubernetesSDConfigs"].entries():
+            own = (self.defaults.namespace,) if entry["namespaces"]["ownNamespace"].flag() else ()
+            namespaces = (*entry["namespaces"]["names"].texts(), *own)
+            discoveries.append(Discovery(role=entry["role"].choice(ROLES), namespaces=namespaces))
+        for name in spec.names():
+            if name.endswith("SDConfigs") and name != "kubernetesSDConfigs":
+                self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", NO_TARGETS))
+        job = self._job(monitor, spec, _job_label(spec), spec["relabelings"], interval="scrapeInterval")
+        yield replace(job, discoveries=tuple(discoveries), metrics_path=spec["metricsPath"].text(job.metrics_path))
+
+    def _job(
+        self, monitor: Document, part: Part, first: list[Relabeling], own: Part, *, interval: str = "interval"
+    ) -> ScrapeConfig:
+        """A job without targets, by the fields that all kinds have in *part*; the *own* relabelings come last."""
+        interval_s, timeout_s = self.defaults.times_s(part[interval], part["scrapeTimeout"])
+        classes = self._scrape_classes(Part.of(monitor)["spec"]["scrapeClass"])
+        kind = monitor.kind[0].lower() + monitor.kind[1:]
+        may_honor = not self.prometheus["overrideHonorLabels"].flag()
+        has_timestamps = not self.prometheus["overrideHonorTimestamps"].flag()
+        return ScrapeConfig(
+            job_name=f"{kind}/{namespace_of(monitor.value)}/{name_of(monitor.value)}",
+            discoveries=(),
+            interval_s=interval_s,
+            timeout_s=timeout_s,
+            scheme=part["scheme"].text("http").lower(),
+            params={} if monitor.kind == "Probe" else params_of(part["params"]),
+            honor_labels=may_honor and part["honorLabels"].flag(),
+            honor_timestamps=has_timestamps and part["honorTimestamps"].flag(default=True),
+            relabelings=(*first, *_relabelings(*(one["relabelings"] for one in classes), own)),
+            metric_relabelings=_relabelings(*(one["metricRelabelings"] for one in (*classes, part))),
+            source=part.source,
+        )
+
+    def _scrape_classes(self, name: Part) -> list[Part]:
+        """The scrape class with this *name*, or else the default one, if there is one."""
+        classes = self.prometheus["scrapeClasses"].entries()
+        named = [one for one in classes if one["name"].text() == name.text()]
+        if name and self.prometheus and not named:
+            raise name.error(f"its Prometheus has no scrape class {name.text()!r}")
+        return named or [one for one in classes if one["default"].flag()][:1]
+
+    def _namespaces(self, monitor: Document, spec: Part) -> tuple[str, ...]:
+        """Where *monitor* looks for Services or pods; none means everywhere."""
+        own, selector = (namespace_of(monitor.value),), spec["namespaceSelector"]
+        if self.prometheus["ignoreNamespaceSelectors"].flag():
+            return own
+        return () if selector["any"].flag() else selector["matchNames"].texts() or own
+
+    def _has_pods(self, service: Document) -> bool:
+        known = self._services.get(f"{namespace_of(service.value)}/{name_of(service.value)}")
+        return known is not None and any(map(known.selects, self._templates))
+
+    @cached_property
+    def _services(self) -> dict[str, Service]:
+        return {service.key: service for service in self.objects.cluster.services}
+
+    @cached_property
+    def _templates(self) -> list[PodTemplate]:
+        return self.objects.cluster.templates
+
+    def _note_missed(self, monitor: Document, services: Sequence[Document], namespaces: Sequence[str]) -> None:
+        """Say so where a ServiceMonitor selects no Service, or names a port that its *services* lack."""
+        spec, subject = Part.of(monitor)["spec"], subject_of(monitor)
+        if not services:
+            where = f"in {listed(namespaces)}" if namespaces else "of the input"
+            reason = f"no Service {where} has the labels of its selector, so that it has no targets"
+            self.objects.note(NO_EFFECT, subject, reason, spec["selector"].source, first=True)
+        names = {port["name"].text() for service in services for port in Part.of(service)["spec"]["ports"].entries()}
+        for port in (endpoint["port"] for endpoint in spec["endpoints"].entries() if services):
+            if port.text() and port.text() not in names:
+                others = f"; expected {listed(sorted(names - {''}))}" if names - {""} else "; give the port a name"
+                reason = f"no port of {subject_of(services[0])} has the name {port.text()!r}{others}"
+                self.objects.note(NO_EFFECT, subject, reason, port.source, first=True)
+
+
+def _required_selector(spec: Part) -> LabelSelector:
+    if not spec["selector"]:
+        raise spec.error("the field 'selector' is missing; selector: {} selects all")
+    return selector_of(spec["selector"])
+
+
+def _process(monitor: Document, selector: LabelSelector, namespaces: Sequence[str]) -> str:
+    """The process of Kubernetes itself that the name or the selector of a ServiceMonitor names, or ""."""
+    names = [name_of(monitor.value), *(value for one in selector.requirements for value in one.values)]
+    for process, job in JOB_OF.items():
+        is_named = any(f"-{name}".endswith(f"-{job}") for name in names)
+        if is_named and (not namespaces or namespace_of_process(process) in namespaces):
+            return process
+    return ""
+
+
+def _of_process(process: str, selector: LabelSelector, services: Sequence[Document]) -> Discovery:
+    """The targets of *process*, as endpoints of the first of *services*, or of one that *selector* would match."""
+    name = name_of(services[0].value) if services else "kubernetes" if "apiserver" in process else process
+    implied = {one.key: one.values[0] for one in selector.requirements if one.operator == "In" and one.values}
+    labels = labels_in(services[0]) if services else implied
+    meta = {f"{META}service_label_{label_name(key)}": value for key, value in labels.items()}
+    meta |= {f"{META}namespace": namespace_of_process(process), _SERVICE_NAME: name}
+    return Discovery(role="process", process=process, labels=meta)
+
+
+def _keep_target_port(endpoint: Part, fields: Sequence[str] = ("targetPort",)) -> list[Relabeling]:
+    """The relabeling that keeps the port of a container which the first of *fields* names, if any does."""
+    ports = [endpoint[name] for name in fields if endpoint[name].value][:1]
+    return [
+        keep(f"{META}pod_container_port_{'number' if isinstance(port.value, int) else 'name'}", port.text())
+        for port in ports
+    ]
+
+
+def _copied(role: str, keys: Sequence[str]) -> list[Relabeling]:
+    return [copy_label(f"{META}{role}_label_{label_name(key)}", label_name(key)) for key in keys]
+
+
+def _job_label(spec: Part) -> list[Relabeling]:
+    return [set_label("job", name)] if (name := spec["jobName"].text()) else []
+
+
+def _relabelings(*parts: Part) -> tuple[Relabeling, ...]:
+    return tuple(relabeling for part in parts for relabeling in relabelings_of(part, of_operator=True))

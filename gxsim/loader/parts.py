@@ -1,0 +1,115 @@
+"""A part of a document in the formats of Prometheus, read as the type that is asked for; errors name its place."""
+
+import re
+from collections.abc import Collection
+from dataclasses import dataclass
+from typing import Any
+
+from gxsim.errors import ScenarioError
+from gxsim.loader.documents import Document
+from gxsim.loader.fields import unknown_name
+from gxsim.units import duration_s
+
+# Whole numbers with their units in falling order (ParseDuration in prometheus/common model/time.go).
+_DURATION = re.compile(r"0|(?=.)(\d+y)?(\d+w)?(\d+d)?(\d+h)?(\d+m)?(\d+s)?(\d+ms)?", re.ASCII)
+_LONGEST_S = 2**63 / 1e9  # of Go's time.Duration
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """The *value* at *path* of *document*; None where it is absent. Each reading raises ScenarioError."""
+
+    document: Document
+    value: Any
+    path: tuple[str | int, ...] = ()
+
+    @classmethod
+    def of(cls, document: Document) -> "Part":
+        """The whole *document*."""
+        return cls(document, document.value)
+
+    @property
+    def source(self) -> str:
+        """Its ``file:line``."""
+        return self.document.at(self.path)
+
+    def __bool__(self) -> bool:
+        return self.value is not None
+
+    def __getitem__(self, name: str) -> "Part":
+        return Part(self.document, self._of_type(dict, "a mapping", {}).get(name), (*self.path, name))
+
+    def error(self, problem: str) -> ScenarioError:
+        """A ScenarioError with its file, line and path."""
+        return self.document.error(self.path, problem)
+
+    def names(self) -> list[str]:
+        """The names of its fields."""
+        return list(self._of_type(dict, "a mapping", {}))
+
+    def check_names(self, known: Collection[str]) -> None:
+        """Raise ScenarioError for a field that is not among *known*."""
+        for name in self.names():
+            if name not in known:
+                raise self[name].error(f"unknown field; {unknown_name(name, known)}")
+
+    def entries(self) -> list["Part"]:
+        """The items of a list."""
+        values = self._of_type(list, "a list", [])
+        return [Part(self.document, value, (*self.path, index)) for index, value in enumerate(values)]
+
+    def text(self, default: str = "") -> str:
+        """Any scalar as it is written, as Go reads one into a string."""
+        if isinstance(self.value, bool | int | float):
+            return self.document.text_at(self.path) or str(self.value).lower()
+        return str(self._of_type(str, "text", default))
+
+    def required_text(self, what: str) -> str:
+        """The same, which must not be empty; *what* says what it is."""
+        if not (text := self.text()):
+            raise self.error(f"expected {what}")
+        return text
+
+    def choice(self, known: Collection[str], default: str = "") -> str:
+        """One of the *known* words, whose letters are in lower case here and in any case in the document."""
+        if (word := self.text(default).lower()) not in known:
+            raise self.error(f"unknown value {self.text()!r}; {unknown_name(word, known)}")
+        return word
+
+    def texts(self) -> tuple[str, ...]:
+        """A list of texts."""
+        return tuple(entry.text() for entry in self.entries())
+
+    def labels(self) -> dict[str, str]:
+        """A mapping of texts."""
+        return {name: self[name].text() for name in self.names()}
+
+    def flag(self, *, default: bool = False) -> bool:
+        """A truth value."""
+        return bool(self._of_type(bool, "true or false", default))
+
+    def whole(self, default: int = 0) -> int:
+        """A whole number."""
+        return int(self._of_type(int, "a whole number", default))
+
+    def duration_s(self, default_s: float = 0.0) -> float:
+        """A duration of Prometheus in seconds."""
+        if self.value in (None, ""):
+            return default_s
+        text = self.text()
+        if len(text) > 40 or not _DURATION.fullmatch(text):
+            raise self.error(f"expected a duration such as 30s, 5m or 1h30m, got {text!r}")
+        try:
+            if (seconds := duration_s(text)) <= _LONGEST_S:
+                return seconds
+        except ValueError:
+            pass
+        raise self.error(f"expected at most 292 years, got {text!r}")
+
+    def _of_type(self, kind: type, expected: str, default: Any) -> Any:
+        if self.value is None:
+            return default
+        if type(self.value) is not kind:
+            got = {dict: "a mapping", list: "a list"}.get(type(self.value)) or repr(self.value)[:60]
+            raise self.error(f"expected {expected}, got {got}")
+        return self.value

@@ -1,0 +1,74 @@
+"""Relabelings as prometheus.yml and the objects of the operator write them, and those that gxsim adds."""
+
+import re
+
+from gxsim.loader.parts import Part
+from gxsim.model.labels import pattern_of
+from gxsim.model.prometheus import Relabeling
+from gxsim.model.selectors import LabelSelector
+
+META = "__meta_kubernetes_"
+# Config and its Validate in prometheus model/relabel/relabel.go.
+_WITH_TARGET = ("replace", "hashmod", "lowercase", "uppercase", "keepequal", "dropequal")
+_ACTIONS = (*_WITH_TARGET, "keep", "drop", "labelmap", "labeldrop", "labelkeep")
+
+
+def relabelings_of(part: Part, *, of_operator: bool = False) -> tuple[Relabeling, ...]:
+    """The list of relabelings in *part*; raises ScenarioError."""
+    sources, target = ("sourceLabels", "targetLabel") if of_operator else ("source_labels", "target_label")
+    return tuple(_relabeling(entry, sources, target) for entry in part.entries())
+
+
+def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
+    part.check_names((sources, target, "separator", "regex", "modulus", "replacement", "action"))
+    usual = Relabeling()
+    relabeling = Relabeling(
+        action=part["action"].choice(_ACTIONS, usual.action),
+        source_labels=part[sources].texts(),
+        separator=part["separator"].text(usual.separator),
+        regex=part["regex"].text(usual.regex),
+        target_label=part[target].text(),
+        replacement=part["replacement"].text(usual.replacement),
+        modulus=part["modulus"].whole(),
+    )
+    if relabeling.action in _WITH_TARGET and not relabeling.target_label:
+        raise part.error(f"the action {relabeling.action} needs the field {target!r}")
+    if relabeling.action == "hashmod" and relabeling.modulus <= 0:
+        raise part["modulus"].error("expected a whole number above 0")
+    try:
+        pattern_of(relabeling.regex)
+    except re.error as error:
+        raise part["regex"].error(f"not a regular expression: {error}") from None
+    return relabeling
+
+
+def label_name(key: str) -> str:
+    """The *key* of a label of Kubernetes as Prometheus names it (SanitizeLabelName in its util/strutil)."""
+    return re.sub(r"[^a-zA-Z0-9_]", "_", key)
+
+
+def keep(source: str, regex: str) -> Relabeling:
+    """The relabeling that keeps the targets whose label *source* matches."""
+    return Relabeling(action="keep", source_labels=(source,), regex=regex)
+
+
+def copy_label(source: str, target: str) -> Relabeling:
+    """The relabeling that gives the label *target* the value of *source*, where that has one."""
+    return Relabeling(source_labels=(source,), regex="(.+)", target_label=target)
+
+
+def set_label(target: str, value: str) -> Relabeling:
+    """The relabeling that gives the label *target* this *value*."""
+    return Relabeling(target_label=target, replacement=value)
+
+
+def keep_selected(role: str, selector: LabelSelector) -> list[Relabeling]:
+    """The relabelings that keep the targets whose pod or service, as *role* says, has labels that *selector* matches."""
+    relabelings = []
+    for requirement in selector.requirements:
+        name = label_name(requirement.key)
+        values = "|".join(map(re.escape, requirement.values)) if requirement.operator in ("In", "NotIn") else ".*"
+        action = "keep" if requirement.operator in ("In", "Exists") else "drop"
+        sources = f"{META}{role}_label_{name}", f"{META}{role}_labelpresent_{name}"
+        relabelings.append(Relabeling(action=action, source_labels=sources, regex=f"({values});true"))
+    return relabelings
