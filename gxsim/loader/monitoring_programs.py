@@ -2,15 +2,18 @@
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from gxsim.api.context import name_of, namespace_of
 from gxsim.loader.applied import HASH_LABEL, workload_key
+from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.monitoring_objects import Key, MonitoringObjects, StoredFile
 from gxsim.loader.pod_workloads import parents_of
 from gxsim.model.cluster import REPLACING_PODS, Cluster
+from gxsim.model.notes import ASSUMED
 from gxsim.model.pod import Container, PodTemplate
 from gxsim.model.prometheus import WorkloadName
 
@@ -61,6 +64,11 @@ class Program:
         """Those that are mounted at *path* or around it."""
         return [key for key, _ in self._holders_in(self._volume_at(path) or {})]
 
+    def holders_of(self, name: str) -> list[Key]:
+        """Those of the volume with this *name*."""
+        volumes = (volume for volume in self.template.volumes if volume.get("name") == name)
+        return [key for volume in volumes for key, _ in self._holders_in(volume)]
+
     def keeps_files_at(self, path: str) -> bool:
         """Whether the volume at *path* outlives the pod; a claim of a StatefulSet is among no volumes of a template."""
         volume = self._volume_at(path)
@@ -83,7 +91,11 @@ class Program:
         """Path, subPath and volume of each mount, the outer ones first."""
         volumes = {volume.get("name"): volume for volume in self.template.volumes}
         mounts = (
-            (str(mount.get("mountPath")).rstrip("/"), str(mount.get("subPath") or ""), volumes.get(mount.get("name"), {}))
+            (
+                str(mount.get("mountPath")).rstrip("/"),
+                str(mount.get("subPath") or ""),
+                volumes.get(mount.get("name"), {}),
+            )
             for mount in self.fields.get("volumeMounts") or ()
         )
         return sorted(mounts, key=lambda mount: len(mount[0]))
@@ -108,6 +120,16 @@ def programs_of(cluster: Cluster, signs: Signs) -> list[Program]:
         containers = (Program(workload, template, container, fields, source) for container, fields in pairs)
         programs += [program for program in containers if _has_signs(program, signs)][:1]
     return sorted(programs, key=lambda program: program.workload[1:])
+
+
+def pods_of_operator(objects: MonitoringObjects, owner: Document, programs: Sequence[Program]) -> Program | None:
+    """The one of *programs* that the operator runs for a Prometheus or Alertmanager; None, with a note, without it."""
+    key = namespace_of(owner.value), f"{owner.kind.lower()}-{name_of(owner.value)}"
+    program = next((program for program in programs if program.workload[1:] == key), None)
+    if program is None:
+        reason = f"the input lacks its StatefulSet {key[1]}; it is taken to always run"
+        objects.note(ASSUMED, subject_of(owner), reason, owner.source)
+    return program
 
 
 def _templates(cluster: Cluster) -> dict[WorkloadName, tuple[PodTemplate, str]]:

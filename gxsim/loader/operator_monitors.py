@@ -10,7 +10,7 @@ from functools import cached_property
 from gxsim.api.context import name_of, namespace_of
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.monitoring_objects import MonitoringObjects
-from gxsim.loader.operator_selection import labels_in, selector_of
+from gxsim.loader.operator_selection import REJECTED, labels_in, selector_of
 from gxsim.loader.parts import Part
 from gxsim.loader.prometheus_configuration import (
     NO_LIMIT,
@@ -21,7 +21,16 @@ from gxsim.loader.prometheus_configuration import (
     params_of,
     static_targets,
 )
-from gxsim.loader.relabelings import META, copy_label, keep, keep_selected, label_name, relabelings_of, set_label
+from gxsim.loader.relabelings import (
+    META,
+    copy_label,
+    keep,
+    keep_selected,
+    label_name,
+    regex_of,
+    relabelings_of,
+    set_label,
+)
 from gxsim.loader.stock_jobs import JOB_OF, NODE_NAME, namespace_of_process
 from gxsim.model.cluster import Service
 from gxsim.model.notes import NO_EFFECT
@@ -31,7 +40,6 @@ from gxsim.model.selectors import LabelSelector
 from gxsim.units import listed
 
 MONITORS = ("ServiceMonitor", "PodMonitor", "Probe", "ScrapeConfig")
-REJECTED = "the operator rejects it"
 _NOT_ENDED = Relabeling(action="drop", source_labels=(f"{META}pod_phase",), regex="(Failed|Succeeded)")
 _OF_POD = (
     copy_label(f"{META}namespace", "namespace"),
@@ -93,7 +101,11 @@ class MonitorReader:
             if process:
                 chosen = [copy_label(NODE_NAME, "node")] if process == KUBELET else []
             else:
-                port = [keep_port(role, name)] if (name := endpoint["port"].text()) else _keep_target_port(endpoint)
+                port = (
+                    [keep_port(role, regex_of(endpoint["port"]))]
+                    if endpoint["port"].value
+                    else _keep_target_port(endpoint)
+                )
                 chosen = [*keep_selected("service", selector), *port]
             labels = [
                 *_copied("service", spec["targetLabels"].texts()),
@@ -259,7 +271,7 @@ def _keep_target_port(endpoint: Part, fields: Sequence[str] = ("targetPort",)) -
     """The relabeling that keeps the port of a container which the first of *fields* names, if any does."""
     ports = [endpoint[name] for name in fields if endpoint[name].value][:1]
     return [
-        keep(f"{META}pod_container_port_{'number' if isinstance(port.value, int) else 'name'}", port.text())
+        keep(f"{META}pod_container_port_{'number' if isinstance(port.value, int) else 'name'}", regex_of(port))
         for port in ports
     ]
 

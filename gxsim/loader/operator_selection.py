@@ -13,6 +13,7 @@ from gxsim.model.notes import NO_EFFECT
 from gxsim.model.selectors import LabelSelector, Requirement
 from gxsim.model.webhook import NAMESPACE_LABEL
 
+REJECTED = "the operator rejects it"
 _OPERATORS = {name.lower(): name for name in ("In", "NotIn", "Exists", "DoesNotExist")}
 _FIELDS = {  # how the names of the two selectors for a kind begin
     "PrometheusRule": "rule",

@@ -26,7 +26,7 @@ def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
         action=part["action"].choice(_ACTIONS, usual.action),
         source_labels=part[sources].texts(),
         separator=part["separator"].text(usual.separator),
-        regex=part["regex"].text(usual.regex),
+        regex=regex_of(part["regex"]),
         target_label=part[target].text(),
         replacement=part["replacement"].text(usual.replacement),
         modulus=part["modulus"].whole(),
@@ -35,11 +35,17 @@ def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
         raise part.error(f"the action {relabeling.action} needs the field {target!r}")
     if relabeling.action == "hashmod" and relabeling.modulus <= 0:
         raise part["modulus"].error("expected a whole number above 0")
-    try:
-        pattern_of(relabeling.regex)
-    except re.error as error:
-        raise part["regex"].error(f"not a regular expression: {error}") from None
     return relabeling
+
+
+def regex_of(part: Part, required: str = "") -> str:
+    """The regular expression in *part*, which must be there if *required* says what it is; raises ScenarioError."""
+    regex = part.required_text(required) if required else part.text(Relabeling().regex)
+    try:
+        pattern_of(regex)
+    except re.error as error:
+        raise part.error(f"not a regular expression: {error}") from None
+    return regex
 
 
 def label_name(key: str) -> str:
@@ -63,7 +69,7 @@ def set_label(target: str, value: str) -> Relabeling:
 
 
 def keep_selected(role: str, selector: LabelSelector) -> list[Relabeling]:
-    """The relabelings that keep the targets whose pod or service, as *role* says, has labels that *selector* matches."""
+    """The relabelings that keep the targets whose pod or service, as *role* says, *selector* matches."""
     relabelings = []
     for requirement in selector.requirements:
         name = label_name(requirement.key)

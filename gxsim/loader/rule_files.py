@@ -22,7 +22,7 @@ _OF_ALERT = ("for", "keep_firing_for", "annotations")
 _OF_RULE = ("alert", "record", "expr", "labels", *_OF_ALERT)
 
 
-def read_rule_file(path: str | Path) -> tuple[RuleGroup, ...]:
+def read_rule_file(path: str | Path, query_offset_s: float = 0.0) -> tuple[RuleGroup, ...]:
     """The groups of a rule file, or of the PrometheusRule objects in a file; raises ScenarioError."""
     if Path(path).is_file() and not Path(path).stat().st_size:
         return ()
@@ -34,7 +34,7 @@ def read_rule_file(path: str | Path) -> tuple[RuleGroup, ...]:
     with_rules = [document for document in documents if document.kind in ("", PROMETHEUS_RULE)]
     if documents and not with_rules:
         raise documents[0].error((), f"expected groups of rules or a {PROMETHEUS_RULE}, got a {documents[0].kind}")
-    return tuple(group for document in with_rules for group in rule_groups(document))
+    return tuple(group for document in with_rules for group in rule_groups(document, query_offset_s))
 
 
 def rule_groups(document: Document, query_offset_s: float = 0.0) -> tuple[RuleGroup, ...]:

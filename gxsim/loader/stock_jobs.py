@@ -53,7 +53,9 @@ def stock_jobs(cluster: Cluster, prometheus: Program | None) -> list[ScrapeConfi
     exporters = programs_of(cluster, Signs(rf"(.*-)?{NODE_EXPORTER}"))
     of_objects = programs_of(cluster, Signs(rf"(.*-)?{KUBE_STATE_METRICS}"))[:1]
     nodes = _of_pods(NODE_EXPORTER, exporters[:1], 9100) or [_of_process(NODE_EXPORTER, NODE_EXPORTER, "monitoring")]
-    objects = _of_pods(KUBE_STATE_METRICS, of_objects, 8080) or [_of_process(KUBE_STATE_METRICS, KUBE_STATE_METRICS, "")]
+    objects = _of_pods(KUBE_STATE_METRICS, of_objects, 8080) or [
+        _of_process(KUBE_STATE_METRICS, KUBE_STATE_METRICS, "")
+    ]
     by_node = copy_label(f"{META}pod_node_name" if exporters else NODE_NAME, "instance")
     own_labels = Relabeling(action="labeldrop", regex="pod|namespace")
     itself = Discovery(role="static", targets=("localhost:9090",), labels={"namespace": "monitoring"})
@@ -135,7 +137,9 @@ def _of_pods(name: str, programs: Sequence[Program], port: int) -> list[ScrapeCo
         _job(
             name,
             Discovery(role="pod", namespaces=(program.workload.namespace,)),
-            keep(f"{META}pod_name", re.escape(program.workload.name) + _NAME_OF_POD.get(program.workload.kind, "-[^-]+")),
+            keep(
+                f"{META}pod_name", re.escape(program.workload.name) + _NAME_OF_POD.get(program.workload.kind, "-[^-]+")
+            ),
             keep(f"{META}pod_container_name", program.container.name),
             keep(f"{META}pod_phase", "Running"),
             address,

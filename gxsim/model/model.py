@@ -226,20 +226,12 @@ class Monitoring:
     """Prometheus and Alertmanager: how often one looks, and when the other tells."""
 
     scrape_interval_s: float = spec(60.0, doc="Period of the scrapes", gt=0)
-    evaluation_interval_s: float = spec(
-        60.0, doc="Period at which alerting rules are evaluated", gt=0
-    )
+    evaluation_interval_s: float = spec(60.0, doc="Period at which alerting rules are evaluated", gt=0)
     jobs: tuple[ScrapeJob, ...] = spec((), doc="Jobs with their own period")
     group_by: tuple[str, ...] = spec((), doc="Labels that put alerts into one notification")
-    group_wait_s: float = spec(
-        30.0, doc="From a group's first alert to its first notification", ge=0
-    )
-    group_interval_s: float = spec(
-        300.0, doc="Between notifications of a group that changed", gt=0
-    )
-    repeat_interval_s: float = spec(
-        14400.0, doc="Between notifications of a group that did not", gt=0
-    )
+    group_wait_s: float = spec(30.0, doc="From a group's first alert to its first notification", ge=0)
+    group_interval_s: float = spec(300.0, doc="Between notifications of a group that changed", gt=0)
+    repeat_interval_s: float = spec(14400.0, doc="Between notifications of a group that did not", gt=0)
     routes: tuple[AlertRoute, ...] = spec((), doc="Who is notified of what")
     store: SampleStore | None = spec(None, doc="Where samples are stored")
     prometheus_version: int | None = spec(

@@ -1,0 +1,170 @@
+"""The Alertmanagers of an input, each with its routes: those of the operator, of other workloads, and of files."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, replace
+
+from gxsim.api.context import name_of, namespace_of
+from gxsim.loader.alertmanager_configuration import routing_of
+from gxsim.loader.configuration_files import configuration_file
+from gxsim.loader.documents import Document, subject_of
+from gxsim.loader.monitoring_files import ALERTMANAGER
+from gxsim.loader.monitoring_objects import MonitoringObjects, StoredFile
+from gxsim.loader.monitoring_programs import ALERTMANAGER_SIGNS, Program, pods_of_operator, programs_of
+from gxsim.loader.operator_routes import Object, default_configuration, merged, translated
+from gxsim.loader.operator_selection import REJECTED, note_unselected, selected
+from gxsim.loader.parts import Part
+from gxsim.model.alertmanager import Routing
+from gxsim.model.notes import ASSUMED, NO_EFFECT
+
+CONFIG = "AlertmanagerConfig"
+_PATH = "/etc/alertmanager/alertmanager.yml"  # in the command of its image
+_KEY = "alertmanager.yaml"  # in the Secret of an Alertmanager of the operator
+_STRATEGIES = ("onnamespace", "onnamespaceexceptforalertmanagernamespace", "none")
+_REFUSED = "Alertmanager refuses it, and who is notified is unknown"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class AlertmanagerServer:
+    """An Alertmanager; *program* is None where the input lacks its pods, *routing* where it lacks its configuration."""
+
+    subject: str
+    namespace: str = ""
+    program: Program | None = None
+    routing: Routing | None = None
+
+
+def alertmanager_servers(objects: MonitoringObjects, files: Sequence[Document]) -> list[AlertmanagerServer]:
+    """The Alertmanagers of *objects*; the last of the plain *files* takes the place of their configurations.
+
+    Raises ScenarioError for such a file.
+    """
+    for file in files[:-1]:
+        objects.note(NO_EFFECT, file.file, f"{files[-1].file} is taken as the {ALERTMANAGER}", first=True)
+    reader = _Reader(objects, files[-1] if files else None)
+    programs, owners = programs_of(objects.cluster, ALERTMANAGER_SIGNS), objects.of_kind("Alertmanager")
+    servers = [reader.of_operator(owner, pods_of_operator(objects, owner, programs)) for owner in owners]
+    taken = {server.program for server in servers}
+    servers += [reader.of_program(program) for program in programs if program not in taken]
+    servers = servers or reader.without_pods()
+    if owners:
+        note_unselected(objects, owners, CONFIG)
+    for stored in objects.unused_files(ALERTMANAGER):
+        objects.note(NO_EFFECT, stored.subject, "no Alertmanager of the input reads it", stored.source)
+    return servers
+
+
+@dataclass(frozen=True, slots=True)
+class _Reader:
+    """Reads Alertmanagers from *objects*; *given* is the configuration that the user names in place of theirs."""
+
+    objects: MonitoringObjects
+    given: Document | None
+
+    def of_operator(self, owner: Document, program: Program | None) -> AlertmanagerServer:
+        server = AlertmanagerServer(subject=subject_of(owner), namespace=namespace_of(owner.value), program=program)
+        with self.objects.refusals_noted(server.subject, REJECTED):
+            return replace(server, routing=self._routing_of_operator(owner))
+        self.objects.used.update(self.objects.of_kind(CONFIG))
+        return server
+
+    def of_program(self, program: Program) -> AlertmanagerServer:
+        path = program.options.get("config.file") or _PATH
+        file = None if self.given else configuration_file(self.objects, program, path, ALERTMANAGER)
+        routing = self._routing(file, self._unowned_parts(program.subject))
+        return AlertmanagerServer(
+            subject=program.subject, namespace=program.workload.namespace, program=program, routing=routing
+        )
+
+    def without_pods(self) -> list[AlertmanagerServer]:
+        """The Alertmanager of a configuration that no workload or object of the operator has, if there is one."""
+        file = None if self.given else next(iter(self.objects.unused_files(ALERTMANAGER)), None)
+        if not (file or self.given or self.objects.of_kind(CONFIG)):
+            return []
+        self.objects.note(ASSUMED, "Alertmanager", "the input has none; one is assumed that always runs")
+        routing = self._routing(file, self._unowned_parts("the Alertmanager"))
+        return [AlertmanagerServer(subject="Alertmanager", routing=routing)]
+
+    def _routing_of_operator(self, owner: Document) -> Routing | None:
+        spec, namespace, name = Part.of(owner)["spec"], namespace_of(owner.value), name_of(owner.value)
+        secret = "Secret", namespace, spec["configSecret"].text() or f"alertmanager-{name}"
+        file = self.objects.files(secret).get(_KEY)
+        generated = list(self.objects.files(("Secret", namespace, f"alertmanager-{name}-generated")).values())
+        self.objects.used.update(generated)
+        configs = selected(self.objects, owner, CONFIG)
+        root = self._root(spec["alertmanagerConfiguration"]["name"], namespace)
+        strategy = spec["alertmanagerConfigMatcherStrategy"]["type"].choice(_STRATEGIES, _STRATEGIES[0])
+        free = {"none": {namespace_of(one.value) for one in configs}, _STRATEGIES[1]: {namespace}}.get(strategy, ())
+        parts = self._parts([config for config in configs if config is not root], free)
+        if root and not self.given:
+            base = translated(root, is_confined=False)
+            routing_of(base, root.source)
+            return routing_of(merged(base, parts), root.source)
+        if file or self.given:
+            return self._routing(file, parts)
+        if whole := next((one for one in generated if one.format == ALERTMANAGER), None):
+            return self._routing(whole, ())
+        if others := self.objects.files(secret):
+            self.objects.used.update(others.values())
+            reason = f"the operator reads the key {_KEY}, which it lacks, and writes a route to no receiver"
+            self.objects.note(NO_EFFECT, f"Secret {namespace}/{secret[2]}", reason, owner.source, first=True)
+            return routing_of(merged(default_configuration(), parts), owner.source)
+        self.objects.note_lacking(secret, f"the {ALERTMANAGER}")
+        return self._routing(None, parts)
+
+    def _root(self, name: Part, namespace: str) -> Document | None:
+        """The AlertmanagerConfig with this *name*, which takes the place of the Secret."""
+        for config in self.objects.of_kind(CONFIG) if name else ():
+            if (namespace_of(config.value), name_of(config.value)) == (namespace, name.text()):
+                self.objects.used.add(config)
+                return config
+        if name:
+            raise name.error(f"the input has no {CONFIG} {namespace}/{name.text()}; add it with -f")
+        return None
+
+    def _routing(self, file: StoredFile | None, parts: Sequence[Object]) -> Routing | None:
+        """The routes of the given configuration, or else of *file*, after those of *parts*."""
+        self.objects.used.update(filter(None, [file]))
+        if self.given:
+            if file:
+                self.objects.note(NO_EFFECT, file.subject, f"{self.given.file} is taken in its place", file.source)
+            return _with_parts(self.given, parts)
+        if file is None:
+            return routing_of(merged(default_configuration(), parts), "") if parts else None
+        with self.objects.refusals_noted(file.subject, _REFUSED):
+            return _with_parts(file.document, () if _is_generated(file) else parts)
+        return None
+
+    def _unowned_parts(self, subject: str) -> list[Object]:
+        """The AlertmanagerConfigs of an input that has no Alertmanager object to select them."""
+        configs = [] if self.objects.of_kind("Alertmanager") else self.objects.of_kind(CONFIG)
+        for config in configs:
+            reason = f"the input has no Alertmanager object that says what is selected; taken as a part of {subject}"
+            self.objects.note(ASSUMED, subject_of(config), reason, config.source)
+        return self._parts(configs, ())
+
+    def _parts(self, configs: Sequence[Document], free: Collection[str]) -> list[Object]:
+        """Those of *configs* that the operator accepts; those in the namespaces *free* get no matcher added."""
+        parts = []
+        for config in configs:
+            with self.objects.refusals_noted(subject_of(config), REJECTED):
+                namespace = namespace_of(config.value)
+                part = translated(config, is_confined=namespace not in free)
+                routing_of(merged(default_configuration(), [part]), config.source)
+                parts.append(part)
+                if "route" in part and namespace not in free:
+                    reason = (
+                        f'the operator adds namespace="{namespace}" to its route, so that no other alert takes it; '
+                        "alertmanagerConfigMatcherStrategy: {type: None} in the Alertmanager leaves that out"
+                    )
+                    self.objects.note(ASSUMED, subject_of(config), reason, config.source)
+        return parts
+
+
+def _is_generated(file: StoredFile) -> bool:
+    """Whether the operator wrote *file*, so that it has the AlertmanagerConfigs in it."""
+    return name_of(file.holder.value).endswith("-generated")
+
+
+def _with_parts(document: Document, parts: Sequence[Object]) -> Routing:
+    routing = routing_of(document.value, document.source, at=document.at)
+    return routing_of(merged(document.value, parts), document.source) if parts else routing
