@@ -31,11 +31,11 @@ def alertmanagers_for(
         objects.note(NO_EFFECT, f"alerts of {sender.subject}", reason, sender.source, first=True)
     found: dict[AlertmanagerServer | None, Alertmanager] = {}
     for entry in sender.alerting:
-        for server, targets in _meant(objects, sender, entry, servers):
-            earlier = found[server].targets if server in found else None
+        for meant, targets in _meant(objects, sender, entry, servers):
+            earlier = found[meant].targets if meant in found else None
             if earlier and targets and earlier.relabelings == targets.relabelings:
                 targets = replace(earlier, discoveries=(*earlier.discoveries, *targets.discoveries))
-            found[server] = _alertmanager(server, targets) if server else Alertmanager(routing=None)
+            found[meant] = _alertmanager(meant, targets) if meant else Alertmanager(routing=None)
     return tuple(found.values())
 
 

@@ -70,9 +70,8 @@ class StatedMonitoring:
         if not monitoring.routes:
             return None
         waits_s = monitoring.group_wait_s, monitoring.group_interval_s, monitoring.repeat_interval_s
-        names = dict.fromkeys(route.receiver for route in monitoring.routes)
-        receivers = [{"name": "null"}] * ("null" not in names)
-        receivers += [{"name": name, "webhook_configs": [{}] * (name != "null")} for name in names]
+        names = dict.fromkeys(("null", *(route.receiver for route in monitoring.routes)))
+        receivers = [{"name": name, "webhook_configs": [] if name == "null" else [{}]} for name in names]
         route = {
             "receiver": "null",
             "group_by": list(monitoring.group_by),

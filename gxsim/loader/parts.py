@@ -12,6 +12,7 @@ from gxsim.units import duration_s
 
 # Whole numbers with their units in falling order (ParseDuration in prometheus/common model/time.go).
 _DURATION = re.compile(r"0|(?=.)(\d+y)?(\d+w)?(\d+d)?(\d+h)?(\d+m)?(\d+s)?(\d+ms)?", re.ASCII)
+_COLLECTIONS: dict[type, str] = {dict: "a mapping", list: "a list"}
 _LONGEST_S = 2**63 / 1e9  # of Go's time.Duration
 
 
@@ -110,6 +111,6 @@ class Part:
         if self.value is None:
             return default
         if type(self.value) is not kind:
-            got = {dict: "a mapping", list: "a list"}.get(type(self.value)) or repr(self.value)[:60]
+            got = _COLLECTIONS.get(type(self.value)) or repr(self.value)[:60]
             raise self.error(f"expected {expected}, got {got}")
         return self.value
