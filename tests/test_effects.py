@@ -113,8 +113,6 @@ spec:
     )
     notes = [note for note in case_of(model).notes if note.category == NO_EFFECT]
     assert [(note.subject, note.reason, note.source.rpartition(":")[2]) for note in notes] == [
-        ("monitoring.repeatInterval", "alerts are not evaluated", "4"),
-        ("alerts", "alerts are not evaluated", "7"),
         ("controlPlane.podMaxBackoff", POD_BACKOFF, "5"),
     ]
 
