@@ -1,5 +1,6 @@
 """The ConfigMap or Secret that has the configuration of a Prometheus or Alertmanager."""
 
+from gxsim.api.context import name_of
 from gxsim.loader.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.loader.monitoring_programs import Program
 from gxsim.model.notes import ASSUMED, UNKNOWN
@@ -26,18 +27,10 @@ def _unmounted(objects: MonitoringObjects, program: Program, file_format: str) -
     files = [file for file in objects.unused_files(file_format) if file.namespace == namespace]
     if not files:
         return None
-    file = min(files, key=lambda file: file.holder.value["metadata"].get("name") != name)
-    if not is_of_operator(program) or file.holder.value["metadata"].get("name") != name:
-        reason = f"taken as the configuration of {program.subject}, whose pods do not mount it"
-        objects.note(ASSUMED, file.subject, reason, file.source)
+    file = min(files, key=lambda file: name_of(file.holder.value) != name)
+    reason = f"taken as the configuration of {program.subject}, whose pods do not mount it"
+    objects.note(ASSUMED, file.subject, reason, file.source)
     return file
-
-
-def is_of_operator(program: Program) -> bool:
-    """Whether the pods of *program* have the volume into which the reloader of the operator writes."""
-    return any(volume.get("name") == "config-out" for volume in program.template.volumes) or any(
-        name.endswith("-generated") for _, _, name in program.holders
-    )
 
 
 def _note_lacking(objects: MonitoringObjects, program: Program, path: str, file_format: str) -> None:
@@ -45,5 +38,5 @@ def _note_lacking(objects: MonitoringObjects, program: Program, path: str, file_
     if lacking := [key for key in holders if not objects.files(key)]:
         objects.note_lacking(lacking[0], f"the {file_format}")
     else:
-        reason = f"no ConfigMap or Secret of the input has its {path}; name that file with -f"
+        reason = "no ConfigMap or Secret of the input has it; name that object, or the plain file, with -f"
         objects.note(UNKNOWN, f"configuration of {program.subject}", reason, program.source, first=True)

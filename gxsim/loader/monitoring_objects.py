@@ -136,10 +136,11 @@ class MonitoringObjects:
 
 def _is_needed(document: Document) -> bool:
     if document.kind in OPERATOR_KINDS:
-        is_of_group = str(document.value.get("apiVersion")).startswith(f"{OPERATOR_GROUP}/")
+        has_spec = "spec" in document.value  # of which a snapshot keeps nothing
+        is_read = has_spec and str(document.value.get("apiVersion")).startswith(f"{OPERATOR_GROUP}/")
     else:
-        is_of_group = document.kind in (*CONFIGURING_KINDS, "Service") and document.value.get("apiVersion") == "v1"
-    return is_of_group and isinstance(document.value.get("metadata"), dict)
+        is_read = document.kind in (*CONFIGURING_KINDS, "Service") and document.value.get("apiVersion") == "v1"
+    return is_read and isinstance(document.value.get("metadata"), dict)
 
 
 def _files_in(holder: Document) -> dict[str, StoredFile]:

@@ -33,6 +33,9 @@ from gxsim.model.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.prometheus import OPERATOR_KINDS, MonitoringSetup, Prometheus
 from gxsim.units import counted, listed
 
+# Those that the operator has had since 0.43; kubectl writes nothing if the server lacks one.
+_RESOURCES = "prometheuses,prometheusrules,servicemonitors,podmonitors,probes,alertmanagers,alertmanagerconfigs"
+
 
 def monitoring_setup(case: Case) -> MonitoringSetup:
     """Each Prometheus of *case*; none where the input has neither one nor any rule.
@@ -44,6 +47,7 @@ def monitoring_setup(case: Case) -> MonitoringSetup:
     files = {name: list[Document]() for name in (RULES, PROMETHEUS, ALERTMANAGER)}
     for document in case.monitoring_files:
         files[format_of(document.value, is_meant=True)].append(document)
+    _note_lacking_objects(objects, case)
     servers = list(_servers(objects, files[PROMETHEUS]))
     added = _added_groups(objects, servers, files[RULES])
     added += stated.groups([*_groups_of(servers), *added], objects.notes)
@@ -86,6 +90,16 @@ def _servers(objects: MonitoringObjects, files: Sequence[Document]) -> Iterator[
         for stored in objects.unused_files(PROMETHEUS):
             server = _without_pods(objects, stored.subject)
             yield of_stored_file(objects, replace(server, defaults=ScrapeDefaults(namespace=stored.namespace)), stored)
+
+
+def _note_lacking_objects(objects: MonitoringObjects, case: Case) -> None:
+    """Say how the objects of the operator are added, where the input has a trace of a Prometheus and lacks its spec."""
+    is_owned = any(workload.owner and workload.owner.kind == "Prometheus" for workload in case.cluster.workloads)
+    is_named = any(one.kind in OPERATOR_KINDS and "spec" not in one.value for one in case.objects)
+    if (is_owned or is_named) and not objects.of_kind("Prometheus"):
+        command = f"kubectl get {_RESOURCES} -A -o yaml > monitoring.yaml, then -f monitoring.yaml"
+        reason = f"they have the rules and the jobs, and the input lacks their contents; add them: {command}"
+        objects.note(UNKNOWN, "objects of the Prometheus operator", reason, first=True)
 
 
 def _evaluates_rules(objects: MonitoringObjects, program: Program) -> bool:
