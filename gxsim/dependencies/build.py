@@ -296,7 +296,7 @@ def _of_dns(workloads: Workloads, named: Sequence[Dependency], dns: Sequence[Ver
     """
     for service in dns:
         yield Dependency(source=DNS, target=service, why="it answers name lookups")
-        asking = {workload for workload, templates in workloads.templates.items() if _asks_cluster_dns(templates[0])}
+        asking = {workload for workload, templates in workloads.templates.items() if asks_cluster_dns(templates[0])}
         asking -= set(workloads.backends[service])
         by_name = [d for d in named if d.source in asking and d.target.kind in (SERVICE, *HOSTS)]
         for workload in dict.fromkeys(d.source for d in by_name if d.kind in (ANSWER, READY, ALIVE)):
@@ -307,7 +307,7 @@ def _of_dns(workloads: Workloads, named: Sequence[Dependency], dns: Sequence[Ver
             yield Dependency(source=workload, target=DNS, kind=START, why=why, certain=workload in stated)
 
 
-def _asks_cluster_dns(template: PodTemplate) -> bool:
+def asks_cluster_dns(template: PodTemplate) -> bool:
     """Whether pods of *template* send lookups to the cluster's DNS (getPodDNSType in pkg/kubelet/network/dns)."""
     policy = (template.manifest.get("spec") or {}).get("dnsPolicy")
     return policy == "ClusterFirstWithHostNet" or not (template.host_network or policy in ("Default", "None"))

@@ -190,7 +190,7 @@ class References:
 
     def _reference(self, host: Host, template: PodTemplate, setting: str, why: str) -> Iterator[Reference]:
         """The reference that *host* is, if any."""
-        service = self._service_of(host, template.namespace)
+        service = self.service_of(host, template.namespace)
         if service is None and not host.certain:
             return
         ports = {host.port} if host.port or service is None else {port.port for port in service.ports}
@@ -207,7 +207,7 @@ class References:
             )
             yield Reference(service.namespace, service.name, kind, why, setting, pods=_pods(host, service), port=port)
 
-    def _service_of(self, host: Host, namespace: str) -> Service | None:
+    def service_of(self, host: Host, namespace: str) -> Service | None:
         """The Service that *host* resolves to in pods of *namespace*: ``db``, ``db.shop.svc``, ``db-0.db.shop``.
 
         Source: kubernetes/dns docs/specification.md, and the search list of a pod's resolv.conf.
@@ -241,7 +241,7 @@ class References:
         """The Services without which an init container does not end."""
         for wait in _waits(settings.command):
             for host in self._hosts_in(wait, "", template.namespace):
-                service = self._service_of(host, template.namespace)
+                service = self.service_of(host, template.namespace)
                 if service is None or service.selects(template) or (service.namespace, service.name) == _API:
                     continue
                 # Only the names of headless Services and of pods cease to resolve without ready endpoints.

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from gxsim.model.prometheus import Prometheus
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import Signal
 
@@ -15,6 +16,7 @@ class Endpoint(NamedTuple):
 
     A pod that runs such a process, as the static pod of an API server does, has all four. A process with neither pod
     nor node runs outside the cluster. *image* is that of the container, *target* the parameter of a probe.
+    *prometheus* is set where a Prometheus scrapes itself or another of its replicas.
     """
 
     pod: int = NONE
@@ -25,6 +27,7 @@ class Endpoint(NamedTuple):
     port: int = 0
     path: str = "/metrics"
     target: str = ""
+    prometheus: Prometheus | None = None
 
 
 class Exposed(NamedTuple):

@@ -10,7 +10,7 @@ import numpy as np
 
 from gxsim.dependencies.health import Health
 from gxsim.loader.case import Case
-from gxsim.monitoring.signals import Signal, steps
+from gxsim.monitoring.signals import Signal, constant, steps
 from gxsim.observe.table import Table
 from gxsim.promql.series import Floats
 from gxsim.state import ClusterState
@@ -50,7 +50,15 @@ class Run:
 
     def column(self, quantity: str, row: int) -> Signal:
         """A quantity of the Timeline, such as ``pod_ready``, of one pod or node."""
-        return self.once(_column, quantity, row)
+        at_start, changing = self.once(_steady, quantity)
+        return self.once(_column, quantity, row) if row in changing else constant(at_start[row])
+
+    def column_in(self, quantity: str, row: int, *values: float) -> Signal:
+        """1 while that quantity has one of *values*."""
+        column = self.column(quantity, row)
+        if len(column.values) == 1:
+            return constant(float(column.values.item() in values))
+        return steps(column.times_s, np.isin(column.values, values))
 
     def level(self, *key: str, before: float = 0.0) -> Signal:
         """A level of the Timeline, and *before* until it is first recorded."""
@@ -68,6 +76,12 @@ class Run:
     def time_s(self, unix_ms: int) -> float:
         """The time of the run that *unix_ms* is."""
         return (unix_ms - self.unix_ms(0.0)) / 1000
+
+
+def _steady(run: Run, quantity: str) -> tuple[list[float], set[int]]:
+    """The values of all rows at 0, and the rows that change later."""
+    changes = run.timeline.changes(quantity)
+    return run.timeline.at(quantity, 0.0).astype(float).tolist(), set(changes.rows[changes.times_s > 0].tolist())
 
 
 def _column(run: Run, quantity: str, row: int) -> Signal:

@@ -14,7 +14,8 @@ from gxsim.promql.store import Store
 class Target:
     """*labels* are those after relabeling. *listed* is 1 while discovery lists it, *up* while a scrape succeeds.
 
-    Without *exporters* gxsim does not know which metrics it has besides ``up``.
+    A scrape needs the Prometheus to run, too. Without *exporters* gxsim does not know which metrics it has
+    besides ``up``.
     """
 
     job: ScrapeConfig
@@ -30,7 +31,8 @@ class Scraped:
 
     *lives_s* has the start and the end of each process of the replica, in seconds of the run; the first may start at
     ``-HISTORY_S``, and one that outlasts the run ends at infinity. *pods* has the row of the pod of each; it is empty
-    where the input lacks the pods. *name* is that of the first pod, else of the Prometheus.
+    where the input lacks the pods. *name* is that of the first pod, else of the Prometheus. A replica that does not
+    keep its data is one of these for each of its pods.
     """
 
     prometheus: Prometheus

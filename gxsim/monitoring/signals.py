@@ -1,6 +1,7 @@
 """Signals: what a program would answer for a metric at any moment, as straight pieces between change-points."""
 
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 from typing import NamedTuple
 
 import numpy as np
@@ -31,6 +32,11 @@ class Signal(NamedTuple):
         piece = self.pieces_at(times_s)
         return self.values[piece] + self.slopes[piece] * (np.asarray(times_s) - self.times_s[piece])
 
+    @property
+    def is_never(self) -> bool:
+        """Whether none of its steps is above 0."""
+        return not (self.values[0] > 0 if len(self.values) == 1 else (self.values > 0).any())
+
     def scaled(self, factor: float, offset: float = 0.0) -> "Signal":
         """*factor* times the signal, plus *offset*."""
         return Signal(self.times_s, self.values * factor + offset, self.slopes * factor)
@@ -46,14 +52,22 @@ class Signal(NamedTuple):
 
     def intervals(self, until_s: float = np.inf) -> list[tuple[float, float]]:
         """From when to when its steps are above 0."""
+        if len(self.values) == 1:
+            return [(-HISTORY_S, until_s)] if self.values[0] > 0 else []
         edges = np.flatnonzero(np.diff(self.values > 0, prepend=False, append=False))
         bounds = np.append(self.times_s, until_s)[edges].tolist()
         return list(zip(bounds[::2], bounds[1::2], strict=True))
 
 
+@lru_cache(maxsize=4096)
 def constant(value: float) -> Signal:
-    """*value* at all times."""
-    return Signal(np.array([-HISTORY_S]), np.array([value], float), np.zeros(1))
+    """*value* at all times; its arrays are shared and cannot be written."""
+    columns = np.array([[-HISTORY_S], [value], [0.0]], float)
+    columns.flags.writeable = False
+    return Signal(*columns)
+
+
+ALWAYS, NEVER = constant(1.0), constant(0.0)
 
 
 def steps(times_s: ArrayLike, values: ArrayLike, before: float = 0.0) -> Signal:
@@ -78,9 +92,33 @@ def within(intervals: Iterable[tuple[float, float]]) -> Signal:
 
 def combined(function: Callable[..., ArrayLike], *signals: Signal) -> Signal:
     """The steps of *function* of the steps of *signals*; it gets one array for each."""
+    if all(len(signal.values) == 1 for signal in signals):
+        return constant(np.asarray(function(*(signal.values for signal in signals)), float).item())
     times_s = np.unique(np.concatenate([signal.times_s for signal in signals]))
     values = np.asarray(function(*(signal.at(times_s) for signal in signals)), float)
     return _without_repeats(Signal(times_s, values, np.zeros(len(times_s))))
+
+
+def all_of(*conditions: Signal) -> Signal:
+    """1 while all *conditions*, which are 0 or 1, are 1."""
+    return _joined(np.minimum, conditions, ALWAYS)
+
+
+def any_of(*conditions: Signal) -> Signal:
+    """1 while one of *conditions*, which are 0 or 1, is 1."""
+    return _joined(np.maximum, conditions, NEVER)
+
+
+def _joined(function: np.ufunc, conditions: Iterable[Signal], neutral: Signal) -> Signal:
+    changing = []
+    for condition in conditions:
+        if len(condition.values) > 1:
+            changing.append(condition)
+        elif condition is not neutral and condition.values[0] != neutral.values[0]:
+            return condition
+    if len(changing) < 2:
+        return changing[0] if changing else neutral
+    return combined(lambda *values: function.reduce(values), *changing)
 
 
 def total(signals: Iterable[Signal]) -> Signal:

@@ -1,0 +1,65 @@
+"""The replicas of a Prometheus over a run: which pod continues which, and when each process runs."""
+
+import math
+from itertools import pairwise
+from typing import NamedTuple
+
+from gxsim.dependencies.graph import Vertex
+from gxsim.model.prometheus import Prometheus, WorkloadName
+from gxsim.monitoring.exporter import NONE
+from gxsim.monitoring.reachability import runs
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import HISTORY_S
+
+
+class Life(NamedTuple):
+    """One process in the pod in row *pod*, or ``NONE``, from its start to its end, which may be infinite."""
+
+    from_s: float
+    to_s: float
+    pod: int
+
+
+Replica = tuple[Life, ...]
+THROUGHOUT = (-HISTORY_S, math.inf)
+
+
+def pods_of(run: Run, workload: WorkloadName | None) -> list[int]:
+    """Rows of all pods that *workload* has in *run*."""
+    return run.health.own.pods(Vertex(*workload)) if workload else []
+
+
+def needed_replicas(run: Run, prometheus: Prometheus) -> list[Replica]:
+    """The replicas of *prometheus* that see something which the others do not; at least one, perhaps without a life.
+
+    One that does not keep its data ends with its pod: an ``emptyDir`` outlives restarts of the container only.
+    """
+    if prometheus.workload is None:
+        return [(Life(*THROUGHOUT, NONE),)]
+    replicas: list[list[Life]] = []
+    for life in sorted(life for pod in pods_of(run, prometheus.workload) for life in _lives(run, pod)):
+        ended = [replica for replica in replicas if replica[-1].to_s <= life.from_s]
+        earlier = [replica for replica in ended if replica[-1].pod == life.pod]
+        earlier += [replica for replica in ended if prometheus.keeps_data and _follows(run, life.pod, replica[-1].pod)]
+        if earlier:
+            earlier[0].append(life)
+        else:
+            replicas.append([life])
+    lasting = [replica for replica in replicas if replica[0][:2] == THROUGHOUT]
+    if lasting and not any(degradation.severs for degradation in run.timeline.degradations):
+        return [tuple(lasting[0])]
+    return [tuple(replica) for replica in replicas] or [()]
+
+
+def _lives(run: Run, pod: int) -> list[Life]:
+    starts_s = run.starts_s(pod).tolist()
+    return [
+        Life(*bounds_s, pod)
+        for from_s, to_s in runs(run, pod).intervals()
+        for bounds_s in pairwise([from_s, *(start_s for start_s in starts_s if from_s < start_s < to_s), to_s])
+    ]
+
+
+def _follows(run: Run, pod: int, earlier: int) -> bool:
+    """Whether *pod* gets the volume of *earlier*: any pod of a Deployment does, of a StatefulSet that of its number."""
+    return bool(run.state.pod_ordinal[pod] == run.state.pod_ordinal[earlier])

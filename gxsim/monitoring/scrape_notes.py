@@ -1,0 +1,49 @@
+"""What a reader has to know about the scrapes of a Prometheus."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from gxsim.model.notes import ASSUMED, NOT_MODELLED, Note
+from gxsim.model.prometheus import Prometheus, ScrapeConfig
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.targets import KNOWN_ROLES
+from gxsim.state.applied_objects import AppliedObjects
+from gxsim.state.degradation import LINK_ACTIONS
+from gxsim.units import listed
+
+
+class Doubt(NamedTuple):
+    """What the input leaves open about the target at *address* of *job*, and what is taken instead."""
+
+    job: ScrapeConfig
+    address: str
+    reason: str
+
+
+def notes_on_scrapes(run: Run, prometheus: Prometheus, doubts: Iterable[Doubt]) -> Iterator[Note]:
+    """Notes on targets that are in doubt, and on what may keep a real scrape from succeeding."""
+    addresses = defaultdict[tuple[ScrapeConfig, str], dict[str, None]](dict)
+    for job, address, reason in doubts:
+        addresses[job, reason][address] = None
+    for (job, reason), some in addresses.items():
+        subject = f"target {listed(list(some), 3)} of job {job.job_name}"
+        yield Note(category=ASSUMED, subject=subject, reason=reason, source=job.source)
+    for job in prometheus.jobs:
+        for role in sorted({discovery.role for discovery in job.discoveries} - set(KNOWN_ROLES)):
+            reason = f"discovery by {role} finds no targets"
+            yield Note(category=NOT_MODELLED, subject=f"job {job.job_name}", reason=reason, source=job.source)
+    if prometheus.jobs:
+        yield from _on_the_network(run)
+
+
+def _on_the_network(run: Run) -> Iterator[Note]:
+    if any(part.kind == "NetworkPolicy" for part in run.state.cluster.unmodelled):
+        yield Note(category=ASSUMED, subject="scrapes", reason="NetworkPolicies are taken to allow them all")
+    slowed = (one.fault for one in run.timeline.degradations if one.action in LINK_ACTIONS and not one.severs)
+    for fault in dict.fromkeys(slowed):
+        reason = "scrapes over slow or lossy links are taken to succeed within their timeout"
+        yield Note(category=ASSUMED, subject=f"fault {fault}", reason=reason)
+    for change in run.state.records.take(AppliedObjects).services:
+        reason = "discovery does not see the labels and annotations that a manifest gives it in the run"
+        yield Note(category=NOT_MODELLED, subject=f"Service {change.after.key}", reason=reason)
