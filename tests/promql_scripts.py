@@ -69,7 +69,8 @@ class Data:
         self.store.add([Series.of_samples(labels, [], [])])
 
     def load(self, command: str, lines: list[str]) -> None:
-        for labels_text, values_text in map(split, lines):
+        rows = {(labels_in(row[0]), row[1].startswith("@st")): row for row in map(split, lines)}  # the last one counts
+        for labels_text, values_text in rows.values():
             labels = labels_in(labels_text)
             try:
                 if values_text.startswith("@st"):

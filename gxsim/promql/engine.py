@@ -7,9 +7,9 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike
 
-from gxsim.model.labels import NAME, Labels
+from gxsim.model.labels import Labels
 from gxsim.promql.aggregations import aggregated
-from gxsim.promql.grouping import NAME_GOES, Context, Groups, scalar, without
+from gxsim.promql.grouping import METADATA, NAME_GOES, Context, Groups, scalar, without
 from gxsim.promql.instant_functions import DATE_FUNCTIONS, INSTANT_FUNCTIONS
 from gxsim.promql.label_functions import absent_labels
 from gxsim.promql.operators import combined
@@ -267,9 +267,9 @@ def _reads_query(node: Expression) -> bool:
 
 
 def _absent(argument: Expression, present: Bools) -> Vectors:
-    return Vectors([absent_labels(argument)], np.ones((1, present.shape[1])), ~present.any(axis=0, keepdims=True))
+    return Vectors([absent_labels(argument)], np.ones((1, present.shape[1])), np.atleast_2d(~present.any(axis=0)))
 
 
 def _final(labels: Labels) -> Labels:
     """*labels* after the delayed removal of the name."""
-    return without(labels, (NAME, NAME_GOES[0])) if NAME_GOES in labels else labels
+    return without(labels, (*METADATA, NAME_GOES[0])) if NAME_GOES in labels else labels

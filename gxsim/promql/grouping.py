@@ -13,6 +13,7 @@ from gxsim.promql.vectors import QueryError, Vectors
 T = TypeVar("T")
 # With delayed name removal, this label marks a series whose name goes at the end. It sorts after all others.
 NAME_GOES = ("\U0010ffff", "1")
+METADATA = (NAME, "__type__", "__unit__")  # they go together: prometheus/schema/labels.go
 SAME_LABELS = "vector cannot contain metrics with the same labelset {}"
 
 
@@ -97,7 +98,7 @@ def signatures(all_labels: list[Labels], names: Iterable[str], is_only: bool) ->
 
 def nameless(labels: Labels, is_delayed: bool) -> Labels:
     """*labels* without the name, or marked to lose it if the removal *is_delayed*."""
-    return (*without(labels, NAME_GOES[:1]), NAME_GOES) if is_delayed else without(labels, (NAME,))
+    return (*without(labels, NAME_GOES[:1]), NAME_GOES) if is_delayed else without(labels, METADATA)
 
 
 def _nameless_groups(all_labels: list[Labels], is_delayed: bool) -> Groups:

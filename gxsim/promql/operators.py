@@ -6,12 +6,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.model.labels import NAME, Labels
-from gxsim.promql.grouping import NAME_GOES, Context, Groups, nameless, only, scalar, signatures, without
+from gxsim.model.labels import Labels
+from gxsim.promql.grouping import METADATA, NAME_GOES, Context, Groups, nameless, only, scalar, signatures, without
 from gxsim.promql.series import Bools, Floats, Ints
 from gxsim.promql.syntax import COMPARISONS, SET_OPERATORS, Binary
 from gxsim.promql.vectors import Vectors
 
+_SEVERAL = "multiple matches for labels {}: "
+_NOT_UNIQUE = _SEVERAL + "grouping labels must ensure unique matches"
 OPERATORS: dict[str, Callable[[Floats, Floats], Any]] = {
     "+": np.add,
     "-": np.subtract,
@@ -111,7 +113,7 @@ def _matching(node: Binary, many: list[Labels], one: list[Labels], delays_name_r
 
 def _result_labels(node: Binary, labels: Labels, copied: Labels, delays_name_removal: bool) -> Labels:
     if node.operator not in COMPARISONS:
-        labels = without(labels, (NAME, NAME_GOES[0]))
+        labels = without(labels, (*METADATA, NAME_GOES[0]))
     if not node.group and (node.is_on or node.labels):
         labels = only(labels, node.labels) if node.is_on else without(labels, node.labels)
     if node.group_labels:
@@ -133,10 +135,10 @@ def _matched(context: Context, node: Binary, left: Vectors, right: Vectors) -> V
     operands = [many.values[matching.rows], partners.values[matching.partner]][:: -1 if node.group == "right" else 1]
     result = OPERATORS[node.operator](*operands)
     values, kept = (operands[0], present & result) if _is_filter(node) else (result.astype(float, copy=False), present)
+    checked = kept if context.version == 2 else present  # until December 2025 only what a comparison kept
     matching.pairs_by_partner.refuse_several(
-        kept if context.version == 2 else present,
-        "multiple matches for labels {}: many-to-one matching must be explicit (group_left/group_right)",
+        checked, _SEVERAL + "many-to-one matching must be explicit (group_left/group_right)"
     )
-    return matching.results.merged(
-        values, kept, "multiple matches for labels {}: grouping labels must ensure unique matches"
-    )
+    if node.group and _is_filter(node):
+        matching.results.refuse_several(checked, _NOT_UNIQUE)
+    return matching.results.merged(values, kept, _NOT_UNIQUE)

@@ -129,7 +129,7 @@ def _increase(windows: Windows) -> Floats:
 def _extrapolated(windows: Windows, *, is_counter: bool, is_rate: bool, version: int) -> Floats:
     """The change over the whole range: up to each end that is near a sample, else by half a distance between samples.
 
-    A counter is not extrapolated to below 0. Prometheus 2 applies that limit first (until 2.51), Prometheus 3 last.
+    A counter is not extrapolated to below 0. Version 2 applies that limit first, as up to 2.50, and version 3 last.
     """
     runs, first, last = windows.runs, windows.first, windows.last
     change = _increase(windows) if is_counter else _difference(runs, first, last)

@@ -235,7 +235,8 @@ _NEWER_SYNTAX = {
     "the modifier anchored": r"[\w\]})]\s*\banchored\b",
     "the modifier smoothed": r"[\w\]})]\s*\bsmoothed\b",
     "the operators </ and >/ of native histograms": r"[<>]/",
-    "arithmetic in durations": r"\[[^\]]*[-+*/%^(][^\]]*\]|\boffset[\s+-]*(\(|(step|range|min|max)\w*\()",
+    "the function info()": r"\binfo\s*\(",
+    "arithmetic in durations": r"(?i)\[[^\]]*[-+*/%^(][^\]]*\]|\boffset[\s+-]*(\(|(step|range|min|max)\w*\()",
 }
 _OTHER_FUNCTIONS = [
     parser.Function(  # Prometheus 3 calls it double_exponential_smoothing

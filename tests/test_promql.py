@@ -1,0 +1,134 @@
+"""The PromQL engine: against the scripts of Prometheus, and on runs against single samples."""
+
+import re
+from collections import Counter
+from pathlib import Path
+
+import numpy as np
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from gxsim.model.labels import pattern_of
+from gxsim.promql.engine import Engine
+from gxsim.promql.label_hash import xxh64
+from gxsim.promql.notation import series_of
+from gxsim.promql.range_functions import range_functions
+from gxsim.promql.series import Series
+from gxsim.promql.store import Store
+from gxsim.promql.syntax import parse
+from gxsim.promql.vectors import QueryError
+from tests.promql_scripts import outcomes
+
+SCRIPTS = Path(__file__).parent.parent.parent / "shared" / "truth" / "promql" / "testdata"
+CLASSIC = {  # evaluations that agree; the others select native histograms
+    "aggregators": 125,
+    "at_modifier": 78,
+    "collision": 2,
+    "functions": 323,
+    "histograms": 93,
+    "limit": 1,
+    "literals": 25,
+    "name_label_dropping": 30,
+    "operators": 142,
+    "range_queries": 16,
+    "selectors": 31,
+    "staleness": 17,
+    "subquery": 32,
+    "trig_functions": 19,
+}
+NEWER = "duration_expression extended_vectors fill-modifier info native_histograms start_timestamps type_and_unit"
+MINUTE_MS = 60_000
+TERMS = st.sampled_from(["_", "_x7", "stale", "NaN", "Inf", "3", "3x9", "0+2x12", "40-3x8", "5+0.5x4", "-2+1x5"])
+ARGUMENTS = {"predict_linear": "{}, 600", "quantile_over_time": "0.3, {}", "holt_winters": "{}, 0.5, 0.2"}
+ARGUMENTS["double_exponential_smoothing"] = ARGUMENTS["holt_winters"]
+
+
+def store_of(**values: str) -> Store:
+    store = Store()
+    store.add(series_of(f'm{{pod="{pod}"}}', text, step_ms=MINUTE_MS) for pod, text in values.items())
+    return store
+
+
+@pytest.mark.skipif(not SCRIPTS.is_dir(), reason="needs the test scripts of Prometheus")
+@pytest.mark.parametrize("name", [*CLASSIC, *NEWER.split()])
+def test_each_evaluation_of_prometheus_agrees_or_is_refused_by_name(name):
+    results = list(outcomes((SCRIPTS / f"{name}.test").read_text(), delays_name_removal=True))
+    assert not [result for result in results if result.verdict == "differs"]
+    assert Counter(result.verdict for result in results)["agrees"] >= CLASSIC.get(name, 0)
+
+
+@settings(max_examples=25, derandomize=True, deadline=None, database=None)
+@given(
+    terms=st.lists(st.lists(TERMS, min_size=1, max_size=8), min_size=1, max_size=3),
+    times_s=st.lists(st.integers(0, 200).map(lambda k: 20 * k), min_size=1, max_size=30),
+    window=st.sampled_from(["[1m]", "[5m]", "[2h]", "[10m:45s] offset 1m"]),
+    version=st.sampled_from([2, 3]),
+)
+def test_runs_give_what_single_samples_give(terms, times_s, window, version):
+    runs, singles = store_of(**{f"p{k}": " ".join(words) for k, words in enumerate(terms)}), Store()
+    singles.add(Series.of_samples(series.labels, *series.samples()) for series in runs.named("m"))
+    engines = [Engine(store, version=version) for store in (runs, singles)]
+    calls = [f"{name}({ARGUMENTS.get(name, '{}').format('m' + window)})" for name in range_functions(version)]
+    for query in ("m", "timestamp(m)", *calls):
+        one, other = (engine.evaluate(query, np.sort(times_s) * 1000) for engine in engines)
+        assert (one.present == other.present).all(), query
+        np.testing.assert_allclose(one.values[one.present], other.values[one.present], atol=1e-9, err_msg=query)
+
+
+@pytest.mark.parametrize("function", ["rate", "delta", "deriv", "changes", "stddev_over_time"])
+def test_a_constant_stretch_of_a_billion_samples_gives_exactly_zero(function):
+    engine = Engine(store_of(a="1e15 0.1x500000000 0.1x500000000"))
+    assert engine.query(f"{function}(m[200y])", 550_000_000 * MINUTE_MS) == [((("pod", "a"),), 0)]
+
+
+@pytest.mark.parametrize(("version", "count"), [(2, 6), (3, 5)])
+def test_only_prometheus_2_has_the_left_end_of_a_range(version, count):
+    assert Engine(store_of(a="1x9"), version=version).query("count_over_time(m[5m])", 6 * MINUTE_MS)[0][1] == count
+
+
+def test_duplicates_fail_only_at_the_times_at_which_both_are_present():
+    engine = Engine(store_of(a="1 1 stale", b="_ 1 1"))
+    with pytest.raises(QueryError, match="duplicate series") as error:
+        engine.evaluate("vector(1) * on () m", np.arange(3) * MINUTE_MS)
+    assert error.value.fails.tolist() == [False, True, False]
+
+
+def test_series_that_are_added_later_are_selected():
+    engine = Engine(store_of(a="1"))
+    engine.query("sum(m)", 0)
+    engine.store.add(store_of(b="2").named("m"))
+    assert engine.query("sum(m)", 0) == [((), 3)]
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["(-1) ^ 2", "a - (b - c)", "a * on (x) group_left () b", "topk by (x) (2, a @ -1.5)", "(a + 1)[1h:] offset -5m"],
+)
+def test_an_expression_is_written_as_it_was_read(text):
+    assert str(parse(text)) == text
+
+
+@pytest.mark.parametrize(
+    ("pattern", "matching", "other"),
+    [
+        ("[[:alpha:]]+", "ab", "a]"),
+        (r"\Qa.\E\z", "a.", "ab"),
+        ("a(?i)b", "aB", "AB"),
+        (r"\pL", "é", "1"),
+        ("a{,2}", "a{,2}", "a"),
+    ],
+)
+def test_patterns_are_read_as_go_reads_them(pattern, matching, other):
+    assert pattern_of(pattern).fullmatch(matching)
+    assert not pattern_of(pattern).fullmatch(other)
+
+
+@pytest.mark.parametrize("pattern", ["(?=a)", r"(a)\1", "a++", "[a", "(a"])
+def test_patterns_that_go_refuses_are_refused(pattern):
+    with pytest.raises(re.error):
+        pattern_of(pattern)
+
+
+def test_the_hash_of_labels_is_xxh64():
+    assert (xxh64(b""), xxh64(b"abc")) == (0xEF46DB3751D8E999, 0x44BC2CF5AD770999)
