@@ -13,6 +13,7 @@ from gxsim.model.alert_rules import Rule, RuleGroup
 from gxsim.model.labels import NAME
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.promql.syntax import parse
+from gxsim.promql.templates import template_problem
 from gxsim.promql.vectors import NotSupported, QueryError
 
 PROMETHEUS_RULE = "PrometheusRule"
@@ -96,6 +97,10 @@ def _rule(part: Part, group_labels: Mapping[str, str]) -> Rule:
     for name, value in zip(_OF_ALERT, (rule.for_s, rule.keep_firing_for_s, rule.annotations), strict=True):
         if record and value:
             raise part[name].error("only an alert has this field; remove it, or write alert in place of record")
+    for name, texts in (("labels", rule.labels), ("annotations", rule.annotations)) if alert else ():
+        for key, text in texts.items():
+            if "{{" in text and (problem := template_problem(text)):
+                raise part[name][key].error(f"not a template of Prometheus: {problem}")
     return rule
 
 

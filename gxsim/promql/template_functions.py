@@ -13,6 +13,7 @@ from typing import Any, ClassVar
 from urllib.parse import quote_plus, urlsplit
 
 from gxsim.model.labels import pattern_of
+from gxsim.model.re2 import expanded
 from gxsim.promql.go_format import StringMap, quoted, sprint, sprintf, type_name
 from gxsim.promql.go_time import NANOS, Duration, Time
 from gxsim.promql.template_syntax import TemplateError
@@ -25,7 +26,6 @@ _UNITS_MS = {"y": 365 * 86_400_000, "w": 7 * 86_400_000, "d": 86_400_000, "h": 3
 _UNITS_MS |= {"ms": 1}
 _DURATION = re.compile("".join(rf"(?:(\d{{1,15}}){unit})?" for unit in _UNITS_MS), re.ASCII)
 _HOST_PORT = re.compile(r"(?:\[([^\[\]]*)\]|([^\[\]:]*)):([^\[\]:]*)")
-_REFERENCE = re.compile(r"\$(?:\$|(\w+)|\{(\w+)\})", re.ASCII)
 _WORD = {2: re.compile(r"(?<!\w)\w"), 3: re.compile(r"(?<![^\W_])(?<![^\W_]_)(?<![^\W\d_]['.:’])[^\W\d_]")}
 
 
@@ -88,7 +88,7 @@ def duration_ms(text: str) -> int:
     return sum(int(n or 0) * ms for n, ms in zip(parts.groups(), _UNITS_MS.values(), strict=True)) if parts else 0
 
 
-def _first(samples: list) -> object:  # type: ignore[type-arg]  # a class, for the check at each call
+def _first(samples: list) -> object:
     if not samples:
         raise TemplateError("first() called on vector with no elements")
     return samples[0]
@@ -106,17 +106,16 @@ def _string_value(sample: Sample) -> str:
     return sample.labels["__value__"]
 
 
-def _sorted_by_label(name: str, samples: list) -> object:  # type: ignore[type-arg]  # as in _first
+def _sorted_by_label(name: str, samples: list) -> object:
     return sorted(samples, key=lambda sample: sample.labels[name])
 
 
 def _pattern(expression: str) -> re.Pattern[str]:
     """The regular expression, in which unlike in a matcher the dot matches no line end."""
     try:
-        pattern = pattern_of(expression)
+        return pattern_of(expression, dot_matches_newline=False)
     except re.error as error:
         raise TemplateError(f"error parsing regexp: {error.msg}: `{expression}`") from None
-    return re.compile(pattern.pattern, pattern.flags & ~re.DOTALL)
 
 
 def _matches(expression: str, text: str) -> bool:
@@ -130,11 +129,7 @@ def _replace_all(expression: str, replacement: str, text: str) -> str:
     def replace(found: re.Match[str]) -> str:
         nonlocal last_end
         is_adjacent, last_end = found.end() == last_end, found.end()
-        groups = {str(number): group for number, group in enumerate((found[0], *found.groups()))} | found.groupdict()
-        groups["$"] = "$"
-        return (
-            "" if is_adjacent else _REFERENCE.sub(lambda name: groups.get(name[1] or name[2] or "$") or "", replacement)
-        )
+        return "" if is_adjacent else expanded(replacement, found)
 
     return _pattern(expression).sub(replace, text)
 
