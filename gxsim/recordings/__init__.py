@@ -14,6 +14,7 @@ from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.compare import are_snapshots
 from gxsim.recordings import (
+    alertmanager,
     api_validation,
     databases,
     defaulting,
@@ -54,6 +55,7 @@ FAMILIES: tuple[Family, ...] = (
     rate_limit.FAMILY,
     load_balancing.FAMILY,
     pools.FAMILY,
+    alertmanager.FAMILY,
 )
 _SUFFIXES = (".json", ".json.gz", ".jsonl", ".jsonl.gz", ".csv", ".csv.gz")
 _SHOWN = 20  # disagreements kept per family; the first are the ones to look at
