@@ -76,7 +76,7 @@ class Cause(Enum):
 class Delay(NamedTuple):
     """The *cause* that holds back an alert that *arrived_ms* at *process*, as it is *at_ms*.
 
-    *by* names the time intervals, or has the labels of the alert that inhibits.
+    *intervals* are the names of the time intervals that mute it, *inhibitor* is the alert that inhibits it.
     """
 
     labels: Labels
@@ -84,11 +84,12 @@ class Delay(NamedTuple):
     at_ms: int
     process: Process
     cause: Cause
-    by: tuple[str, ...] | Labels = ()
+    intervals: tuple[str, ...] = ()
+    inhibitor: Labels = ()
 
 
 class Channel(NamedTuple):
-    """What one *integration* gets of the group of *alerts* at *route*; the *events* are in order and can be read once."""
+    """What one *integration* gets of the group of *alerts* at *route*; *events* can be read once."""
 
     route: Route
     integration: Integration
@@ -376,21 +377,21 @@ class _Group:
 
     def _cause(
         self, labels: Labels, arrived_ms: int, *, is_needed: bool, is_sent: bool
-    ) -> tuple[Cause, tuple[str, ...] | Labels] | None:
+    ) -> tuple[Cause, tuple[str, ...], Labels] | None:
         """What holds back an alert at its first wake-up, and by what; None if it is sent within group_wait."""
         if labels in self.resolved:
-            return Cause.RESOLVED_IN_GROUP_WAIT if self.woke_ms is None else Cause.RESOLVED_IN_GROUP_INTERVAL, ()
+            return Cause.RESOLVED_IN_GROUP_WAIT if self.woke_ms is None else Cause.RESOLVED_IN_GROUP_INTERVAL, (), ()
         if labels not in self.firing:
-            return Cause.INHIBITED, self.replica.alerts.inhibitor(labels, self.wake_ms)
+            return Cause.INHIBITED, (), self.replica.alerts.inhibitor(labels, self.wake_ms)
         if muting := self.timing.muting(self.wake_ms):
-            return muting
+            return *muting, ()
         if not is_needed:
-            return Cause.STILL_NOTIFIED, ()
+            return Cause.STILL_NOTIFIED, (), ()
         if self.turn_ms() in self.outages:
-            return Cause.UNREACHABLE, ()
+            return Cause.UNREACHABLE, (), ()
         if not is_sent:
-            return self._end(), ()
-        return (Cause.GROUP_INTERVAL, ()) if self.wake_ms - arrived_ms > self.timing.wait_ms else None
+            return self._end(), (), ()
+        return (Cause.GROUP_INTERVAL, (), ()) if self.wake_ms - arrived_ms > self.timing.wait_ms else None
 
 
 def _events(copies: Sequence[_Group]) -> Iterator[Notification | Delay]:

@@ -74,6 +74,11 @@ def reaches_api_server(run: Run, pod: int) -> Signal:
     return run.once(_reaches_api_server, pod)
 
 
+def resolves(run: Run, pod: int) -> Signal:
+    """1 while *pod* can look up a name."""
+    return run.once(_resolves, pod)
+
+
 def route_to(run: Run, endpoint: Endpoint, *, from_pod: int) -> Destination:
     """The destination that is *endpoint* and no other."""
     return Destination((Route(endpoint, reaches(run, from_pod, endpoint)),))
@@ -232,9 +237,9 @@ def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int)
     named_pods = [pod for pod in pods if not pod_name or pod_name in _names_of(run, pod)]
     if not named_pods:
         return Destination(doubt=f"Service {service.key} has no such pod, so it is taken as down" if pod_name else "")
-    resolves = ALWAYS if is_address(host) else run.once(_resolves, from_pod)
+    is_named = ALWAYS if is_address(host) else resolves(run, from_pod)
     numbers = {pod: target_port(template_of(run, pod), called) for pod in named_pods}
-    choices = [(endpoint_of(run, pod, n), all_of(pods[pod], resolves)) for pod, n in numbers.items() if n]
+    choices = [(endpoint_of(run, pod, n), all_of(pods[pod], is_named)) for pod, n in numbers.items() if n]
     return _kept(run, choices, from_pod)
 
 

@@ -29,6 +29,11 @@ def pods_of(run: Run, workload: WorkloadName | None) -> list[int]:
     return run.health.own.pods(Vertex(*workload)) if workload else []
 
 
+def lives_of(run: Run, workload: WorkloadName) -> list[Life]:
+    """The processes that the pods of *workload* run, by their start."""
+    return sorted(life for pod in pods_of(run, workload) for life in _lives(run, pod))
+
+
 def needed_replicas(run: Run, prometheus: Prometheus) -> list[Replica]:
     """The replicas of *prometheus* that see something which the others do not; at least one, perhaps without a life.
 
@@ -37,7 +42,7 @@ def needed_replicas(run: Run, prometheus: Prometheus) -> list[Replica]:
     if prometheus.workload is None:
         return [(Life(*THROUGHOUT, NONE),)]
     replicas: list[list[Life]] = []
-    for life in sorted(life for pod in pods_of(run, prometheus.workload) for life in _lives(run, pod)):
+    for life in lives_of(run, prometheus.workload):
         ended = [replica for replica in replicas if replica[-1].to_s <= life.from_s]
         earlier = [replica for replica in ended if replica[-1].pod == life.pod]
         earlier += [replica for replica in ended if prometheus.keeps_data and _follows(run, life.pod, replica[-1].pod)]

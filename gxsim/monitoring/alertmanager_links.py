@@ -1,0 +1,90 @@
+"""An Alertmanager in a run: when Prometheus reaches its pods, when these reach a receiver, and why not."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from gxsim.api.syntax import is_address
+from gxsim.model.alertmanager import Integration
+from gxsim.model.prometheus import Alertmanager
+from gxsim.monitoring.addresses import template_of
+from gxsim.monitoring.exporter import NONE, Endpoint
+from gxsim.monitoring.reachability import OUTSIDE, addressed, reaches, resolves, runs, service_at
+from gxsim.monitoring.replicas import pods_of
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.scraped import Scraped
+from gxsim.monitoring.signals import ALWAYS, Signal, all_of, any_of, constant
+from gxsim.monitoring.targets import as_seen_by, destination_of, listings
+from gxsim.units import listed
+
+
+class Need(NamedTuple):
+    """Something that a notification needs, which is there while *met* is 1; *lack* says of Alertmanager that it is not.
+
+    Its absence *is_unknown* where the input does not decide it.
+    """
+
+    met: Signal
+    lack: str
+    is_unknown: bool = False
+
+
+def links(run: Run, alertmanager: Alertmanager, scraped: Scraped) -> dict[int, Signal]:
+    """1 while the Prometheus *scraped* posts to a pod of *alertmanager*, by its row; ``NONE`` for one without pods."""
+    signals = defaultdict[int, list[Signal]](list)
+    for sender in dict.fromkeys(scraped.pods or (NONE,)):
+        for pod, signal in _links_from(run, alertmanager, sender):
+            signals[pod].append(signal)
+    return {pod: any_of(*signals[pod]) for pod in signals}
+
+
+def _links_from(run: Run, alertmanager: Alertmanager, sender: int) -> Iterator[tuple[int, Signal]]:
+    pods = pods_of(run, alertmanager.workload) if alertmanager.workload else [NONE]
+    if alertmanager.targets is None:
+        yield from ((pod, reaches(run, sender, Endpoint(pod=pod))) for pod in pods)
+        return
+    for listing in listings(run, alertmanager.targets):
+        for endpoint, answered in destination_of(run, listing, sender).routes:
+            posts = all_of(answered, as_seen_by(run, sender, listing))
+            yield from ((pod, all_of(posts, runs(run, pod))) for pod in pods if endpoint.pod in (pod, NONE))
+
+
+def needs(run: Run, pod: int, integration: Integration) -> list[Need]:
+    """What the Alertmanager in row *pod* needs to notify by *integration*, the most basic first."""
+    host = integration.host
+    names = Need(ALWAYS if is_address(host) else resolves(run, pod), "gets no answer from the cluster's DNS")
+    destination = addressed(run, host, integration.port, from_pod=pod) if host else None
+    if destination is None or destination.doubt == OUTSIDE:
+        return [Need(reaches(run, pod, Endpoint()), "is cut off from the outside"), names]
+    if destination.doubt and not destination.routes:
+        lack = f"may not reach the address of its {integration.kind} integration: {destination.doubt}"
+        return [Need(constant(0.0), lack, is_unknown=True)]
+    service = service_at(run, host, "" if pod == NONE else template_of(run, pod).namespace)
+    target = f"Service {service.key}" if service else "the address"
+    return [Need(destination.answered, f"gets no answer from {target} of its {integration.kind} integration")]
+
+
+def name_of(run: Run, pod: int) -> str:
+    """``Alertmanager monitoring/alertmanager-main-0``."""
+    return "Alertmanager" + ("" if pod == NONE else f" {template_of(run, pod).namespace}/{run.state.pod_names[pod]}")
+
+
+def why_away(run: Run, alertmanager: Alertmanager, time_s: float) -> str:
+    """A clause that says why no pod of *alertmanager* gets the alerts of a Prometheus at *time_s*."""
+    if (workload := alertmanager.workload) is None:
+        return "Prometheus is cut off from Alertmanager"
+    pods = [pod for pod in pods_of(run, workload) if run.column("pod_exists", pod).at(time_s)]
+    if not pods:
+        return f"Alertmanager {workload.namespace}/{workload.name} has no pod"
+    return listed([f"{name_of(run, pod)} {state_of(run, pod, time_s)}" for pod in pods])
+
+
+def state_of(run: Run, pod: int, time_s: float) -> str:
+    """What keeps alerts from the Alertmanager in row *pod* at *time_s*, such as "is on the lost node node-b"."""
+    node = int(run.state.pod_node[pod])
+    if node == NONE:
+        return "is Pending"
+    name = run.state.nodes[node].name
+    if run.column("node_down", node).at(time_s):
+        return f"is on node {name}, which is cut off" if runs(run, pod).at(time_s) else f"is on the lost node {name}"
+    return "is not discovered or not reached by Prometheus" if runs(run, pod).at(time_s) else "does not run"
