@@ -8,9 +8,11 @@ from numpy.typing import NDArray
 
 from gxsim.kernels.intervals import combine
 from gxsim.model.fault import Effect
+from gxsim.model.node import Taint
 from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, ClusterState, Event
 from gxsim.state.columns import differ
 from gxsim.state.degradation import Degradation
+from gxsim.state.object_history import ObjectHistory
 
 NODE_QUANTITIES = ("node_exists", "node_ready", "node_down", "node_kubelet_down", "unschedulable")
 POD_QUANTITIES = (
@@ -81,7 +83,8 @@ class Timeline:
 
     A quantity is a column of ClusterState (``QUANTITIES``), or a level that ``level`` records under its own key.
     ``state`` is the cluster of the run: afterwards as it was at the end, with all that ever existed in it. It tells
-    what does not change: names, templates, owners and the objects of the input.
+    what does not change: names, templates, owners and the objects of the input. ``objects`` has what became of
+    those that have no columns.
     """
 
     def __init__(self, state: ClusterState):
@@ -91,6 +94,8 @@ class Timeline:
         self.events: tuple[Event, ...] = ()
         self.degradations: tuple[Degradation, ...] = ()  # by their begin, with all that is known of each
         self.fault_events: list[FaultEvent] = []
+        self.objects = ObjectHistory()
+        self.taints: dict[int, set[Taint]] = {}  # by node, all that it has had
         self.horizon_s = 0.0
         self._log: dict[str, tuple[list[float], list[NDArray], list[NDArray]]] = {q: ([], [], []) for q in QUANTITIES}
         self._last: dict[str, NDArray] = {}
@@ -109,6 +114,7 @@ class Timeline:
         is_first = not self._last
         touched, self._touched = state.touched[self._touched :], len(state.touched)
         published, self._published = state.published[self._published :], len(state.published)
+        self.objects.record(state, now)
         changed = False
         for quantity in NODE_QUANTITIES:
             column = getattr(state, quantity)

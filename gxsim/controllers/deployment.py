@@ -51,7 +51,7 @@ class Deployment:
             for row in sets:
                 state.disown(row)
             return bool(sets)
-        new = self._current_set(state, controller, sets)
+        new = current_set(state, controller, sets)
         old = [s for s in sets if s != new]
         if new is not None:  # one that is taken up again gets the next revision (getNewReplicaSet)
             state.records.take(Rollouts).revisions[new] = controller.revision
@@ -67,14 +67,6 @@ class Deployment:
         changed = self._update(state, deployment, new, old, now)
         complete = new is not None and state.records.take(Rollouts).complete.get(deployment) == new
         return (complete and self._forget_history(state, controller, old)) or changed
-
-    def _current_set(self, state: ClusterState, controller: Owner, sets: Sequence[int]) -> int | None:
-        """The ReplicaSet of the present template (FindNewReplicaSet), by its name in a snapshot or by its content."""
-        name = revision_name(controller)
-        new_set = next((s for s in sets if revision_name(state.owners[s]) == name), None)
-        if new_set is not None or controller.template is controller.named_template:
-            return new_set
-        return next((s for s in sets if template_hash(state.owners[s].template) == name), None)
 
     def _update(self, state: ClusterState, deployment: int, new: int | None, old: Sequence[int], now: float) -> bool:
         """One step of the Deployment's strategy."""
@@ -282,6 +274,15 @@ class Deployment:
         for pod in waiting:
             self.queue.add([deployment], available_s(state, pod, min_ready_s))
         return len(ready) - len(waiting)
+
+
+def current_set(state: ClusterState, controller: Owner, sets: Sequence[int]) -> int | None:
+    """The ReplicaSet of the present template (FindNewReplicaSet), by its name in a snapshot or by its content."""
+    name = revision_name(controller)
+    new_set = next((s for s in sets if revision_name(state.owners[s]) == name), None)
+    if new_set is not None or controller.template is controller.named_template:
+        return new_set
+    return next((s for s in sets if template_hash(state.owners[s].template) == name), None)
 
 
 def last_revision(state: ClusterState, replica_set: int) -> int:

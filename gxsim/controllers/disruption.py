@@ -112,7 +112,9 @@ def live_budgets(state: ClusterState) -> list[PodDisruptionBudget]:
         of_template[template].append(pod)
     budgets = []
     for budget in state.cluster.disruption_budgets:
-        rows = np.array([pod for template in _covered(state, budget) for pod in of_template[template]], np.intp)
+        rows = np.array(
+            [pod for template in covered_templates(state, budget) for pod in of_template[template]], np.intp
+        )
         budgets.append(replace(budget, disruptions_allowed=_status(state, budget, rows).disruptions_allowed))
     return budgets
 
@@ -120,11 +122,11 @@ def live_budgets(state: ClusterState) -> list[PodDisruptionBudget]:
 def budget_status(state: ClusterState, budget: PodDisruptionBudget) -> Budget:
     """What the disruption controller computes for *budget* now."""
     covered = np.zeros(len(state.templates), bool)
-    covered[_covered(state, budget)] = True
+    covered[covered_templates(state, budget)] = True
     return _status(state, budget, np.flatnonzero(state.pod_exists & covered[state.pod_template]))
 
 
-def _covered(state: ClusterState, budget: PodDisruptionBudget) -> list[int]:
+def covered_templates(state: ClusterState, budget: PodDisruptionBudget) -> list[int]:
     """Rows of the templates whose pods *budget* covers."""
     namespace, templates = budget.namespace, state.templates
     return [row for row in state.templates_in(namespace) if _covers(budget, namespace, templates[row].labels)]
@@ -133,17 +135,26 @@ def _covered(state: ClusterState, budget: PodDisruptionBudget) -> list[int]:
 def _status(state: ClusterState, budget: PodDisruptionBudget, rows: NDArray[np.intp]) -> Budget:
     """The status of *budget*, which covers the pods in *rows*."""
     healthy = int(np.count_nonzero(state.pod_ready[rows] & ~state.pod_terminating[rows]))
-    if budget.max_unavailable is None and not isinstance(budget.min_available, str):
-        return Budget(healthy, budget.min_available or 0, len(rows))
+    if not goes_by_scale(budget):
+        return Budget(healthy, desired_healthy(budget, len(rows)), len(rows))
     owners = set(np.unique(state.pod_owner[rows]).tolist()) - {NO_OWNER}
-    failure = _without_scale(state, owners, any_static=bool(state.details.pod_static[rows].any()))
+    failure = without_scale(state, owners, any_static=bool(state.details.pod_static[rows].any()))
     if failure:
         return Budget(healthy, 0, 0, failure=failure)
     expected = _scale(state, owners)
+    return Budget(healthy, desired_healthy(budget, expected), expected)
+
+
+def goes_by_scale(budget: PodDisruptionBudget) -> bool:
+    """Whether *budget* expects the replicas of the controllers of its pods; else it expects the pods that there are."""
+    return budget.max_unavailable is not None or isinstance(budget.min_available, str)
+
+
+def desired_healthy(budget: PodDisruptionBudget, expected: int) -> int:
+    """How many healthy pods *budget* wants of so many *expected* ones."""
     if budget.max_unavailable is not None:
-        return Budget(healthy, max(0, expected - resolve(budget.max_unavailable, expected, math.ceil)), expected)
-    assert isinstance(budget.min_available, str)
-    return Budget(healthy, resolve(budget.min_available, expected, math.ceil), expected)
+        return max(0, expected - resolve(budget.max_unavailable, expected, math.ceil))
+    return resolve(budget.min_available or 0, expected, math.ceil)
 
 
 def _scale(state: ClusterState, owners: set[int]) -> int:
@@ -151,7 +162,7 @@ def _scale(state: ClusterState, owners: set[int]) -> int:
     return sum(state.owners[top].replicas for top in {top_owner(state, owner) for owner in owners})
 
 
-def _without_scale(state: ClusterState, owners: set[int], *, any_static: bool) -> str:
+def without_scale(state: ClusterState, owners: set[int], *, any_static: bool) -> str:
     """Which of *owners* has no number of replicas to read, in the words of getScaleController; empty: none.
 
     One pod of it is enough for a budget to fail its sync, and to allow no disruption from then on (failSafe).

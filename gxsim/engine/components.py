@@ -276,6 +276,7 @@ class Components:
             **self._server_levels(),
             **{("cut_off", nodes[row].name): float(row in self.status.cut_off) for row in sorted(self.status.parted)},
             ("control_plane",): float(self.status.api_up and len(self.processes) == 2),
+            ("controllers_up",): float(self.status.api_up and CONTROLLERS in self.processes),
             ("apiserver_up",): float(self.status.api_up),
             ("etcd_members_up",): float(self.members_up()),
             ("etcd_quorum",): float(self._takes_writes()),

@@ -20,7 +20,6 @@ from gxsim.engine.stillness import Stillness
 from gxsim.errors import InvariantError
 from gxsim.model.cluster import Workload
 from gxsim.model.fault import Fault
-from gxsim.model.node import Taint
 from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams
 from gxsim.scheduler.queue import Framework
@@ -74,7 +73,6 @@ class Simulation:
         self._stillness = Stillness(self.components)
         self._rejections = Rejections(state, faults, start_s, self.kubelet)
         self._wake = self.env.event()
-        self._taints: dict[int, set[Taint]] = {}  # by node, all that it has had
         self._nodes = NodeLog()
 
     # ---- what an operator or a test does ------------------------------------------------------------------------
@@ -163,10 +161,10 @@ class Simulation:
 
     def _taint_levels(self) -> dict[LevelKey, float]:
         """``("taint", node, key, effect)``, 1 while the node carries it, as far as taints changed."""
-        state, levels = self.state, dict[LevelKey, float]()
+        state, taints, levels = self.state, self.timeline.taints, dict[LevelKey, float]()
         for node in self._nodes.news(state.revised_nodes, len(state.nodes)):
-            if state.taints[node] or node in self._taints:
-                ever = self._taints[node] = {*self._taints.get(node, ()), *state.taints[node]}
+            if state.taints[node] or node in taints:
+                ever = taints[node] = {*taints.get(node, ()), *state.taints[node]}
                 for taint in sorted(ever):
                     key = ("taint", state.nodes[node].name, taint.key, taint.effect)
                     levels[key] = float(taint in state.taints[node])

@@ -50,6 +50,14 @@ class Signal(NamedTuple):
         slopes = np.where(holds, self.slopes[self.pieces_at(times_s)], 0.0)
         return _without_repeats(Signal(times_s, np.where(holds, self.at(times_s), otherwise), slopes))
 
+    def held(self, is_current: "Signal") -> "Signal":
+        """Its steps as they are last seen while *is_current* is above 0; the first one is always seen."""
+        if len(self.values) == 1 or is_current.values.min() > 0:
+            return self
+        times_s = np.union1d(self.times_s, is_current.times_s)
+        last_seen = np.maximum.accumulate(np.where(is_current.at(times_s) > 0, np.arange(len(times_s)), 0))
+        return _without_repeats(Signal(times_s, self.at(times_s)[last_seen], np.zeros(len(times_s))))
+
     def intervals(self, until_s: float = np.inf) -> list[tuple[float, float]]:
         """From when to when its steps are above 0."""
         if len(self.values) == 1:
@@ -70,12 +78,21 @@ def constant(value: float) -> Signal:
 ALWAYS, NEVER = constant(1.0), constant(0.0)
 
 
+def since(time_s: float) -> Signal:
+    """0 until *time_s*, which may be in the history, and 1 from then on."""
+    if not -HISTORY_S < time_s < np.inf:
+        return ALWAYS if time_s < 0 else NEVER
+    return Signal(np.array([-HISTORY_S, time_s]), np.array([0.0, 1.0]), np.zeros(2))
+
+
 def steps(times_s: ArrayLike, values: ArrayLike, before: float = 0.0) -> Signal:
     """*values* from their sorted *times_s* on, and *before* until the first; of equal times the last counts.
 
     What holds at 0 has held through the history.
     """
     times = np.asarray(times_s, float)
+    if not len(times) or times[-1] <= 0:
+        return constant(float(np.asarray(values)[-1]) if len(times) else before)
     times = np.concatenate([[-HISTORY_S], np.where(times > 0, times, -HISTORY_S)])
     is_last = np.append(times[1:] > times[:-1], True)
     levels = np.concatenate([[before], np.asarray(values, float)])[is_last]

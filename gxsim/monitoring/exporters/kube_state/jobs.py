@@ -1,0 +1,155 @@
+"""The metrics of Jobs and CronJobs (kube-state-metrics internal/store/job.go and cronjob.go)."""
+
+from collections.abc import Iterable, Iterator
+from operator import attrgetter
+
+import numpy as np
+
+from gxsim.controllers.cron_schedule import Schedule
+from gxsim.monitoring.exporter import Exposed
+from gxsim.monitoring.exporters.kube_state.controllers import (
+    Controller,
+    families,
+    owner_reference,
+    spec,
+    stated,
+    status,
+)
+from gxsim.monitoring.exporters.kube_state.families import (
+    Sample,
+    above_zero,
+    equal_to,
+    negated,
+    over_time,
+    summed,
+    unix_s,
+)
+from gxsim.monitoring.exporters.kube_state.pod_status import PodStatus
+from gxsim.monitoring.signals import ABSENT, ALWAYS, NEVER, Signal, all_of, combined, constant, since, steps
+from gxsim.state import PHASE_SUCCEEDED, Owner
+from gxsim.state.workloads import Jobs, JobStatus
+
+FAILURE_REASONS = ("BackoffLimitExceeded", "DeadlineExceeded", "Evicted")  # jobFailureReasons in job.go
+
+
+def _final(job: Controller) -> JobStatus:
+    return job.run.state.records.take(Jobs).statuses.get(job.row) or JobStatus()
+
+
+def _has_ended(job: Controller, *, complete: bool | None = None) -> Signal:
+    """1 from its final condition on, if that is as *complete* says."""
+    final = _final(job)
+    return since(final.ended_s) if final.ended_s is not None and complete in (None, final.complete) else NEVER
+
+
+def _final_condition(job: Controller, *, complete: bool) -> Iterator[Exposed]:
+    ended = job.object._replace(exists=all_of(job.object.exists, _has_ended(job, complete=complete)))
+    return ended.condition(ALWAYS)
+
+
+def _ended_pods(job: Controller, *, succeeded: bool) -> Signal:
+    """How many pods have succeeded, or else failed or were deleted; never more than the Job counts in the end."""
+
+    def has_ended(pod: PodStatus) -> Signal:
+        active, has_succeeded = pod.is_active, pod.phase.values[-1] == PHASE_SUCCEEDED
+        end_s = active.times_s[-1] if len(active.values) > 1 and not active.values[-1] else np.inf
+        return since(float(end_s)) if has_succeeded == succeeded else NEVER
+
+    name = "succeeded" if succeeded else "failed"
+    first, last = getattr(job.owner.workload, name), getattr(_final(job), name)
+    counted = (job.count(has_ended), _has_ended(job))
+    return job.status(combined(lambda pods, is_over: np.where(is_over, last, np.minimum(first + pods, last)), *counted))
+
+
+def _failed_pods(job: Controller) -> Iterator[Exposed]:
+    """Once the Job has failed for a known reason, that reason is 1 in place of the count."""
+    count, end = _ended_pods(job, succeeded=False), _final(job).end
+    has_reasons = all_of(_has_ended(job, complete=False), above_zero(count))
+    for reason in FAILURE_REASONS:
+        yield job.object.series(constant(end is not None and end.reason == reason).during(has_reasons), reason=reason)
+    yield job.object.series(count.during(negated(has_reasons)) if end and end.reason in FAILURE_REASONS else count)
+
+
+def _time(job: Controller, time_s: float | None) -> Iterator[Exposed]:
+    if time_s is not None:
+        yield job.object.series(constant(unix_s(job.run, time_s)).during(since(time_s)))
+
+
+def _latest(times_s: Iterable[tuple[float, float]], before: float | None) -> Signal:
+    """The time since 1970 that comes with the last of *times_s*, each a pair of when it is written and its value."""
+    pairs = sorted(times_s)
+    return steps([at_s for at_s, _ in pairs], [value for _, value in pairs], ABSENT if before is None else before)
+
+
+def _last_schedule(cron_job: Controller) -> Signal:
+    """The Jobs of the run are named after the minute in which they were due."""
+    made = (job.owner for job in cron_job.children if job.owner.created_s >= 0)
+    due = [(job.created_s, job.name.rpartition("-")[2]) for job in made]
+    minutes = ((at_s, 60.0 * int(minute)) for at_s, minute in due if minute.isdecimal())
+    return _latest(minutes, cron_job.owner.workload.last_schedule_unix_s)
+
+
+def _next_schedule(cron_job: Controller) -> Iterator[Exposed]:
+    run, cron = cron_job.run, cron_job.owner.workload.cron
+    assert cron is not None
+    try:
+        schedule = Schedule(cron.schedule, cron.time_zone or run.case.model.control_plane.time_zone)
+    except (ValueError, KeyError):  # an unknown time zone
+        return
+    made_unix_s = unix_s(run, max(cron_job.owner.created_s, 0.0))
+    due = combined(
+        lambda lasts: [schedule.after(made_unix_s if np.isnan(last) else last) for last in lasts],
+        _last_schedule(cron_job),
+    )
+    yield cron_job.object.series(due.during(equal_to(over_time(cron_job.versions, _is_suspended), 0)))
+
+
+def _last_success(cron_job: Controller) -> Iterator[Exposed]:
+    ends_s = [final.ended_s for final in map(_final, cron_job.children) if final.complete and final.ended_s is not None]
+    yield cron_job.object.series(_latest(((end_s, unix_s(cron_job.run, end_s)) for end_s in ends_s), None))
+
+
+def _active_jobs(cron_job: Controller) -> Signal:
+    return summed(all_of(over_time(job.versions, lambda _: 1), negated(_has_ended(job))) for job in cron_job.children)
+
+
+def _is_suspended(owner: Owner) -> bool:
+    return owner.workload.cron is not None and owner.workload.cron.suspend
+
+
+def _cron_info(owner: Owner) -> Iterator[Sample]:
+    if (cron := owner.workload.cron) is not None:
+        labels = {"schedule": cron.schedule, "concurrency_policy": cron.concurrency_policy}
+        yield {**labels, "timezone": cron.time_zone or "local"}, 1
+
+
+FAMILIES = {
+    **families(
+        "Job",
+        {
+            "complete": lambda job: _final_condition(job, complete=True),
+            "failed": lambda job: _final_condition(job, complete=False),
+            "info": spec(lambda _: 1),
+            "owner": owner_reference,
+            "spec_active_deadline_seconds": spec(attrgetter("workload.active_deadline_s")),
+            "spec_completions": spec(attrgetter("workload.completions")),
+            "spec_parallelism": spec(attrgetter("workload.parallelism")),
+            "status_active": status(lambda job: job.count(attrgetter("is_active"))),
+            "status_completion_time": lambda job: _time(job, _final(job).ended_s if _final(job).complete else None),
+            "status_failed": _failed_pods,
+            "status_start_time": lambda job: _time(job, _final(job).started_s),
+            "status_succeeded": lambda job: [job.object.series(_ended_pods(job, succeeded=True))],
+        },
+    ),
+    **families(
+        "CronJob",
+        {
+            "info": stated(_cron_info),
+            "next_schedule_time": _next_schedule,
+            "spec_suspend": spec(_is_suspended),
+            "status_active": status(_active_jobs),
+            "status_last_schedule_time": status(_last_schedule),
+            "status_last_successful_time": _last_success,
+        },
+    ),
+}

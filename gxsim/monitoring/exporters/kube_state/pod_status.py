@@ -1,0 +1,222 @@
+"""What the API has of each pod and of its containers over a run."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+from typing import NamedTuple
+from uuid import NAMESPACE_OID, uuid5
+
+import numpy as np
+
+from gxsim.engine.snapshot import BACK_OFF, LONG_AGO_S, is_looping
+from gxsim.model.pod import STARTING, UNCONFIGURED, Pod
+from gxsim.monitoring.exporters.kube_state.families import KubeObject, negated, snapshot_s
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import ALWAYS, Signal, all_of, combined, since, steps
+from gxsim.state import NO_OWNER, PHASE_PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, Event, Owner
+from gxsim.state.columns import EXIT_ERROR, EXIT_KILLED, EXIT_UNKNOWN
+
+WAITING, RUNNING, TERMINATED = "waiting", "running", "terminated"
+PULL_FAILURES = ("ImagePullBackOff", "ErrImageNeverPull")  # reasons of Events, and of containers to wait
+
+
+class Exit(NamedTuple):
+    """Why containers ended, and with which code."""
+
+    reason: str
+    code: int
+
+
+COMPLETED, OUT_OF_MEMORY, LOST = Exit("Completed", 0), Exit("OOMKilled", EXIT_KILLED), Exit("Unknown", EXIT_UNKNOWN)
+
+
+class ContainerStatus(NamedTuple):
+    """The *state* of containers with its *reason*, and the exit before it."""
+
+    state: str
+    reason: str = ""
+    last_exit: Exit | None = None
+
+
+class PodStatus:
+    """The pod in *row*. Its series begin at ``shown_s``: a snapshot does not say what an unready pod was before."""
+
+    def __init__(self, run: Run, row: int):
+        state = run.state
+        self.run, self.row, self.owner = run, row, int(state.pod_owner[row])
+        self.template = state.templates[state.pod_template[row]]
+        self.of_input: Pod | None = state.cluster.pods[row] if row < len(state.cluster.pods) else None
+        self.phase, self.ready, self.node = (run.column(f"pod_{name}", row) for name in ("phase", "ready", "node"))
+        self.exists = run.column("pod_exists", row)
+        has_ended = self.phase.values[0] > PHASE_RUNNING
+        self.is_unready_at_start = bool(self.exists.values[0] and not self.ready.values[0] and not has_ended)
+        self.shown_s = self._unready_s() if self.is_unready_at_start else -np.inf
+        labels = {"namespace": self.template.namespace, "pod": state.pod_names[row], "uid": pod_uid(run, row)}
+        self.object = KubeObject(labels, all_of(self.exists, since(self.shown_s)))
+
+    def _unready_s(self) -> float:
+        pod, created_s = self.of_input, float(self.run.state.pod_created_s[self.row])
+        created_s = -np.inf if created_s == LONG_AGO_S else created_s
+        if pod is None or is_looping(self.run.state, pod):
+            return created_s
+        return max(created_s, snapshot_s(self.run, pod.ready_since_unix_s))
+
+    @cached_property
+    def is_bound(self) -> Signal:
+        """1 from when it has a node on."""
+        return combined(lambda node: node >= 0, self.node)
+
+    @cached_property
+    def on_node(self) -> KubeObject:
+        """The pod while it has a node, and so a status of its containers."""
+        return self.object._replace(exists=all_of(self.object.exists, self.is_bound))
+
+    @cached_property
+    def is_kept(self) -> Signal:
+        """1 while it exists and is not being deleted."""
+        return all_of(self.exists, negated(self.run.column("pod_terminating", self.row)))
+
+    @cached_property
+    def is_unfinished(self) -> Signal:
+        """1 while it exists and has neither succeeded nor failed."""
+        return all_of(self.exists, combined(lambda phase: phase <= PHASE_RUNNING, self.phase))
+
+    @cached_property
+    def is_active(self) -> Signal:
+        """1 while controllers count it as a replica."""
+        return all_of(self.is_kept, self.is_unfinished)
+
+    @cached_property
+    def is_healthy(self) -> Signal:
+        """1 while it is Ready and not being deleted."""
+        return all_of(self.is_kept, self.ready)
+
+    def ready_for(self, least_s: float) -> Signal:
+        """1 while it has been Ready for at least *least_s*."""
+        if not least_s or len(self.ready.values) == 1:
+            return self.ready
+        spans = [(from_s + least_s, to_s) for from_s, to_s in self.ready.intervals() if from_s + least_s < to_s]
+        points = [
+            (time_s, value) for span in spans for time_s, value in zip(span, (1, 0), strict=True) if time_s < np.inf
+        ]
+        return steps([time_s for time_s, _ in points], [value for _, value in points])
+
+    @cached_property
+    def is_reported(self) -> Signal:
+        """1 while its kubelet tells the API server what its containers do."""
+        node = int(self.node.values[-1])
+        return self.run.once(_reports, node) if node >= 0 else ALWAYS
+
+    @cached_property
+    def events(self) -> list[Event]:
+        """Its Events, without those of other pods of its name."""
+        named = self.run.once(events_by_object).get(("Pod", self.run.state.pod_key(self.row)), ())
+        lives = self.exists.intervals() if named else ()
+        return [event for event in named for from_s, to_s in lives if from_s <= event.time_s < to_s]
+
+    @property
+    def controller(self) -> tuple[str, str]:
+        """The kind and name in its owner reference; empty for a bare pod."""
+        if self.of_input is not None and self.of_input.owner is not None:
+            return self.of_input.owner.kind, self.of_input.owner.name
+        return ("", "") if self.owner == NO_OWNER else kind_and_name(self.run.state.owners[self.owner])
+
+    @cached_property
+    def containers(self) -> Mapping[ContainerStatus, Signal]:
+        """Each status that its containers were reported to have, and when; gxsim lets all start and end together."""
+        times_s, statuses = zip(*self._container_changes(), strict=True)
+        distinct = dict.fromkeys(statuses)
+        return {one: steps(times_s, [one == other for other in statuses]).held(self.is_reported) for one in distinct}
+
+    def _container_changes(self) -> Iterator[tuple[float, ContainerStatus]]:
+        """The first exit shows as terminated, one that a back-off follows as CrashLoopBackOff."""
+        running, kubelet = self.run.column("pod_running", self.row), self.run.case.model.kubelet
+        pulls = {event.time_s: event.reason for event in self.events if event.reason in PULL_FAILURES}
+        times_s = sorted({*running.times_s.tolist(), *self.phase.times_s.tolist(), *(max(t, 1e-6) for t in pulls)})
+        status, exit_now, exited_s = ContainerStatus(WAITING, self._first_reason()), None, -np.inf
+        for time_s, next_s in zip(times_s, [*times_s[1:], np.inf], strict=True):
+            phase, last_exit = self.phase.at(time_s), status.last_exit
+            if running.at(time_s):
+                status, exit_now = ContainerStatus(RUNNING, "", exit_now or last_exit), None
+            elif phase > PHASE_RUNNING:
+                ended = COMPLETED if phase == PHASE_SUCCEEDED else exit_now or self._exit_at(time_s)
+                status = ContainerStatus(TERMINATED, ended.reason, last_exit)
+            elif phase == PHASE_RUNNING and exit_now is None:
+                exit_now = self._exit_at(time_s)
+                again = time_s < 0 or max(time_s, 0.0) - exited_s <= kubelet.crash_backoff_reset_s
+                exited_s = -np.inf if exit_now == LOST else max(time_s, 0.0)
+                if exit_now == LOST or not again:
+                    yield time_s, (status := ContainerStatus(TERMINATED, exit_now.reason, last_exit))
+                    time_s += kubelet.crash_backoff_s + kubelet.restart_s
+                if exit_now == LOST or time_s >= next_s:
+                    continue
+                status = ContainerStatus(WAITING, BACK_OFF, exit_now)
+            if status.state != RUNNING and phase <= PHASE_RUNNING:
+                failed = [reason for at_s, reason in pulls.items() if max(at_s, 1e-6) == time_s]
+                status = ContainerStatus(WAITING, failed[0], exit_now or last_exit) if failed else status
+            yield time_s, status
+
+    def _first_reason(self) -> str:
+        """Why its containers wait before their first start."""
+        shown = self.of_input.waiting if self.of_input else ""
+        if self.run.state.details.pod_stuck[self.row] and not shown:
+            shown = self.run.once(_waiting_of_owners).get(self.owner, "") or _refusal(self.template.why_never_ready)
+            shown = UNCONFIGURED if self.template.unconfigured else shown
+        is_initialising = self.template.init_containers and shown in ("", BACK_OFF)
+        return STARTING[1] if is_initialising else shown or STARTING[0]
+
+    def _exit_at(self, time_s: float) -> Exit:
+        node = int(self.node.at(time_s))
+        if any(event.reason == "OOMKilling" and event.time_s == time_s for event in self.events):
+            return OUT_OF_MEMORY
+        if time_s > 0 and node >= 0 and self.run.column("node_down", node).at(time_s):
+            return LOST
+        code = int(self.run.state.details.pod_exit_code[self.row])
+        return Exit("Error", EXIT_ERROR if code in (0, EXIT_UNKNOWN) else code)
+
+
+def pod_statuses(run: Run) -> list[PodStatus]:
+    """The status of each pod, by row."""
+    return [PodStatus(run, row) for row in range(len(run.state.pod_names))]
+
+
+def pod_uid(run: Run, pod: int) -> str:
+    """The uid of the *pod* in the input, or one that tells it from others of its name."""
+    return run.state.uid_of_input(pod) or str(uuid5(NAMESPACE_OID, str(run.state.pod_draw_key[pod])))
+
+
+def kind_and_name(owner: Owner) -> tuple[str, str]:
+    """Those of the object in the cluster, also where *owner* stands in for one that the input lacks."""
+    workload = owner.workload
+    if owner.parent == NO_OWNER and workload.owner is not None and not (workload.source or workload.uid):
+        return workload.owner.kind, workload.owner.name
+    return owner.kind_in_cluster, owner.name
+
+
+def events_by_object(run: Run) -> dict[tuple[str, str], list[Event]]:
+    """The Events of the run by the kind and the name of their object."""
+    events = defaultdict[tuple[str, str], list[Event]](list)
+    for event in run.timeline.events:
+        events[event.kind, event.name].append(event)
+    return dict(events)
+
+
+def _reports(run: Run, node: int) -> Signal:
+    stopped = (negated(run.column(quantity, node)) for quantity in ("node_down", "node_kubelet_down"))
+    return all_of(*stopped, run.level("apiserver_up", before=1))
+
+
+def _waiting_of_owners(run: Run) -> dict[int, str]:
+    """Why the pods of a snapshot do not start, by their owner; its new pods fail alike."""
+    pods = run.once(pod_statuses)[: len(run.state.cluster.pods)]
+    waiting = (
+        (pod.owner, pod.of_input.waiting) for pod in pods if pod.of_input and pod.phase.values[0] == PHASE_PENDING
+    )
+    return {owner: reason for owner, reason in waiting if owner != NO_OWNER and reason not in ("", *STARTING)}
+
+
+def _refusal(why_never_ready: str) -> str:
+    """The reason of a container that the kubelet does not make."""
+    if why_never_ready.startswith("InvalidImageName"):
+        return "InvalidImageName"
+    return UNCONFIGURED if "runAsNonRoot" in why_never_ready else ""

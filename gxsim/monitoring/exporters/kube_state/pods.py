@@ -1,0 +1,178 @@
+"""The ``kube_pod_*`` metrics (kube-state-metrics docs/metrics/workload/pod-metrics.md)."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from operator import attrgetter
+
+import numpy as np
+
+from gxsim.api.requests import qos_class
+from gxsim.engine.snapshot import LONG_AGO_S
+from gxsim.model.pod import Container
+from gxsim.monitoring.addresses import node_ip, pod_ip
+from gxsim.monitoring.exporter import Exposed
+from gxsim.monitoring.exporters.kube_state.families import (
+    Family,
+    Sample,
+    amounts,
+    equal_to,
+    negated,
+    object_labels,
+    one_of,
+    owner_labels,
+    unix_s,
+)
+from gxsim.monitoring.exporters.kube_state.pod_status import (
+    RUNNING,
+    TERMINATED,
+    WAITING,
+    ContainerStatus,
+    PodStatus,
+    pod_statuses,
+)
+from gxsim.monitoring.signals import Signal, all_of, constant, since
+from gxsim.state import PENDING, PHASES
+
+QOS_CLASSES = ("BestEffort", "Burstable", "Guaranteed")
+OfPod = Callable[[PodStatus], Iterable[Exposed]]
+
+
+def _by_node(pod: PodStatus) -> Iterator[tuple[str, Signal]]:
+    """The values of the label ``node``, and when it has each."""
+    for node in dict.fromkeys(pod.node.values.astype(int).tolist()):
+        yield "" if node == PENDING else pod.run.state.nodes[node].name, equal_to(pod.node, node)
+
+
+def _info(pod: PodStatus) -> Iterator[Exposed]:
+    kind, name = pod.controller
+    labels = {"created_by_kind": kind, "created_by_name": name, "priority_class": pod.template.priority_class_name}
+    labels["host_network"] = str(pod.template.host_network).lower()
+    for node, is_there in _by_node(pod):
+        ips = (
+            {"pod_ip": pod_ip(pod.run, pod.row), "host_ip": node_ip(pod.run, int(pod.node.values[-1]))} if node else {}
+        )
+        yield pod.object.while_so(is_there, node=node, **labels, **ips)
+
+
+def _created(pod: PodStatus) -> Iterator[Exposed]:
+    if (created_s := float(pod.run.state.pod_created_s[pod.row])) != LONG_AGO_S:
+        yield pod.object.series(constant(unix_s(pod.run, created_s)))
+
+
+def _deletion(pod: PodStatus) -> Iterator[Exposed]:
+    state = pod.run.state
+    if np.isfinite(deleted_s := state.pod_deleted_s[pod.row] + state.pod_grace_s[pod.row]):
+        terminating = pod.run.column("pod_terminating", pod.row)
+        yield pod.object.series(constant(unix_s(pod.run, float(deleted_s))).during(terminating))
+
+
+def _reason(pod: PodStatus) -> Iterator[Exposed]:
+    if pod.template.scheduling_gates:
+        yield pod.object.while_so(negated(pod.is_bound), reason="SchedulingGated")
+    for event in [event for event in pod.events if event.reason == "Evicted"][:1]:
+        yield pod.object.while_so(since(event.time_s), reason="Evicted")
+
+
+def _claims(pod: PodStatus) -> Iterator[Exposed]:
+    volumes = {
+        (one.get("persistentVolumeClaim") or {}).get("claimName"): one.get("name") for one in pod.template.volumes
+    }
+    for claim in pod.template.claims:
+        volume = volumes.get(claim) or claim.removesuffix(f"-{pod.object.labels['pod']}")
+        yield pod.object.series(persistentvolumeclaim=claim, volume=str(volume))
+
+
+def _qos_class(pod: PodStatus) -> Iterator[Exposed]:
+    position = QOS_CLASSES.index(qos_class(pod.template.manifest.get("spec") or {}))
+    return pod.object.one_hot("qos_class", QOS_CLASSES, constant(position))
+
+
+def _resources(stated: Callable[[Container], Mapping[str, int]]) -> OfPod:
+    def of_pod(pod: PodStatus) -> Iterator[Exposed]:
+        for node, is_there in _by_node(pod):
+            for container in pod.template.containers:
+                for labels, amount in amounts(stated(container)):
+                    signal = constant(amount).during(is_there)
+                    yield pod.object.series(signal, container=container.name, node=node, **labels)
+
+    return of_pod
+
+
+def _of_containers(pod: PodStatus, signal: Signal, **labels: str) -> Iterator[Exposed]:
+    return (pod.on_node.series(signal, container=one.name, **labels) for one in pod.template.containers)
+
+
+def _container_info(pod: PodStatus) -> Iterator[Exposed]:
+    for one in pod.template.containers:
+        yield pod.on_node.series(container=one.name, image=one.image, image_spec=one.image)
+
+
+def _in_state(pod: PodStatus, state: str) -> Signal:
+    return one_of(when for status, when in pod.containers.items() if status.state == state)
+
+
+def _ready(pod: PodStatus) -> Iterator[Exposed]:
+    """The node controller clears the pod's condition, and leaves the status of its containers."""
+    return _of_containers(pod, all_of(pod.ready.held(pod.is_reported), _in_state(pod, RUNNING)))
+
+
+def _restarts(pod: PodStatus) -> Iterator[Exposed]:
+    return _of_containers(pod, pod.run.column("pod_restarts", pod.row).held(pod.is_reported))
+
+
+def _of_status(samples: Callable[[ContainerStatus], Iterable[Sample]]) -> OfPod:
+    def of_pod(pod: PodStatus) -> Iterator[Exposed]:
+        periods = defaultdict[tuple[tuple[tuple[str, str], ...], float], list[Signal]](list)
+        for status, when in pod.containers.items():
+            for labels, value in samples(status):
+                periods[tuple(labels.items()), value or 0].append(when)
+        for (pairs, level), whens in periods.items():
+            yield from _of_containers(pod, constant(level).during(one_of(whens)), **dict(pairs))
+
+    return of_pod
+
+
+def _reason_in(state: str) -> OfPod:
+    return _of_status(lambda status: [({"reason": status.reason}, 1)] if status.state == state else [])
+
+
+def _family(of_pod: OfPod) -> Family:
+    return lambda run: (series for pod in run.once(pod_statuses) for series in of_pod(pod))
+
+
+def _is_in(state: str) -> OfPod:
+    return lambda pod: _of_containers(pod, _in_state(pod, state))
+
+
+_OF_PODS: dict[str, OfPod] = {
+    "kube_pod_info": _info,
+    "kube_pod_labels": lambda pod: [pod.object.series(**object_labels(pod.template.labels))],
+    "kube_pod_owner": lambda pod: [pod.object.series(**owner_labels(*pod.controller))],
+    "kube_pod_created": _created,
+    "kube_pod_deletion_timestamp": _deletion,
+    "kube_pod_restart_policy": lambda pod: [pod.object.series(type=pod.template.restart_policy)],
+    "kube_pod_spec_volumes_persistentvolumeclaims_info": _claims,
+    "kube_pod_status_phase": lambda pod: pod.object.one_hot("phase", (*PHASES, "Unknown"), pod.phase),
+    "kube_pod_status_qos_class": _qos_class,
+    "kube_pod_status_ready": lambda pod: pod.on_node.condition(pod.ready),
+    "kube_pod_status_reason": _reason,
+    "kube_pod_status_scheduled": lambda pod: pod.object.condition(pod.is_bound),
+    "kube_pod_status_unschedulable": lambda pod: [pod.object.while_so(negated(pod.is_bound))],
+    "kube_pod_container_info": _container_info,
+    "kube_pod_container_resource_limits": _resources(attrgetter("limits")),
+    "kube_pod_container_resource_requests": _resources(attrgetter("requests")),
+    "kube_pod_container_status_ready": _ready,
+    "kube_pod_container_status_restarts_total": _restarts,
+    "kube_pod_container_status_running": _is_in(RUNNING),
+    "kube_pod_container_status_terminated": _is_in(TERMINATED),
+    "kube_pod_container_status_terminated_reason": _reason_in(TERMINATED),
+    "kube_pod_container_status_waiting": _is_in(WAITING),
+    "kube_pod_container_status_waiting_reason": _reason_in(WAITING),
+    "kube_pod_container_status_last_terminated_reason": _of_status(
+        lambda status: [({"reason": status.last_exit.reason}, 1)] if status.last_exit else []
+    ),
+    "kube_pod_container_status_last_terminated_exitcode": _of_status(
+        lambda status: [({}, status.last_exit.code)] if status.last_exit else []
+    ),
+}
+FAMILIES: dict[str, Family] = {name: _family(of_pod) for name, of_pod in _OF_PODS.items()}

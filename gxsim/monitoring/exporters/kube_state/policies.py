@@ -1,0 +1,145 @@
+"""The metrics of HorizontalPodAutoscalers, PodDisruptionBudgets and namespaces."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from operator import attrgetter
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.controllers.disruption import covered_templates, desired_healthy, goes_by_scale, without_scale
+from gxsim.model.autoscaler import AVERAGE_VALUE, UTILIZATION, VALUE, Autoscaler
+from gxsim.model.cluster import PodDisruptionBudget
+from gxsim.monitoring.exporter import Exposed
+from gxsim.monitoring.exporters.kube_state.controllers import controllers, controllers_up
+from gxsim.monitoring.exporters.kube_state.families import (
+    Family,
+    KubeObject,
+    Sample,
+    Versions,
+    applied,
+    existing,
+    object_labels,
+    one_of,
+    periods,
+    summed,
+)
+from gxsim.monitoring.exporters.kube_state.pod_status import PodStatus, pod_statuses
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import NEVER, Signal, combined
+from gxsim.state import NO_OWNER
+from gxsim.state.names import top_owner
+
+TARGET_TYPES = {UTILIZATION: "utilization", AVERAGE_VALUE: "average", VALUE: "value"}
+
+
+def _autoscalers(run: Run) -> list[tuple[KubeObject, Versions[Autoscaler]]]:
+    named = applied(run, lambda policies: {(one.target[1], one.name): one for one in policies.cluster.autoscalers})
+    return [(existing(own, namespace=key[0], horizontalpodautoscaler=key[1]), own) for key, own in named.items()]
+
+
+def _of_autoscalers(samples: Callable[[Autoscaler], Iterable[Sample]]) -> Family:
+    return lambda run: (series for one, own in run.once(_autoscalers) for series in one.of_versions(own, samples))
+
+
+def _scale_target(autoscaler: Autoscaler) -> Iterator[Sample]:
+    yield {"scaletargetref_kind": autoscaler.target[0], "scaletargetref_name": autoscaler.target[2]}, 1
+
+
+def _target_metrics(autoscaler: Autoscaler) -> Iterator[Sample]:
+    for metric in autoscaler.metrics:
+        labels = {"metric_name": metric.name, "metric_target_type": TARGET_TYPES[metric.target_type]}
+        yield labels, metric.target if metric.target_type == UTILIZATION else metric.target / 1000
+
+
+def _scaled_replicas(run: Run) -> Iterator[Exposed]:
+    """The replicas that the target is asked for, not its pods (reconcileAutoscaler in pkg/controller/podautoscaler)."""
+    targets = {
+        one.owner.workload.full_key: one for one in run.once(controllers).values() if one.owner.parent == NO_OWNER
+    }
+    for autoscaler, versions in run.once(_autoscalers):
+        scaled = ((targets.get(version.target), when) for version, when in periods(versions))
+        replicas = summed(target.replicas.during(when, 0) for target, when in scaled if target is not None)
+        yield autoscaler.series(replicas.held(run.once(controllers_up)))
+
+
+class BudgetStatus(NamedTuple):
+    """The fields of the status of a PodDisruptionBudget, under the names of their metrics."""
+
+    current_healthy: Signal
+    desired_healthy: Signal
+    expected_pods: Signal
+    pod_disruptions_allowed: Signal
+
+
+def _pods_by_template(run: Run) -> dict[int, list[PodStatus]]:
+    pods = defaultdict[int, list[PodStatus]](list)
+    for pod in run.once(pod_statuses):
+        pods[int(run.state.pod_template[pod.row])].append(pod)
+    return dict(pods)
+
+
+def _expected_pods(run: Run, budget: PodDisruptionBudget, pods: list[PodStatus]) -> Signal:
+    if not goes_by_scale(budget):
+        return summed(pod.exists for pod in pods)
+    state, of_owner = run.state, defaultdict[int, list[Signal]](list)
+    owners = {pod.owner for pod in pods} - {NO_OWNER}
+    if without_scale(state, owners, any_static=any(state.details.pod_static[pod.row] for pod in pods)):
+        return NEVER
+    for pod in pods:
+        of_owner[top_owner(state, pod.owner)].append(pod.exists)
+    scaled = run.once(controllers)
+    return summed(scaled[row].replicas.during(one_of(own), 0) for row, own in of_owner.items() if row != NO_OWNER)
+
+
+def _budget_status(run: Run, budget: PodDisruptionBudget) -> BudgetStatus:
+    by_template = run.once(_pods_by_template)
+    pods = [pod for template in covered_templates(run.state, budget) for pod in by_template.get(template, ())]
+    healthy, expected = summed(pod.is_healthy for pod in pods), _expected_pods(run, budget, pods)
+    desired = combined(lambda counts: [desired_healthy(budget, int(count)) for count in counts], expected)
+    allowed = combined(lambda has, needs, of: np.maximum(has - needs, 0) * (of > 0), healthy, desired, expected)
+    return BudgetStatus(healthy, desired, expected, allowed)
+
+
+def _budgets(run: Run) -> list[tuple[KubeObject, list[tuple[BudgetStatus, Signal]]]]:
+    """Each budget with the status that follows from each of its versions, and when that holds."""
+    named = applied(
+        run, lambda policies: {(one.namespace, one.name): one for one in policies.cluster.disruption_budgets}
+    )
+    return [
+        (
+            existing(versions, namespace=namespace, poddisruptionbudget=name),
+            [(_budget_status(run, budget), when) for budget, when in periods(versions)],
+        )
+        for (namespace, name), versions in named.items()
+    ]
+
+
+def _of_budgets(field: Callable[[BudgetStatus], Signal]) -> Family:
+    def family(run: Run) -> Iterator[Exposed]:
+        for budget, statuses in run.once(_budgets):
+            count = summed(field(status).during(when, 0) for status, when in statuses)
+            yield budget.series(count.held(run.once(controllers_up)))
+
+    return family
+
+
+def _namespaces(samples: Callable[[dict[str, str]], Iterable[Sample]]) -> Family:
+    def family(run: Run) -> Iterator[Exposed]:
+        for name, versions in applied(run, attrgetter("cluster.namespaces")).items():
+            yield from existing(versions, namespace=name).of_versions(versions, samples)
+
+    return family
+
+
+FAMILIES: dict[str, Family] = {
+    "kube_horizontalpodautoscaler_info": _of_autoscalers(_scale_target),
+    "kube_horizontalpodautoscaler_spec_max_replicas": _of_autoscalers(lambda one: [({}, one.most)]),
+    "kube_horizontalpodautoscaler_spec_min_replicas": _of_autoscalers(lambda one: [({}, one.least)]),
+    "kube_horizontalpodautoscaler_spec_target_metric": _of_autoscalers(_target_metrics),
+    "kube_horizontalpodautoscaler_status_current_replicas": _scaled_replicas,
+    "kube_horizontalpodautoscaler_status_desired_replicas": _scaled_replicas,
+    **{f"kube_poddisruptionbudget_status_{name}": _of_budgets(attrgetter(name)) for name in BudgetStatus._fields},
+    "kube_namespace_labels": _namespaces(lambda labels: [(object_labels(labels), 1)]),
+    "kube_namespace_status_phase": _namespaces(lambda _: [({"phase": "Active"}, 1), ({"phase": "Terminating"}, 0)]),
+}

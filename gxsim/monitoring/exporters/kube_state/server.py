@@ -1,0 +1,183 @@
+"""The process kube-state-metrics: which metrics its release and its flags leave, and what it sees of the API."""
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from gxsim.model.prometheus import KUBE_STATE_METRICS
+from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed, Metric
+from gxsim.monitoring.exporters.kube_state import (
+    daemon_sets,
+    deployments,
+    jobs,
+    nodes,
+    pods,
+    policies,
+    quotas,
+    services,
+    stateful_sets,
+    volumes,
+)
+from gxsim.monitoring.exporters.kube_state.families import LABEL, Family, exposed_label, negated
+from gxsim.monitoring.exporters.programs import containers_of, flag, release, settings_of
+from gxsim.monitoring.reachability import reaches_api_server, runs
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import ALWAYS, NEVER, Signal, all_of, combined, counter
+
+KINDS = (nodes, pods, deployments, stateful_sets, daemon_sets, jobs, policies, quotas, volumes, services)
+TELEMETRY_PORT = "8081"  # kube-state-metrics docs/developer/cli-arguments.md
+# From its CHANGELOG.md: the releases that ended a default or a metric, and that brought a label.
+LABELS_ON_REQUEST, NO_ADDRESS_COUNTS, CONDITION_REASONS, ENDPOINTS_ON_REQUEST = (2, 10), (2, 14), (2, 17), (2, 18)
+# A watch lasts 5 to 10 minutes, and one that fails is tried every 30 to 60 s (client-go tools/cache/reflector.go).
+WATCH_S, RETRY_S = 450.0, 45.0
+
+
+class Selection(NamedTuple):
+    """What flags leave: *resources* and *namespaces* (none: all), patterns of names, and *labels* by resource."""
+
+    resources: list[str]
+    namespaces: list[str]
+    other_namespaces: list[str]
+    allowed: list[str]
+    denied: list[str]
+    labels: dict[str, list[str]]
+
+
+def _selection(run: Run, endpoint: Endpoint) -> Selection:
+    settings = settings_of(run, endpoint)
+    names = ("resources", "namespaces", "namespaces-denylist", "metric-allowlist", "metric-denylist")
+    resources, own, others, allowed, denied = (re.findall("[^,]+", flag(settings, name)) for name in names)
+    lists = re.findall(r"([\w*]+)=\[([^\]]*)\]", flag(settings, "metric-labels-allowlist"))
+    return Selection(resources, own, others, allowed, denied, {resource: keys.split(",") for resource, keys in lists})
+
+
+def _resource(name: str) -> str:
+    return f"{name.split('_')[1]}s"
+
+
+def _has_metric(name: str, selection: Selection, version: tuple[int, int] | None) -> bool:
+    """Whether the metric is exposed; an unknown *version* has what any release has."""
+    resource, old = _resource(name), version or (2, 0)
+    if name.endswith("_labels") and old >= LABELS_ON_REQUEST and not {resource, "*"} & selection.labels.keys():
+        return False
+    if name.startswith("kube_endpoint_address_") and old >= NO_ADDRESS_COUNTS:
+        return False
+    is_default = resource != "endpoints" or old < ENDPOINTS_ON_REQUEST
+    is_watched = resource in selection.resources if selection.resources else is_default
+    return (
+        is_watched
+        and not _matches(selection.denied, name)
+        and (not selection.allowed or _matches(selection.allowed, name))
+    )
+
+
+def _matches(patterns: list[str], name: str) -> bool:
+    try:
+        return any(re.search(pattern, name) for pattern in patterns)
+    except re.error:
+        return False
+
+
+def _has_listed(run: Run, pod: int) -> Signal:
+    """1 once the process in *pod* has reached the API server since its start."""
+    if pod == NONE or run.once(_sees, pod) is ALWAYS:
+        return ALWAYS
+    sees, running = run.once(_sees, pod), run.column("pod_running", pod)
+    return sees.held(combined(lambda reaches, is_running: (reaches > 0) | (is_running == 0), sees, running))
+
+
+def _sees(run: Run, pod: int) -> Signal:
+    api = reaches_api_server(run, pod)
+    return api if api is ALWAYS else all_of(api, runs(run, pod))
+
+
+def _metric(name: str, family: Family) -> Metric:
+    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+        selection, version = run.once(_selection, endpoint), release(endpoint)
+        if not _has_metric(name, selection, version):
+            return
+        keys = selection.labels.get(_resource(name)) or selection.labels.get("*", [])
+        kept, sees, has_listed = (
+            set(map(exposed_label, keys)),
+            reaches_api_server(run, endpoint.pod),
+            _has_listed(run, endpoint.pod),
+        )
+        lacks_reason = name == "kube_deployment_status_condition" and (version or CONDITION_REASONS) < CONDITION_REASONS
+        for labels, signal in run.once(_all_series, family):
+            namespace = labels.get("namespace")
+            if namespace and (
+                namespace in selection.other_namespaces or namespace not in (selection.namespaces or [namespace])
+            ):
+                continue
+            if name.endswith("_labels") and "*" not in keys:
+                labels = {key: value for key, value in labels.items() if key in kept or not key.startswith(LABEL)}
+            elif lacks_reason:
+                labels = {key: value for key, value in labels.items() if key != "reason"}
+            yield Exposed(labels, signal.held(sees).during(has_listed))
+
+    return metric
+
+
+def _all_series(run: Run, family: Family) -> list[Exposed]:
+    """Those that ever have a value."""
+    return [series for series in family(run) if len(series.signal.values) > 1 or series.signal.values[0] >= 0]
+
+
+def _is_telemetry(run: Run, endpoint: Endpoint) -> bool:
+    """Whether *endpoint* is the port with the metrics about the process itself, or a proxy in front of that."""
+    own = flag(settings_of(run, endpoint), "telemetry-port") or TELEMETRY_PORT
+    containers = containers_of(run, endpoint.pod).values() if endpoint.pod != NONE else ()
+    proxies = (one for one in containers if flag(one, "secure-listen-address").endswith(f":{endpoint.port}"))
+    return str(endpoint.port) == own or any(f":{own}" in flag(proxy, "upstream") for proxy in proxies)
+
+
+def _requests(every_s: float | None) -> Metric:
+    """The lists (None) or watches of pods, which stand for those of all resources."""
+
+    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+        resets_s = () if endpoint.pod == NONE else run.starts_s(endpoint.pod)
+        reaches, has_listed = reaches_api_server(run, endpoint.pod), _has_listed(run, endpoint.pod)
+        fails = all_of(negated(reaches), has_listed) if every_s else negated(has_listed)
+        successes = counter(reaches.scaled(1 / every_s), resets_s) if every_s else ALWAYS
+        yield Exposed({"resource": "*v1.Pod", "result": "success"}, successes)
+        yield Exposed({"resource": "*v1.Pod", "result": "error"}, counter(fails.scaled(1 / RETRY_S), resets_s))
+
+    return metric
+
+
+OBJECTS = Exporter(
+    name=KUBE_STATE_METRICS,
+    serves=lambda run, endpoint: endpoint.process == KUBE_STATE_METRICS and not _is_telemetry(run, endpoint),
+    metrics={name: _metric(name, family) for kind in KINDS for name, family in kind.FAMILIES.items()},
+    not_simulated={
+        "kube_pod_init_container_*": "init containers that run or fail by themselves",
+        "kube_horizontalpodautoscaler_status_condition": "the conditions of an autoscaler",
+        "kube_horizontalpodautoscaler_status_target_metric": "the values that an autoscaler has read",
+        "kube_horizontalpodautoscaler_status_desired_replicas": "an autoscaler that fails to scale its target",
+        "kube_persistentvolume_status_phase": "a volume whose deletion or recycling fails",
+        "kube_endpointslice_*": "the division of endpoints into slices",
+        "kube_*_annotations": "annotations as labels",
+    },
+    assumptions={
+        "kube_pod_container_status_*": "all containers of a pod start and end together; one that waits for a Service "
+        "that it needs is in CrashLoopBackOff without further restarts",
+        "kube_node_status_capacity": "it is what is allocatable where the input gives no capacity",
+        "kube_resourcequota": "objects that the input lacks use what the quota's status shows, or nothing",
+    },
+)
+TELEMETRY = Exporter(
+    name=f"{KUBE_STATE_METRICS} telemetry",
+    serves=lambda run, endpoint: endpoint.process == KUBE_STATE_METRICS and _is_telemetry(run, endpoint),
+    metrics={
+        "kube_state_metrics_list_total": _requests(None),
+        "kube_state_metrics_watch_total": _requests(WATCH_S),
+        "kube_state_metrics_shard_ordinal": lambda *_: [Exposed({"shard_ordinal": "0"}, NEVER)],
+        "kube_state_metrics_total_shards": lambda *_: [Exposed({}, ALWAYS)],
+    },
+    not_simulated={
+        "kube_state_metrics_*shard*": "shards of kube-state-metrics, each of which is taken to see all objects"
+    },
+    assumptions={
+        "kube_state_metrics_*_total": "requests come at the pace of client-go, and fail only without the API server"
+    },
+)

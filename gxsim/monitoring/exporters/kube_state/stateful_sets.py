@@ -1,0 +1,68 @@
+"""The metrics of StatefulSets; their status as computeReplicaStatus in kubernetes pkg/controller/statefulset has it."""
+
+from collections.abc import Iterator, Mapping
+from operator import attrgetter
+
+import numpy as np
+
+from gxsim.controllers.names import REVISION_LABEL
+from gxsim.controllers.stateful_set import revision_label
+from gxsim.monitoring.exporter import Exposed
+from gxsim.monitoring.exporters.kube_state.controllers import GENERATIONS, Controller, families, spec, status
+from gxsim.monitoring.exporters.kube_state.families import negated, one_of, summed
+from gxsim.monitoring.signals import NEVER, Signal, all_of, combined
+
+
+def _present(stateful_set: Controller) -> Signal:
+    return stateful_set.count(attrgetter("exists"))
+
+
+def _ready(stateful_set: Controller) -> Signal:
+    return stateful_set.count(attrgetter("ready"))
+
+
+def _update_revisions(stateful_set: Controller) -> dict[str, Signal]:
+    return stateful_set.with_revision(revision_label)
+
+
+def _of_revisions(stateful_set: Controller, revisions: Mapping[str, Signal]) -> Signal:
+    """How many of its pods are of the one of the *revisions* that holds."""
+    return stateful_set.count(lambda pod: all_of(pod.is_kept, revisions.get(_revision(pod.template.labels), NEVER)))
+
+
+def _revision(labels: Mapping[str, str]) -> str:
+    return labels.get(REVISION_LABEL, "")
+
+
+def _updated(stateful_set: Controller) -> Signal:
+    return _of_revisions(stateful_set, _update_revisions(stateful_set))
+
+
+def _current_revisions(stateful_set: Controller) -> dict[str, Signal]:
+    """The update revision becomes the current one when all replicas have it and are ready (completeRollingUpdate)."""
+    updates = _update_revisions(stateful_set)
+    counts = (_present(stateful_set), _ready(stateful_set), _updated(stateful_set))
+    is_complete = all_of(*(combined(np.equal, stateful_set.replicas, count) for count in counts))
+    first = stateful_set.owner.workload.current_revision or next(iter(updates), "")
+    current = {name: all_of(when, is_complete).held(is_complete) for name, when in updates.items()}
+    return {**current, first: summed([current.get(first, NEVER), negated(one_of(current.values()))])}
+
+
+def _named(stateful_set: Controller, revisions: Mapping[str, Signal]) -> Iterator[Exposed]:
+    return (stateful_set.object.while_so(stateful_set.status(when), revision=name) for name, when in revisions.items())
+
+
+FAMILIES = families(
+    "StatefulSet",
+    {
+        **GENERATIONS,
+        "replicas": spec(attrgetter("replicas")),
+        "status_current_revision": lambda one: _named(one, _current_revisions(one)),
+        "status_replicas": status(_present),
+        "status_replicas_available": status(lambda one: one.count(one.is_available)),
+        "status_replicas_current": status(lambda one: _of_revisions(one, _current_revisions(one))),
+        "status_replicas_ready": status(_ready),
+        "status_replicas_updated": status(_updated),
+        "status_update_revision": lambda one: _named(one, _update_revisions(one)),
+    },
+)

@@ -1,0 +1,152 @@
+"""The series of kube-state-metrics: equal to the statuses in real snapshots, and as the API has them after faults."""
+
+import gzip
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+import yaml
+
+from gxsim.monitoring.exporter import Endpoint
+from gxsim.monitoring.exporters.kube_state.server import OBJECTS
+from gxsim.monitoring.run import Run
+from gxsim.study.case import load
+from gxsim.study.monitored import monitored_run
+
+SNAPSHOTS = Path(__file__).parent / "truth/snapshot"
+ENDPOINT = Endpoint(process="kube-state-metrics")
+
+
+def workload(kind: str, name: str, **spec: object) -> dict:
+    pod = {"containers": [{"name": name, "image": name, "resources": {"requests": {"cpu": "100m"}}}]}
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod}
+    spec = {"selector": {"matchLabels": {"app": name}}, "template": template, **spec}
+    return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+
+def plain(api_version: str, kind: str, name: str, **fields: object) -> dict:
+    return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name}, **fields}
+
+
+ROOM = {"allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"}}
+JOB = {"template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "backup", "image": "backup"}]}}}
+CLUSTER = [
+    *(plain("v1", "Node", name, status=ROOM) for name in "abc"),
+    workload("Deployment", "web", replicas=3),
+    workload("StatefulSet", "db", replicas=3, serviceName="db"),
+    workload("DaemonSet", "agent"),
+    plain("v1", "Service", "web", spec={"selector": {"app": "web"}, "ports": [{"port": 80}]}),
+    plain("v1", "ResourceQuota", "all", spec={"hard": {"pods": "20"}}),
+    plain(
+        "policy/v1", "PodDisruptionBudget", "db", spec={"selector": {"matchLabels": {"app": "db"}}, "maxUnavailable": 1}
+    ),
+    plain(
+        "batch/v1",
+        "CronJob",
+        "backup",
+        spec={"schedule": "30 * * * *", "jobTemplate": {"spec": {**JOB, "activeDeadlineSeconds": 5}}},
+    ),
+]
+
+
+def run_of(folder: Path, objects: list[dict], *faults: dict, horizon: str = "1h") -> Run:
+    (folder / "cluster.yaml").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+    spec = {
+        "manifests": ["cluster.yaml"],
+        "horizon": horizon,
+        "faults": [{"name": f"f{n}", **one} for n, one in enumerate(faults)],
+    }
+    (folder / "scenario.yaml").write_text(yaml.safe_dump(plain("gxsim/v1alpha1", "Scenario", "test", spec=spec)))
+    return monitored_run(load(folder / "scenario.yaml"))
+
+
+def sums(run: Run, name: str, *times_s: float, **labels: str) -> list[float]:
+    chosen = [one for one in OBJECTS.metrics[f"kube_{name}"](run, ENDPOINT) if labels.items() <= one.labels.items()]
+    return np.nansum([np.zeros(len(times_s)), *(one.signal.at(times_s) for one in chosen)], axis=0).tolist()
+
+
+def operation(action: str, target: str, **parameters: object) -> dict:
+    return {
+        "kind": "Operation",
+        "action": action,
+        "selector": {"workloads": [target]},
+        "parameters": parameters,
+        "at": "10m",
+    }
+
+
+@pytest.fixture(scope="module")
+def node_loss(tmp_path_factory) -> Run:
+    loss = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "10m"}
+    return run_of(tmp_path_factory.mktemp("loss"), CLUSTER, loss)
+
+
+@pytest.mark.parametrize(
+    ("name", "labels", "expected"),
+    [
+        ("node_status_condition", {"condition": "Ready", "status": "true"}, [3, 3, 2, 2]),
+        ("node_spec_taint", {"effect": "NoSchedule"}, [0, 0, 1, 1]),
+        ("deployment_status_replicas_available", {}, [3, 3, 2, 3]),
+        ("statefulset_status_replicas_ready", {}, [3, 3, 2, 2]),
+        ("daemonset_status_desired_number_scheduled", {}, [3, 3, 2, 2]),
+        ("daemonset_status_number_misscheduled", {}, [0, 0, 1, 1]),
+        ("poddisruptionbudget_status_pod_disruptions_allowed", {}, [1, 1, 0, 0]),
+        ("pod_container_status_running", {"container": "db"}, [3, 3, 3, 3]),
+        ("endpoint_address", {"ready": "true"}, [3, 3, 2, 3]),
+        ("resourcequota", {"type": "used"}, [9, 9, 9, 8]),
+        ("job_failed", {"condition": "true"}, [0, 0, 0, 1]),
+    ],
+)
+def test_a_lost_node_shows_as_the_control_plane_learns_of_it(node_loss, name, labels, expected):
+    assert sums(node_loss, name, 0, 620, 700, 3000, **labels) == expected
+
+
+def test_every_metric_has_rising_times(node_loss):
+    for metric in OBJECTS.metrics.values():
+        assert all((np.diff(one.signal.times_s) > 0).all() for one in metric(node_loss, ENDPOINT))
+
+
+def test_a_bad_release_loops_and_exceeds_its_deadline(tmp_path):
+    run = run_of(tmp_path, CLUSTER, operation("rollout-restart", "default/Deployment/web", newPods="crash"))
+    assert sums(run, "pod_container_status_waiting_reason", 0, 1700, reason="CrashLoopBackOff") == [0, 1]
+    assert sums(run, "deployment_status_replicas_updated", 0, 1700) == [3, 1]
+    assert sums(run, "deployment_status_condition", 0, 900, 1700, condition="Progressing", status="false") == [0, 0, 1]
+
+
+def test_the_current_revision_follows_a_complete_update(tmp_path):
+    run = run_of(tmp_path, CLUSTER, operation("rollout-restart", "default/StatefulSet/db"))
+    assert sums(run, "statefulset_status_replicas_updated", 0, 600.1, 3000) == [3, 0, 3]
+    assert sums(run, "statefulset_status_replicas_current", 0, 3000) == [3, 3]
+
+
+def test_a_release_has_labels_only_on_request(node_loss):
+    assert not list(
+        OBJECTS.metrics["kube_pod_labels"](node_loss, ENDPOINT._replace(image="kube-state-metrics:v2.16.0"))
+    )
+
+
+STATUS_FIELDS = {
+    "Deployment": {"status_replicas_available": "availableReplicas", "status_replicas_updated": "updatedReplicas"},
+    "StatefulSet": {"status_replicas_ready": "readyReplicas", "status_replicas_updated": "updatedReplicas"},
+    "DaemonSet": {
+        "status_desired_number_scheduled": "desiredNumberScheduled",
+        "status_number_available": "numberAvailable",
+        "status_number_misscheduled": "numberMisscheduled",
+        "status_updated_number_scheduled": "updatedNumberScheduled",
+    },
+    "PodDisruptionBudget": {"status_current_healthy": "currentHealthy", "status_desired_healthy": "desiredHealthy"},
+}
+
+
+@pytest.mark.parametrize("name", ["healthy", "node_lost_75s", "node_lost_400s"])
+def test_statuses_at_the_start_are_those_of_a_real_cluster(tmp_path, name):
+    objects = json.loads(gzip.decompress((SNAPSHOTS / f"{name}.json.gz").read_bytes()))["items"]
+    run, real, simulated = run_of(tmp_path, objects, horizon="1m"), {}, {}
+    for item in objects:
+        kind, metadata = item["kind"].lower(), item["metadata"]
+        for metric, field in STATUS_FIELDS.get(item["kind"], {}).items():
+            labels, key = {kind: metadata["name"], "namespace": metadata["namespace"]}, (kind, metadata["name"], field)
+            real[key], simulated[key] = item["status"].get(field, 0), sums(run, f"{kind}_{metric}", 0, **labels)[0]
+    assert real
+    assert simulated == real
