@@ -18,7 +18,7 @@ from gxsim.model.cluster import CONFIGURING_KINDS, Claim, Volume, Workload
 from gxsim.model.job import INDEX_FAILURES
 from gxsim.model.node import Node
 from gxsim.model.notes import ABOUT_ATTACHMENTS, ABOUT_SERVICES, ASSUMED, Note
-from gxsim.model.pod import STARTING, UNCONFIGURED, ClaimTemplate, Pod
+from gxsim.model.pod import BACK_OFF, STARTING, UNCONFIGURED, ClaimTemplate, Pod
 from gxsim.model.volume_drivers import HAND_MADE, UNKNOWN_DISKS, is_exclusive, is_taken_to_attach
 from gxsim.nodes.durations import StartUp, StartUps
 from gxsim.nodes.image_pulls import Images, full_name
@@ -35,17 +35,16 @@ from gxsim.state import (
     ClusterState,
     root_of,
 )
+from gxsim.state.columns import LONG_AGO_S
 from gxsim.state.control_plane import Attachments
 from gxsim.state.workloads import Jobs, JobStatus
 from gxsim.units import human_duration
 
-LONG_AGO_S = -86_400.0  # when everything that has no time of its own was started
 STARTS_WITHIN_S = 300.0  # what has not started or become Ready by then does not do so by itself
 ENDS_WITHIN_S = 60.0  # after its grace period; what is still there is kept by a finalizer or a volume
 PROBES_S = 30.0  # three looks of a probe with the default period
 ATTACHED = "a disk of its zone that one node at a time has attached"
 LOCAL = "a disk of the node where the pod runs"
-BACK_OFF = "CrashLoopBackOff"
 RESETS_AFTER_S = (
     600.0  # a container that ran longer begins its back-off anew (client-go util/flowcontrol/backoff.go, hasExpired)
 )

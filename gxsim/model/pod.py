@@ -11,6 +11,7 @@ from gxsim.model.selectors import LabelSelector, NodeSelector, NodeSelectorTerm
 VPA_UPDATES = "vpaUpdates"
 SAVED_NEEDS = "gxsim/needs"  # annotation in which gxsim snapshot keeps the Services that dropped settings name
 UNCONFIGURED = "CreateContainerConfigError"  # pkg/kubelet/kuberuntime/kuberuntime_container.go
+BACK_OFF = "CrashLoopBackOff"
 STARTING = ("ContainerCreating", "PodInitializing")  # reasons of containers to wait that pass
 NODE_CONDITIONS = "node.kubernetes.io/"  # prefix of the taints for conditions of nodes
 DEFAULT_TOLERATION_S = 300.0  # that DefaultTolerationSeconds adds (plugin/pkg/admission/defaulttolerationseconds)

@@ -13,6 +13,7 @@ from gxsim.model.pod import PodTemplate
 
 PENDING = -1  # pod_node of a pod that is bound nowhere
 NO_OWNER = -1
+LONG_AGO_S = -86_400.0  # when everything that has no time of its own was started
 
 PHASES = ("Pending", "Running", "Succeeded", "Failed")
 PHASE_PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, PHASE_FAILED = range(4)

@@ -8,13 +8,12 @@ from uuid import NAMESPACE_OID, uuid5
 
 import numpy as np
 
-from gxsim.engine.snapshot import BACK_OFF, LONG_AGO_S, is_looping
-from gxsim.model.pod import STARTING, UNCONFIGURED, Pod
+from gxsim.model.pod import BACK_OFF, STARTING, UNCONFIGURED, Pod
 from gxsim.monitoring.exporters.kube_state.families import KubeObject, negated, snapshot_s
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import ALWAYS, Signal, all_of, combined, since, steps
 from gxsim.state import NO_OWNER, PHASE_PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, Event, Owner
-from gxsim.state.columns import EXIT_ERROR, EXIT_KILLED, EXIT_UNKNOWN
+from gxsim.state.columns import EXIT_ERROR, EXIT_KILLED, EXIT_UNKNOWN, LONG_AGO_S
 
 WAITING, RUNNING, TERMINATED = "waiting", "running", "terminated"
 PULL_FAILURES = ("ImagePullBackOff", "ErrImageNeverPull")  # reasons of Events, and of containers to wait
@@ -57,7 +56,7 @@ class PodStatus:
     def _unready_s(self) -> float:
         pod, created_s = self.of_input, float(self.run.state.pod_created_s[self.row])
         created_s = -np.inf if created_s == LONG_AGO_S else created_s
-        if pod is None or is_looping(self.run.state, pod):
+        if pod is None or self.run.state.details.pod_crashes_after_s[self.row] < np.inf:
             return created_s
         return max(created_s, snapshot_s(self.run, pod.ready_since_unix_s))
 

@@ -7,7 +7,6 @@ from operator import attrgetter
 import numpy as np
 
 from gxsim.api.requests import qos_class
-from gxsim.engine.snapshot import LONG_AGO_S
 from gxsim.model.pod import Container
 from gxsim.monitoring.addresses import node_ip, pod_ip
 from gxsim.monitoring.exporter import Exposed
@@ -32,6 +31,7 @@ from gxsim.monitoring.exporters.kube_state.pod_status import (
 )
 from gxsim.monitoring.signals import Signal, all_of, constant, since
 from gxsim.state import PENDING, PHASES
+from gxsim.state.columns import LONG_AGO_S
 
 QOS_CLASSES = ("BestEffort", "Burstable", "Guaranteed")
 OfPod = Callable[[PodStatus], Iterable[Exposed]]
