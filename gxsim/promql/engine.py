@@ -119,6 +119,10 @@ class Engine:
                 )
             ]
 
+    def runs_of(self, selector: Selector) -> Runs:
+        """The runs of the series that *selector* selects."""
+        return self._selections.of(selector.matchers).runs
+
     def checked(self, expression: str | Expression) -> Expression:
         """The tree of *expression*; raises QueryError for a function that this engine does not have."""
         tree = parse(expression) if isinstance(expression, str) else expression

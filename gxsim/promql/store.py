@@ -13,14 +13,24 @@ class Store:
     def __init__(self, names: Collection[str] = (), source: Callable[[str], Iterable[Series]] = lambda name: ()):
         self._unread, self._source = dict.fromkeys(names), source
         self._series: dict[str, list[Series]] = {}
+        self._recorded: dict[str, Callable[[], Sequence[Series]]] = {}
 
     @property
     def names(self) -> list[str]:
         """Every name that may have series, sorted."""
-        return sorted({*self._unread, *self._series})
+        return sorted({*self._unread, *self._series, *self._recorded})
 
     def named(self, name: str) -> Sequence[Series]:
         """The series of the metric *name*."""
+        ingested = self.ingested(name)
+        return [*ingested, *self._recorded[name]()] if name in self._recorded else ingested
+
+    def record(self, name: str, source: Callable[[], Sequence[Series]]) -> None:
+        """Have the series that rules write under *name*, which *source* gives; the first source of a name stays."""
+        self._recorded.setdefault(name, source)
+
+    def ingested(self, name: str) -> Sequence[Series]:
+        """The series of the metric *name* that no rule wrote."""
         if name in self._unread:
             del self._unread[name]
             self._series.setdefault(name, []).extend(self._source(name))
