@@ -31,12 +31,15 @@ class Outcome:
         if self._labels_use_value:
             self._selected = self._selected._replace(runs=_level(self._selected.runs, placed.interval_ms))
         self._relabeled = results = self._with_labels(self._selected)
-        error = f"vector contains metrics with the same labelset after applying {'alert' if rule.is_alert else 'rule'} labels"
+        kind = "alert" if rule.is_alert else "rule"
+        error = f"vector contains metrics with the same labelset after applying {kind} labels"
         results = results.failing(results.runs.overlaps_ms(placed.interval_ms), error)
         crowded_ms = results.runs.crowded_ms(results.schedule, placed.limit) if placed.limit else np.empty(0, np.int64)
         self.results = results.failing(crowded_ms, f"exceeded limit of {placed.limit}")
         self.error = self.results.error
-        self._states = AlertStates(rule, self.results, cleared_ms=crowded_ms, restore=restore) if rule.is_alert else None
+        self._states = (
+            AlertStates(rule, self.results, cleared_ms=crowded_ms, restore=restore) if rule.is_alert else None
+        )
         self.series: Callable[[str], list[Series]] = cache(self._series)
 
     def activations(self) -> list[Activation]:
@@ -45,7 +48,9 @@ class Outcome:
             return []
         episodes = sorted(self._states.episodes, key=lambda episode: (episode.first, self.results.labels[episode.row]))
         times_ms = self.results.schedule.times_ms
-        shown_ms = times_ms[[episode.firing if episode.firing < episode.stop else episode.first for episode in episodes]]
+        shown_ms = times_ms[
+            [episode.firing if episode.firing < episode.stop else episode.first for episode in episodes]
+        ]
         series = self._series_behind([episode.row for episode in episodes], shown_ms.tolist())
         values = self._sampler.values_at(series, shown_ms).tolist()
 
@@ -100,7 +105,9 @@ class Outcome:
         rule, own = self._placed.rule, dict(labels)
         if not rule.is_alert:
             return labels_of({**own, NAME: rule.name, **rule.labels})
-        expanded = {name: self._expand(text, own, value) if "{{" in text else text for name, text in rule.labels.items()}
+        expanded = {
+            name: self._expand(text, own, value) if "{{" in text else text for name, text in rule.labels.items()
+        }
         return labels_of({**own, NAME: "", **expanded, "alertname": rule.name})
 
 

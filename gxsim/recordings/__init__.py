@@ -15,6 +15,7 @@ from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.compare import are_snapshots
 from gxsim.recordings import (
     alertmanager,
+    alerts,
     api_validation,
     databases,
     defaulting,
@@ -55,6 +56,7 @@ FAMILIES: tuple[Family, ...] = (
     rate_limit.FAMILY,
     load_balancing.FAMILY,
     pools.FAMILY,
+    alerts.FAMILY,
     alertmanager.FAMILY,
 )
 _SUFFIXES = (".json", ".json.gz", ".jsonl", ".jsonl.gz", ".csv", ".csv.gz")

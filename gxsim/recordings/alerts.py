@@ -161,7 +161,9 @@ def _difference(alert: Alert, values: dict[float, float]) -> str:
         highest = max(values.values(), default=None)
         return "" if _is_close(highest, alert.max_value) else f"at most {highest}, recorded {alert.max_value}"
     recorded = dict(alert.values)
-    differing = (time_s for time_s in sorted({*values, *recorded}) if not _is_close(values.get(time_s), recorded.get(time_s)))
+    differing = (
+        time_s for time_s in sorted({*values, *recorded}) if not _is_close(values.get(time_s), recorded.get(time_s))
+    )
     return next((f"{values.get(t)} at {t:g} s, recorded {recorded.get(t)}" for t in differing), "")
 
 
