@@ -124,13 +124,16 @@ def _programs(template: PodTemplate) -> Iterator[tuple[str, Container]]:
 
 @lru_cache(maxsize=2**15)
 def _listening(template: PodTemplate, port: int) -> Container:
-    """The container that declares *port*; where none does, or only a proxy, the likeliest of the others."""
+    """The container that declares *port*; where none does, or only a proxy, the likeliest of the others.
+
+    The proxy that kube-prometheus calls ``-self`` leads to the telemetry of kube-state-metrics, not to its metrics.
+    """
     own = [container for container in template.containers if not container.image_name.endswith(PROXIES)]
     declaring = (one.container for one in ports_of(template) if one.number == port)
     usual = (container for process, container in _programs(template) if port in PORTS[process])
     others = sorted(own, key=lambda container: container.is_observer)
-    candidates = (*(one for one in declaring if not one.image_name.endswith(PROXIES)), *usual, *others)
-    return (*candidates, *template.containers, Container(name=""))[0]
+    direct = (one for one in declaring if one.name.endswith("-self") or not one.image_name.endswith(PROXIES))
+    return (*direct, *usual, *others, *template.containers, Container(name=""))[0]
 
 
 def _process_of(container: Container, namespace: str) -> str:

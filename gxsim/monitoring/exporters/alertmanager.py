@@ -1,0 +1,49 @@
+"""What Alertmanager says of itself; the names are those that the rules of its mixin read."""
+
+from gxsim.model.prometheus import ALERTMANAGER
+from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed
+from gxsim.monitoring.exporters.monitoring_metrics import fixed, process_start_time
+from gxsim.monitoring.reachability import reaches
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import ALWAYS, Signal, all_of, total
+from gxsim.state import PHASE_RUNNING
+
+
+def _peers(run: Run, endpoint: Endpoint) -> dict[int, Signal]:
+    """For each other pod of its StatefulSet, 1 while it is reached; pods of other workloads form no cluster."""
+    own = run.health.own
+    if endpoint.pod == NONE or own.pod_workloads[endpoint.pod].kind != "StatefulSet":
+        return {}
+    others = (pod for pod in own.pods(own.pod_workloads[endpoint.pod]) if pod != endpoint.pod)
+    return {pod: reaches(run, endpoint.pod, Endpoint(pod=pod)) for pod in others}
+
+
+def _members(run: Run, endpoint: Endpoint) -> list[Exposed]:
+    return [Exposed({}, total([ALWAYS, *_peers(run, endpoint).values()]))]
+
+
+def _failed_peers(run: Run, endpoint: Endpoint) -> list[Exposed]:
+    failed = (
+        all_of(run.column("pod_exists", pod), run.column_in("pod_phase", pod, PHASE_RUNNING), reached.scaled(-1.0, 1.0))
+        for pod, reached in _peers(run, endpoint).items()
+    )
+    return [Exposed({}, total(failed))]
+
+
+ALERTMANAGER_SERVER = Exporter(
+    name="Alertmanager",
+    serves=lambda run, endpoint: endpoint.process == ALERTMANAGER and endpoint.path.endswith("/metrics"),
+    metrics={
+        "alertmanager_cluster_failed_peers": _failed_peers,
+        "alertmanager_cluster_members": _members,
+        "alertmanager_config_hash": fixed(1),
+        "alertmanager_config_last_reload_successful": fixed(1),
+        "process_start_time_seconds": process_start_time,
+    },
+    not_simulated={
+        "alertmanager_config_hash": "replicas with different configurations",
+        "alertmanager_config_last_reload_successful": "reloads of a broken configuration",
+        "alertmanager_notifications_*": "receivers that fail",
+    },
+    assumptions={"alertmanager_cluster_*": "a cluster of the pods of one StatefulSet, which notice a loss at once"},
+)

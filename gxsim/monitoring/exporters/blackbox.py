@@ -1,0 +1,57 @@
+"""Probes through blackbox_exporter: they succeed while what they name answers and has what it needs."""
+
+from gxsim.dependencies.graph import service_vertex
+from gxsim.dependencies.states import FAILS
+from gxsim.loader.ingresses import INGRESS, backends_of
+from gxsim.monitoring.addresses import host_and_port, template_of
+from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed
+from gxsim.monitoring.reachability import addressed, service_at
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.service_endpoints import documents_of
+from gxsim.monitoring.signals import Signal, all_of, any_of, steps
+
+
+def _serves(run: Run, endpoint: Endpoint) -> bool:
+    is_probe = endpoint.path.endswith("/probe") and bool(endpoint.target)
+    return is_probe and (endpoint.pod == NONE or "blackbox" in endpoint.image)
+
+
+def _success(run: Run, endpoint: Endpoint) -> list[Exposed]:
+    scheme, _, rest = endpoint.target.rpartition("://")
+    host, port = host_and_port(rest.partition("/")[0])
+    service = service_at(run, host, "" if endpoint.pod == NONE else template_of(run, endpoint.pod).namespace)
+    if service is None and (backends := run.once(_backends).get(host)):
+        return [Exposed({}, any_of(*(_works(run, key) for key in backends)))]
+    usual = service.ports[0].port if service and service.ports and not scheme else 443 if scheme == "https" else 80
+    answered = addressed(run, host, port or usual, from_pod=endpoint.pod).answered
+    return [Exposed({}, all_of(answered, _works(run, service.key)) if service else answered)]
+
+
+def _works(run: Run, service: str) -> Signal:
+    times_s, states = run.health.states.of(service_vertex(service))
+    return steps(times_s, states != FAILS)
+
+
+def _backends(run: Run) -> dict[str, list[str]]:
+    """The Services of the Ingresses of each host."""
+    services: dict[str, list[str]] = {}
+    for backend in (backend for backend in backends_of(run.case.objects) if backend.kind == INGRESS):
+        for rule in (documents_of(run, INGRESS).get(backend.name, {}).get("spec") or {}).get("rules") or ():
+            services.setdefault(rule.get("host") or "", []).append(backend.service)
+    return services
+
+
+BLACKBOX = Exporter(
+    name="blackbox_exporter",
+    serves=_serves,
+    metrics={"probe_success": _success},
+    not_simulated={
+        "probe_*_seconds": "the time that probes take",
+        "probe_http_*": "the content of answers to probes",
+        "probe_ssl_*": "expiry of certificates",
+    },
+    assumptions={
+        "probe_success": "probes that succeed while their Service works, or one behind the Ingress of their host; "
+        "other hosts outside the cluster always answer"
+    },
+)

@@ -1,0 +1,56 @@
+"""What the Prometheus operator and its sidecar that reloads configurations say of themselves."""
+
+from collections.abc import Callable
+
+from gxsim.model.pod import Container
+from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
+from gxsim.monitoring.exporters.monitoring_metrics import RETRY_RATE, fixed, process_start_time, since_start
+from gxsim.monitoring.reachability import reaches_api_server
+from gxsim.monitoring.run import Run
+
+CONTROLLERS = ("alertmanager", "prometheus")
+WATCH_RATE = 1 / 450  # a watch lasts 5 to 10 minutes (defaultMinWatchTimeout in client-go tools/cache/reflector.go)
+
+
+def _runs_image(name: str) -> Callable[[Run, Endpoint], bool]:
+    return lambda run, endpoint: Container(name="", image=endpoint.image).image_name.endswith(name)
+
+
+def _operations(healthy_rate: float) -> Metric:
+    """The counter that rises by *healthy_rate*, and with each retry while the API server is away."""
+
+    def metric(run: Run, endpoint: Endpoint) -> list[Exposed]:
+        rate = reaches_api_server(run, endpoint.pod).scaled(healthy_rate - RETRY_RATE, RETRY_RATE)
+        return [Exposed({"controller": name}, since_start(run, endpoint, rate)) for name in CONTROLLERS]
+
+    return metric
+
+
+OPERATOR = Exporter(
+    name="Prometheus operator",
+    serves=_runs_image("prometheus-operator"),
+    metrics={
+        "process_start_time_seconds": process_start_time,
+        "prometheus_operator_list_operations_failed_total": _operations(0.0),
+        "prometheus_operator_list_operations_total": _operations(0.0),
+        "prometheus_operator_ready": fixed(1, controller="prometheus"),
+        "prometheus_operator_watch_operations_failed_total": _operations(0.0),
+        "prometheus_operator_watch_operations_total": _operations(WATCH_RATE),
+    },
+    not_simulated={
+        "prometheus_operator_managed_resources": "objects that the operator rejects",
+        "prometheus_operator_node_address_lookup_errors_total": "nodes without an address",
+        "prometheus_operator_ready": "the start of the operator's controllers",
+        "prometheus_operator_reconcile_*": "reconciliations of the operator",
+        "prometheus_operator_status_update_*": "reconciliations of the operator",
+        "prometheus_operator_syncs": "reconciliations of the operator",
+    },
+    assumptions={"prometheus_operator_*_operations_*": "lists and watches that both fail while the API server is away"},
+)
+
+CONFIG_RELOADER = Exporter(
+    name="config-reloader",
+    serves=_runs_image("prometheus-config-reloader"),
+    metrics={"process_start_time_seconds": process_start_time, "reloader_last_reload_successful": fixed(1)},
+    not_simulated={"reloader_last_reload_successful": "reloads of a broken configuration"},
+)
