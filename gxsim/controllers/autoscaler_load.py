@@ -176,7 +176,7 @@ def _cpu_problem(metric: Metric, steps: tuple[Step, ...], template: PodTemplate)
     if not all(step.cpu_time_s for step in steps):
         return "the CPU of a visit is unknown: give its station cpuTime"
     is_stated = all(step.station.cpu_time_s or step.station.cpu_bound for step in steps)
-    if metric.container and not is_stated and len(_lasting_containers(template)) > 1:
+    if metric.container and not is_stated and len(lasting_containers(template)) > 1:
         return f"usage does not tell the CPU of the container {metric.container}: give its station cpuTime"
     return ""
 
@@ -187,7 +187,7 @@ def _rate_problem(metric: Metric, visits: float) -> str:
     return "" if visits else f"{metric.name} is unknown: if it is a request rate, list it in a station's rateMetrics"
 
 
-def _lasting_containers(template: PodTemplate, name: str = "") -> list[Container]:
+def lasting_containers(template: PodTemplate, name: str = "") -> list[Container]:
     """The containers and sidecars of *template*, or the one with this *name*."""
     written = template.manifest.get("spec", {}).get("initContainers") or ()
     sidecars = {container.get("name") for container in written if container.get("restartPolicy") == "Always"}
@@ -199,12 +199,12 @@ def cpu_request_milli(template: PodTemplate, container: str) -> int:
     """What a pod, or its *container*, requests; 0 where a container lacks a request (calculateRequests)."""
     if not container and "cpu" in (template.manifest.get("spec", {}).get("resources") or {}).get("requests", {}):
         return template.requests["cpu"]
-    requests = [one.requests.get("cpu") for one in _lasting_containers(template, container)]
+    requests = [one.requests.get("cpu") for one in lasting_containers(template, container)]
     return 0 if None in requests else sum(filter(None, requests))
 
 
 def cpu_limit_milli(template: PodTemplate, container: str) -> float:
     """What a pod, or its *container*, may use at most; inf where neither a container nor the pod has a limit."""
-    of_containers = sum(one.limits.get("cpu") or math.inf for one in _lasting_containers(template, container))
+    of_containers = sum(one.limits.get("cpu") or math.inf for one in lasting_containers(template, container))
     has_own = "cpu" in ((template.manifest.get("spec", {}).get("resources") or {}).get("limits") or {})
     return min(of_containers or math.inf, (template.limits["cpu"] or math.inf) if has_own else math.inf)

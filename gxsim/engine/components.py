@@ -268,6 +268,7 @@ class Components:
         ``("cut_off", node)`` is 1 while a partition keeps the node from the control plane. ``etcd_quorum`` is 1 while
         a majority takes writes: not over the quota, nor beyond etcd's time-out. ``etcd_commit_s`` is what a write takes
         while slow disks hold it up, and ``etcd_too_slow`` is 1 while leaders or etcd itself give up on that.
+        ``control_plane_leader`` is the row of the node whose controllers and scheduler lead, or NOWHERE.
         """
         nodes = self.state.nodes
         return {
@@ -277,6 +278,7 @@ class Components:
             **{("cut_off", nodes[row].name): float(row in self.status.cut_off) for row in sorted(self.status.parted)},
             ("control_plane",): float(self.status.api_up and len(self.processes) == 2),
             ("controllers_up",): float(self.status.api_up and CONTROLLERS in self.processes),
+            ("control_plane_leader",): float(self.status.leader),
             ("apiserver_up",): float(self.status.api_up),
             ("etcd_members_up",): float(self.members_up()),
             ("etcd_quorum",): float(self._takes_writes()),

@@ -47,15 +47,22 @@ class DiskFill(PodDiskFill):
 def fill_disk(context: FaultContext, node: int) -> None:
     """Something outside pods begins to write; from now on the kubelets watch their disks."""
     context.components.storage.watch(context.now)
-    context.components.storage.disks.take_inodes(node, context.parameters.inodes_fraction)
+    _take_inodes(context, node, context.parameters.inodes_fraction)
     context.parameters.fill(context, node)
 
 
 def empty_disk(context: FaultContext, node: int) -> None:
     """What the fault has written is removed."""
-    disks = context.components.storage.disks
-    disks.take_inodes(node, -context.parameters.inodes_fraction)
-    disks.empty(context.fault.name, node, context.now)
+    _take_inodes(context, node, -context.parameters.inodes_fraction)
+    context.components.storage.disks.empty(context.fault.name, node, context.now)
+
+
+def _take_inodes(context: FaultContext, node: int, share: float) -> None:
+    """Use or free a *share* of the inodes; the level ``("inodes_used", node)`` of the Timeline is that in use."""
+    if share:
+        disks = context.components.storage.disks
+        disks.take_inodes(node, share)
+        context.components.raised["inodes_used", context.state.nodes[node].name] = float(disks.inodes_used[node])
 
 
 def fill_by_pod(context: FaultContext, pod: int) -> None:

@@ -42,9 +42,9 @@ def stress_memory(context: FaultContext, row: int) -> None:
 def relieve_memory(context: FaultContext, row: int) -> None:
     fault, memory = context.fault, context.components.memory
     if selects_pods(fault.selector):
-        memory.relieve(context.state, row, fault.name)
+        memory.relieve(context.state, row, fault.name, context.now)
     else:
-        memory.release(row, fault.name)
+        memory.release(row, fault.name, context.now)
     context.components.raised[_level(fault)] = 0.0
 
 

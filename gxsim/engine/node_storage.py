@@ -121,7 +121,7 @@ class NodeStorage:
             ("disk_short", self.state.nodes[node].name): float(starved[node])
             for node in np.flatnonzero(self._were_short).tolist()
         }
-        return {**self.no_space.levels(self.state), **self.volumes.levels(), **used, **rates, **short}
+        return {**self.no_space.levels(self.state), **self.volumes.levels(now), **used, **rates, **short}
 
     def _turned(self, now: float) -> list[int]:
         """Nodes whose disk changed its course just now; a run that goes on begins with all that ever did."""

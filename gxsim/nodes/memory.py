@@ -37,6 +37,7 @@ class Stress:
     begins_s: float
     size_bytes: float
     over_s: float = 0.0
+    ends_s: float = math.inf  # known once it is over
     oom_score_adj: int = 0  # of the process that takes it, where it is one of the host's
 
     def ramp(self, from_s: float) -> tuple[float, float, float, float]:
@@ -49,10 +50,12 @@ class Stress:
 
 @dataclass(slots=True)
 class Stresses:
-    """Memory that open faults take; a record of the state."""
+    """Memory that open faults take, and that faults which are over took; a record of the state."""
 
     pods: dict[int, dict[str, Stress]] = field(default_factory=lambda: defaultdict(dict))  # by pod and fault
     hosts: dict[int, dict[str, Stress]] = field(default_factory=lambda: defaultdict(dict))  # by node and fault
+    over_in_pods: list[tuple[int, Stress]] = field(default_factory=list)
+    over_in_hosts: list[tuple[int, Stress]] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -122,6 +125,7 @@ class NodeMemory:
         self._due_s = float(self._kills_s.min(initial=math.inf))
         stresses = state.records.take(Stresses)
         self._stress, self._hogs = stresses.pods, stresses.hosts
+        self._over_in_pods, self._over_in_hosts = stresses.over_in_pods, stresses.over_in_hosts
         self._shares: dict[tuple[int, Usage | None], Share] = {}  # by template and usage
 
     # ---- what faults do -----------------------------------------------------------------------------------------
@@ -131,9 +135,10 @@ class NodeMemory:
         self._stress[pod][fault] = stress
         self._count(state, pod)
 
-    def relieve(self, state: ClusterState, pod: int, fault: str) -> None:
+    def relieve(self, state: ClusterState, pod: int, fault: str, now: float) -> None:
         """End what ``stress`` began."""
-        self._stress[pod].pop(fault, None)
+        if stress := self._stress[pod].pop(fault, None):
+            self._over_in_pods.append((pod, replace(stress, ends_s=now)))
         self._count(state, pod)
 
     def hog(self, node: int, fault: str, stress: Stress) -> None:
@@ -141,9 +146,10 @@ class NodeMemory:
         self._hogs[node][fault] = stress
         self.revised.append(node)
 
-    def release(self, node: int, fault: str) -> None:
+    def release(self, node: int, fault: str, now: float) -> None:
         """End the process that ``hog`` began, if the kernel has not."""
-        self._hogs[node].pop(fault, None)
+        if stress := self._hogs[node].pop(fault, None):
+            self._over_in_hosts.append((node, replace(stress, ends_s=now)))
         self.revised.append(node)
 
     # ---- what is used -------------------------------------------------------------------------------------------
@@ -210,7 +216,7 @@ class NodeMemory:
     def _share(self, state: ClusterState, pod: int) -> Share:
         key = int(state.pod_template[pod]), self.usage.of_pod(state, pod)
         if key not in self._shares:
-            share = _share(state.templates[key[0]], key[1])
+            share = share_of(state.templates[key[0]], key[1])
             if self.usage.exceeds_limit(state, pod):  # killed as soon as it starts: nothing tells how long that takes
                 share = replace(share, used_bytes=share.used_bytes + 1.0, limit_bytes=share.used_bytes)
             self._shares[key] = share
@@ -284,7 +290,7 @@ class NodeMemory:
         if worst < len(pods):
             self._end(state, pods[worst], now, "Out of memory: the node has none left")
         else:
-            self.release(node, victim)
+            self.release(node, victim, now)
         return True
 
     def _end(self, state: ClusterState, pod: int, now: float, message: str) -> None:
@@ -298,8 +304,8 @@ def _ramps(rows: Sequence[tuple[float, float, float, float]]) -> Ramps:
     return Ramps(*columns)
 
 
-def _share(template: PodTemplate, usage: Usage | None) -> Share:
-    """A pod never begins above its limit: what is stated beyond it is not there."""
+def share_of(template: PodTemplate, usage: Usage | None) -> Share:
+    """What a pod uses; it never begins above its limit: what is stated beyond it is not there."""
     requested = int(template.requests.get("memory", 0))
     limits = [container.limits.get("memory", math.inf) for container in template.containers]
     limit = float(sum(limits)) if limits else math.inf

@@ -81,7 +81,15 @@ class NetworkVolumes:
         """When the next volume is full."""
         return float(np.min(self.disks.falls_to_s(0.0, now), where=self.full.writable, initial=math.inf))
 
-    def levels(self) -> dict[LevelKey, float]:
-        """``("writable_claim", "namespace/claim")`` of every volume that was full at some time: 0 while it is."""
-        full = np.flatnonzero(self.full.since_s >= 0).tolist()
-        return {("writable_claim", self.volumes[row].claim): float(self.full.writable[row]) for row in full}
+    def levels(self, now: float) -> dict[LevelKey, float]:
+        """``("writable_claim", "namespace/claim")`` of every volume that was full at some time: 0 while it is.
+
+        ``disk_used`` and ``disk_rate`` of a claim are as those of a node.
+        """
+        levels: dict[LevelKey, float] = {}
+        for row in np.flatnonzero(self.full.since_s >= 0).tolist():
+            levels["writable_claim", self.volumes[row].claim] = float(self.full.writable[row])
+        for row in self.disks.turned(now):
+            levels["disk_used", self.volumes[row].claim] = self.disks.used_bytes(row, now)
+            levels["disk_rate", self.volumes[row].claim] = float(self.disks.rate_bytes[row])
+        return levels

@@ -1,0 +1,130 @@
+"""kube-apiserver: its requests, what etcd makes of them, and the aggregated APIs.
+
+Names and labels are those of pkg/endpoints/metrics/metrics.go in kubernetes/apiserver, and of
+pkg/controllers/status/metrics in kubernetes/kube-aggregator.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from gxsim.controllers.autoscaler_metrics import metrics_server
+from gxsim.dependencies.graph import service_vertex
+from gxsim.dependencies.states import FAILS
+from gxsim.model.prometheus import API_SERVER
+from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed
+from gxsim.monitoring.exporters.components import (
+    ASSUMED_BY_COMPONENTS,
+    COMPONENT_METRICS,
+    etcd_failures,
+    restarts_s,
+    runs,
+)
+from gxsim.monitoring.exporters.durations import Observed, histogram
+from gxsim.monitoring.exporters.hosts import node_of, occurrences, rises_s
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import Signal, combined, constant, counter, steps
+
+BOUNDS_S = (0.05, 0.1, 0.4, 1, 2, 5, 10, 30, 60)  # of the real buckets, those that objectives are written for
+USUAL_S = 0.01  # chosen: what a request takes while nothing is wrong
+METRICS_API = "v1beta1.metrics.k8s.io"
+ASSUMED_REQUESTS = (
+    "each API server gets 10 reads and 10 writes a second, which all need etcd and take 10 ms and what a slow commit "
+    "adds; without a majority of etcd all time out, and over its quota writes fail"
+)
+
+
+class Requests(NamedTuple):
+    """Requests of one kind, and how many of them an API server gets a second."""
+
+    verb: str
+    group: str
+    resource: str
+    scope: str
+    rate: float
+
+    @property
+    def labels(self) -> dict[str, str]:
+        own = {"verb": self.verb, "group": self.group, "resource": self.resource, "scope": self.scope}
+        return own | {"version": "v1", "component": "apiserver"}
+
+
+REQUESTS = (  # chosen: one for each objective of kubernetes-mixin
+    Requests("GET", "coordination.k8s.io", "leases", "resource", 8.0),
+    Requests("LIST", "", "pods", "namespace", 1.0),
+    Requests("LIST", "", "nodes", "cluster", 1.0),
+    Requests("PUT", "coordination.k8s.io", "leases", "resource", 10.0),
+)
+
+
+def _shares_by_code(run: Run, endpoint: Endpoint, requests: Requests) -> Mapping[str, Signal]:
+    time_out, refuses_writes = run.once(etcd_failures, node_of(run, endpoint))
+    if requests.verb != "PUT":
+        return {"200": time_out.scaled(-1.0, 1.0), "504": time_out}
+    succeed = combined(lambda late, refused: 1 - late - refused, time_out, refuses_writes)
+    return {"200": succeed, "500": refuses_writes, "504": time_out}
+
+
+def _requests(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    for requests in REQUESTS:
+        for code, share in _shares_by_code(run, endpoint, requests).items():
+            count = counter(share.scaled(requests.rate), restarts_s(run, endpoint))
+            yield Exposed(requests.labels | {"code": code}, count)
+
+
+def _terminations(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    time_out = run.once(etcd_failures, node_of(run, endpoint)).time_out
+    for requests in REQUESTS:
+        count = counter(time_out.scaled(requests.rate), restarts_s(run, endpoint))
+        yield Exposed(requests.labels | {"code": "504"}, count)
+
+
+def _durations(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    time_out = run.once(etcd_failures, node_of(run, endpoint)).time_out
+    timeout_s = run.case.model.control_plane.request_timeout_s
+    for requests in REQUESTS:
+        commit_s = run.level("etcd_commit_s") if requests.verb == "PUT" else constant(0.0)
+        duration_s = commit_s.scaled(1.0, USUAL_S).during(time_out.scaled(-1.0, 1.0), timeout_s)
+        yield Observed(requests.labels, constant(requests.rate), duration_s, restarts_s(run, endpoint))
+
+
+def _aggregated_apis(run: Run) -> Mapping[str, Signal]:
+    """1 while the Service behind each APIService fails, by its name; metrics-server has one, in the input or not."""
+    server = metrics_server(run.state)
+    services = {METRICS_API: f"{server.namespace}/{server.name}"} if server else {}
+    for document in run.case.objects:
+        if document.kind == "APIService" and (service := (document.value.get("spec") or {}).get("service")):
+            services[document.value["metadata"]["name"]] = f"{service.get('namespace')}/{service.get('name')}"
+    states = {name: run.health.states.of(service_vertex(key)) for name, key in services.items()}
+    return {name: steps(times_s, state == FAILS) for name, (times_s, state) in states.items()}
+
+
+def _unavailable(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    return (Exposed({"name": name}, fails) for name, fails in run.once(_aggregated_apis).items())
+
+
+def _times_unavailable(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    for name, fails in run.once(_aggregated_apis).items():
+        count = occurrences(rises_s(fails), restarts_s(run, endpoint))
+        yield Exposed({"name": name, "reason": "MissingEndpoints"}, count)
+
+
+API_SERVER_METRICS = Exporter(
+    name=API_SERVER,
+    serves=lambda run, endpoint: endpoint.process == API_SERVER,
+    answers=runs,
+    metrics={
+        **COMPONENT_METRICS,
+        "apiserver_request_total": _requests,
+        "apiserver_request_terminations_total": _terminations,
+        **histogram("apiserver_request_duration_seconds", BOUNDS_S, _durations),
+        **histogram("apiserver_request_sli_duration_seconds", BOUNDS_S, _durations),
+        "aggregator_unavailable_apiservice": _unavailable,
+        "aggregator_unavailable_apiservice_total": _times_unavailable,
+    },
+    not_simulated={
+        "apiserver_client_certificate_*": "expiry of certificates",
+        "apiserver_flowcontrol_*": "the load of API servers",
+        "apiserver_current_in*": "the load of API servers",
+    },
+    assumptions={**ASSUMED_BY_COMPONENTS, "apiserver_request_*": ASSUMED_REQUESTS},
+)

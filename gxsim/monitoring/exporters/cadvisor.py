@@ -1,0 +1,220 @@
+"""cAdvisor in the kubelet: CPU and memory of each container, of each pod's cgroup, and of the root cgroup.
+
+Names and labels are those of metrics/prometheus.go in google/cadvisor, and of containerPrometheusLabelsFunc in
+pkg/kubelet/server/server.go of kubernetes.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from gxsim.controllers.autoscaler_load import cpu_limit_milli, lasting_containers
+from gxsim.model.pod import Container
+from gxsim.model.prometheus import KUBELET
+from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed, Metric
+from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, cores_of, node_cpu, wanted_cores
+from gxsim.monitoring.exporters.hosts import (
+    at_most,
+    boots_s,
+    clock,
+    occurrences,
+    pods_on,
+    rises_s,
+    start_time,
+    template_of,
+)
+from gxsim.monitoring.exporters.kubelet import has_sandbox, kubelet_answers
+from gxsim.monitoring.exporters.memory_usage import ASSUMED_MEMORY, capacity_bytes, node_bytes, pod_bytes
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import HISTORY_S, Signal, combined, constant, counter
+from gxsim.promql.series import Floats
+
+PERIOD_S = 0.1  # CPUCFSQuotaPeriod in pkg/kubelet/apis/config/v1beta1/defaults.go
+SHARED = "the containers of a pod share its usage as they do its limits, else its requests"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Cgroup:
+    """A container of *pod* on *node*, the pod as a whole, or with ``NONE`` the node; a limit of 0 is none.
+
+    It uses these shares of what its pod does, and begins anew at each of *starts_s*.
+    """
+
+    labels: Mapping[str, str]
+    node: int
+    exists: Signal
+    starts_s: Floats
+    pod: int = NONE
+    cpu_share: float = 1.0
+    memory_share: float = 1.0
+    limit_cores: float = 0.0
+    limit_bytes: float = 0.0
+
+
+def _cgroups(run: Run, node: int) -> list[Cgroup]:
+    boots = boots_s(run, node)
+    root = Cgroup(
+        labels={"id": "/"}, node=node, exists=constant(1.0), starts_s=boots, limit_bytes=capacity_bytes(run, node)
+    )
+    return [root, *(cgroup for pod in pods_on(run, node) for cgroup in _of_pod(run, pod, node, boots))]
+
+
+def _of_pod(run: Run, pod: int, node: int, boots: Floats) -> Iterator[Cgroup]:
+    """The cgroup of *pod*, which outlasts the restarts of its containers, and those of these."""
+    template, running = template_of(run, pod), run.column("pod_running", pod)
+    containers = lasting_containers(template)
+    uid = run.state.uid_of_input(pod) or f"{int(run.state.pod_draw_key[pod]):016x}"
+    labels = {"id": f"/kubepods/pod{uid}", "namespace": template.namespace, "pod": run.state.pod_names[pod]}
+    exists = run.once(has_sandbox, pod)
+    limits_bytes = [container.limits.get("memory", 0) for container in containers]
+    yield Cgroup(
+        labels=labels,
+        node=node,
+        pod=pod,
+        exists=exists,
+        starts_s=np.union1d(rises_s(exists), boots[exists.at(boots) > 0]),
+        limit_cores=float(np.nan_to_num(cpu_limit_milli(template, ""), posinf=0.0)) / 1000,
+        limit_bytes=sum(limits_bytes) if all(limits_bytes) else 0,
+    )
+    starts_s, shares = run.starts_s(pod), zip(_shares(containers, "cpu"), _shares(containers, "memory"), strict=True)
+    for container, (cpu_share, memory_share) in zip(containers, shares, strict=True):
+        name = f"{uid}-{container.name}"
+        own = {"id": f"{labels['id']}/{name}", "name": name, "container": container.name, "image": container.image}
+        yield Cgroup(
+            labels=labels | own,
+            node=node,
+            pod=pod,
+            exists=running,
+            starts_s=starts_s,
+            cpu_share=cpu_share,
+            memory_share=memory_share,
+            limit_cores=container.limits.get("cpu", 0) / 1000,
+            limit_bytes=container.limits.get("memory", 0),
+        )
+
+
+def _shares(containers: Sequence[Container], resource: str) -> list[float]:
+    """The share of each of *containers* in what their pod uses of *resource*."""
+    limits = [container.limits.get(resource, 0) for container in containers]
+    requests = [container.requests.get(resource, 0) for container in containers]
+    weights = limits if all(limits) else requests if any(requests) else [1] * len(containers)
+    return [weight / sum(weights) for weight in weights]
+
+
+def _metric(signal_of: Callable[[Run, Cgroup], Signal | None], **labels: str) -> Metric:
+    """The metric with a series for each cgroup of which *signal_of* gives one, for as long as that exists."""
+
+    def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+        for cgroup in run.once(_cgroups, endpoint.node):
+            if (signal := signal_of(run, cgroup)) is not None:
+                yield Exposed({**cgroup.labels, **labels}, signal.during(cgroup.exists))
+
+    return series
+
+
+def _cores(run: Run, cgroup: Cgroup) -> Signal:
+    cpu = run.once(node_cpu, cgroup.node)
+    if cgroup.pod == NONE:
+        return cpu.busy
+    if cgroup.pod not in cpu.pods:
+        return constant(0.0)
+    return at_most(cpu.pods[cgroup.pod].scaled(cgroup.cpu_share), cgroup.limit_cores or np.inf)
+
+
+def _periods(run: Run, cgroup: Cgroup) -> Signal | None:
+    return counter(constant(1 / PERIOD_S), cgroup.starts_s) if cgroup.limit_cores else None
+
+
+def _throttled_periods(run: Run, cgroup: Cgroup) -> Signal | None:
+    """A cgroup is throttled in each period while it wants more than its limit and its node gives it that much."""
+    if not cgroup.limit_cores:
+        return None
+    if cgroup.pod not in run.once(node_cpu, cgroup.node).pods:
+        return constant(0.0)
+    wanted, limit = run.once(wanted_cores, cgroup.pod).scaled(cgroup.cpu_share), cgroup.limit_cores
+    is_throttled = combined(
+        lambda wants, gets: (wants > limit) & ~np.isclose(wants, limit) & np.isclose(gets, limit),
+        wanted,
+        _cores(run, cgroup),
+    )
+    return counter(is_throttled.scaled(1 / PERIOD_S), cgroup.starts_s)
+
+
+def _working_set(run: Run, cgroup: Cgroup) -> Signal:
+    if cgroup.pod == NONE:
+        return run.once(node_bytes, cgroup.node)
+    return at_most(run.once(pod_bytes, cgroup.pod).scaled(cgroup.memory_share), cgroup.limit_bytes or np.inf)
+
+
+def _oom_events(run: Run, cgroup: Cgroup) -> Signal:
+    """The kills in *cgroup* since it began; that of a container goes with the container, and so shows none."""
+    is_pod = cgroup.pod != NONE and "container" not in cgroup.labels
+    kills_s = run.once(_kills_s).get(run.state.pod_key(cgroup.pod), ()) if is_pod else ()
+    own_s = [time_s for time_s in kills_s if cgroup.exists.at(time_s) > 0]
+    return combined(np.nan_to_num, occurrences(own_s, cgroup.starts_s)) if own_s else constant(0.0)
+
+
+def _kills_s(run: Run) -> Mapping[str, list[float]]:
+    by_pod = defaultdict(list)
+    for event in run.timeline.events:
+        if event.reason == "OOMKilling":
+            by_pod[event.name].append(event.time_s)
+    return by_pod
+
+
+def _start_time(run: Run, cgroup: Cgroup) -> Signal:
+    pods = run.state.cluster.pods
+    started_unix_s = pods[cgroup.pod].started_unix_s if 0 <= cgroup.pod < len(pods) else None
+    first_s = -HISTORY_S if started_unix_s is None else started_unix_s - run.case.began_unix_s
+    return start_time(run, cgroup.starts_s, first_s)
+
+
+def _machine(amount: Callable[[Run, int], float]) -> Metric:
+    def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+        if 0 < (value := amount(run, endpoint.node)) < np.inf:
+            yield Exposed({}, constant(value))
+
+    return series
+
+
+CADVISOR = Exporter(
+    name="cadvisor",
+    serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics/cadvisor"),
+    answers=kubelet_answers,
+    has_timestamps=True,
+    metrics={
+        "container_cpu_usage_seconds_total": _metric(
+            lambda run, cgroup: counter(_cores(run, cgroup), cgroup.starts_s), cpu="total"
+        ),
+        "container_cpu_cfs_periods_total": _metric(_periods),
+        "container_cpu_cfs_throttled_periods_total": _metric(_throttled_periods),
+        "container_spec_cpu_period": _metric(lambda run, cgroup: constant(PERIOD_S * 1e6)),
+        "container_spec_cpu_quota": _metric(
+            lambda run, cgroup: constant(round(cgroup.limit_cores * PERIOD_S * 1e6)) if cgroup.limit_cores else None
+        ),
+        "container_memory_working_set_bytes": _metric(_working_set),
+        "container_memory_usage_bytes": _metric(_working_set),
+        "container_memory_rss": _metric(_working_set),
+        "container_spec_memory_limit_bytes": _metric(lambda run, cgroup: constant(cgroup.limit_bytes)),
+        "container_oom_events_total": _metric(_oom_events),
+        "container_start_time_seconds": _metric(_start_time),
+        "container_last_seen": _metric(lambda run, cgroup: run.once(clock)),
+        "machine_cpu_cores": _machine(cores_of),
+        "machine_memory_bytes": _machine(capacity_bytes),
+    },
+    not_simulated={
+        "container_memory_cache": "the page cache",
+        "container_memory_swap": "paging",
+        "container_cpu_cfs_throttled_seconds_total": "the threads of containers",
+        "container_network_*": "the traffic of containers in bytes",
+        "container_fs_*": "reads and writes of containers",
+    },
+    assumptions={
+        "container_cpu_usage_*": f"{ASSUMED_CPU}; {SHARED}",
+        "container_cpu_cfs_throttled_*": f"{ASSUMED_CPU}; bursts that are throttled below the limit are left out",
+        "container_memory_[wur]*": f"{ASSUMED_MEMORY}; {SHARED}",
+        "container_oom_events_total": "a container that is killed goes before it is scraped; its pod counts the kill",
+    },
+)

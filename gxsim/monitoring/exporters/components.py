@@ -1,0 +1,143 @@
+"""What the processes of Kubernetes have in common: when each runs, what it says of itself, and its calls of the API."""
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.consensus.members import member_nodes
+from gxsim.model.model import ConsensusGroup
+from gxsim.model.prometheus import API_SERVER, ETCD, KUBE_PROXY, KUBELET
+from gxsim.model.release import Release
+from gxsim.monitoring.exporter import NONE, Endpoint, Exposed, Metric
+from gxsim.monitoring.exporters.hosts import host_runs, is_cut_off, kubelet_runs, node_of, rises_s, start_time
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import Signal, combined, constant, counter, steps, total, within
+from gxsim.promql.series import Floats
+
+CALL_RATE = 1.0  # chosen: reads a second of each process, and as many writes
+ASSUMED_BY_COMPONENTS = {
+    "rest_client_requests_total": f"each process sends {CALL_RATE:g} read and as many writes a second to the API",
+    "process_start_time_seconds": "processes started three days before the run",
+}
+
+
+class EtcdFailures(NamedTuple):
+    """1 while the requests of an API server *time_out* for etcd, and while etcd *refuses_writes* over its quota."""
+
+    time_out: Signal
+    refuses_writes: Signal
+
+
+def etcd_group(run: Run) -> ConsensusGroup | None:
+    """The consensus group that the API servers live on; None where its members are on no nodes."""
+    return next((group for group in run.case.model.consensus_groups if group.control_plane), None)
+
+
+def is_open(run: Run, action: str, component: str) -> Signal:
+    """1 while a fault of ComponentChaos with *action* lasts at *component*."""
+    events = [event for event in run.timeline.fault_events if event.action == action and component in event.targets]
+    return steps([event.time_s for event in events], np.cumsum([2 * event.begins - 1 for event in events]) > 0)
+
+
+def process_runs(run: Run, process: str, node: int) -> Signal:
+    """1 while *process* runs on *node*; with K3s each one ends with the kubelet and with the member of etcd."""
+    is_one = run.case.model.control_plane.single_process
+    if node >= 0 and (is_one or process == KUBELET):
+        conditions = [run.once(kubelet_runs, node)]
+    else:
+        conditions = [run.once(host_runs, node)]
+    if node >= 0 and process == ETCD:
+        conditions.append(run.level("server", run.state.nodes[node].name, before=1.0))
+    if process not in (KUBELET, KUBE_PROXY):
+        conditions.append(run.once(is_open, "component-stop", process).scaled(-1.0, 1.0))
+    return combined(lambda *runs: np.min(runs, axis=0), *conditions)
+
+
+def runs(run: Run, endpoint: Endpoint) -> Signal:
+    """1 while the process of *endpoint* runs."""
+    return run.once(process_runs, endpoint.process, node_of(run, endpoint))
+
+
+def restarts_s(run: Run, endpoint: Endpoint) -> Floats:
+    """When the process of *endpoint* started within the run."""
+    own_s = rises_s(runs(run, endpoint))
+    return own_s if endpoint.pod == NONE else np.union1d(own_s, run.starts_s(endpoint.pod))
+
+
+def has_api_server(run: Run) -> Signal:
+    """1 while some API server runs, with etcd or without."""
+    model, group = run.case.model, etcd_group(run)
+    nodes = [run.state.node_index[name] for name in model.control_plane.servers]
+    nodes = nodes or (member_nodes(run.state, group) if group else [])
+    outside = [NONE] if model.control_plane.servers_outside or not nodes else []
+    return combined(np.sign, total(run.once(process_runs, API_SERVER, node) for node in (*nodes, *outside)))
+
+
+def authorizes(run: Run, cached_s: float) -> Signal:
+    """1 while a process can have the token of a scrape reviewed by an API server, or remembers it for *cached_s*."""
+    return within((begin_s, end_s + cached_s) for begin_s, end_s in run.once(has_api_server).intervals())
+
+
+def etcd_failures(run: Run, node: int) -> EtcdFailures:
+    """When etcd fails the API server on *node*."""
+    is_full = run.once(is_open, "etcd-nospace", ETCD)
+    time_out = combined(
+        lambda writes, full, cut_off: ((writes == 0) & (full == 0)) | (cut_off > 0),
+        run.level("etcd_quorum", before=1.0),
+        is_full,
+        is_cut_off(run, node),
+    )
+    return EtcdFailures(time_out, is_full.during(time_out.scaled(-1.0, 1.0), 0.0))
+
+
+def _calls(run: Run, node: int, is_api_server: bool) -> Mapping[tuple[str, str], Signal]:
+    """The calls a second of a process on *node* by method and code; an API server calls itself."""
+    failures = run.once(etcd_failures, node if is_api_server else NONE)
+    reaches = constant(1.0)
+    if not is_api_server:
+        reaches = run.once(has_api_server).during(is_cut_off(run, node).scaled(-1.0, 1.0), 0.0)
+    reads = failures.time_out.scaled(-1.0, 1.0)
+    shares = {
+        ("GET", "200"): reads,
+        ("GET", "504"): failures.time_out,
+        ("PUT", "200"): combined(np.subtract, reads, failures.refuses_writes),
+        ("PUT", "500"): failures.refuses_writes,
+        ("PUT", "504"): failures.time_out,
+    }
+    calls = {key: share.during(reaches, 0.0).scaled(CALL_RATE) for key, share in shares.items()}
+    return calls | {(method, "<error>"): reaches.scaled(-CALL_RATE, CALL_RATE) for method in ("GET", "PUT")}
+
+
+def _client_requests(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    """Those of ``_calls`` that the process ever makes."""
+    node, is_api_server = node_of(run, endpoint), endpoint.process == API_SERVER
+    calls = run.once(_calls, node if is_cut_off(run, node).values.any() else NONE, is_api_server)
+    for (method, code), rate in calls.items():
+        if rate.values.any():
+            yield Exposed({"code": code, "method": method}, counter(rate, restarts_s(run, endpoint)))
+
+
+def _build_info(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    """The version in the tag of the image, else that of the kubelet beside the process, else of the first one."""
+    node, nodes = node_of(run, endpoint), run.state.nodes
+    tag = endpoint.image.partition("@")[0].rpartition("/")[2].partition(":")[2]
+    for version in (tag, nodes[max(node, 0)].kubelet_version):
+        try:
+            minor = Release.parse(version).minor
+        except ValueError:
+            continue
+        yield Exposed({"git_version": version, "major": "1", "minor": str(minor)}, constant(1.0))
+        return
+
+
+def _start_time(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    yield Exposed({}, start_time(run, restarts_s(run, endpoint)))
+
+
+PROCESS_METRICS: dict[str, Metric] = {"process_start_time_seconds": _start_time}
+COMPONENT_METRICS: dict[str, Metric] = {
+    **PROCESS_METRICS,
+    "kubernetes_build_info": _build_info,
+    "rest_client_requests_total": _client_requests,
+}

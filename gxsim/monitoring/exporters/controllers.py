@@ -1,0 +1,82 @@
+"""kube-scheduler, kube-controller-manager and kube-proxy: whether they run, which one leads, and the pods that wait."""
+
+from collections.abc import Iterator
+
+import numpy as np
+
+from gxsim.model.prometheus import CONTROLLER_MANAGER, KUBE_PROXY, SCHEDULER
+from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed
+from gxsim.monitoring.exporters.components import ASSUMED_BY_COMPONENTS, COMPONENT_METRICS, authorizes, runs
+from gxsim.monitoring.exporters.hosts import node_of
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import Signal, combined, total
+from gxsim.state import PENDING
+
+CACHED_S = 10.0  # CacheTTL of NewDelegatingAuthenticationOptions in apiserver pkg/server/options/authentication.go
+
+
+def _answers(run: Run, endpoint: Endpoint) -> Signal:
+    return runs(run, endpoint).during(run.once(authorizes, CACHED_S), 0.0)
+
+
+def _leads(run: Run, endpoint: Endpoint) -> Signal:
+    """1 while the process holds its lease; without leader election each one works."""
+    node, is_elected = node_of(run, endpoint), run.case.model.control_plane.leader_election
+    leader, renews = run.level("control_plane_leader"), run.level("apiserver_up")
+    return combined(lambda leaders, is_up: ((leaders == node) & (is_up > 0)) | (not is_elected), leader, renews)
+
+
+def _leader_status(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    if run.case.model.control_plane.leader_election:
+        yield Exposed({"name": endpoint.process}, _leads(run, endpoint))
+
+
+def _unbound_pods(run: Run) -> Signal:
+    """How many pods wait for a node."""
+    bindings = run.timeline.changes("pod_node")
+    created = run.timeline.changes("pod_exists")
+    created_s = np.full(len(run.state.pod_names), np.inf)
+    np.minimum.at(created_s, created.rows, created.times_s)
+    at_once = bindings.rows[bindings.times_s <= created_s[bindings.rows]]
+    return total(
+        combined(
+            lambda node, exists: (node == PENDING) & (exists > 0),
+            run.column("pod_node", pod),
+            run.column("pod_exists", pod),
+        )
+        for pod in np.setdiff1d(created.rows, at_once).tolist()
+    )
+
+
+def _pending_pods(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    yield Exposed({"queue": "unschedulable"}, run.once(_unbound_pods).during(_leads(run, endpoint), 0.0))
+
+
+SCHEDULER_METRICS = Exporter(
+    name=SCHEDULER,
+    serves=lambda run, endpoint: endpoint.process == SCHEDULER,
+    answers=_answers,
+    metrics={
+        **COMPONENT_METRICS,
+        "leader_election_master_status": _leader_status,
+        "scheduler_pending_pods": _pending_pods,
+    },
+    not_simulated={"scheduler_*_duration_seconds_*": "the time that the scheduler computes"},
+    assumptions={**ASSUMED_BY_COMPONENTS, "scheduler_pending_pods": "each pod without a node is unschedulable"},
+)
+CONTROLLER_MANAGER_METRICS = Exporter(
+    name=CONTROLLER_MANAGER,
+    serves=lambda run, endpoint: endpoint.process == CONTROLLER_MANAGER,
+    answers=_answers,
+    metrics={**COMPONENT_METRICS, "leader_election_master_status": _leader_status},
+    not_simulated={"workqueue_*": "the work queues of controllers"},
+    assumptions=ASSUMED_BY_COMPONENTS,
+)
+KUBE_PROXY_METRICS = Exporter(
+    name=KUBE_PROXY,
+    serves=lambda run, endpoint: endpoint.process == KUBE_PROXY,
+    answers=runs,
+    metrics=COMPONENT_METRICS,
+    not_simulated={"kubeproxy_*": "the time that kube-proxy takes to write its rules"},
+    assumptions=ASSUMED_BY_COMPONENTS,
+)

@@ -1,0 +1,54 @@
+"""CoreDNS: the queries that each of its pods answers; names and labels are those of its plugin ``metrics``."""
+
+from collections.abc import Iterator
+
+from gxsim.model.pod import Container
+from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed, Metric
+from gxsim.monitoring.exporters.durations import Observed, histogram
+from gxsim.monitoring.exporters.hosts import fixed, start_time
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import Signal, constant, counter
+
+SERVER = {"server": "dns://:53", "zone": "."}
+BOUNDS_S = tuple(0.00025 * 2**power for power in range(16))  # TimeBuckets in plugin/plugin.go of coredns/coredns
+QUERY_RATE, QUERY_S = 10.0, 0.0002  # chosen
+
+
+def _serves(run: Run, endpoint: Endpoint) -> bool:
+    """Also true of copies of the image, such as K3s' mirrored-coredns-coredns."""
+    return endpoint.pod != NONE and Container(name="", image=endpoint.image).image_name.endswith("coredns")
+
+
+def _query_rate(run: Run, endpoint: Endpoint) -> Signal:
+    return run.column("pod_ready", endpoint.pod).scaled(QUERY_RATE)
+
+
+def _queries(**labels: str) -> Metric:
+    return lambda run, endpoint: [
+        Exposed(SERVER | labels, counter(_query_rate(run, endpoint), run.starts_s(endpoint.pod)))
+    ]
+
+
+def _durations(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    yield Observed(SERVER, _query_rate(run, endpoint), constant(QUERY_S), run.starts_s(endpoint.pod))
+
+
+COREDNS = Exporter(
+    name="coredns",
+    serves=_serves,
+    metrics={
+        "coredns_build_info": fixed(1.0),
+        "coredns_panics_total": fixed(0.0),
+        "coredns_dns_requests_total": _queries(family="1", proto="udp", type="A"),
+        "coredns_dns_responses_total": _queries(plugin="kubernetes", rcode="NOERROR"),
+        **histogram("coredns_dns_request_duration_seconds", BOUNDS_S, _durations),
+        "process_start_time_seconds": lambda run, endpoint: [Exposed({}, start_time(run, run.starts_s(endpoint.pod)))],
+    },
+    not_simulated={
+        "coredns_panics_total": "defects of CoreDNS",
+        "coredns_forward_*": "name servers outside the cluster",
+        "coredns_proxy_*": "name servers outside the cluster",
+        "coredns_cache_*": "the cache of CoreDNS",
+    },
+    assumptions={"coredns_dns_*": f"each ready pod answers {QUERY_RATE:g} queries a second, at once and without error"},
+)

@@ -1,0 +1,70 @@
+"""How full the file systems of nodes and of claims are over a run."""
+
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.monitoring.exporters.hosts import at_most
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import HISTORY_S, Signal, constant
+from gxsim.nodes.disks import disk_bytes
+from gxsim.storage.disk_levels import disk_levels
+
+BYTES_PER_INODE = 16384  # inode_ratio in misc/mke2fs.conf.in of e2fsprogs
+ASSUMED_BYTES = "a disk or volume holds what `growth` and `hostGrowth` of the Model and faults put on it, else nothing"
+ASSUMED_INODES = "there is one inode for 16 KiB, as with ext4, and only disk-fill with `inodes` takes any"
+
+
+class FileSystem(NamedTuple):
+    """Its size, the bytes that are used, and the share of its inodes that is."""
+
+    size_bytes: float
+    used_bytes: Signal
+    inodes_share: Signal
+
+    @property
+    def available_bytes(self) -> Signal:
+        return self.used_bytes.scaled(-1.0, self.size_bytes)
+
+    @property
+    def inodes(self) -> float:
+        return self.size_bytes // BYTES_PER_INODE
+
+    @property
+    def used_inodes(self) -> Signal:
+        return self.inodes_share.scaled(self.inodes)
+
+    @property
+    def free_inodes(self) -> Signal:
+        return self.inodes_share.scaled(-self.inodes, self.inodes)
+
+
+def node_file_system(run: Run, node: int) -> FileSystem | None:
+    """The one disk of *node*; None where the node does not say its size."""
+    name, size_bytes = run.state.nodes[node].name, float(run.once(_disk_bytes)[node])
+    if not size_bytes:
+        return None
+    return FileSystem(size_bytes, _used_bytes(run, name, size_bytes), run.level("inodes_used", name))
+
+
+def network_file_system(run: Run, claim: str, size_bytes: float) -> FileSystem:
+    """The volume of the *claim*, written ``namespace/name``, that is on no node's disk."""
+    return FileSystem(size_bytes, _used_bytes(run, claim, size_bytes), constant(0.0))
+
+
+def _used_bytes(run: Run, name: str, size_bytes: float) -> Signal:
+    """What is on a disk; one that grows at 0 has done so through the history, from empty at the least."""
+    levels = disk_levels(run.timeline, name, size_bytes)
+    if levels is None:
+        return constant(0.0)
+    times_s, used, rates = levels.times_s, levels.used_bytes, levels.rate_bytes
+    if times_s[0] == 0 and used[0] > 0:
+        grown_s = min(HISTORY_S, used[0] / rates[0]) if rates[0] > 0 else HISTORY_S
+        times_s, used = np.append(-grown_s, times_s[1:]), np.append(used[0] - rates[0] * grown_s, used[1:])
+    if times_s[0] > -HISTORY_S:
+        times_s, used, rates = np.append(-HISTORY_S, times_s), np.append(0.0, used), np.append(0.0, rates)
+    return at_most(Signal(times_s, used, rates), size_bytes)
+
+
+def _disk_bytes(run: Run) -> np.ndarray:
+    return disk_bytes(run.state)

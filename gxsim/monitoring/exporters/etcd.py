@@ -1,0 +1,125 @@
+"""The members of the control plane's etcd: their leader, their disks, and the round trips between them.
+
+Names, labels and buckets are those of the files metrics.go in server/etcdserver, server/etcdserver/api/rafthttp,
+server/storage/wal and server/storage/backend of etcd-io/etcd.
+"""
+
+from collections.abc import Iterator
+
+import numpy as np
+
+from gxsim.consensus.members import member_nodes
+from gxsim.consensus.profiles import PROFILES
+from gxsim.model.prometheus import ETCD
+from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed
+from gxsim.monitoring.exporters.components import (
+    PROCESS_METRICS,
+    etcd_failures,
+    etcd_group,
+    is_open,
+    process_runs,
+    restarts_s,
+    runs,
+)
+from gxsim.monitoring.exporters.durations import Observed, histogram
+from gxsim.monitoring.exporters.hosts import degraded, is_cut_off, node_of, occurrences
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import HISTORY_S, Signal, combined, constant, counter, steps
+from gxsim.state.degradation import DISK_SLOW, OUTSIDE, change_times
+from gxsim.state.links import links_at
+from gxsim.traffic.delays import node_delays
+
+DISK_BOUNDS_S = tuple(0.001 * 2**power for power in range(14))
+ROUND_TRIP_BOUNDS_S = tuple(0.0001 * 2**power for power in range(16))
+PROBE_RATE = 1 / 5  # ConnReadTimeout in server/etcdserver/api/rafthttp/peer.go gives the interval of the prober
+WRITE_RATE, LEAST_ROUND_TRIP_S = 10.0, 0.0005  # chosen
+NO_LEADER, ELSEWHERE = -2, -1  # in place of the row of the leader's node
+
+
+def _leader(run: Run) -> Signal:
+    """The row of the node whose member leads, by the table ``leaders``."""
+    group = etcd_group(run)
+    if group is None:
+        leader = constant(ELSEWHERE)
+    else:
+        terms = [row for row in run.tables["leaders"].rows() if row["group"] == group.name]
+        rows = [run.state.node_index.get(row["leader"], ELSEWHERE) if row["leader"] else NO_LEADER for row in terms]
+        leader = steps([row["from_s"] for row in terms], rows)
+    faults = (run.once(is_open, action, ETCD) for action in ("quorum-loss", "component-stop"))
+    return leader.during(combined(lambda lost, stopped: lost + stopped == 0, *faults), NO_LEADER)
+
+
+def _known_leader(run: Run, endpoint: Endpoint) -> Signal:
+    """The leader that the member at *endpoint* hears from."""
+    is_reached = is_cut_off(run, node_of(run, endpoint)).scaled(-1.0, 1.0)
+    return run.once(_leader).during(is_reached, NO_LEADER).during(runs(run, endpoint), NO_LEADER)
+
+
+def _has_leader(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    yield Exposed({}, combined(lambda leader: leader != NO_LEADER, _known_leader(run, endpoint)))
+
+
+def _is_leader(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    yield Exposed({}, combined(lambda leader: leader == node_of(run, endpoint), _known_leader(run, endpoint)))
+
+
+def _leader_changes(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    """Each leader that a member learns of counts, the first after its start too."""
+    times_s, leaders, _ = _known_leader(run, endpoint)
+    seen = occurrences(times_s[leaders != NO_LEADER], restarts_s(run, endpoint))
+    yield Exposed({}, combined(np.nan_to_num, seen))
+
+
+def _failed_proposals(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    time_out = run.once(etcd_failures, node_of(run, endpoint)).time_out
+    yield Exposed({}, counter(time_out.scaled(WRITE_RATE), restarts_s(run, endpoint)))
+
+
+def _writes(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    duration_s = degraded(run, DISK_SLOW, node_of(run, endpoint)).scaled(1.0, PROFILES["etcd"].persist_s)
+    yield Observed({}, constant(WRITE_RATE), duration_s, restarts_s(run, endpoint))
+
+
+def _round_trips(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    """The probes of each other member that are answered."""
+    group, node, degradations = etcd_group(run), node_of(run, endpoint), run.timeline.degradations
+    peers = [peer for peer in member_nodes(run.state, group) if peer != node] if group and node >= 0 else []
+    times_s = np.append(-HISTORY_S, change_times(degradations))
+    for peer in peers:
+        ends = np.array([node, peer])
+        delays_s = node_delays(run.case.model.network, [run.state.nodes[end] for end in ends])
+        usual_s = max(LEAST_ROUND_TRIP_S, delays_s[0, 1] + delays_s[1, 0])
+        links = [links_at(degradations, time_s, ends, np.full(2, OUTSIDE)) for time_s in times_s]
+        passes = steps(times_s, [link.passes.all() for link in links])
+        rate = passes.during(run.once(process_runs, ETCD, peer), 0.0).scaled(PROBE_RATE)
+        duration_s = steps(times_s, [usual_s + link.delay_s.sum() for link in links])
+        yield Observed({"To": f"{int(run.state.node_draw_key[peer]):x}"}, rate, duration_s, restarts_s(run, endpoint))
+
+
+ETCD_METRICS = Exporter(
+    name=ETCD,
+    serves=lambda run, endpoint: endpoint.process == ETCD,
+    answers=runs,
+    metrics={
+        **PROCESS_METRICS,
+        "etcd_server_has_leader": _has_leader,
+        "etcd_server_is_leader": _is_leader,
+        "etcd_server_leader_changes_seen_total": _leader_changes,
+        "etcd_server_proposals_failed_total": _failed_proposals,
+        **histogram("etcd_disk_wal_fsync_duration_seconds", DISK_BOUNDS_S, _writes),
+        **histogram("etcd_disk_backend_commit_duration_seconds", DISK_BOUNDS_S, _writes),
+        **histogram("etcd_network_peer_round_trip_time_seconds", ROUND_TRIP_BOUNDS_S, _round_trips),
+    },
+    not_simulated={
+        "etcd_mvcc_db_total_size_*": "the size of etcd's database within a run",
+        "etcd_server_quota_backend_bytes": "the size of etcd's database within a run",
+        "etcd_network_peer_sent_failures_total": "single messages between members of etcd",
+        "grpc_server_*": "single calls of etcd",
+    },
+    assumptions={
+        "etcd_server_has_leader": "under quorum-loss all members run, and none has a leader",
+        "etcd_server_proposals_failed_total": f"each member gets {WRITE_RATE:g} writes a second",
+        "etcd_disk_*": f"each member writes {WRITE_RATE:g} times a second, in 2 ms and what disk-slow adds",
+        "etcd_network_peer_round_trip_*": "a round trip takes what the Model's network and faults say, 0.5 ms at least",
+    },
+)

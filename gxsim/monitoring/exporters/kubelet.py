@@ -1,0 +1,171 @@
+"""The kubelet's own metrics: its pods, their volumes and probes, and its evictions.
+
+Names and labels are those of pkg/kubelet/metrics and pkg/kubelet/prober/prober_manager.go in kubernetes.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping
+
+import numpy as np
+
+from gxsim.model.prometheus import KUBELET
+from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
+from gxsim.monitoring.exporters.components import (
+    ASSUMED_BY_COMPONENTS,
+    COMPONENT_METRICS,
+    authorizes,
+    restarts_s,
+    runs,
+)
+from gxsim.monitoring.exporters.disk_usage import (
+    ASSUMED_BYTES,
+    ASSUMED_INODES,
+    FileSystem,
+    network_file_system,
+    node_file_system,
+)
+from gxsim.monitoring.exporters.hosts import occurrences, of_node, pods_on, template_of
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import Signal, combined, constant, counter, total
+from gxsim.state import PHASE_RUNNING
+from gxsim.state.volume_nodes import disk_nodes
+
+CACHED_S = 120.0  # CacheTTL of Authentication.Webhook in pkg/kubelet/apis/config/v1beta1/defaults.go
+
+
+def kubelet_answers(run: Run, endpoint: Endpoint) -> Signal:
+    """1 while the kubelet runs and accepts the token of a scrape."""
+    return runs(run, endpoint).during(run.once(authorizes, CACHED_S), 0.0)
+
+
+def has_sandbox(run: Run, pod: int) -> Signal:
+    """1 while *pod* is Running on its node, between the restarts of its containers too."""
+    phase, exists = run.column("pod_phase", pod), run.column("pod_exists", pod)
+    return combined(lambda phases, is_there: (phases == PHASE_RUNNING) & (is_there > 0), phase, exists)
+
+
+def _running_pods(run: Run, node: int) -> Signal:
+    return total(run.once(has_sandbox, pod) for pod in pods_on(run, node))
+
+
+def _running_containers(run: Run, node: int) -> Signal:
+    pods = pods_on(run, node)
+    return total(run.column("pod_running", pod).scaled(len(template_of(run, pod).containers)) for pod in pods)
+
+
+def _node_name(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    yield Exposed({"node": run.state.nodes[endpoint.node].name}, constant(1.0))
+
+
+def _evictions(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    for signal, times_s in run.once(_evictions_s).get(endpoint.node, {}).items():
+        yield Exposed({"eviction_signal": signal}, occurrences(times_s, restarts_s(run, endpoint)))
+
+
+def _evictions_s(run: Run) -> Mapping[int, Mapping[str, list[float]]]:
+    """When pods were evicted, by the row of their node and the signal of pkg/kubelet/eviction."""
+    state, phases = run.state, run.timeline.changes("pod_phase")
+    ended = np.flatnonzero(phases.values > PHASE_RUNNING)
+    rows = zip(phases.times_s[ended].tolist(), phases.rows[ended].tolist(), strict=True)
+    nodes = {(time_s, state.pod_key(pod)): int(state.pod_node[pod]) for time_s, pod in rows}
+    times_s: dict[int, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
+    for event in run.timeline.events:
+        if event.reason == "Evicted" and event.resource and (event.time_s, event.name) in nodes:
+            node = nodes[event.time_s, event.name]
+            is_short = run.level("disk_short", state.nodes[node].name).at(event.time_s) > 0
+            of_disk = "nodefs.available" if is_short else "ephemeralpodfs.limit"
+            times_s[node]["memory.available" if event.resource == "memory" else of_disk].append(event.time_s)
+    return times_s
+
+
+def _mounted(run: Run, node: int) -> list[tuple[Mapping[str, str], FileSystem, Signal]]:
+    """Labels and file system of each claim that has statistics on *node*, and 1 while a pod there has it mounted."""
+    users = defaultdict(list)
+    for pod in pods_on(run, node):
+        template = template_of(run, pod)
+        for claim in template.claims:
+            users[template.namespace, claim].append(run.once(has_sandbox, pod))
+    return [
+        ({"namespace": namespace, "persistentvolumeclaim": claim}, file_system, total(mounts))
+        for (namespace, claim), mounts in users.items()
+        if (file_system := _file_system(run, f"{namespace}/{claim}", node))
+    ]
+
+
+def _file_system(run: Run, key: str, node: int) -> FileSystem | None:
+    """What statfs says in the volume of the claim *key*: a folder on the disk of a node is as large as that disk.
+
+    A hostPath has no statistics (MetricsNil in pkg/volume/hostpath/host_path.go).
+    """
+    storage = run.state.storage
+    claim = storage.claims.get(key)
+    volume = storage.volumes.get(claim.volume) if claim else None
+    if volume is None or "hostPath" in volume.spec or volume.volume_mode != "Filesystem":
+        return None
+    if disk_nodes(run.state, volume):
+        return run.once(node_file_system, node)
+    return network_file_system(run, key, volume.size_bytes) if volume.size_bytes else None
+
+
+def _volume_stats(amount: Callable[[FileSystem], Signal]) -> Metric:
+    def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+        for labels, file_system, is_mounted in run.once(_mounted, endpoint.node):
+            yield Exposed(labels, amount(file_system).during(is_mounted))
+
+    return series
+
+
+def _probes(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    """A probe succeeds while the application answers and fails while its container runs without that."""
+    for pod in pods_on(run, endpoint.node):
+        template, running = template_of(run, pod), run.column("pod_running", pod)
+        answering, stalled = run.column("pod_answering", pod), run.column("pod_stalled", pod)
+        passes = combined(lambda answers, stalls: (answers > 0) & (stalls == 0), answering, stalled)
+        results = {"successful": passes.during(running, 0.0), "failed": passes.scaled(-1.0, 1.0).during(running, 0.0)}
+        for container in template.containers:
+            labels = {"namespace": template.namespace, "pod": run.state.pod_names[pod], "container": container.name}
+            for kind, probe in (("Readiness", container.readiness_probe), ("Liveness", container.liveness_probe)):
+                for result, is_so in results.items():
+                    if probe and is_so.values.any():
+                        count = counter(is_so.scaled(1 / probe.period_s), restarts_s(run, endpoint))
+                        own = {"probe_type": kind, "result": result}
+                        yield Exposed(labels | own, count.during(run.once(has_sandbox, pod)))
+
+
+KUBELET_METRICS = Exporter(
+    name=KUBELET,
+    serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics"),
+    answers=kubelet_answers,
+    metrics={
+        **COMPONENT_METRICS,
+        "kubelet_node_name": _node_name,
+        "kubelet_running_pods": of_node(_running_pods),
+        "kubelet_running_containers": of_node(_running_containers, container_state="running"),
+        "kubelet_evictions": _evictions,
+        "kubelet_volume_stats_capacity_bytes": _volume_stats(lambda volume: constant(volume.size_bytes)),
+        "kubelet_volume_stats_available_bytes": _volume_stats(lambda volume: volume.available_bytes),
+        "kubelet_volume_stats_used_bytes": _volume_stats(lambda volume: volume.used_bytes),
+        "kubelet_volume_stats_inodes": _volume_stats(lambda volume: constant(volume.inodes)),
+        "kubelet_volume_stats_inodes_free": _volume_stats(lambda volume: volume.free_inodes),
+        "kubelet_volume_stats_inodes_used": _volume_stats(lambda volume: volume.used_inodes),
+    },
+    not_simulated={
+        "kubelet_pleg_*": "a slow container runtime",
+        "kubelet_pod_worker_*": "a slow container runtime",
+        "kubelet_runtime_operations_*": "a slow container runtime",
+        "kubelet_certificate_manager_*": "expiry of certificates",
+        "kubelet_server_expiration_renew_errors": "expiry of certificates",
+    },
+    assumptions={
+        **ASSUMED_BY_COMPONENTS,
+        "kubelet_volume_stats_[au]*_bytes": f"{ASSUMED_BYTES}; a volume on the disk of a node shows that whole disk",
+        "kubelet_volume_stats_inodes*": ASSUMED_INODES,
+    },
+)
+PROBES = Exporter(
+    name="kubelet probes",
+    serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics/probes"),
+    answers=kubelet_answers,
+    metrics={"prober_probe_total": _probes},
+    assumptions={"prober_probe_total": "readiness and liveness probes fail only while the application does not answer"},
+)

@@ -1,0 +1,103 @@
+"""The memory that pods and nodes use over a run: usage, leaks and faults, as ``gxsim.nodes.memory`` counts them."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.monitoring.exporters.hosts import at_most, lasting, pods_on, template_of
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import Signal, constant, counter, total, within
+from gxsim.nodes.memory import Stress, Stresses, share_of
+from gxsim.state.usage import PodUsage, host_usage
+from gxsim.timeline import SOONEST_S
+
+# Chosen. All of the request, by which the kernel of a run kills, would be the limit of every Guaranteed pod.
+QUIET_SHARE = 0.5
+ASSUMED_MEMORY = (
+    "pods and hosts use the memory that the Model or the snapshot gives; without that a host uses none and a pod half "
+    "of its request, or all of it, as for kills and evictions, while a memory-stress lasts there"
+)
+
+
+class AllStresses(NamedTuple):
+    """The memory that faults took at any time of a run, by the row of the pod and of the node."""
+
+    pods: Mapping[int, list[Stress]]
+    hosts: Mapping[int, list[Stress]]
+
+
+def capacity_bytes(run: Run, node: int) -> int:
+    """The memory of *node*; 0 where it does not say."""
+    noun = run.state.nodes[node]
+    return noun.capacity.get("memory", noun.allocatable.get("memory", 0))
+
+
+def pod_bytes(run: Run, pod: int) -> Signal:
+    """The working set of *pod*; 0 while it does not run."""
+    return _working_set(run, pod, _while_open(run.once(_stresses).pods.get(pod, ())))
+
+
+def node_bytes(run: Run, node: int) -> Signal:
+    """The memory in use on *node*, by its host and its pods."""
+    stresses, pods = run.once(_stresses), pods_on(run, node)
+    hogs = stresses.hosts.get(node, [])
+    is_stressed = _while_open([*hogs, *(stress for pod in pods for stress in stresses.pods.get(pod, ()))])
+    host = constant(run.once(_host_bytes)[node])
+    used = total([host, *(_taken(hog, ()) for hog in hogs), *(_working_set(run, pod, is_stressed) for pod in pods)])
+    return at_most(used, capacity_bytes(run, node) or np.inf)
+
+
+def _working_set(run: Run, pod: int, is_stressed: Signal) -> Signal:
+    usage = run.once(_usage).of_pod(run.state, pod)
+    share = share_of(template_of(run, pod), usage)
+    if usage is None:
+        used = is_stressed.scaled((1 - QUIET_SHARE) * share.used_bytes, QUIET_SHARE * share.used_bytes)
+    else:
+        used = constant(share.used_bytes)
+    growing = [_taken(stress, run.starts_s(pod)) for stress in run.once(_stresses).pods.get(pod, ())]
+    if share.rate_bytes_per_s:
+        growing.append(_grown(0.0, share.rate_bytes_per_s, run.starts_s(pod)))
+    used = at_most(total([used, *growing]), share.limit_bytes) if growing else used
+    return used.during(run.column("pod_running", pod), 0.0)
+
+
+def _taken(stress: Stress, starts_s: Iterable[float]) -> Signal:
+    """The bytes that *stress* holds; it begins anew at each of *starts_s*."""
+    if not stress.over_s:
+        return lasting(stress.begins_s, stress.ends_s, stress.size_bytes)
+    grown = _grown(stress.begins_s, stress.size_bytes / stress.over_s, starts_s)
+    return at_most(grown, stress.size_bytes).during(lasting(stress.begins_s, stress.ends_s), 0.0)
+
+
+def _grown(begins_s: float, rate_bytes: float, starts_s: Iterable[float]) -> Signal:
+    """What grows from *begins_s* on, and from 0 again at each of *starts_s*; nothing has grown in the history."""
+    return counter(lasting(max(begins_s, SOONEST_S), np.inf, rate_bytes), [*starts_s])
+
+
+def _while_open(stresses: Iterable[Stress]) -> Signal:
+    return within((stress.begins_s, stress.ends_s) for stress in stresses)
+
+
+def _stresses(run: Run) -> AllStresses:
+    record = run.state.records.take(Stresses)
+    return AllStresses(_by_row(record.over_in_pods, record.pods), _by_row(record.over_in_hosts, record.hosts))
+
+
+def _by_row(
+    over: Iterable[tuple[int, Stress]], by_fault: Mapping[int, Mapping[str, Stress]]
+) -> dict[int, list[Stress]]:
+    by_row = defaultdict(list, {row: [*stresses.values()] for row, stresses in by_fault.items()})
+    for row, stress in over:
+        by_row[row].append(stress)
+    return by_row
+
+
+def _usage(run: Run) -> PodUsage:
+    return PodUsage(run.case.model.usage)
+
+
+def _host_bytes(run: Run) -> NDArray[np.int64]:
+    return host_usage(run.state, run.case.model.host_usage)[:, 1]
