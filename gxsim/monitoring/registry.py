@@ -2,10 +2,17 @@
 
 from gxsim.monitoring.exporter import Exporter
 from gxsim.monitoring.exporters.alertmanager import ALERTMANAGER_SERVER
+from gxsim.monitoring.exporters.api_server import API_SERVER_METRICS
 from gxsim.monitoring.exporters.blackbox import BLACKBOX
+from gxsim.monitoring.exporters.cadvisor import CADVISOR
+from gxsim.monitoring.exporters.controllers import CONTROLLER_MANAGER_METRICS, KUBE_PROXY_METRICS, SCHEDULER_METRICS
+from gxsim.monitoring.exporters.coredns import COREDNS
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
+from gxsim.monitoring.exporters.etcd import ETCD_METRICS
 from gxsim.monitoring.exporters.kube_state.server import OBJECTS, TELEMETRY
+from gxsim.monitoring.exporters.kubelet import KUBELET_METRICS, PROBES
 from gxsim.monitoring.exporters.ledgers import LEDGER_EXPORTERS
+from gxsim.monitoring.exporters.node_exporter import NODE
 from gxsim.monitoring.exporters.prometheus import PROMETHEUS_SERVER
 from gxsim.monitoring.exporters.prometheus_operator import CONFIG_RELOADER, OPERATOR
 from gxsim.monitoring.exporters.requests import REQUESTS
@@ -18,6 +25,16 @@ EXPORTERS: tuple[Exporter, ...] = (
     BLACKBOX,
     OBJECTS,
     TELEMETRY,
+    NODE,
+    KUBELET_METRICS,
+    PROBES,
+    CADVISOR,
+    API_SERVER_METRICS,
+    SCHEDULER_METRICS,
+    CONTROLLER_MANAGER_METRICS,
+    KUBE_PROXY_METRICS,
+    ETCD_METRICS,
+    COREDNS,
     *DATABASE_EXPORTERS,
     *LEDGER_EXPORTERS,
     REQUESTS,

@@ -10,6 +10,7 @@ from numpy.typing import ArrayLike
 from gxsim.promql.series import Floats
 
 HISTORY_S = 3 * 86400.0  # the cluster was as it is at 0 for so long before: the longest window of a stock alert
+AT_ONCE = 32  # signals that are added up in one step, in which each is looked at at the times of all
 ABSENT = np.nan  # the value while the metric is not exposed
 
 
@@ -141,6 +142,8 @@ def _joined(function: np.ufunc, conditions: Iterable[Signal], neutral: Signal) -
 def total(signals: Iterable[Signal]) -> Signal:
     """The sum of *signals*, in which one that is absent counts as 0."""
     parts = [constant(0.0), *signals]
+    while len(parts) > AT_ONCE + 1:
+        parts = [total(parts[first : first + AT_ONCE]) for first in range(0, len(parts), AT_ONCE)]
     times_s = np.unique(np.concatenate([part.times_s for part in parts]))
     values, slopes = np.zeros(len(times_s)), np.zeros(len(times_s))
     for part in parts:
