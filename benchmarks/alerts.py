@@ -1,0 +1,94 @@
+"""The rules of kube-prometheus on the documented cluster with a node loss; prints its own time as JSON.
+
+python -m benchmarks.alerts HOURS [all]
+
+The time is that of scraping and evaluating, not of playing the run. With ``all``, recording rules that no alert reads
+are evaluated too. The peer is ``promtool test rules``, where it is installed, on the same series in the hour of the loss.
+"""
+
+import gc
+import json
+import resource
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import yaml
+
+from gxsim.loader.case import case_of
+from gxsim.loader.monitoring_setup import monitoring_setup
+from gxsim.model.labels import labels_text
+from gxsim.model.prometheus import Prometheus
+from gxsim.monitoring.rules import evaluate_run
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.scrape import scraped
+from gxsim.monitoring.scraped import Scraped
+from gxsim.promql.engine import Engine
+from gxsim.promql.store import Store
+from gxsim.promql.syntax import parse, selectors
+from gxsim.study.monitored import monitored_run
+from gxsim.study.play import Loss
+
+ROOT = Path(__file__).parent.parent
+RULES = ROOT.parent / "shared/truth/promql/kube-prometheus"
+INTERVAL_S, PEER_S = 30, 3600
+
+
+def node_loss(horizon_s: float) -> tuple[Run, Prometheus]:
+    """The run of gx/node-loss, whose loss comes at once if the run is short, and a Prometheus that always runs."""
+    case = case_of([ROOT / "scenarios/node-loss.yaml", *sorted(RULES.glob("*.yaml"))])
+    faults = tuple(fault if fault.at_s < horizon_s else replace(fault, at_s=60.0) for fault in case.scenario.faults)
+    (prometheus,) = monitoring_setup(case).prometheuses
+    groups = tuple(group for group in prometheus.groups if "prometheusRule.yaml" in group.source)
+    prometheus = replace(prometheus, groups=groups, evaluation_interval_s=INTERVAL_S, workload=None)
+    return monitored_run(case, Loss(faults=faults, horizon_s=horizon_s)), prometheus
+
+
+def promtool_s(run: Run, replica: Scraped) -> float:
+    """CPU seconds of promtool for the PEER_S around the loss, on the series that the rules read."""
+    groups, store = replica.prometheus.groups, Store()
+    read = {selector for group in groups for rule in group.rules for selector in selectors(parse(rule.expr))}
+    store.add(series for name in {selector.name for selector in read} for series in replica.store.ingested(name))
+    times_ms = run.unix_ms(run.case.scenario.faults[0].at_s - 600) + np.arange(0, PEER_S + 1, INTERVAL_S) * 1000
+    results = [Engine(store).evaluate(selector, times_ms) for selector in read]
+    typed = {
+        labels_text(labels): " ".join(np.where(present, values.astype(str), "stale"))
+        for result in results
+        for labels, values, present in zip(result.labels, result.values, result.present, strict=True)
+        if present.any()
+    }
+    test = {
+        "interval": f"{INTERVAL_S}s",
+        "input_series": [{"series": series, "values": values} for series, values in typed.items()],
+        "alert_rule_test": [{"eval_time": f"{PEER_S}s", "alertname": "None"}],
+    }
+    stock = [group for path in RULES.glob("*.yaml") for group in yaml.safe_load(path.read_text())["spec"]["groups"]]
+    with tempfile.TemporaryDirectory() as folder:
+        tests = {"rule_files": ["rules.json"], "evaluation_interval": f"{INTERVAL_S}s", "tests": [test]}
+        Path(folder, "rules.json").write_text(json.dumps({"groups": stock}))
+        Path(folder, "test.json").write_text(json.dumps(tests))
+        before_s = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        subprocess.run(["promtool", "test", "rules", "test.json"], cwd=folder, check=True, stdout=sys.stderr)
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before_s
+
+
+def figures(hours: str, which: str = "") -> dict[str, float]:
+    """``cpu_s``; with ``all`` and promtool also the simulated seconds, and how many of them promtool does in one."""
+    run, prometheus = node_loss(float(hours) * 3600)
+    began_s = time.process_time()
+    (replica,) = scraped(run, prometheus)
+    evaluate_run(run, replica, every_rule=which == "all")
+    measured = {"cpu_s": time.process_time() - began_s}
+    if which == "all" and shutil.which("promtool"):
+        measured |= {"count": run.timeline.horizon_s, "peer_per_s": PEER_S / promtool_s(run, replica)}
+    return measured
+
+
+if __name__ == "__main__":
+    gc.set_threshold(100_000, 20, 20)  # as the command line does
+    print(json.dumps(figures(*sys.argv[1:])))
