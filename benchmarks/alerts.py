@@ -3,7 +3,7 @@
 python -m benchmarks.alerts HOURS [all]
 
 The time is that of scraping and evaluating, not of playing the run. With ``all``, recording rules that no alert reads
-are evaluated too. The peer is ``promtool test rules``, where it is installed, on the same series in the hour of the loss.
+are evaluated too. The peer is ``promtool test rules``, if installed, on the same series in the hour of the loss.
 """
 
 import gc
@@ -20,6 +20,7 @@ from pathlib import Path
 import numpy as np
 import yaml
 
+from benchmarks.table import ROOT, STOCK_RULES
 from gxsim.loader.case import case_of
 from gxsim.loader.monitoring_setup import monitoring_setup
 from gxsim.model.labels import labels_text
@@ -34,14 +35,12 @@ from gxsim.promql.syntax import parse, selectors
 from gxsim.study.monitored import monitored_run
 from gxsim.study.play import Loss
 
-ROOT = Path(__file__).parent.parent
-RULES = ROOT.parent / "shared/truth/promql/kube-prometheus"
 INTERVAL_S, PEER_S = 30, 3600
 
 
 def node_loss(horizon_s: float) -> tuple[Run, Prometheus]:
     """The run of gx/node-loss, whose loss comes at once if the run is short, and a Prometheus that always runs."""
-    case = case_of([ROOT / "scenarios/node-loss.yaml", *sorted(RULES.glob("*.yaml"))])
+    case = case_of([ROOT / "scenarios/node-loss.yaml", *sorted(STOCK_RULES.glob("*.yaml"))])
     faults = tuple(fault if fault.at_s < horizon_s else replace(fault, at_s=60.0) for fault in case.scenario.faults)
     (prometheus,) = monitoring_setup(case).prometheuses
     groups = tuple(group for group in prometheus.groups if "prometheusRule.yaml" in group.source)
@@ -67,7 +66,9 @@ def promtool_s(run: Run, replica: Scraped) -> float:
         "input_series": [{"series": series, "values": values} for series, values in typed.items()],
         "alert_rule_test": [{"eval_time": f"{PEER_S}s", "alertname": "None"}],
     }
-    stock = [group for path in RULES.glob("*.yaml") for group in yaml.safe_load(path.read_text())["spec"]["groups"]]
+    stock = [
+        group for path in STOCK_RULES.glob("*.yaml") for group in yaml.safe_load(path.read_text())["spec"]["groups"]
+    ]
     with tempfile.TemporaryDirectory() as folder:
         tests = {"rule_files": ["rules.json"], "evaluation_interval": f"{INTERVAL_S}s", "tests": [test]}
         Path(folder, "rules.json").write_text(json.dumps({"groups": stock}))

@@ -32,7 +32,8 @@ SCHEDULER_SPREAD_PODS_PER_S = {100: 1_900, 1_000: 240, 5_000: 106}
 SIZES = (10, 100, 1_000, 5_000)
 MOST_ROUNDS, ENOUGH_S = 5, 4.0
 LOOP_REQUESTS, LOOP_EVERY_S = 1_500, 0.2
-PARTS = {"part": "benchmarks.parts", "notebook": "benchmarks.notebook"}  # which print their own time
+# These print their own time
+PARTS = {"part": "benchmarks.parts", "notebook": "benchmarks.notebook", "rules": "benchmarks.alerts"}
 COLUMNS = {"work": -37, "nodes": 5, "CPU s": 6, "ref. s": 6, "MiB": 5, "growth": 6, "× peer": 6, "goal": -19}
 
 
@@ -119,6 +120,11 @@ OTHERS = (
     Work("whole path: five M/M/3, in arrays", "part path 3 arrays"),
     Work("whole path: five M/M/3, event loop", "part path 3 loop"),
 )
+STOCK_RULES = ROOT.parent / "shared/truth/promql/kube-prometheus"
+ALERTS = (
+    Work("alerts: 139 stock alerts, 1 hour", "rules 1"),
+    Work("alerts: 234 stock rules, 30 days", "rules 720 all", most_s=10),
+)
 
 
 def works(sizes: list[int]) -> Iterator[Work]:
@@ -132,6 +138,7 @@ def works(sizes: list[int]) -> Iterator[Work]:
         yield Work(f"notebook: {name}", f"notebook snapshot.json {line}", NOTEBOOK_NODES, most_s=most_s)
     yield from (work for work in _diffs() if work.nodes in (0, *sizes))
     yield from (work for work in OTHERS if work.nodes in (0, *sizes))
+    yield from ALERTS if STOCK_RULES.exists() else ()
 
 
 def _diffs() -> Iterator[Work]:

@@ -7,10 +7,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from benchmarks.alerts import STOCK_RULES, node_loss
 from gxsim.model.alert_rules import Rule, RuleGroup
 from gxsim.model.labels import NAME, labels_of
 from gxsim.monitoring.alert_states import Restore
-from gxsim.monitoring.rules import evaluate_groups
+from gxsim.monitoring.rules import evaluate_groups, evaluate_run
+from gxsim.monitoring.scrape import scraped
 from gxsim.promql.engine import Engine
 from gxsim.promql.series import Series
 from gxsim.promql.store import Store
@@ -202,3 +204,14 @@ def test_inferred_evaluations_equal_those_made_step_by_step(runs, operand, condi
 def test_states_and_values_equal_those_of_prometheus(name):
     (family,) = validate(Path(__file__).parent / "truth/components/alerts" / name)
     assert (family.name, family.worst) == ("alerts", ())
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not STOCK_RULES.exists(), reason="the rules of kube-prometheus are not beside the repository")
+def test_the_stock_alerts_on_a_day_with_a_node_loss_are_those_of_every_single_evaluation():
+    run, prometheus = node_loss(86400.0)
+    (replica,) = scraped(run, prometheus)
+    inferred, stepped = (evaluate_run(run, replica, step_by_step=way) for way in (False, True))
+    assert "KubeNodeNotReady" in {activation.rule.name for activation in inferred.activations}
+    assert [alert.labels for alert in inferred.activations] == [alert.labels for alert in stepped.activations]
+    assert minutes(inferred) == minutes(stepped)

@@ -52,7 +52,9 @@ class Runs(NamedTuple):
 
     def within(self, schedule: Schedule) -> "Runs":
         """The parts of the runs that lie in the unbroken rows of evaluations of *schedule*."""
-        breaks, interval_ms = schedule.breaks(), schedule.interval_ms
+        if not len(self.row):
+            return self
+        breaks, interval_ms = schedule.breaks, schedule.interval_ms
         firsts_ms, lasts_ms = schedule.times_ms[breaks[:-1]], schedule.times_ms[breaks[1:] - 1]
         first_part = np.searchsorted(lasts_ms, self.start_ms)
         run, k = ranks(np.searchsorted(firsts_ms, self.last_ms(interval_ms), side="right") - first_part)

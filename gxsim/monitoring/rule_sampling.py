@@ -8,6 +8,7 @@ turning, and the values that matter are on a straight line. Any other is cut int
 import math
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
@@ -18,7 +19,18 @@ from gxsim.monitoring.rule_schedule import Schedule
 from gxsim.promql.engine import Engine
 from gxsim.promql.instant_functions import DATE_FUNCTIONS
 from gxsim.promql.series import Bools, Floats, Ints
-from gxsim.promql.syntax import COMPARISONS, Aggregation, Binary, Call, Expression, Range, Selector, Subquery, walk
+from gxsim.promql.syntax import (
+    COMPARISONS,
+    Aggregation,
+    Binary,
+    Call,
+    Expression,
+    Range,
+    Selector,
+    Subquery,
+    children,
+    walk,
+)
 from gxsim.promql.vectors import QueryError, Vectors
 
 SHORT_STRETCH = 48  # evaluations
@@ -46,9 +58,8 @@ class Sampler:
     def __init__(self, engine: Engine, expression: Expression, schedule: Schedule, query_offset_ms: int):
         self._engine, self._expression, self._schedule = engine, expression, schedule
         self._query_times_ms = schedule.times_ms - query_offset_ms
-        self._selected = [
-            (selector, reach_ms, engine.runs_of(selector)) for selector, reach_ms in _reaches(expression, engine)
-        ]
+        selected = [(*reading, engine.runs_of(reading[0])) for reading in dict.fromkeys(_readings(expression))]
+        self._selected = [(selector, range_ms, runs) for selector, range_ms, runs in selected if runs.series_count]
         self._chunk = max(CHUNK_CELLS // (1 + sum(runs.series_count for _, _, runs in self._selected)), 1)
         self._rows: dict[Labels, int] = {}
         self._failed: list[Ints] = []
@@ -58,7 +69,7 @@ class Sampler:
         """What the expression gives; without *needs_values* all values are 0."""
         schedule, parts = self._schedule, []
         whole = np.ones(len(schedule.times_ms), bool)
-        if not step_by_step and self._period() <= LONGEST_PERIOD and all(map(_is_regular, walk(self._expression))):
+        if not step_by_step and self._period <= LONGEST_PERIOD and all(map(_is_regular, walk(self._expression))):
             parts += self._settled_runs(whole, needs_values)
         for indices in self._chunks(np.flatnonzero(whole), 1):
             labels, values, present, failed, error = self._probe(self._expression, indices)
@@ -84,7 +95,7 @@ class Sampler:
         """The runs of the stretches that probes settle, whose evaluations are cleared in *whole*."""
         breaks = self._breaks()
         first, count = breaks[:-1], np.diff(breaks)
-        in_a_row = np.arange(1, self._period())
+        in_a_row = np.arange(1, self._period)
         while (is_long := count > SHORT_STRETCH).any():
             first, count = first[is_long], count[is_long]
             offsets = (np.outer(count - 1, PROBE_SHARES).astype(np.int64), np.tile(in_a_row, (len(first), 1)))
@@ -107,7 +118,7 @@ class Sampler:
         if needs_values:
             value, increment, is_straight = _lines(values, probes)
             is_settled &= (is_straight | ~present[..., 0]).all(axis=0)
-        for margin in self._margins():
+        for margin in self._margins:
             if is_settled.any():
                 is_settled[is_settled] = self._keeps_sign(margin, probes[is_settled])
         first, count = probes[:, 0], probes[:, -1] - probes[:, 0] + 1
@@ -118,14 +129,15 @@ class Sampler:
         rows = rows_of(probed.labels, self._rows)[row]
         return is_settled, Runs(rows, start_ms, count[stretch], value[cells], increment[cells])
 
+    @cached_property
     def _margins(self) -> list[Binary]:
         """For each comparison that can turn within a stretch, the difference of its operands."""
-        moving = {selector for selector, _, runs in self._selected if runs.increment.any()}
+        moving = {selector for selector, range_ms, runs in self._selected if range_ms or runs.increment.any()}
 
         def moves(node: Expression) -> bool:
             if isinstance(node, Call):
                 return node.function in ("time", "timestamp")
-            return isinstance(node, Range) or (isinstance(node, Selector) and node in moving)
+            return isinstance(node, Selector) and node in moving
 
         return [
             replace(node, operator="-", is_bool=False)
@@ -147,15 +159,17 @@ class Sampler:
     def _breaks(self) -> Ints:
         """The sorted indices at which a stretch begins, and the number of evaluations."""
         times_ms = [np.empty(0)]
-        for selector, reach_ms, runs in self._selected:
+        for selector, range_ms, runs in self._selected:
+            reach_ms, has_samples = range_ms or self._engine.lookback_ms, runs.count > 0
             last_ms = runs.start_ms + runs.last_k * runs.step_ms
-            goes_on = (np.roll(runs.count, -1) > 0) & (np.roll(runs.start_ms, -1) - last_ms < abs(reach_ms))
-            edges_ms = np.concatenate([runs.start_ms[runs.count > 0], last_ms[(runs.count > 0) & ~goes_on]])
-            leaving_ms = edges_ms if reach_ms > 0 else last_ms[(runs.count > 0) & ~goes_on]
-            times_ms += [edges_ms + selector.offset_ms, leaving_ms + selector.offset_ms + abs(reach_ms)]
+            goes_on = has_samples[1:] & (runs.start_ms[1:] - last_ms[:-1] < reach_ms)
+            ends_ms = last_ms[:-1][has_samples[:-1] & ~goes_on] + selector.offset_ms
+            edges_ms = np.concatenate([runs.start_ms[has_samples] + selector.offset_ms, ends_ms])
+            times_ms += [edges_ms, (edges_ms if range_ms else ends_ms) + reach_ms]
         distinct_ms = np.unique(np.concatenate(times_ms)).astype(np.int64)
-        return np.union1d(np.searchsorted(self._query_times_ms, distinct_ms), self._schedule.breaks())
+        return np.union1d(np.searchsorted(self._query_times_ms, distinct_ms), self._schedule.breaks)
 
+    @cached_property
     def _period(self) -> int:
         """After how many evaluations the samples of all runs have the same phase to them again."""
         steps_ms = {int(step) for _, _, runs in self._selected for step in np.unique(runs.step_ms)}
@@ -185,12 +199,14 @@ class Sampler:
         return _Probed(result.labels, result.values, result.present, failed, error)
 
 
-def _reaches(expression: Expression, engine: Engine) -> list[tuple[Selector, int]]:
-    """Each selector with its range, or else with the lookback as a negative number."""
-    ranges = [(node.selector, node.range_ms) for node in walk(expression) if isinstance(node, Range)]
-    selectors = [node for node in walk(expression) if isinstance(node, Selector)]
-    instants = [node for node in selectors if not any(node is selector for selector, _ in ranges)]
-    return list(dict.fromkeys([*ranges, *((node, -engine.lookback_ms) for node in instants)]))
+def _readings(node: Expression) -> list[tuple[Selector, int]]:
+    """Each selector in *node* with its range, which is 0 for an instant selector."""
+    match node:
+        case Range():
+            return [(node.selector, node.range_ms)]
+        case Selector():
+            return [(node, 0)]
+    return [reading for child in children(node) for reading in _readings(child)]
 
 
 def _is_regular(node: Expression) -> bool:

@@ -2,6 +2,8 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
+from itertools import pairwise
 
 import numpy as np
 
@@ -10,7 +12,7 @@ from gxsim.promql.series import Ints
 Lives = Sequence[tuple[int, int]]  # from when to when each process of a Prometheus runs, in milliseconds since 1970
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(frozen=True, kw_only=True, eq=False)
 class Schedule:
     """The sorted *times_ms* of the evaluations, *interval_ms* apart but where one failed or no process ran."""
 
@@ -21,8 +23,7 @@ class Schedule:
     @classmethod
     def of(cls, lives_ms: Lives, interval_ms: int, phase_ms: int) -> "Schedule":
         """The multiples of *interval_ms* plus *phase_ms* within each life; a time in two lives is the later one's."""
-        next_starts = [start for start, _ in lives_ms[1:]]
-        stops = [*(min(end + 1, start) for (_, end), start in zip(lives_ms, next_starts, strict=False))]
+        stops = [min(end + 1, next_start) for (_, end), (next_start, _) in pairwise(lives_ms)]
         stops += [end + 1 for _, end in lives_ms[-1:]]
         times_ms = [
             np.arange(start + (phase_ms - start) % interval_ms, stop, interval_ms, dtype=np.int64)
@@ -47,6 +48,7 @@ class Schedule:
         later_starts_ms = np.array([start for start, _ in self.lives_ms[1:]], np.int64)
         return np.concatenate([[0], np.searchsorted(self.times_ms, later_starts_ms), [len(self.times_ms)]])
 
+    @cached_property
     def breaks(self) -> Ints:
         """The sorted indices at which an unbroken row of evaluations begins, and the number of evaluations."""
         return np.union1d(np.flatnonzero(np.diff(self.times_ms) != self.interval_ms) + 1, self.firsts_of_lives())
