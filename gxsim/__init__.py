@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from gxsim.study.ledger import ledger
     from gxsim.study.quorum import quorum
     from gxsim.study.result import Result
+    from gxsim.study.rule_tests import rule_tests
     from gxsim.study.simulate import simulate
 
 __version__ = VERSION
@@ -80,6 +81,7 @@ __all__ = [
     "paths",
     "place",
     "quorum",
+    "rule_tests",
     "run",
     "scenarios",
     "simulate",
@@ -116,6 +118,7 @@ _MODULES = {
     "paths": "plan.paths",
     "place": "plan.place",
     "quorum": "study.quorum",
+    "rule_tests": "study.rule_tests",
     "run": "plan.run",
     "scenarios": "study.bundled",
     "simulate": "study.simulate",

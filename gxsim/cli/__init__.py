@@ -17,6 +17,7 @@ from typer.core import TyperCommand, TyperGroup
 
 import gxsim
 from gxsim.cli.advise import advise
+from gxsim.cli.alerts import alerts
 from gxsim.cli.bench import bench
 from gxsim.cli.diff import diff
 from gxsim.cli.drain import drain
@@ -156,7 +157,7 @@ app = typer.Typer(
 COMMANDS: dict[str, Any] = {
     verb.__name__: verb
     for verb in (
-        *(advise, bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
+        *(advise, alerts, bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
         *(optimise, paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )
 }

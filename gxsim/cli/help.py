@@ -47,6 +47,10 @@ GROUPS = {
             ("worker-2 worker-3 -f cluster.json", "--all -f cluster.json"),
         ),
         "quorum": Entry("How many members may each consensus group lose?", ("-f cluster.json", "gx/node-loss")),
+        "alerts": Entry(
+            "Which alert fires after which failure, and who is notified?",
+            ("--test tests/*.yaml --junit alerts.xml", "--test test.yaml --prometheus-version 2"),
+        ),
     },
     "Placement and capacity": {
         "place": Entry(

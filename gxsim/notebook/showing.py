@@ -25,6 +25,7 @@ SHOWN_BY = {
     "QuorumAnswer": "commands.quorum:quorum_answer",
     "Result": "terminal:run_answer",
     "Review": "commands.diff:diff_answer",
+    "RuleTests": "commands.rule_tests:rule_tests_answer",
     "Sizing": "commands.size:size_answer",
     "StorageForecast": "commands.forecast:forecast_answer",
     "Survival": "commands.survive:survive_answer",

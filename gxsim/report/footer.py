@@ -59,6 +59,16 @@ def footer(
     return lines
 
 
+def note_lines(notes: Sequence[Note], *, full: bool = False) -> list[str]:
+    """The closing lines of an answer that has *notes* and no cluster: one for each if *full*, else by category."""
+    groups = {category: [note for note in notes if note.category == category] for category in CATEGORIES}
+    return [
+        line
+        for category, own in groups.items()
+        for line in _lines(category, own, full=full, option="-v", most_characters=math.inf)
+    ]
+
+
 def one_run(beginning: Beginning) -> list[str]:
     """That the times of an answer are those of a single run, if they are."""
     if beginning.one_run is None:
@@ -166,11 +176,12 @@ def footer_document(beginning: Beginning, *, about: Collection[str] = ()) -> dic
             "takenDown": list(beginning.taken_down),
             "unknownNeeds": beginning.unknown_needs[0],
         },
-        "notes": [_note_document(note) for note in beginning.in_documents().notes],
+        "notes": [note_document(note) for note in beginning.in_documents().notes],
     }
 
 
-def _note_document(note: Note) -> dict[str, Any]:
+def note_document(note: Note) -> dict[str, Any]:
+    """*note* for programs."""
     return {name: value for name, value in asdict(note).items() if name not in ("files", "first")}
 
 

@@ -1,0 +1,143 @@
+"""Files of ``promtool test rules`` get the verdicts that promtool gives them."""
+
+import json
+import shutil
+import subprocess
+import xml.etree.ElementTree as ET
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+
+SHARED = Path(__file__).parent.parent.parent / "shared"
+MIXIN, CASES = SHARED / "truth/promql/mixin/tests", SHARED / "review/cases/alerts"
+RULES = """groups:
+- name: queue
+  interval: 1h
+  rules:
+  - {alert: Late, expr: 'doubled > 0', annotations: {is: '{{ $value }}'}}
+  - {record: doubled, expr: 2 * length}
+  - {alert: Long, expr: length > 2, for: 2m, keep_firing_for: 3m, annotations: {is: '{{ $value }} {{ $labels.q }}'}}
+"""
+HEAD = """rule_files: ['rul*.yaml']
+tests:
+- interval: 30s
+  input_series: [{series: 'length{q="a"}', values: 0+1x10 0x20}]
+"""
+ALERT = "  alert_rule_test: [{{eval_time: {}, alertname: {}, exp_alerts: [{}]}}]\n".format
+FIRING = "{{exp_labels: {{q: a}}, exp_annotations: {{is: '{}'}}}}".format
+SAMPLE = "  promql_expr_test: [{{eval_time: {}, expr: '{}', exp_samples: [{{labels: '{}', value: {}}}]}}]\n".format
+VERDICTS = {
+    ALERT("3m59s", "Long", ""): True,
+    ALERT("3m", "Long", FIRING("6 a")): False,
+    ALERT("5m30s", "Long", FIRING("10 a")): True,
+    ALERT("8m", "Long", FIRING("10 a")): True,
+    ALERT("9m", "Long", ""): True,
+    ALERT("5m", "Long", "{exp_labels: {q: a}}"): False,
+    ALERT("3m", "Late", FIRING("8")): True,
+    ALERT("3m", "Unknown", ""): True,
+    SAMPLE("90s", "length", 'length{q="a"}', 2): True,
+    SAMPLE("2m", "length", '{q="a"}', 4): False,
+    SAMPLE("2m", "sum(count_over_time(length[1m]))", "", 3): True,
+    SAMPLE("0", "0.1 + 0.2", "{}", 0.3): False,
+    SAMPLE("0", "0 / 0", "", ".nan"): False,
+    SAMPLE("0", "1 / 0", "", ".inf"): True,
+    SAMPLE("0", "sum(", "", 1): False,
+}
+
+
+def written(folder: Path, text: str, encoding: str = "utf-8") -> Path:
+    (folder / "rules.yaml").write_text(RULES)
+    (folder / "test.yaml").write_bytes(text.encode(encoding))
+    return folder / "test.yaml"
+
+
+@pytest.mark.parametrize("check", VERDICTS)
+def test_a_check_has_the_verdict_of_promtool(tmp_path, check):
+    assert gxsim.rule_tests(written(tmp_path, HEAD + check), prometheus_version=2).passed == VERDICTS[check]
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("promtool"), reason="needs promtool")
+def test_promtool_gives_the_same_verdicts(tmp_path):
+    for check in VERDICTS:
+        if "count_over_time" not in check:  # which depends on its version
+            done = subprocess.run(["promtool", "test", "rules", written(tmp_path, HEAD + check)], capture_output=True)
+            assert (done.returncode == 0) == VERDICTS[check], check
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not MIXIN.is_dir(), reason="needs the tests of kubernetes-mixin")
+def test_all_checks_of_the_kubernetes_mixin_hold():
+    answer = gxsim.rule_tests(sorted(MIXIN.glob("*.yaml")))
+    assert (len(answer.checks), [row for row in answer.checks.rows() if not row["passed"]]) == (198, [])
+
+
+@pytest.mark.skipif(not CASES.is_dir(), reason="needs the cases of alerts")
+def test_what_happens_holds_and_what_was_believed_fails():
+    assert gxsim.rule_tests(sorted(CASES.glob("*/test.yaml"))).passed
+    assert not any(gxsim.rule_tests(file).passed for file in CASES.glob("*/believed.yaml"))
+
+
+def test_fuzzy_compare_forgives_the_last_bit_in_a_file_as_windows_saves_it(tmp_path):
+    text = f"fuzzy_compare: true\n{HEAD}{SAMPLE('0', '0.1 + 0.2', '', 0.3)}".replace("\n", "\r\n")
+    assert gxsim.rule_tests(written(tmp_path, text, "utf-16")).passed
+
+
+def test_times_count_from_the_start_timestamp(tmp_path):
+    text = f"{HEAD}  start_timestamp: 1970-01-02T00:00:07Z\n{ALERT('4m', 'Long', FIRING('8 a'))}"
+    assert gxsim.rule_tests(written(tmp_path, text + SAMPLE("1m", "time()", "", 86467))).passed
+
+
+def test_a_failure_names_its_place_what_differs_and_the_version_under_which_it_holds(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    written(
+        tmp_path, HEAD + ALERT("3m", "Long", FIRING("6 a")) + SAMPLE("2m", "sum(count_over_time(length[1m]))", "", 3)
+    )
+    printed = CliRunner().invoke(app, ["alerts", "--test", "test.yaml", "--junit", "out.xml"], env={"COLUMNS": "200"})
+    assert (printed.exit_code, ET.parse("out.xml").getroot().get("failures")) == (1, "2")
+    assert [line.strip() for line in printed.stdout.splitlines()] == [
+        "2 of 2 checks in 1 file fail under Prometheus 3: Long and sum(count_over_time(length[1m])).",
+        "1 of them holds under Prometheus 2; if that is what you run, add --prometheus-version 2.",
+        "test.yaml:5: Long at 3m (test 1)",
+        'expected: {q="a"} with {is="6 a"}',
+        "got: no alert",
+        "It is pending since 2m; its for is 2m.",
+        "test.yaml:6: sum(count_over_time(length[1m])) at 2m (test 1)",
+        "expected: {} 3",
+        "got: {} 2",
+        "It holds with --prometheus-version 2.",
+        "With -v: Checks.",
+    ]
+
+
+def test_the_command_prints_the_table_and_the_notes_of_the_function(tmp_path):
+    file = written(tmp_path, HEAD + ALERT("3m", "Lung", ""))
+    document = json.loads(
+        CliRunner().invoke(app, ["alerts", "--test", str(file), "--test", str(file), "--json"]).stdout
+    )
+    assert document["tables"]["rule_checks"]["columns"] == gxsim.rule_tests(file).checks.columns
+    assert [note["reason"] for note in document["notes"]] == ["no rule has this name; did you mean 'Long'?"]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        (
+            HEAD + "  alert_rule_tests: []",
+            "5: tests[0].alert_rule_tests: unknown field; did you mean 'alert_rule_test'?",
+        ),
+        (
+            HEAD.replace("0+1x10 0x20", "'{{sum:1}}'"),
+            "4: tests[0].input_series[0].values: gxsim does not evaluate native histograms",
+        ),
+        (RULES, "1: expected rule_files and tests; rules belong in a file that rule_files names"),
+    ],
+)
+def test_a_wrong_file_is_refused_with_its_line(tmp_path, text, message):
+    with pytest.raises(gxsim.ScenarioError) as error:
+        gxsim.rule_tests(written(tmp_path, text))
+    assert str(error.value) == f"{tmp_path}/test.yaml:{message}"
