@@ -70,6 +70,7 @@ def levels(replica: Scraped, name: str) -> list[list[float | str]]:
     ("rule", "expected"),
     [
         (Relabeling(source_labels=("a", "b"), regex="(.);(.)", target_label="a", replacement="${2}$1$1x"), {"a": "Yx"}),
+        (Relabeling(source_labels=("a",), regex="(?P<n>.)", target_label="b", replacement="$n-$$"), {"b": "x-$"}),
         (Relabeling(source_labels=("none",), target_label="a"), {"a": ""}),
         (Relabeling(action="lowercase", source_labels=("b",), target_label="c"), {"c": "y"}),
         (Relabeling(action="labelmap", regex="(a)", replacement="k_$1"), {"k_a": "x"}),

@@ -126,13 +126,16 @@ def _programs(template: PodTemplate) -> Iterator[tuple[str, Container]]:
 def _listening(template: PodTemplate, port: int) -> Container:
     """The container that declares *port*; where none does, or only a proxy, the likeliest of the others.
 
-    The proxy that kube-prometheus calls ``-self`` leads to the telemetry of kube-state-metrics, not to its metrics.
+    The proxy that kube-prometheus calls ``-self`` leads to the telemetry of kube-state-metrics. Without the
+    arguments that say so it stands for itself, so that no object is counted twice.
     """
     own = [container for container in template.containers if not container.image_name.endswith(PROXIES)]
     declaring = (one.container for one in ports_of(template) if one.number == port)
     usual = (container for process, container in _programs(template) if port in PORTS[process])
     others = sorted(own, key=lambda container: container.is_observer)
-    direct = (one for one in declaring if one.name.endswith("-self") or not one.image_name.endswith(PROXIES))
+    written = (template.manifest.get("spec") or {}).get("containers") or ()
+    opaque = [one["name"] for one in written if str(one.get("name")).endswith("-self") and not one.get("args")]
+    direct = (one for one in declaring if one.name in opaque or not one.image_name.endswith(PROXIES))
     return (*direct, *usual, *others, *template.containers, Container(name=""))[0]
 
 

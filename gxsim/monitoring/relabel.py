@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping
 
 from gxsim.model.labels import NAME, pattern_of
 from gxsim.model.prometheus import Relabeling
+from gxsim.model.re2 import expanded
 
 LABEL_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
-REFERENCE = re.compile(r"\$(?:\$|(\w+)|\{(\w+)\})", re.ASCII)  # Regexp.Expand of Go: $1x is the group 1x
 FILTERS = ("keep", "drop", "keepequal", "dropequal")
 
 
@@ -77,9 +77,9 @@ def _changes(rule: Relabeling, labels: Mapping[str, str]) -> list[tuple[str, str
     match rule.action:
         case "replace":
             match = matches(source)
-            if match is None or not LABEL_NAME.fullmatch(target := _expanded(rule.target_label, match)):
+            if match is None or not LABEL_NAME.fullmatch(target := expanded(rule.target_label, match)):
                 return []
-            return [(target, _expanded(rule.replacement, match))]
+            return [(target, expanded(rule.replacement, match))]
         case "lowercase" | "uppercase":
             return [(rule.target_label, source.lower() if rule.action == "lowercase" else source.upper())]
         case "hashmod":
@@ -87,19 +87,5 @@ def _changes(rule: Relabeling, labels: Mapping[str, str]) -> list[tuple[str, str
             return [(rule.target_label, str(int.from_bytes(digest[8:], "big") % rule.modulus))]
         case "labelmap":
             found = filter(None, map(matches, sorted(labels)))
-            return [(_expanded(rule.replacement, match), labels[match.string]) for match in found]
+            return [(expanded(rule.replacement, match), labels[match.string]) for match in found]
     return [(name, "") for name in labels if bool(matches(name)) == (rule.action == "labeldrop")]
-
-
-def _expanded(template: str, match: re.Match[str]) -> str:
-    """*template* with the groups of *match* for ``$1``, ``${1}`` and ``$name``; one that it lacks is empty."""
-
-    def group(reference: re.Match[str]) -> str:
-        name = reference[1] or reference[2]
-        if not name:
-            return "$"
-        if name.isdecimal() and name == str(int(name)):
-            return (match[int(name)] if int(name) <= match.re.groups else "") or ""
-        return match.groupdict().get(name) or ""
-
-    return REFERENCE.sub(group, template) if "$" in template else template

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property, lru_cache
 from typing import NamedTuple
 
+from gxsim.garbage import collector_paused
 from gxsim.model.labels import NAME, Labels, labels_text
 from gxsim.model.prometheus import PROMETHEUS, Prometheus, ScrapeConfig
 from gxsim.monitoring import registry
@@ -26,6 +27,7 @@ from gxsim.rng import object_key
 UP = "up"
 
 
+@collector_paused()
 def scraped(run: Run, prometheus: Prometheus) -> list[Scraped]:
     """What each replica of *prometheus* has seen of *run*; only one where that runs throughout and reaches all."""
     return [_Scraper(run, prometheus, replica).result() for replica in needed_replicas(run, prometheus)]
@@ -133,6 +135,7 @@ class _Scraper:
                     sources[one].append(source)
         return sources
 
+    @collector_paused()
     def _series(self, name: str) -> Iterable[Series]:
         parts = defaultdict[Labels, list[Series]](list)
         for page in self._reports if name == UP else ():
@@ -142,7 +145,7 @@ class _Scraper:
             for series in self._read(source):
                 if (NAME, name) in series.labels:
                     parts[series.labels].append(series)
-        return map(merged, parts.values())
+        return [merged(same) for same in parts.values()]
 
     def _read(self, source: _Source) -> Iterator[Series]:
         exporter, name, pages = source
