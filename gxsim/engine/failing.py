@@ -6,10 +6,10 @@ import numpy as np
 
 from gxsim.controllers.failing import Failing, FailingTemplates
 from gxsim.controllers.names import REVISION_LABEL, revision_name
-from gxsim.engine.snapshot import BACK_OFF, is_looping, just_runs
+from gxsim.engine.snapshot import is_looping, just_runs
 from gxsim.model.cluster import CONFIGURING_KINDS
 from gxsim.model.notes import ABOUT_START_UPS, ASSUMED, Note
-from gxsim.model.pod import STARTING, UNCONFIGURED, Pod
+from gxsim.model.pod import BACK_OFF, STARTING, UNCONFIGURED, Pod
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASES, ClusterState, root_of
 
 UNPULLED = ("ErrImagePull", "ImagePullBackOff")  # pkg/kubelet/images/types.go

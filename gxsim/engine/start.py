@@ -30,7 +30,6 @@ from gxsim.engine.failing import restore_failing
 from gxsim.engine.owners import OVER, Owners, pinned_node
 from gxsim.engine.run_times import restore_run_times
 from gxsim.engine.snapshot import (
-    LONG_AGO_S,
     STARTS_WITHIN_S,
     ShownVolumes,
     await_volumes,
@@ -70,7 +69,7 @@ from gxsim.state import (
     PHASE_RUNNING,
     ClusterState,
 )
-from gxsim.state.columns import ReadyPod
+from gxsim.state.columns import LONG_AGO_S, ReadyPod
 from gxsim.state.selection import shown_namespaces
 from gxsim.state.templates import extended_resources
 from gxsim.units import counted
