@@ -28,6 +28,8 @@ def values():
     [
         ('sum(up{job="postgres-exporter"})', [2, 2, 2]),
         ("sum(pg_up)", [2, 0, 2]),
+        ("sum(pg_stat_activity_count) or vector(0)", [135, 0, 135]),
+        ("max(pg_settings_max_connections) or vector(0)", [200, 0, 200]),
         ("sum(couchdb_httpd_up)", [4, 3, 4]),
         ('sum(rate(http_requests_total{service="svc-identity", status="200"}[5m]))', [104, 0, 104]),
         ('sum(rate(http_requests_total{service="svc-identity", status="500"}[5m]))', [0, 104, 0]),

@@ -120,6 +120,22 @@ def test_the_current_revision_follows_a_complete_update(tmp_path):
     assert sums(run, "statefulset_status_replicas_current", 0, 3000) == [3, 3]
 
 
+def test_restarts_do_not_show_while_the_api_server_is_away(tmp_path):
+    away = {"kind": "ComponentChaos", "action": "component-stop", "parameters": {"component": "kube-apiserver"}}
+    crash = {"kind": "PodChaos", "action": "container-kill", "selector": {"pods": {"default": ["db-0"]}}, "at": "15m"}
+    run = run_of(tmp_path, CLUSTER, {**away, "at": "10m", "duration": "10m"}, crash)
+    assert sums(run, "pod_container_status_restarts_total", 1100, 1500) == [0, 1]
+
+
+def test_an_autoscaler_and_its_target_have_the_same_replicas(tmp_path):
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    autoscaler = plain(
+        "autoscaling/v2", "HorizontalPodAutoscaler", "web", spec={"scaleTargetRef": target, "maxReplicas": 5}
+    )
+    run = run_of(tmp_path, [*CLUSTER, autoscaler], operation("scale", "default/Deployment/web", replicas=9))
+    assert sums(run, "horizontalpodautoscaler_status_current_replicas", 0, 700) == [3, 5]
+
+
 def test_a_release_has_labels_only_on_request(node_loss):
     assert not list(
         OBJECTS.metrics["kube_pod_labels"](node_loss, ENDPOINT._replace(image="kube-state-metrics:v2.16.0"))

@@ -1,7 +1,7 @@
 """Connections that pods keep open to a database, against those that it accepts."""
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -9,6 +9,7 @@ from numpy.typing import NDArray
 from gxsim.dependencies.endpoints import ServiceSeries, running_series
 from gxsim.kernels.intervals import at
 from gxsim.model.model import Model
+from gxsim.nodes.connections import Accepted
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.timeline import Timeline
 from gxsim.traffic.pool_sizes import accepted_by, callers_by_step
@@ -30,12 +31,37 @@ CONNECTIONS = TableSchema(
 )
 
 
+class Pools(NamedTuple):
+    """From each of *times_s* on the *callers* of a *step* keep *wanted* connections to its so many *servers*."""
+
+    step: str
+    callers: tuple[str, ...]
+    accepted: Accepted
+    times_s: NDArray
+    wanted: NDArray
+    servers: NDArray
+
+
 def connection_table(timeline: Timeline, model: Model) -> Table | None:
     """One row per step of which both numbers are known; None where there is none.
 
     A caller has its connections open from when it has started up until it ends, ready or not, and called or not.
     """
-    state, rows = timeline.state, []
+    rows = [
+        {
+            "step": pools.step,
+            "callers": ", ".join(pools.callers),
+            "by_default": not pools.accepted.stated,
+            **_compared(pools.times_s, pools.wanted, pools.accepted.most * pools.servers, timeline.horizon_s),
+        }
+        for pools in connection_pools(timeline, model)
+    ]
+    return CONNECTIONS.table(rows) if rows else None
+
+
+def connection_pools(timeline: Timeline, model: Model) -> Iterator[Pools]:
+    """The pools of the callers of each step of which both numbers are known."""
+    state = timeline.state
     for step, callers in callers_by_step(model).items():
         station = model.station_of(step)
         accepted = accepted_by(state, station, step) if station is not None and station.pool else None
@@ -49,16 +75,7 @@ def connection_table(timeline: Timeline, model: Model) -> Table | None:
             np.concatenate([[0.0], *(series[name].times_s for name in (step, *callers) if name in series)])
         )
         wanted = station.pool * np.sum([_pods(model, series, caller, times_s) for caller in callers], axis=0)
-        room = accepted.most * _pods(model, series, step, times_s)
-        rows.append(
-            {
-                "step": step,
-                "callers": ", ".join(callers),
-                "by_default": not accepted.stated,
-                **_compared(times_s, wanted, room, timeline.horizon_s),
-            }
-        )
-    return CONNECTIONS.table(rows) if rows else None
+        yield Pools(step, tuple(callers), accepted, times_s, wanted, _pods(model, series, step, times_s))
 
 
 def _compared(times_s: NDArray, wanted: NDArray, room: NDArray, horizon_s: float) -> dict[str, Any]:

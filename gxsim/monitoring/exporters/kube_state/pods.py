@@ -29,7 +29,7 @@ from gxsim.monitoring.exporters.kube_state.pod_status import (
     PodStatus,
     pod_statuses,
 )
-from gxsim.monitoring.signals import Signal, all_of, constant, since
+from gxsim.monitoring.signals import ALWAYS, Signal, all_of, constant, since
 from gxsim.state import PENDING, PHASES
 from gxsim.state.columns import LONG_AGO_S
 
@@ -71,6 +71,11 @@ def _reason(pod: PodStatus) -> Iterator[Exposed]:
         yield pod.object.while_so(negated(pod.is_bound), reason="SchedulingGated")
     for event in [event for event in pod.events if event.reason == "Evicted"][:1]:
         yield pod.object.while_so(since(event.time_s), reason="Evicted")
+
+
+def _unschedulable(pod: PodStatus) -> Iterator[Exposed]:
+    if pod.is_bound is not ALWAYS:
+        yield pod.object.while_so(negated(pod.is_bound))
 
 
 def _claims(pod: PodStatus) -> Iterator[Exposed]:
@@ -157,7 +162,7 @@ _OF_PODS: dict[str, OfPod] = {
     "kube_pod_status_ready": lambda pod: pod.on_node.condition(pod.ready),
     "kube_pod_status_reason": _reason,
     "kube_pod_status_scheduled": lambda pod: pod.object.condition(pod.is_bound),
-    "kube_pod_status_unschedulable": lambda pod: [pod.object.while_so(negated(pod.is_bound))],
+    "kube_pod_status_unschedulable": _unschedulable,
     "kube_pod_container_info": _container_info,
     "kube_pod_container_resource_limits": _resources(attrgetter("limits")),
     "kube_pod_container_resource_requests": _resources(attrgetter("requests")),
