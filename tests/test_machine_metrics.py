@@ -76,7 +76,7 @@ def test_every_signal_is_well_formed_and_no_counter_falls_between_its_resets(pla
         usage=[USAGE],
     )
     processes = (API_SERVER, ETCD, SCHEDULER, "kube-controller-manager", "kube-proxy")
-    endpoints = [HOST, OWN, CADVISOR, PROBES, Endpoint(pod=0, image="coredns:1")]
+    endpoints = [HOST, OWN, CADVISOR, PROBES, Endpoint(pod=0, process="coredns")]
     endpoints += [Endpoint(process=process, node=row) for process in processes for row in (-1, 0, 1)]
     for endpoint in endpoints:
         for name, metric in exporter_of(run, endpoint).metrics.items():

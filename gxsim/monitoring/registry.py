@@ -6,7 +6,7 @@ from gxsim.monitoring.exporters.api_server import API_SERVER_METRICS
 from gxsim.monitoring.exporters.blackbox import BLACKBOX
 from gxsim.monitoring.exporters.cadvisor import CADVISOR
 from gxsim.monitoring.exporters.controllers import CONTROLLER_MANAGER_METRICS, KUBE_PROXY_METRICS, SCHEDULER_METRICS
-from gxsim.monitoring.exporters.coredns import COREDNS
+from gxsim.monitoring.exporters.coredns import COREDNS_METRICS
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
 from gxsim.monitoring.exporters.etcd import ETCD_METRICS
 from gxsim.monitoring.exporters.kube_state.server import OBJECTS, TELEMETRY
@@ -34,7 +34,7 @@ EXPORTERS: tuple[Exporter, ...] = (
     CONTROLLER_MANAGER_METRICS,
     KUBE_PROXY_METRICS,
     ETCD_METRICS,
-    COREDNS,
+    COREDNS_METRICS,
     *DATABASE_EXPORTERS,
     *LEDGER_EXPORTERS,
     REQUESTS,

@@ -13,6 +13,7 @@ import numpy as np
 from gxsim.controllers.autoscaler_load import cpu_limit_milli, lasting_containers
 from gxsim.model.pod import Container
 from gxsim.model.prometheus import KUBELET
+from gxsim.monitoring.addresses import template_of
 from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed, Metric
 from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, cores_of, node_cpu, wanted_cores
 from gxsim.monitoring.exporters.hosts import (
@@ -23,7 +24,6 @@ from gxsim.monitoring.exporters.hosts import (
     pods_on,
     rises_s,
     start_time,
-    template_of,
 )
 from gxsim.monitoring.exporters.kubelet import has_sandbox, kubelet_answers
 from gxsim.monitoring.exporters.memory_usage import ASSUMED_MEMORY, capacity_bytes, node_bytes, pod_bytes

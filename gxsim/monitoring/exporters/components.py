@@ -5,12 +5,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.consensus.members import member_nodes
 from gxsim.model.model import ConsensusGroup
 from gxsim.model.prometheus import API_SERVER, ETCD, KUBE_PROXY, KUBELET
 from gxsim.model.release import Release
 from gxsim.monitoring.exporter import NONE, Endpoint, Exposed, Metric
 from gxsim.monitoring.exporters.hosts import host_runs, is_cut_off, kubelet_runs, node_of, rises_s, start_time
+from gxsim.monitoring.processes import nodes_of
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import Signal, combined, constant, counter, steps, total, within
 from gxsim.promql.series import Floats
@@ -67,10 +67,8 @@ def restarts_s(run: Run, endpoint: Endpoint) -> Floats:
 
 def has_api_server(run: Run) -> Signal:
     """1 while some API server runs, with etcd or without."""
-    model, group = run.case.model, etcd_group(run)
-    nodes = [run.state.node_index[name] for name in model.control_plane.servers]
-    nodes = nodes or (member_nodes(run.state, group) if group else [])
-    outside = [NONE] if model.control_plane.servers_outside or not nodes else []
+    nodes = nodes_of(run, API_SERVER)
+    outside = [NONE] if run.case.model.control_plane.servers_outside or not nodes else []
     return combined(np.sign, total(run.once(process_runs, API_SERVER, node) for node in (*nodes, *outside)))
 
 

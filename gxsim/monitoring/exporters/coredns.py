@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from gxsim.model.pod import Container
+from gxsim.model.prometheus import COREDNS
 from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed, Metric
 from gxsim.monitoring.exporters.durations import Observed, histogram
 from gxsim.monitoring.exporters.hosts import fixed, start_time
@@ -15,8 +15,7 @@ QUERY_RATE, QUERY_S = 10.0, 0.0002  # chosen
 
 
 def _serves(run: Run, endpoint: Endpoint) -> bool:
-    """Also true of copies of the image, such as K3s' mirrored-coredns-coredns."""
-    return endpoint.pod != NONE and Container(name="", image=endpoint.image).image_name.endswith("coredns")
+    return endpoint.process == COREDNS and endpoint.pod != NONE
 
 
 def _query_rate(run: Run, endpoint: Endpoint) -> Signal:
@@ -33,8 +32,8 @@ def _durations(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
     yield Observed(SERVER, _query_rate(run, endpoint), constant(QUERY_S), run.starts_s(endpoint.pod))
 
 
-COREDNS = Exporter(
-    name="coredns",
+COREDNS_METRICS = Exporter(
+    name=COREDNS,
     serves=_serves,
     metrics={
         "coredns_build_info": fixed(1.0),

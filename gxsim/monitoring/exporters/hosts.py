@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterable, Mapping
 
 import numpy as np
 
-from gxsim.model.pod import PodTemplate
 from gxsim.monitoring.exporter import Endpoint, Exposed, Metric
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import HISTORY_S, Signal, combined, constant, counter, steps, total
@@ -27,11 +26,6 @@ def of_node(function: OfNode, **labels: str) -> Metric:
 def fixed(value: float, **labels: str) -> Metric:
     """The metric with one series, which always has *value*."""
     return lambda run, endpoint: [Exposed(labels, constant(value))]
-
-
-def template_of(run: Run, pod: int) -> PodTemplate:
-    """The template of the pod in the row *pod*."""
-    return run.state.templates[run.state.pod_template[pod]]
 
 
 def pods_on(run: Run, node: int) -> list[int]:

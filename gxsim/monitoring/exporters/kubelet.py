@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 import numpy as np
 
 from gxsim.model.prometheus import KUBELET
+from gxsim.monitoring.addresses import template_of
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
 from gxsim.monitoring.exporters.components import (
     ASSUMED_BY_COMPONENTS,
@@ -24,7 +25,7 @@ from gxsim.monitoring.exporters.disk_usage import (
     network_file_system,
     node_file_system,
 )
-from gxsim.monitoring.exporters.hosts import occurrences, of_node, pods_on, template_of
+from gxsim.monitoring.exporters.hosts import occurrences, of_node, pods_on
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import Signal, combined, constant, counter, total
 from gxsim.state import PHASE_RUNNING
@@ -150,6 +151,7 @@ KUBELET_METRICS = Exporter(
         "kubelet_volume_stats_inodes_used": _volume_stats(lambda volume: volume.used_inodes),
     },
     not_simulated={
+        "kubernetes_build_info": "versions that change within a run",
         "kubelet_pleg_*": "a slow container runtime",
         "kubelet_pod_worker_*": "a slow container runtime",
         "kubelet_runtime_operations_*": "a slow container runtime",

@@ -7,7 +7,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.monitoring.exporters.hosts import at_most, lasting, pods_on, template_of
+from gxsim.monitoring.addresses import template_of
+from gxsim.monitoring.exporters.hosts import at_most, lasting, pods_on
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import Signal, constant, counter, total, within
 from gxsim.nodes.memory import Stress, Stresses, share_of

@@ -10,7 +10,6 @@ import numpy as np
 
 from gxsim.consensus.profiles import PROFILES
 from gxsim.model.node import ARCH
-from gxsim.model.pod import Container
 from gxsim.model.prometheus import NODE_EXPORTER
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
 from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, cores_of, node_cpu
@@ -31,7 +30,6 @@ from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import Signal, combined, constant, counter, total
 from gxsim.state.degradation import CLOCK_SKEW, DISK_SLOW, LOSS
 
-IMAGES = ("node-exporter", "node_exporter", "prometheus-node-exporter")
 ROOT = {"device": "/dev/sda1", "fstype": "ext4", "mountpoint": "/"}
 DISK, INTERFACE = "sda", "eth0"
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}  # what uname calls the architectures of Go
@@ -40,8 +38,7 @@ WRITE_RATE, PACKET_RATE = 10.0, 1000.0  # chosen
 
 
 def _serves(run: Run, endpoint: Endpoint) -> bool:
-    is_program = endpoint.process == NODE_EXPORTER or Container(name="", image=endpoint.image).image_name in IMAGES
-    return is_program and node_of(run, endpoint) >= 0
+    return endpoint.process == NODE_EXPORTER and node_of(run, endpoint) >= 0
 
 
 def _since_boot(rate: OfNode, **labels: str) -> Metric:
