@@ -7,7 +7,8 @@ argument is files of any kind, the name of a bundled scenario, or the Case that 
 ``tables``, ``table(name)`` is one of them as a DataFrame, and ``notes`` say what of the input was assumed or left out.
 
 ``run``, and ``simulate`` without its advice, return a ``Result``: ``figure`` draws it, ``write`` makes a page and files
-of it. ``allocation`` says which namespace takes what of each node. ``ScenarioError`` says what is wrong with the input.
+of it, ``write_openmetrics`` the series that Prometheus would have of it. ``allocation`` says which namespace takes what
+of each node. ``ScenarioError`` says what is wrong with the input.
 """
 
 from __future__ import annotations
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
     from gxsim.plan.whatif import whatif
     from gxsim.recordings import validate
     from gxsim.report.files import write
+    from gxsim.report.openmetrics import write_openmetrics
     from gxsim.report.plots import figure
     from gxsim.report.starter import init
     from gxsim.study.bundled import scenarios
@@ -91,6 +93,7 @@ __all__ = [
     "validate",
     "whatif",
     "write",
+    "write_openmetrics",
 ]
 
 _MODULES = {
@@ -128,6 +131,7 @@ _MODULES = {
     "validate": "recordings",
     "whatif": "plan.whatif",
     "write": "report.files",
+    "write_openmetrics": "report.openmetrics",
 }
 
 

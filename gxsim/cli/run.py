@@ -35,6 +35,14 @@ def run(
         ),
     ] = None,
     report: Annotated[bool, typer.Option("--report/--no-report", help="Whether to draw the page report.html.")] = True,
+    openmetrics: Annotated[
+        Path | None,
+        typer.Option(metavar="FILE", help="Write the series that Prometheus would have, for promtool and Grafana."),
+    ] = None,
+    match: Annotated[
+        list[str] | None,
+        typer.Option(metavar="SELECTOR", help="Only these series in --openmetrics, such as '{job=\"kubelet\"}'."),
+    ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Seed in place of the scenario's own.")] = None,
     runs: Runs = 1,
     changes: Changes = None,
@@ -60,6 +68,12 @@ def run(
     if folder is not None:
         check_folder(folder, folder)
         files.check_input_is_kept(case, folder)
+    if openmetrics is not None:
+        from gxsim.report.openmetrics import check_export, export_lines, write_openmetrics
+
+        check_export(case, openmetrics, match or ())
+    elif match:
+        raise ScenarioError("--match", "selects the series of --openmetrics; add --openmetrics FILE")
     with step(SIMULATE, "runs" if runs > 1 else "") as all_runs:
         progress = partial(all_runs.advance, total=runs * case.scenario.horizon_s) if runs > 1 else None
         result = play_scenario(
@@ -74,10 +88,14 @@ def run(
     options = {"-f": filename, "--seed": [seed], "--node-shape": node_shape, "--set-var": set_var, "--with": changes}
     options["-n"] = [view.namespace]
     result = replace(result, command=command_words(["run", scenario], options))
+    export = write_openmetrics(result, openmetrics, match=match or ()) if openmetrics is not None else None
     written = files.write(result, folder, page=report) if folder is not None else []
     _print_result(result, view)
     if folder is not None and view.is_terminal and not view.quiet:
         echo(f"Written: {files.summary(written, folder)}")
+    if export is not None and not view.quiet:
+        for line in export_lines(export):
+            echo(line, err=not view.is_terminal)
     raise typer.Exit(0 if result.passed else 1)
 
 

@@ -37,8 +37,8 @@ from gxsim.units import counted, listed
 _RESOURCES = "prometheuses,prometheusrules,servicemonitors,podmonitors,probes,alertmanagers,alertmanagerconfigs"
 
 
-def monitoring_setup(case: Case) -> MonitoringSetup:
-    """Each Prometheus of *case*; none where the input has neither one nor any rule.
+def monitoring_setup(case: Case, *, at_least_one: bool = False) -> MonitoringSetup:
+    """Each Prometheus of *case*; none where the input has neither one nor any rule, unless *at_least_one*.
 
     Raises ScenarioError for what is wrong in a plain file or in the Model. What is wrong in an object of the cluster is
     left out with a note, as the operator or the program that reads it would refuse it.
@@ -51,7 +51,7 @@ def monitoring_setup(case: Case) -> MonitoringSetup:
     servers = list(_servers(objects, files[PROMETHEUS]))
     added = _added_groups(objects, servers, files[RULES])
     added += stated.groups([*_groups_of(servers), *added], objects.notes)
-    if added and not servers:
+    if (added or at_least_one) and not servers:
         objects.note(ASSUMED, "Prometheus", "the input has none; one is assumed that always runs")
         servers = [PrometheusServer(subject="the assumed Prometheus", prometheus=Prometheus())]
     main = max(servers, key=lambda server: (len(server.prometheus.jobs), len(server.prometheus.groups)), default=None)

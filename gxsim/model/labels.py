@@ -8,6 +8,7 @@ from gxsim.model.re2 import compiled
 
 NAME = "__name__"
 Labels = tuple[tuple[str, str], ...]  # sorted by name, without empty values
+ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})  # within the quotes of a value
 
 
 def labels_of(mapping: Mapping[str, str]) -> Labels:
@@ -17,8 +18,7 @@ def labels_of(mapping: Mapping[str, str]) -> Labels:
 
 def labels_text(labels: Labels) -> str:
     """``up{job="cart"}``, as Prometheus writes a series."""
-    escapes = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})
-    pairs = ", ".join(f'{name}="{value.translate(escapes)}"' for name, value in labels if name != NAME)
+    pairs = ", ".join(f'{name}="{value.translate(ESCAPES)}"' for name, value in labels if name != NAME)
     name = dict(labels).get(NAME, "")
     return f"{name}{{{pairs}}}" if pairs or not name else name
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from gxsim.model.prometheus import Prometheus
@@ -58,3 +59,7 @@ class Exporter:
     not_simulated: Mapping[str, str] = field(default_factory=dict)
     assumptions: Mapping[str, str] = field(default_factory=dict)
     has_timestamps: bool = False
+
+    def assumption(self, metric: str) -> str:
+        """What the values of *metric* rest on; empty where that is the run alone."""
+        return next((text for pattern, text in self.assumptions.items() if fnmatchcase(metric, pattern)), "")
