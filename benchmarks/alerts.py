@@ -3,7 +3,7 @@
 python -m benchmarks.alerts HOURS [all]
 
 The time is that of scraping and evaluating, not of playing the run. With ``all``, recording rules that no alert reads
-are evaluated too. The peer is ``promtool test rules``, if installed, on the same series in the hour of the loss.
+are evaluated too. The peer is ``promtool test rules``, if installed, on the same series around the loss.
 """
 
 import gc
@@ -35,7 +35,7 @@ from gxsim.promql.syntax import parse, selectors
 from gxsim.study.monitored import monitored_run
 from gxsim.study.play import Loss
 
-INTERVAL_S, PEER_S = 30, 3600
+INTERVAL_S, PEER_S = 30, 1200
 
 
 def node_loss(horizon_s: float) -> tuple[Run, Prometheus]:

@@ -57,7 +57,7 @@ class Sampler:
 
     def __init__(self, engine: Engine, expression: Expression, schedule: Schedule, query_offset_ms: int):
         self._engine, self._expression, self._schedule = engine, expression, schedule
-        self._query_times_ms = schedule.times_ms - query_offset_ms
+        self._query_times_ms = schedule.times_ms - query_offset_ms if query_offset_ms else schedule.times_ms
         selected = [(*reading, engine.runs_of(reading[0])) for reading in dict.fromkeys(_readings(expression))]
         self._selected = [(selector, range_ms, runs) for selector, range_ms, runs in selected if runs.series_count]
         self._chunk = max(CHUNK_CELLS // (1 + sum(runs.series_count for _, _, runs in self._selected)), 1)
