@@ -203,7 +203,6 @@ def stopped(component: str) -> Episode:
 EPISODES = [
     lasting("of a worker", 30, "NodeChaos", "node-stop", on("worker-2")),
     flapping(lasting("of a worker, again and again", 40, "NodeChaos", "kubelet-stop", on("worker-2")), 300, 120),
-    lasting("of all nodes", 30, "NodeChaos", "kubelet-stop", on(*SERVERS, *WORKERS, *MONITORS)),
     lasting("of a Deployment", 30, "PodChaos", "crash-loop", of("web")),
     lasting("of a StatefulSet", 30, "PodChaos", "crash-loop", of("queue")),
     lasting("of a worker, NoSchedule", 30, "NodeChaos", "node-taint", on("worker-2"), effect="NoSchedule"),
@@ -243,6 +242,7 @@ EPISODES = [
     between(lasting("between the Alertmanagers", 30, "NetworkChaos", "partition", alertmanager(0)), alertmanager(1)),
     scaled("of Alertmanager to 0", "monitoring/alertmanager-main", 0, 2),
     lasting("of both Alertmanagers", 30, "NetworkChaos", "partition", of("monitoring/alertmanager-main")),
+    lasting("of all nodes", 30, "NodeChaos", "kubelet-stop", on(*SERVERS, *WORKERS, *MONITORS)),
     stopped("kube-scheduler"),
     beside(
         stopped("kube-controller-manager"),
@@ -252,6 +252,11 @@ EPISODES = [
     ),
     stopped("kube-apiserver"),
     lasting("of etcd", 300, "ComponentChaos", "quorum-loss"),
+    beside(
+        stopped("kube-apiserver"),
+        "then `container-kill` of kube-state-metrics",
+        {"kind": "PodChaos", "action": "container-kill", "at": MINUTE_S, "selector": of("kube-state-metrics")},
+    ),
     Episode("`apply` of a Job that misses its deadline", 30, [operation("apply", file="late.yaml")]),
     Episode("`apply` of a Job that runs for a day", 750, [operation("apply", file="long.yaml")]),
 ]

@@ -27,7 +27,6 @@ REASONS = {  # of alerts that stay silent although their metrics are simulated, 
     "KubeSchedulerDown": TARGET_STAYS,
     "KubeControllerManagerDown": TARGET_STAYS,
     "KubeletPlegDurationHigh": "not simulated: a slow container runtime",
-    "KubeStateMetricsListErrors": "not simulated: lists that fail; a loss of the API fails its watches",
 }
 BY_ASSUMPTION = {
     "NodeDiskIOSaturation": "the rate of writes is assumed",
