@@ -9,7 +9,7 @@ from gxsim.loader.configuration_files import configuration_file
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.monitoring_files import ALERTMANAGER
 from gxsim.loader.monitoring_objects import MonitoringObjects, StoredFile
-from gxsim.loader.monitoring_programs import ALERTMANAGER_SIGNS, Program, pods_of_operator, programs_of
+from gxsim.loader.monitoring_programs import ALERTMANAGER_SIGNS, ALWAYS_RUNS, Program, pods_of_operator, programs_of
 from gxsim.loader.operator_routes import Object, default_configuration, merged, translated
 from gxsim.loader.operator_selection import REJECTED, note_unselected, selected
 from gxsim.loader.parts import Part
@@ -80,7 +80,7 @@ class _Reader:
         file = None if self.given else next(iter(self.objects.unused_files(ALERTMANAGER)), None)
         if not (file or self.given or self.objects.of_kind(CONFIG)):
             return []
-        self.objects.note(ASSUMED, "Alertmanager", "the input has none; one is assumed that always runs")
+        self.objects.note(ASSUMED, "Alertmanager", f"the input has none; one is {ALWAYS_RUNS}")
         routing = self._routing(file, self._unowned_parts("the Alertmanager"))
         return [AlertmanagerServer(subject="Alertmanager", routing=routing)]
 

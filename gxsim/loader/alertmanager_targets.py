@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from gxsim.loader.alertmanager_servers import AlertmanagerServer
 from gxsim.loader.monitoring_objects import MonitoringObjects
+from gxsim.loader.monitoring_programs import ALWAYS_RUNS
 from gxsim.loader.prometheus_servers import PrometheusServer
 from gxsim.loader.relabelings import META, label_name
 from gxsim.model.cluster import Service
@@ -69,7 +70,7 @@ def _meant(
         objects.note(NO_EFFECT, subject, reason, entry.source, first=True)
         yield near[0], entry
     else:
-        objects.note(UNKNOWN, subject, "it is not in the input, and is taken to always run", entry.source)
+        objects.note(UNKNOWN, subject, f"it is not in the input, and is {ALWAYS_RUNS}", entry.source)
         yield None, None
 
 

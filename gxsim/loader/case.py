@@ -241,6 +241,7 @@ def _case(
     if scheduler is not None:
         profile, cluster = with_scheduler(scheduler, cluster, inputs.digests)
     warn_of_placement(cluster)
+    inputs.digest_rule_files()
     file_names = _file_names(inputs.digests, notes, names, document, scenario)
     return Case(
         scenario=starting_at(scenario, cluster.taken_unix_s, document.value["spec"] if document else ()),

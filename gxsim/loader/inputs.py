@@ -3,6 +3,7 @@
 import functools
 import os
 from collections.abc import Container, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import filterfalse
 from pathlib import Path, PurePath
@@ -11,7 +12,8 @@ from typing import Any
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import STDIN, Document, read
 from gxsim.loader.fields import unknown_name
-from gxsim.loader.monitoring_files import format_of, note_on
+from gxsim.loader.files import text_of
+from gxsim.loader.monitoring_files import format_of, named_rule_files, note_on
 from gxsim.loader.needs import lists_needs_only
 from gxsim.loader.own_kinds import API_VERSION, CLUSTER, KINDS, bundled, scenario_names
 from gxsim.loader.skipped_files import recorded
@@ -77,6 +79,13 @@ class Inputs:
             self.monitoring.append(document)
             self.notes.append(note_on(document))
         return True
+
+    def digest_rule_files(self) -> None:
+        """Add to ``digests`` the files that a plain prometheus.yml names; one that cannot be read is refused later."""
+        for file in named_rule_files(self.monitoring):
+            if _normal(str(file)) not in map(_normal, self.digests):
+                with suppress(ScenarioError):
+                    text_of(file, self.digests)
 
     def _note_strangers(self, documents: Iterable[Document]) -> None:
         """Say which files of folders hold no object; empty ones and JSON Schemas were not meant to."""

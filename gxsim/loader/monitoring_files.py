@@ -1,5 +1,9 @@
 """Files of Prometheus and Alertmanager among the documents of an input, known by their fields."""
 
+import glob
+import posixpath
+from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import Any
 
 from gxsim.loader.documents import Document
@@ -29,6 +33,24 @@ def format_of(value: Any, *, is_meant: bool = False) -> str:
     if not value.keys().isdisjoint(("scrape_configs", "rule_files", "alerting")):
         return PROMETHEUS if is_meant or value.keys() <= set(OF_PROMETHEUS) else ""
     return ALERTMANAGER if "route" in value and (is_meant or "receivers" in value) else ""
+
+
+def files_beside(document: Document, pattern: str) -> list[Path]:
+    """The files that a *pattern* under ``rule_files`` of a plain prometheus.yml names.
+
+    An absolute path is one of the container, and is not looked for on the disk.
+    """
+    folder = Path(document.file).parent
+    names = [] if posixpath.isabs(pattern) or "\0" in pattern else sorted(glob.glob(pattern, root_dir=folder))
+    return [folder / name for name in names if (folder / name).is_file()]
+
+
+def named_rule_files(documents: Iterable[Document]) -> Iterator[Path]:
+    """The same for all patterns of *documents*, which may be of any of these formats and need not be valid."""
+    for document in documents:
+        patterns = document.value.get("rule_files")
+        for pattern in patterns if isinstance(patterns, list) else ():
+            yield from files_beside(document, str(pattern))
 
 
 def note_on(document: Document) -> Note:

@@ -83,11 +83,12 @@ class StoredFile:
 class MonitoringObjects:
     """The objects in *documents*, of which a later one holds, and the ``notes`` on reading them.
 
-    ``used`` are the files and objects that have found the program which they configure.
+    ``used`` are the files and objects that have found the program which they configure. *distribution* is that
+    of the cluster's release; empty where it is unknown.
     """
 
-    def __init__(self, documents: tuple[Document, ...], cluster: Cluster):
-        self.cluster = cluster
+    def __init__(self, documents: tuple[Document, ...], cluster: Cluster, distribution: str):
+        self.cluster, self.distribution = cluster, distribution
         self.notes = list[Note]()
         self.used = set[StoredFile | Document]()
         self._by_kind = defaultdict[str, dict[tuple[str, str], Document]](dict)

@@ -18,6 +18,7 @@ from gxsim.model.pod import Container, PodTemplate
 from gxsim.model.prometheus import WorkloadName
 
 Object = Mapping[str, Any]
+ALWAYS_RUNS = "taken to always run, so that the loss of its own pod or node is not seen"
 _OPTION = re.compile(r"(?<!\S)--([\w.-]+)(?:(?:=|\s+(?!-))['\"]?([^\s'\"]+))?")
 _GONE_WITH_POD = ("emptyDir", "ephemeral")
 
@@ -122,14 +123,23 @@ def programs_of(cluster: Cluster, signs: Signs) -> list[Program]:
     return sorted(programs, key=lambda program: program.workload[1:])
 
 
+def program_of_owner(owner: Document, programs: Sequence[Program]) -> Program | None:
+    """The one of *programs* that the operator runs for a Prometheus or Alertmanager object, if any."""
+    key = namespace_of(owner.value), _workload_of(owner)
+    return next((program for program in programs if program.workload[1:] == key), None)
+
+
 def pods_of_operator(objects: MonitoringObjects, owner: Document, programs: Sequence[Program]) -> Program | None:
-    """The one of *programs* that the operator runs for a Prometheus or Alertmanager; None, with a note, without it."""
-    key = namespace_of(owner.value), f"{owner.kind.lower()}-{name_of(owner.value)}"
-    program = next((program for program in programs if program.workload[1:] == key), None)
+    """The same, with a note where there is none."""
+    program = program_of_owner(owner, programs)
     if program is None:
-        reason = f"the input lacks its StatefulSet {key[1]}; it is taken to always run"
-        objects.note(ASSUMED, subject_of(owner), reason, owner.source)
+        reason = f"the input lacks its StatefulSet {_workload_of(owner)}, which a snapshot has; it is {ALWAYS_RUNS}"
+        objects.note(ASSUMED, subject_of(owner), reason, owner.source, first=True)
     return program
+
+
+def _workload_of(owner: Document) -> str:
+    return f"{owner.kind.lower()}-{name_of(owner.value)}"
 
 
 def _templates(cluster: Cluster) -> dict[WorkloadName, tuple[PodTemplate, str]]:

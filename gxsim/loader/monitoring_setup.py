@@ -10,7 +10,7 @@ from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.model_monitoring import StatedMonitoring
 from gxsim.loader.monitoring_files import ALERTMANAGER, ONLY_FOR_ALERTS, PROMETHEUS, RULES, format_of
 from gxsim.loader.monitoring_objects import MonitoringObjects
-from gxsim.loader.monitoring_programs import PROMETHEUS_SIGNS, Program, pods_of_operator, programs_of
+from gxsim.loader.monitoring_programs import ALWAYS_RUNS, PROMETHEUS_SIGNS, Program, pods_of_operator, programs_of
 from gxsim.loader.operator_monitors import MONITORS, MonitorReader
 from gxsim.loader.operator_prometheus import groups_of, of_operator
 from gxsim.loader.operator_selection import REJECTED, note_unselected
@@ -24,8 +24,17 @@ from gxsim.loader.prometheus_servers import (
     stored_groups,
     unconfigured,
 )
+from gxsim.loader.releases import UNNAMED, release_of
 from gxsim.loader.rule_files import PROMETHEUS_RULE, rule_groups
-from gxsim.loader.stock_jobs import INTERVAL_S, annotated_pods, job_labels, jobs_named_in, stock_jobs
+from gxsim.loader.stock_jobs import (
+    FIRES_WITHOUT_TARGETS,
+    INTERVAL_S,
+    annotated_pods,
+    job_labels,
+    jobs_named_in,
+    stock_jobs,
+    why_hidden,
+)
 from gxsim.model.alert_rules import RuleGroup
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.labels import labels_of
@@ -43,7 +52,7 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False) -> MonitoringSet
     Raises ScenarioError for what is wrong in a plain file or in the Model. What is wrong in an object of the cluster is
     left out with a note, as the operator or the program that reads it would refuse it.
     """
-    objects, stated = MonitoringObjects(case.objects, case.cluster), StatedMonitoring.of(case)
+    objects, stated = MonitoringObjects(case.objects, case.cluster, _distribution(case)), StatedMonitoring.of(case)
     files = {name: list[Document]() for name in (RULES, PROMETHEUS, ALERTMANAGER)}
     for document in case.monitoring_files:
         files[format_of(document.value, is_meant=True)].append(document)
@@ -52,7 +61,7 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False) -> MonitoringSet
     added = _added_groups(objects, servers, files[RULES])
     added += stated.groups([*_groups_of(servers), *added], objects.notes)
     if (added or at_least_one) and not servers:
-        objects.note(ASSUMED, "Prometheus", "the input has none; one is assumed that always runs")
+        objects.note(ASSUMED, "Prometheus", f"the input has none; one is {ALWAYS_RUNS}")
         servers = [PrometheusServer(subject="the assumed Prometheus", prometheus=Prometheus())]
     main = max(servers, key=lambda server: (len(server.prometheus.jobs), len(server.prometheus.groups)), default=None)
     servers = [_completed(objects, stated, server, added, is_main=server is main) for server in servers]
@@ -66,6 +75,11 @@ def is_read_for_alerts(note: Note) -> bool:
     """Whether *note* of a Case says that an object or a file is not used which ``monitoring_setup`` reads."""
     is_of_kind = note.category == NOT_MODELLED and note.reason == KIND_NOT_MODELLED
     return note.reason == ONLY_FOR_ALERTS or (is_of_kind and note.subject.partition(" ")[0] in OPERATOR_KINDS)
+
+
+def _distribution(case: Case) -> str:
+    known = release_of(case.model, case.cluster.nodes)
+    return "" if known is UNNAMED else known.release.distribution
 
 
 def _servers(objects: MonitoringObjects, files: Sequence[Document]) -> Iterator[PrometheusServer]:
@@ -112,7 +126,7 @@ def _evaluates_rules(objects: MonitoringObjects, program: Program) -> bool:
 
 def _without_pods(objects: MonitoringObjects, configuration: str) -> PrometheusServer:
     subject = f"the Prometheus of {configuration}"
-    objects.note(ASSUMED, subject, "the input lacks its pods; it is taken to always run")
+    objects.note(ASSUMED, subject, f"the input lacks its pods; it is {ALWAYS_RUNS}")
     return PrometheusServer(subject=subject, prometheus=Prometheus())
 
 
@@ -205,6 +219,10 @@ def _with_stock_jobs(
     if names := list(dict.fromkeys(job.job_name for job in jobs)):
         reason = f"{why}; it is given these, as in kube-prometheus: {listed(names, len(names))}"
         objects.note(ASSUMED, f"jobs of {server.subject}", reason, server.source, first=True)
+    for job in jobs:
+        if why_not := why_hidden(job.discoveries[0].process, objects.distribution):
+            reason = f"it is taken to have targets; on the real cluster it has none by default, as {why_not}"
+            objects.note(ASSUMED, f"job {job.job_name}", f"{reason}, and {FIRES_WITHOUT_TARGETS}", server.source)
     return server.with_jobs([stated.with_interval(job) for job in jobs])
 
 

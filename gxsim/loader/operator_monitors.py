@@ -10,6 +10,7 @@ from functools import cached_property
 from gxsim.api.context import name_of, namespace_of
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.monitoring_objects import MonitoringObjects
+from gxsim.loader.operator_pods import LackingPod, lacking_pods
 from gxsim.loader.operator_selection import REJECTED, labels_in, selector_of
 from gxsim.loader.parts import Part
 from gxsim.loader.prometheus_configuration import (
@@ -18,6 +19,7 @@ from gxsim.loader.prometheus_configuration import (
     ROLES,
     ScrapeDefaults,
     not_followed,
+    notes_on_discovery,
     params_of,
     static_targets,
 )
@@ -27,15 +29,16 @@ from gxsim.loader.relabelings import (
     keep,
     keep_selected,
     label_name,
+    meta_labels,
     regex_of,
     relabelings_of,
     set_label,
 )
-from gxsim.loader.stock_jobs import JOB_OF, NODE_NAME, namespace_of_process
+from gxsim.loader.stock_jobs import FIRES_WITHOUT_TARGETS, JOB_OF, NODE_NAME, namespace_of_process, why_hidden
 from gxsim.model.cluster import Service
-from gxsim.model.notes import NO_EFFECT
+from gxsim.model.notes import ASSUMED, NO_EFFECT
 from gxsim.model.pod import PodTemplate
-from gxsim.model.prometheus import KUBELET, Discovery, Relabeling, ScrapeConfig
+from gxsim.model.prometheus import API_SERVER, KUBELET, Discovery, Relabeling, ScrapeConfig
 from gxsim.model.selectors import LabelSelector
 from gxsim.units import listed
 
@@ -92,10 +95,11 @@ class MonitorReader:
         role, job_label = endpoints_role(spec, self.prometheus), spec["jobLabel"].text()
         self.service_jobs.update(labels_in(service).get(job_label) or name_of(service.value) for service in services)
         if process := "" if any(map(self._has_pods, services)) else _process(monitor, selector, namespaces):
-            discovery = _of_process(process, selector, services)
+            discoveries = [_of_process(process, selector, services)] if self._finds(monitor, process, services) else []
             self.service_jobs.add(JOB_OF[process])
         else:
-            discovery = Discovery(role=role, namespaces=namespaces)
+            discoveries = [Discovery(role=role, namespaces=namespaces)]
+            discoveries += (one for pod in self._lacking for service in services for one in pod.as_endpoints(service))
             self._note_missed(monitor, services, namespaces)
         for index, endpoint in enumerate(spec["endpoints"].entries()):
             if process:
@@ -113,11 +117,13 @@ class MonitorReader:
                 set_label("job", JOB_OF[process]) if process and not services else copy_label(_SERVICE_NAME, "job"),
                 *([copy_label(f"{META}service_label_{label_name(job_label)}", "job")] if job_label else []),
             ]
-            yield self._of_endpoint(monitor, index, endpoint, discovery, [*chosen, *labels])
+            yield self._of_endpoint(monitor, index, endpoint, discoveries, [*chosen, *labels])
 
     def _of_pod_monitor(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
         selector, job_label = _required_selector(spec), spec["jobLabel"].text()
-        discovery = Discovery(role="pod", namespaces=self._namespaces(monitor, spec))
+        namespaces = self._namespaces(monitor, spec)
+        discoveries = [Discovery(role="pod", namespaces=namespaces)]
+        discoveries += (pod.as_target() for pod in self._lacking if not namespaces or pod.namespace in namespaces)
         labels = [
             set_label("job", f"{namespace_of(monitor.value)}/{name_of(monitor.value)}"),
             *([copy_label(f"{META}pod_label_{label_name(job_label)}", "job")] if job_label else []),
@@ -125,10 +131,10 @@ class MonitorReader:
         for index, endpoint in enumerate(spec["podMetricsEndpoints"].entries()):
             port = _keep_target_port(endpoint, ("port", "portNumber", "targetPort"))
             relabelings = [*keep_selected("pod", selector), *port, *labels]
-            yield self._of_endpoint(monitor, index, endpoint, discovery, relabelings)
+            yield self._of_endpoint(monitor, index, endpoint, discoveries, relabelings)
 
     def _of_endpoint(
-        self, monitor: Document, index: int, endpoint: Part, discovery: Discovery, first: list[Relabeling]
+        self, monitor: Document, index: int, endpoint: Part, discoveries: list[Discovery], first: list[Relabeling]
     ) -> ScrapeConfig:
         """The job for one *endpoint* of a ServiceMonitor or PodMonitor, with the relabelings of its kind *first*."""
         of_pods = (*Part.of(monitor)["spec"]["podTargetLabels"].texts(), *self.prometheus["podTargetLabels"].texts())
@@ -142,7 +148,11 @@ class MonitorReader:
         ]
         job = self._job(monitor, endpoint, relabelings, endpoint["relabelings"])
         path = endpoint["path"].text() or job.metrics_path
-        return replace(job, job_name=f"{job.job_name}/{index}", discoveries=(discovery,), metrics_path=path)
+        spec = Part.of(monitor)["spec"]
+        stated = (one["attachMetadata"]["node"] for one in (spec, *self._scrape_classes(spec["scrapeClass"])))
+        with_node = next((one.flag() for one in stated if one), False)
+        found = tuple(replace(discovery, with_node=with_node) for discovery in discoveries)
+        return replace(job, job_name=f"{job.job_name}/{index}", discoveries=found, metrics_path=path)
 
     def _of_probe(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
         static, prober = spec["targets"]["staticConfig"], spec["prober"]
@@ -151,6 +161,9 @@ class MonitorReader:
             self.objects.notes.append(not_followed(spec["targets"], subject, NO_TARGETS))
             return
         labels = {"namespace": namespace_of(monitor.value), **static["labels"].labels()}
+        params = {
+            one["name"].text(): values[0] for one in spec["params"].entries() if (values := one["values"].texts())
+        }
         relabelings = [
             *_job_label(spec),
             copy_label("__address__", "__param_target"),
@@ -161,7 +174,7 @@ class MonitorReader:
             self._job(monitor, spec, relabelings, static["relabelingConfigs"]),
             discoveries=(Discovery(role="static", targets=static["static"].texts(), labels=labels),),
             metrics_path=prober["path"].text("/probe"),
-            params={"module": spec["module"].text()} if spec["module"] else {},
+            params=params | ({"module": spec["module"].text()} if spec["module"] else {}),
         )
 
     def _of_scrape_config(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
@@ -169,7 +182,9 @@ class MonitorReader:
         for entry in spec["kubernetesSDConfigs"].entries():
             own = (self.defaults.namespace,) if entry["namespaces"]["ownNamespace"].flag() else ()
             namespaces = (*entry["namespaces"]["names"].texts(), *own)
-            discoveries.append(Discovery(role=entry["role"].choice(ROLES), namespaces=namespaces))
+            with_node = entry["attachMetadata"]["node"].flag()
+            discoveries.append(Discovery(role=entry["role"].choice(ROLES), namespaces=namespaces, with_node=with_node))
+            self.objects.notes += notes_on_discovery(entry, subject_of(monitor))
         for name in spec.names():
             if name.endswith("SDConfigs") and name != "kubernetesSDConfigs":
                 self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", NO_TARGETS))
@@ -213,6 +228,36 @@ class MonitorReader:
         if self.prometheus["ignoreNamespaceSelectors"].flag():
             return own
         return () if selector["any"].flag() else selector["matchNames"].texts() or own
+
+    def _finds(self, monitor: Document, process: str, services: Sequence[Document]) -> bool:
+        """Whether *monitor* has *process* as its target, although none of its *services* has a pod; noted if in doubt.
+
+        The Services of API servers and kubelets are written by those and by the operator; one without a selector has
+        the addresses that its owner gave it.
+        """
+        if process in (API_SERVER, KUBELET) or any(not Part.of(one)["spec"]["selector"].value for one in services):
+            return True
+        cluster, subject = self.objects.cluster, subject_of(monitor)
+        has_services = any(
+            one.is_live and namespace_of(one.value) == namespace_of_process(process)
+            for one in self.objects.of_kind("Service")
+        )
+        has_pods = any(pod.template.namespace == namespace_of_process(process) for pod in cluster.pods)
+        if services:
+            why_not = f"{subject_of(services[0])} selects no pod" if has_pods else ""
+        else:
+            why_not = "no Service has the labels of its selector" if has_services else ""
+        if why_not := why_hidden(process, self.objects.distribution) or why_not:
+            reason = f"it has no targets, as {why_not}; {FIRES_WITHOUT_TARGETS}"
+            self.objects.note(NO_EFFECT, subject, reason, monitor.source, first=True)
+        else:
+            reason = f"the input does not show a Service that leads to {process}; it is taken to have one"
+            self.objects.note(ASSUMED, subject, f"{reason}, without which {FIRES_WITHOUT_TARGETS}", monitor.source)
+        return not why_not
+
+    @cached_property
+    def _lacking(self) -> Sequence[LackingPod]:
+        return lacking_pods(self.objects)
 
     def _has_pods(self, service: Document) -> bool:
         known = self._services.get(f"{namespace_of(service.value)}/{name_of(service.value)}")
@@ -262,7 +307,7 @@ def _of_process(process: str, selector: LabelSelector, services: Sequence[Docume
     name = name_of(services[0].value) if services else "kubernetes" if "apiserver" in process else process
     implied = {one.key: one.values[0] for one in selector.requirements if one.operator == "In" and one.values}
     labels = labels_in(services[0]) if services else implied
-    meta = {f"{META}service_label_{label_name(key)}": value for key, value in labels.items()}
+    meta = meta_labels("service", labels)
     meta |= {f"{META}namespace": namespace_of_process(process), _SERVICE_NAME: name}
     return Discovery(role="process", process=process, labels=meta)
 

@@ -15,12 +15,14 @@ from gxsim.loader.operator_monitors import MONITORS, MonitorReader, endpoints_ro
 from gxsim.loader.operator_selection import REJECTED, selected
 from gxsim.loader.parts import Part
 from gxsim.loader.prometheus_configuration import (
+    NO_OWN_RELABELING,
     Configuration,
     ScrapeDefaults,
     alertmanagers_of,
     configuration_of,
     jobs_of,
     not_followed,
+    notes_on_alertmanagers,
     notes_on_jobs,
 )
 from gxsim.loader.prometheus_servers import PrometheusServer, durations_of, major_version, stored_groups, unconfigured
@@ -65,6 +67,9 @@ def _notes(spec: Part, subject: str) -> list[Note]:
     notes = [not_followed(spec[name], f"{name} of {subject}", why) for name, why in _NOT_FOLLOWED.items() if spec[name]]
     if spec["shards"].whole(1) > 1:
         notes.append(not_followed(spec["shards"], f"shards of {subject}", "the first one scrapes all targets"))
+    for own in (entry["alertRelabelings"] for entry in spec["alerting"]["alertmanagers"].entries()):
+        if own.entries():
+            notes.append(not_followed(own, f"alertRelabelings of {subject}", NO_OWN_RELABELING))
     return notes
 
 
@@ -96,7 +101,7 @@ def _configured(objects: MonitoringObjects, owner: Document, server: PrometheusS
         _additional(objects, spec[f"additional{name}Configs"], namespace)
         for name in ("Scrape", "AlertManager", "AlertRelabel")
     )
-    objects.notes += notes_on_jobs(more_jobs)
+    objects.notes += [*notes_on_jobs(more_jobs), *notes_on_alertmanagers(more_alertmanagers)]
     entries = (_alertmanager(entry, spec, namespace) for entry in spec["alerting"]["alertmanagers"].entries())
     configuration = Configuration(
         defaults=reader.defaults,

@@ -13,6 +13,7 @@ from gxsim.units import human_duration
 ROLES = ("node", "pod", "service", "endpoints", "endpointslice", "ingress")
 NO_TARGETS = "the targets that it finds are unknown, and are not scraped"
 NO_LIMIT = "no scrape fails for this limit"
+NO_OWN_RELABELING = "those of a single Alertmanager are not applied"
 _KUBERNETES, _DISCOVERY = "kubernetes_sd_configs", "_sd_configs"
 # The fields of GlobalConfig and ScrapeConfig in prometheus config/config.go, and of HTTPClientConfig in
 # prometheus/common config/http_config.go.
@@ -145,7 +146,11 @@ def _discoveries(part: Part, namespace: str) -> Iterator[Discovery]:
         yield static_targets(entry)
     for entry in part[_KUBERNETES].entries():
         own = (namespace,) if entry["namespaces"]["own_namespace"].flag() else ()
-        yield Discovery(role=entry["role"].choice(ROLES), namespaces=(*entry["namespaces"]["names"].texts(), *own))
+        yield Discovery(
+            role=entry["role"].choice(ROLES),
+            namespaces=(*entry["namespaces"]["names"].texts(), *own),
+            with_node=entry["attach_metadata"]["node"].flag(),
+        )
 
 
 def not_followed(part: Part, subject: str, reason: str) -> Note:
@@ -163,8 +168,21 @@ def notes_on_alertmanagers(part: Part) -> Iterator[Note]:
     """What is not followed of the Alertmanagers in a list."""
     for entry in part.entries():
         if entry["alert_relabel_configs"].entries():
-            reason = "those of a single Alertmanager are not applied"
-            yield not_followed(entry["alert_relabel_configs"], "alert_relabel_configs", reason)
+            yield not_followed(entry["alert_relabel_configs"], "alert_relabel_configs", NO_OWN_RELABELING)
+        for discovery in entry[_KUBERNETES].entries():
+            yield from notes_on_discovery(discovery, "alertmanagers")
+
+
+def notes_on_discovery(part: Part, subject: str) -> Iterator[Note]:
+    """What is not followed of one of ``kubernetes_sd_configs``, or of ``kubernetesSDConfigs`` of the operator."""
+    if part["selectors"].entries():
+        yield not_followed(part["selectors"], f"selectors of {subject}", "all objects of the role are found")
+    for name in ("api_server", "apiServer", "kubeconfig_file"):
+        if part[name].value:
+            yield not_followed(part[name], f"{name} of {subject}", "the objects of this cluster are found")
+    for name in part["attach_metadata"].names():
+        if name != "node" and (wanted := part["attach_metadata"][name]).flag():
+            yield not_followed(wanted, f"attach_metadata.{name} of {subject}", "its targets do not get these labels")
 
 
 def _notes_on_fields(part: Part, subject: str) -> Iterator[Note]:
@@ -174,5 +192,4 @@ def _notes_on_fields(part: Part, subject: str) -> Iterator[Note]:
         elif name in _LIMITS.split() and part[name].value:
             yield not_followed(part[name], f"{name} of {subject}", NO_LIMIT)
     for entry in part[_KUBERNETES].entries():
-        if entry["selectors"].entries():
-            yield not_followed(entry["selectors"], f"selectors of {subject}", "all objects of the role are found")
+        yield from notes_on_discovery(entry, subject)

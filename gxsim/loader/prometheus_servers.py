@@ -10,7 +10,7 @@ from pathlib import Path
 
 from gxsim.loader.configuration_files import configuration_file
 from gxsim.loader.documents import Document
-from gxsim.loader.monitoring_files import PROMETHEUS, RULES
+from gxsim.loader.monitoring_files import PROMETHEUS, RULES, files_beside
 from gxsim.loader.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.loader.monitoring_programs import Program
 from gxsim.loader.parts import Part
@@ -144,17 +144,15 @@ def of_stored_file(
 def of_plain_file(objects: MonitoringObjects, server: PrometheusServer, document: Document) -> PrometheusServer:
     """*server* with the prometheus.yml in *document*; raises ScenarioError.
 
-    Its rules are those of the files beside it that it names, and those that the pods of *server* mount. An absolute
-    path is one of the container, and is not looked for on the disk.
+    Its rules are those of the files beside it that it names, and those that the pods of *server* mount.
     """
     configuration = configuration_of(Part.of(document), server.defaults.namespace)
     objects.notes += configuration.notes
     groups = _mounted_groups(objects, server.program) if server.program else []
-    folder = Path(document.file).parent
     for pattern in configuration.rule_files:
-        names = [] if posixpath.isabs(pattern) else sorted(glob.glob(pattern, root_dir=folder))
-        groups += [group for name in names for group in read_rule_file(folder / name, configuration.query_offset_s)]
-        if not names:
+        files = files_beside(document, pattern)
+        groups += [group for file in files for group in read_rule_file(file, configuration.query_offset_s)]
+        if not files:
             reason = f"no such file is beside {Path(document.file).name}; its rules count if they are in the input"
             objects.note(UNKNOWN, f"rule_files {pattern}", reason, document.at(("rule_files",)))
     return server.configured(configuration).with_groups(groups)

@@ -1,6 +1,7 @@
 """Relabelings as prometheus.yml and the objects of the operator write them, and those that gxsim adds."""
 
 import re
+from collections.abc import Mapping
 
 from gxsim.loader.parts import Part
 from gxsim.model.labels import pattern_of
@@ -51,6 +52,13 @@ def regex_of(part: Part, required: str = "") -> str:
 def label_name(key: str) -> str:
     """The *key* of a label of Kubernetes as Prometheus names it (SanitizeLabelName in its util/strutil)."""
     return re.sub(r"[^a-zA-Z0-9_]", "_", key)
+
+
+def meta_labels(role: str, labels: Mapping[str, str]) -> dict[str, str]:
+    """The *labels* of a pod or service, as *role* says, as discovery shows them."""
+    names = {label_name(key): value for key, value in labels.items()}
+    present = {f"{META}{role}_labelpresent_{name}": "true" for name in names}
+    return {f"{META}{role}_label_{name}": value for name, value in names.items()} | present
 
 
 def keep(source: str, regex: str) -> Relabeling:

@@ -25,6 +25,7 @@ from gxsim.model.prometheus import (
     Relabeling,
     ScrapeConfig,
 )
+from gxsim.model.release import DISTRIBUTIONS, MANAGED
 from gxsim.promql.syntax import parse, selectors
 from gxsim.promql.vectors import NotSupported
 
@@ -34,7 +35,9 @@ ANNOTATED = "kubernetes-pods"  # the job of pods with prometheus.io/scrape in th
 JOB_OF = {KUBELET: KUBELET, API_SERVER: "apiserver"} | {
     process: process for process in (SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY, ETCD)
 }
+FIRES_WITHOUT_TARGETS = "an alert on absent(up) of its job fires for ever"
 NODE_NAME = f"{META}node_name"
+_OPERATOR = "prometheus-operator"
 _KUBELET_PATHS = ("/metrics", "/metrics/cadvisor", "/metrics/probes")
 _OF_POD = (copy_label(f"{META}namespace", "namespace"), copy_label(f"{META}pod_name", "pod"))
 _NAME_OF_POD = {"StatefulSet": r"-\d+", "Deployment": r"-[^-]+-[^-]+", "Pod": ""}  # after that of its workload
@@ -43,6 +46,18 @@ _NAME_OF_POD = {"StatefulSet": r"-\d+", "Deployment": r"-[^-]+-[^-]+", "Pod": ""
 def namespace_of_process(process: str) -> str:
     """The namespace of the Service by which a process of JOB_OF is found."""
     return "default" if process == API_SERVER else "kube-system"
+
+
+def why_hidden(process: str, distribution: str) -> str:
+    """A clause that says why no Service can select *process* in this *distribution*; empty where one may.
+
+    Sources: docs.k3s.io/reference/metrics; docs.aws.amazon.com/eks/latest/userguide/view-raw-metrics.html.
+    """
+    if distribution == "k3s" and process in (SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY, ETCD):
+        return f"K3s runs {process} in its own process, and not in a pod"
+    if distribution in MANAGED and process in (SCHEDULER, CONTROLLER_MANAGER, ETCD):
+        return f"{DISTRIBUTIONS[distribution]} runs {process} outside the cluster"
+    return ""
 
 
 def stock_jobs(cluster: Cluster, prometheus: Program | None) -> list[ScrapeConfig]:
@@ -57,7 +72,7 @@ def stock_jobs(cluster: Cluster, prometheus: Program | None) -> list[ScrapeConfi
         _of_process(KUBE_STATE_METRICS, KUBE_STATE_METRICS, "")
     ]
     by_node = copy_label(f"{META}pod_node_name" if exporters else NODE_NAME, "instance")
-    own_labels = Relabeling(action="labeldrop", regex="pod|namespace")
+    own_labels = Relabeling(action="labeldrop", regex="pod|namespace|container|service")
     itself = Discovery(role="static", targets=("localhost:9090",), labels={"namespace": "monitoring"})
     return [
         *(_with(job, by_node) for job in nodes),
@@ -67,6 +82,7 @@ def stock_jobs(cluster: Cluster, prometheus: Program | None) -> list[ScrapeConfi
         *_of_pods("coredns", programs_of(cluster, Signs(r"(.*-)?coredns"))[:1], 9153),
         *(_of_pods("prometheus-k8s", [prometheus], 9090) if prometheus else [_job("prometheus-k8s", itself)]),
         *_of_pods("alertmanager-main", programs_of(cluster, ALERTMANAGER_SIGNS)[:1], 9093),
+        *_of_pods(_OPERATOR, programs_of(cluster, Signs(rf"(.*-)?{_OPERATOR}"))[:1], 8080),
     ]
 
 
@@ -144,6 +160,8 @@ def _of_pods(name: str, programs: Sequence[Program], port: int) -> list[ScrapeCo
             keep(f"{META}pod_phase", "Running"),
             address,
             *_OF_POD,
+            set_label("container", program.container.name),
+            set_label("service", name),
         )
         for program in programs
     ]

@@ -49,7 +49,8 @@ class Discovery:
     """One of ``static_configs`` (role ``static``) or of ``kubernetes_sd_configs``; no *namespaces* means all.
 
     The role ``process`` is gxsim's own, for a *process* such as the kubelet whose pods or endpoints the input lacks.
-    Its targets are where that process runs, with ``__address__``, ``__meta_kubernetes_node_name`` and *labels*.
+    Its targets are where that process runs, with ``__address__``, ``__meta_kubernetes_node_name`` and *labels*;
+    with *targets* they are pods of these names, which always run. *with_node* is ``attach_metadata.node``.
     """
 
     role: str
@@ -57,6 +58,7 @@ class Discovery:
     targets: tuple[str, ...] = ()
     labels: Mapping[str, str] = field(default_factory=dict)
     process: str = ""
+    with_node: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

@@ -66,12 +66,30 @@ def discovered(run: Run, discovery: Discovery) -> Iterator[Group]:
     labels = tuple(discovery.labels.items())
     if discovery.role == "static":
         yield Group(labels, (), lambda: (Discovered(((ADDRESS, one),), ALWAYS) for one in discovery.targets))
-    elif discovery.role == "process":
-        yield Group((), (), partial(_of_process, run, discovery.process, labels))
+        return
+    if discovery.role == "process":
+        groups = [("", Group((), (), partial(_of_process, run, discovery)))]
     else:
-        for namespace, group in run.once(ROLES[discovery.role]):
-            if not namespace or not discovery.namespaces or namespace in discovery.namespaces:
-                yield group
+        groups = run.once(ROLES[discovery.role])
+    for namespace, group in groups:
+        if not namespace or not discovery.namespaces or namespace in discovery.namespaces:
+            yield group._replace(targets=partial(_with_nodes, run, group)) if discovery.with_node else group
+
+
+def _with_nodes(run: Run, group: Group) -> Iterator[Discovered]:
+    """The targets of *group*, each with the name and the labels of its node."""
+    for target in group.targets():
+        row = (
+            target.endpoint.node if target.endpoint else NONE if target.pod == NONE else run.state.pod_node[target.pod]
+        )
+        if row == NONE:
+            yield target
+        else:
+            node = run.state.nodes[row]
+            labels = _meta(node_name=node.name) + _of_object(
+                "node", {"labels": node.labels, "annotations": node.annotations}
+            )
+            yield target._replace(labels=target.labels + labels)
 
 
 def _meta(prefix: str = "", **values: object) -> Pairs:
@@ -308,14 +326,19 @@ def _paths_of_ingress(spec: Mapping[str, Any]) -> Iterator[Discovered]:
             yield Discovered(((ADDRESS, host), *labels, *_meta(ingress_path=path.get("path") or "/")), ALWAYS)
 
 
-def _of_process(run: Run, process: str, labels: Pairs) -> Iterator[Discovered]:
-    for endpoint in endpoints_of(run, process):
+def _of_process(run: Run, discovery: Discovery) -> Iterator[Discovered]:
+    """API servers write their own addresses into their Service, which therefore does not name their pods."""
+    process, labels = discovery.process, tuple(discovery.labels.items())
+    for name in discovery.targets:
+        lacking = Endpoint(process=process, port=PORTS[process][0])
+        yield Discovered(((ADDRESS, with_port(name, lacking.port)), *labels), ALWAYS, NONE, lacking)
+    for endpoint in () if discovery.targets else endpoints_of(run, process):
         pod, node = endpoint.pod, endpoint.node
         host = pod_ip(run, pod) if pod != NONE else node_ip(run, node) if node != NONE else process
         own: Pairs = ((ADDRESS, with_port(host, endpoint.port)),)
         if node != NONE:
             own += _meta(node_name=run.state.nodes[node].name)
-        if pod != NONE:
+        if pod != NONE and process != API_SERVER:
             own += _meta("pod_", name=run.state.pod_names[pod], container_name=endpoint.container)
             own += _of_template(template_of(run, pod))
         yield Discovered(own + labels, _is_listed(run, endpoint), NONE, endpoint)

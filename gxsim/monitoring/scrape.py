@@ -16,7 +16,7 @@ from gxsim.monitoring.replicas import Replica, needed_replicas, pods_of
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.sample_labels import stored_labels
 from gxsim.monitoring.sampling import Grid, Scrapes, merged, windows_of
-from gxsim.monitoring.scrape_notes import Doubt, notes_on_scrapes
+from gxsim.monitoring.scrape_notes import Doubt, notes_on_doubled, notes_on_scrapes
 from gxsim.monitoring.scraped import Scraped, Target
 from gxsim.monitoring.signals import Signal, all_of, any_of, within
 from gxsim.monitoring.targets import Listing, as_seen_by, destination_of, interval_s, listings
@@ -82,8 +82,16 @@ class _Scraper:
             targets=tuple(self._targets),
             lives_s=self._lives_s,
             pods=pods,
-            notes=tuple(notes_on_scrapes(self._run, self._prometheus, self._doubts)),
+            notes=(*notes_on_scrapes(self._run, self._prometheus, self._doubts), *notes_on_doubled(self._readers())),
         )
+
+    def _readers(self) -> Iterable[list[ScrapeConfig]]:
+        """The jobs that read each page of an exporter."""
+        jobs = defaultdict[Endpoint, list[ScrapeConfig]](list)
+        for (job, _), pages in self._pages.items():
+            for page in pages:
+                jobs[page.endpoint].append(job)
+        return jobs.values()
 
     def _target(self, job: ScrapeConfig, listing: Listing) -> Target:
         """The target of *listing*; its pages are kept."""

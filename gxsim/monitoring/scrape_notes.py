@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from itertools import permutations
 from typing import NamedTuple
 
 from gxsim.model.notes import ASSUMED, NOT_MODELLED, Note
@@ -35,6 +36,15 @@ def notes_on_scrapes(run: Run, prometheus: Prometheus, doubts: Iterable[Doubt]) 
             yield Note(category=NOT_MODELLED, subject=f"job {job.job_name}", reason=reason, source=job.source)
     if prometheus.jobs:
         yield from _on_the_network(run)
+
+
+def notes_on_doubled(jobs: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
+    """A note for each assumed job that reads a page which one of the input reads too; *jobs* are those of each page."""
+    pairs = dict.fromkeys(pair for of_page in jobs for pair in permutations(dict.fromkeys(of_page), 2))
+    for assumed, own in pairs:
+        if own.source and not assumed.source:
+            reason = f"it reads what job {own.job_name} reads, so that a rule which names neither has each series twice"
+            yield Note(category=ASSUMED, subject=f"job {assumed.job_name}", reason=reason, source=own.source)
 
 
 def _on_the_network(run: Run) -> Iterator[Note]:

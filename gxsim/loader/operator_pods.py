@@ -1,0 +1,73 @@
+"""The pod that the operator runs for a Prometheus or Alertmanager, as a target where the input lacks its StatefulSet.
+
+Source: makeStatefulSetSpec in pkg/prometheus/server/ and pkg/alertmanager/ of prometheus-operator 0.93.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from gxsim.api.context import name_of, namespace_of
+from gxsim.loader.documents import Document
+from gxsim.loader.monitoring_objects import MonitoringObjects
+from gxsim.loader.monitoring_programs import ALERTMANAGER_SIGNS, PROMETHEUS_SIGNS, program_of_owner, programs_of
+from gxsim.loader.operator_selection import labels_in
+from gxsim.loader.parts import Part
+from gxsim.loader.relabelings import META, meta_labels
+from gxsim.model.prometheus import ALERTMANAGER, PROMETHEUS, Discovery
+
+_PROGRAMS = {PROMETHEUS: (PROMETHEUS_SIGNS, 9090), ALERTMANAGER: (ALERTMANAGER_SIGNS, 9093)}
+
+
+class LackingPod(NamedTuple):
+    """One pod that stands for all replicas; its container has the name of its *process*."""
+
+    process: str
+    namespace: str
+    name: str
+    labels: Mapping[str, str]
+    port: int
+    port_name: str
+
+    def as_target(self, more: Mapping[str, str] | None = None) -> Discovery:
+        """The pod as the role ``pod`` lists it, with *more* labels."""
+        own = {"name": self.name, "phase": "Running", "ready": "true", "container_name": self.process}
+        own |= {"container_port_name": self.port_name, "container_port_number": str(self.port)}
+        labels = {f"{META}pod_{name}": value for name, value in own.items()} | meta_labels("pod", self.labels)
+        labels |= {f"{META}namespace": self.namespace, **(more or {})}
+        return Discovery(role="process", process=self.process, targets=(self.name,), labels=labels)
+
+    def as_endpoints(self, service: Document) -> Iterator[Discovery]:
+        """The pod as an endpoint of each port of *service* that leads to it."""
+        spec = Part.of(service)["spec"]
+        selector = spec["selector"].labels().items()
+        if namespace_of(service.value) != self.namespace or not selector or not selector <= self.labels.items():
+            return
+        labels = {f"{META}service_name": name_of(service.value), **meta_labels("service", labels_in(service))}
+        for port in spec["ports"].entries():
+            if (port["targetPort"].value or port["port"].value) in (self.port, self.port_name):
+                names = (f"{META}{role}_port_name" for role in ("endpoint", "endpointslice"))
+                yield self.as_target(labels | dict.fromkeys(names, port["name"].text()))
+
+
+def lacking_pods(objects: MonitoringObjects) -> Sequence[LackingPod]:
+    """A pod for each Prometheus and Alertmanager object whose own are not in the input; raises ScenarioError."""
+    return [
+        _pod_of(owner, process, port)
+        for process, (signs, port) in _PROGRAMS.items()
+        for owner in objects.of_kind(process.capitalize())
+        if program_of_owner(owner, programs_of(objects.cluster, signs)) is None
+    ]
+
+
+def _pod_of(owner: Document, process: str, port: int) -> LackingPod:
+    spec, name = Part.of(owner)["spec"], name_of(owner.value)
+    labels = spec["podMetadata"]["labels"].labels() | {
+        "app.kubernetes.io/name": process,
+        "app.kubernetes.io/instance": name,
+        "app.kubernetes.io/managed-by": "prometheus-operator",
+        process: name,
+    }
+    if process == PROMETHEUS:
+        labels |= {"operator.prometheus.io/name": name, "operator.prometheus.io/shard": "0"}
+    pod_name = f"{process}-{name}-0"
+    return LackingPod(process, namespace_of(owner.value), pod_name, labels, port, spec["portName"].text("web"))
