@@ -76,7 +76,9 @@ def test_bad_promql_in_an_object_is_a_note(setup_of):
     rule = of_operator("PrometheusRule", GROUPS.replace("== 0", "=="))
     setup = setup_of(of_operator("Prometheus", "ruleSelector: {}"), rule)
     assert setup.prometheuses[0].groups == ()
-    assert setup.notes[0].reason.endswith("the operator rejects it with all its rules")
+    assert any(
+        note.first and note.reason.endswith("the operator rejects it with all its rules") for note in setup.notes
+    )
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
 from gxsim.api.context import name_of, namespace_of
-from gxsim.loader.alertmanager_configuration import routing_of
+from gxsim.loader.alertmanager_configuration import routing_in, routing_of
 from gxsim.loader.configuration_files import configuration_file
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.monitoring_files import ALERTMANAGER
@@ -166,5 +166,5 @@ def _is_generated(file: StoredFile) -> bool:
 
 
 def _with_parts(document: Document, parts: Sequence[Object]) -> Routing:
-    routing = routing_of(document.value, document.source, at=document.at)
+    routing = routing_in(Part.of(document))
     return routing_of(merged(document.value, parts), document.source) if parts else routing

@@ -1,6 +1,6 @@
 """The pod that the operator runs for a Prometheus or Alertmanager, as a target where the input lacks its StatefulSet.
 
-Source: makeStatefulSetSpec in pkg/prometheus/server/ and pkg/alertmanager/ of prometheus-operator 0.93.
+Source: operator.go and statefulset.go in pkg/prometheus/server/ and pkg/alertmanager/ of prometheus-operator 0.93.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

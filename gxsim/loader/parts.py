@@ -1,14 +1,16 @@
 """A part of a document in the formats of Prometheus, read as the type that is asked for; errors name its place."""
 
 import re
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import Document
 from gxsim.loader.fields import unknown_name
 from gxsim.units import duration_s
+
+T = TypeVar("T")
 
 # Whole numbers with their units in falling order (ParseDuration in prometheus/common model/time.go).
 _DURATION = re.compile(r"0|(?=.)(\d+y)?(\d+w)?(\d+d)?(\d+h)?(\d+m)?(\d+s)?(\d+ms)?", re.ASCII)
@@ -18,16 +20,26 @@ _LONGEST_S = 2**63 / 1e9  # of Go's time.Duration
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """The *value* at *path* of *document*; None where it is absent. Each reading raises ScenarioError."""
+    """The *value* at *path* of *document*; None where it is absent. Each reading raises ScenarioError.
+
+    Where it *has secrets*, an error does not show a value of a wrong type.
+    """
 
     document: Document
     value: Any
     path: tuple[str | int, ...] = ()
+    has_secrets: bool = False
 
     @classmethod
     def of(cls, document: Document) -> "Part":
         """The whole *document*."""
         return cls(document, document.value)
+
+    @classmethod
+    def placed(cls, value: Any, source: str, *path: str) -> "Part":
+        """A *value* all of whose fields stand at *source*, which is ``file:line`` or a name."""
+        file, _, line = source.rpartition(":")
+        return cls(Document(value, file, line=int(line)) if line.isdecimal() else Document(value, source), value, path)
 
     @property
     def source(self) -> str:
@@ -38,7 +50,7 @@ class Part:
         return self.value is not None
 
     def __getitem__(self, name: str) -> "Part":
-        return Part(self.document, self._of_type(dict, "a mapping", {}).get(name), (*self.path, name))
+        return Part(self.document, self._of_type(dict, "a mapping", {}).get(name), (*self.path, name), self.has_secrets)
 
     def error(self, problem: str) -> ScenarioError:
         """A ScenarioError with its file, line and path."""
@@ -57,7 +69,7 @@ class Part:
     def entries(self) -> list["Part"]:
         """The items of a list."""
         values = self._of_type(list, "a list", [])
-        return [Part(self.document, value, (*self.path, index)) for index, value in enumerate(values)]
+        return [Part(self.document, value, (*self.path, index), self.has_secrets) for index, value in enumerate(values)]
 
     def text(self, default: str = "") -> str:
         """Any scalar as it is written, as Go reads one into a string."""
@@ -84,6 +96,14 @@ class Part:
     def labels(self) -> dict[str, str]:
         """A mapping of texts."""
         return {name: self[name].text() for name in self.names()}
+
+    def parsed(self, parse: Callable[..., T], *arguments: Any) -> T:
+        """``parse(*arguments, text)``, whose ValueError gets its place."""
+        text = self.text()
+        try:
+            return parse(*arguments, text)
+        except ValueError as error:
+            raise self.error(str(error)) from None
 
     def flag(self, *, default: bool = False) -> bool:
         """A truth value."""
@@ -112,5 +132,5 @@ class Part:
             return default
         if type(self.value) is not kind:
             got = _COLLECTIONS.get(type(self.value)) or repr(self.value)[:60]
-            raise self.error(f"expected {expected}, got {got}")
+            raise self.error(f"expected {expected}" if self.has_secrets else f"expected {expected}, got {got}")
         return self.value

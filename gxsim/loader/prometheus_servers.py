@@ -107,10 +107,10 @@ def unconfigured(objects: MonitoringObjects, program: Program) -> PrometheusServ
         defaults=ScrapeDefaults(namespace=namespace),
         source=program.source,
     )
-    file, _, line = program.source.rpartition(":")
-    place = Document(None, file, line=int(line or 1))
     with objects.refusals_noted(f"options of {program.subject}", "the defaults are taken"):
-        options = {option: Part(place, value, (f"--{option}",)) for option, value in program.options.items()}
+        options = {
+            option: Part.placed(value, program.source, f"--{option}") for option, value in program.options.items()
+        }
         return server.with_fields(**durations_of(options))
     return server
 

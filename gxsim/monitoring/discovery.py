@@ -11,7 +11,7 @@ from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
 from gxsim.api.versions import in_current_version
-from gxsim.model.cluster import Service
+from gxsim.model.cluster import Service, ServicePort
 from gxsim.model.pod import Container, PodTemplate
 from gxsim.model.prometheus import API_SERVER, KUBELET, Discovery
 from gxsim.monitoring.addresses import node_ip, pod_ip, template_of, with_port
@@ -42,6 +42,12 @@ CONDITIONS = {  # ready, serving, terminating
     ENDPOINT_SERVING: ("false", "true", "true"),
     ENDPOINT_TERMINATING: ("false", "false", "true"),
 }
+
+# Each cluster has it (CreateOrUpdateMasterServiceIfNeeded in kubernetes pkg/controlplane/controller/kubernetesservice).
+OF_API = Service(
+    namespace=API_SERVICE[0], name=API_SERVICE[1], ports=(ServicePort(name="https", port=443, target_port=6443),)
+)
+LABELS_OF_API = {"component": "apiserver", "provider": "kubernetes"}
 
 
 class Discovered(NamedTuple):
@@ -189,7 +195,14 @@ def _of_port(template: PodTemplate, port: Port) -> Pairs:
 # ---- Services and their endpoints -----------------------------------------------------------------------------------
 
 
+def _all_services(run: Run) -> tuple[Service, ...]:
+    services = run.state.cluster.services
+    return services if any(service.key == OF_API.key for service in services) else (*services, OF_API)
+
+
 def _metadata(run: Run, service: Service) -> Mapping[str, Any]:
+    if service is OF_API:
+        return {"labels": LABELS_OF_API}
     return documents_of(run, "Service").get(service.key, {}).get("metadata") or {}
 
 
@@ -202,7 +215,7 @@ def _of_service(run: Run, service: Service) -> Pairs:
 def _services(run: Run) -> list[tuple[str, Group]]:
     return [
         (service.namespace, Group(_of_service(run, service), (), partial(_ports_of_service, run, service)))
-        for service in run.state.cluster.services
+        for service in run.once(_all_services)
     ]
 
 
@@ -218,7 +231,7 @@ def _ports_of_service(run: Run, service: Service) -> Iterator[Discovered]:
 def _endpoints(run: Run, role: str = "endpoints") -> list[tuple[str, Group]]:
     """The controllers copy the labels of a Service to its Endpoints and EndpointSlices."""
     groups = []
-    for number, service in enumerate(run.state.cluster.services):
+    for number, service in enumerate(run.once(_all_services)):
         copied = dict(_metadata(run, service).get("labels") or {})
         copied |= {"kubernetes.io/service-name": service.name} if role == "endpointslice" else {}
         labels = _of_service(run, service) + _meta(f"{role}_", name=service.name) + _of_object(role, {"labels": copied})
@@ -228,7 +241,9 @@ def _endpoints(run: Run, role: str = "endpoints") -> list[tuple[str, Group]]:
 
 def _of_endpoints(run: Run, number: int, role: str) -> list[Discovered]:
     """Endpoints leave out a pod once it terminates; EndpointSlices keep it until it is gone."""
-    service = run.state.cluster.services[number]
+    service = run.once(_all_services)[number]
+    if service.key == OF_API.key and not service.outside_endpoints:
+        return list(_of_api_servers(run, role))
     targets = list(_outside_of_pods(run, service, role))
     for condition in CONDITIONS if role == "endpointslice" else (ENDPOINT_READY, ENDPOINT_NOT_READY):
         for pod, listed in listed_pods(run, service, (condition,)).items():
@@ -270,6 +285,15 @@ def _outside_of_pods(run: Run, service: Service, role: str) -> Iterator[Discover
             labels = (ADDRESS, with_port(ip, number)), *_of_endpoint_port(role, port.name, number, port.protocol)
             endpoint = Endpoint(process=API_SERVER if is_api else "", node=node, port=number)
             yield Discovered(labels + of_address, _is_listed(run, endpoint), NONE, endpoint if is_api else None)
+
+
+def _of_api_servers(run: Run, role: str) -> Iterator[Discovered]:
+    """The endpoints of the API's Service where the input does not list them."""
+    (port,) = OF_API.ports
+    labels = _of_address(role, ENDPOINT_READY, kind="", name="", node="")
+    labels += _of_endpoint_port(role, port.name, PORTS[API_SERVER][0], port.protocol)
+    for target in _of_process(run, Discovery(role="process", process=API_SERVER)):
+        yield target._replace(labels=target.labels + labels)
 
 
 def _of_address(role: str, condition: int, *, kind: str, name: str, node: str) -> Pairs:

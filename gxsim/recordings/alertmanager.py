@@ -104,7 +104,7 @@ def _routing(recording: Recording) -> Routing:
     ]
     root = {
         "receiver": "default",
-        "group_by": recording.group_by,
+        "group_by": list(recording.group_by),
         "group_wait": f"{_ms(recording.group_wait_s)}ms",
         "group_interval": f"{_ms(recording.group_interval_s)}ms",
         "repeat_interval": f"{_ms(recording.repeat_interval_s)}ms",

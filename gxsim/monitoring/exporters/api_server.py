@@ -110,7 +110,7 @@ def _times_unavailable(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 API_SERVER_METRICS = Exporter(
     name=API_SERVER,
-    serves=lambda run, endpoint: endpoint.process == API_SERVER,
+    serves=lambda run, endpoint: endpoint.process == API_SERVER and endpoint.path.endswith("/metrics"),
     answers=runs,
     metrics={
         **COMPONENT_METRICS,

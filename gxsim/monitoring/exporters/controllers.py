@@ -54,7 +54,7 @@ def _pending_pods(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
 
 SCHEDULER_METRICS = Exporter(
     name=SCHEDULER,
-    serves=lambda run, endpoint: endpoint.process == SCHEDULER,
+    serves=lambda run, endpoint: endpoint.process == SCHEDULER and endpoint.path.endswith("/metrics"),
     answers=_answers,
     metrics={
         **COMPONENT_METRICS,
@@ -66,7 +66,7 @@ SCHEDULER_METRICS = Exporter(
 )
 CONTROLLER_MANAGER_METRICS = Exporter(
     name=CONTROLLER_MANAGER,
-    serves=lambda run, endpoint: endpoint.process == CONTROLLER_MANAGER,
+    serves=lambda run, endpoint: endpoint.process == CONTROLLER_MANAGER and endpoint.path.endswith("/metrics"),
     answers=_answers,
     metrics={**COMPONENT_METRICS, "leader_election_master_status": _leader_status},
     not_simulated={"workqueue_*": "the work queues of controllers"},
@@ -74,7 +74,7 @@ CONTROLLER_MANAGER_METRICS = Exporter(
 )
 KUBE_PROXY_METRICS = Exporter(
     name=KUBE_PROXY,
-    serves=lambda run, endpoint: endpoint.process == KUBE_PROXY,
+    serves=lambda run, endpoint: endpoint.process == KUBE_PROXY and endpoint.path.endswith("/metrics"),
     answers=runs,
     metrics=COMPONENT_METRICS,
     not_simulated={"kubeproxy_*": "the time that kube-proxy takes to write its rules"},
