@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from gxsim.loader.case import Case
     from gxsim.notebook.cluster import cluster
     from gxsim.plan.advise import advise
+    from gxsim.plan.alerts import alerts
     from gxsim.plan.allocation import allocation
     from gxsim.plan.compare import compare
     from gxsim.plan.drain import drain
@@ -64,6 +65,7 @@ __all__ = [
     "ScenarioError",
     "__version__",
     "advise",
+    "alerts",
     "allocation",
     "bench",
     "cluster",
@@ -101,6 +103,7 @@ _MODULES = {
     "InvariantError": "errors",
     "Result": "study.result",
     "ScenarioError": "errors",
+    "alerts": "plan.alerts",
     "advise": "plan.advise",
     "allocation": "plan.allocation",
     "bench": "gate.bench",

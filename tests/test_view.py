@@ -15,7 +15,7 @@ from gxsim.cli import COMMANDS, app
 from gxsim.cli.help import GROUPS, example_lines
 from gxsim.errors import ScenarioError
 
-WITHOUT_CLUSTER = {"alerts", "bench", "scenarios", "validate"}
+WITHOUT_CLUSTER = {"bench", "scenarios", "validate"}
 PARSED = typer.main.get_command(app).commands
 
 

@@ -49,7 +49,7 @@ GROUPS = {
         "quorum": Entry("How many members may each consensus group lose?", ("-f cluster.json", "gx/node-loss")),
         "alerts": Entry(
             "Which alert fires after which failure, and who is notified?",
-            ("--test tests/*.yaml --junit alerts.xml", "--test test.yaml --prometheus-version 2"),
+            ("gx/node-loss", "-f cluster.yaml -f rules.yaml"),
         ),
     },
     "Placement and capacity": {

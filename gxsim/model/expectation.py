@@ -1,5 +1,6 @@
 """What a scenario expects of its run, as one comparison: ``unavailable(backend-mainnet/*) < 90s``."""
 
+import math
 import operator
 import re
 from collections.abc import Mapping
@@ -83,6 +84,12 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
         "99th percentile from submission to commit in a matching channel",
     ),
     "applied_twice": (True, "count", "commands of a matching channel that took effect twice"),
+    "fires": (True, "delay", "longest time from a failure until a matching alert fires for it; never if none does"),
+    "notified": (
+        True,
+        "delay",
+        "longest time from a failure until a matching receiver is notified of it; never if an alert for it is not sent",
+    ),
     "volumes_lost": (False, "count", "volumes whose data is gone"),
     "volumes_unreachable": (False, "count", "volumes that were out of reach at any time"),
     "requests": (
@@ -91,7 +98,15 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
         "largest share requested of a node's cpu or memory at any time, or disk at the end",
     ),
 }
+OF_ALERTS = ("fires", "notified")
+NEVER = "never"  # the delay of what does not happen
 WORDS = ("kept", "lost")
+EXAMPLES = {
+    "duration": "a duration such as 90s",
+    "delay": f"a duration such as 10m, or {NEVER}",
+    "percent": "a share such as 60%",
+    "count": "a number",
+}
 _GRAMMAR = re.compile(r"^\s*(\w+)\s*(?:\(([^()]*)\))?\s*(==|!=|<=|>=|<|>)\s*(\S(?:[^<>=]*\S)?)\s*$")
 
 
@@ -137,11 +152,12 @@ def _value(unit: str, text: str, measure: str) -> float | str:
             raise ValueError(f"{measure!r} is compared with {' or '.join(WORDS)}, got {text!r}")
         return text
     try:
-        if unit == "duration":
+        if unit == "delay" and text == NEVER:
+            return math.inf
+        if unit in ("duration", "delay"):
             return duration_s(text)
         return float(text.removesuffix("%") if unit == "percent" else text)
     except TwoMeanings:
         raise
     except ValueError:
-        example = {"duration": "a duration such as 90s", "percent": "a share such as 60%", "count": "a number"}[unit]
-        raise ValueError(f"{measure!r} is compared with {example}, got {text!r}") from None
+        raise ValueError(f"{measure!r} is compared with {EXAMPLES[unit]}, got {text!r}") from None

@@ -11,6 +11,7 @@ from gxsim.units import counted, listed
 
 # By the name of its class; imported when it is needed, as most answers never meet the others.
 SHOWN_BY = {
+    "Alerting": "commands.alerts:alerts_answer",
     "DrainPlan": "commands.drain:drain_answer",
     "Explained": "commands.explain:explain_answer",
     "ExplainedFailure": "commands.explain:explain_answer",

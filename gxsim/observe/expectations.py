@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
@@ -13,7 +13,7 @@ from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
-from gxsim.model.expectation import MEASURES, Expectation
+from gxsim.model.expectation import MEASURES, NEVER, Expectation
 from gxsim.model.notes import UNKNOWN
 from gxsim.observe.causes import REFUSERS
 from gxsim.observe.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
@@ -54,17 +54,27 @@ class Verdict:
         unit = MEASURES[self.expectation.measure][1]
         if isinstance(self.observed, str):
             return self.observed
+        if unit == "delay":
+            return NEVER if math.isinf(self.observed) else human_duration(self.observed)
         return {"duration": human_duration, "percent": "{:.1f}%".format}.get(unit, "{:g}".format)(self.observed)
 
 
-def judge(expectations: tuple[Expectation, ...], tables: Tables, scope: Scope | None = None) -> tuple[Verdict, ...]:
+def judge(
+    expectations: tuple[Expectation, ...],
+    tables: Tables,
+    scope: Scope | None = None,
+    *,
+    measures: Container[str] = MEASURES,
+) -> tuple[Verdict, ...]:
     """A verdict on each expectation, from the run's tables; ScenarioError for one that names nothing there is.
 
     Only the objects of *scope* count, and an expectation that names none of them gets no verdict. What holds for
-    the whole cluster, such as ``moved == 10``, holds for each namespace.
+    the whole cluster, such as ``moved == 10``, holds for each namespace. Those of other *measures* get none.
     """
     verdicts = []
     for position, expectation in enumerate(expectations):
+        if expectation.measure not in measures:
+            continue
         try:
             verdict = _verdict(tables, expectation)
         except LookupError as error:
@@ -492,8 +502,49 @@ AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence
     "without_success": (TO_AN_END, _longer_without_success_s),
     **dict.fromkeys(("succeeded", "failed", "completed_after"), (TO_AN_END, _with_failing_jobs)),
 }
+
+
+def _fires(tables: Tables, expectation: Expectation) -> float:
+    """An alert that fires while nothing fails is no news of a failure, and yet it is not one that never fires."""
+    rules = _matching(tables["alert_rules"], "alert", expectation)
+    if not _is_upper_bound(expectation) and any(row["verdict"] in ("without need", "always") for row in rules):
+        return 0.0
+    rows = (row for row in tables["alerts"].rows() if fnmatchcase(row["alert"], expectation.argument))
+    delay_s = _longest_delay_s(rows, "fires_after_s")
+    if math.isinf(delay_s) and (unknown := [row for row in rules if row["verdict"] == UNKNOWN]):
+        raise NotKnown(f"{unknown[0]['alert']} reads what is {unknown[0]['why']}")
+    return delay_s
+
+
+def _notified(tables: Tables, expectation: Expectation) -> float:
+    """An alert that reaches no Alertmanager counts for every receiver."""
+    alerts = list(tables["alerts"].rows())
+    if unknown := next((row for row in alerts if row["notifications"] is None), None):
+        raise NotKnown(unknown["why_not"])
+    _matching(tables["receivers"], "receiver", expectation)
+    rows = [row for row in alerts if fnmatchcase(row["receiver"], expectation.argument) or not row["receiver"]]
+    if _is_upper_bound(expectation):
+        return _longest_delay_s(rows, "notified_after_s")
+    return min((row["notified_after_s"] for row in rows if row["notified_after_s"] is not None), default=math.inf)
+
+
+def _is_upper_bound(expectation: Expectation) -> bool:
+    """Whether *expectation* asks that something happens in time, or at all."""
+    return not expectation.holds(math.inf) and expectation.comparison in ("<", "<=", "!=")
+
+
+def _longest_delay_s(alerts: Iterable[Mapping[str, Any]], column: str) -> float:
+    """Of the failures that *alerts* are due to, the longest time until the first has a value in *column*."""
+    delays_s = defaultdict[float, float](lambda: math.inf)
+    for row in (row for row in alerts if row["failure"]):
+        delays_s[row["from_s"]] = min(delays_s[row["from_s"]], math.inf if row[column] is None else row[column])
+    return max(delays_s.values(), default=math.inf)
+
+
 MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "quorum": _quorum,
+    "fires": _fires,
+    "notified": _notified,
     "quorum_lost": _quorum_lost,
     "tolerates_members": _worst("quorum", "group", "tolerates_members", min),
     "tolerates_nodes": _worst("quorum", "group", "tolerates_nodes", min),

@@ -36,10 +36,13 @@ class Played:
     notes: tuple[Note, ...] = ()
 
 
-def play(case: Case, health: Health, streams: Streams) -> Played:
-    """The consensus groups of *case*, and of traffic and ledger what its scenario asks for, in the run of *health*."""
+def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = True) -> Played:
+    """The consensus groups of *case*, and of traffic and ledger what its scenario asks for, in the run of *health*.
+
+    *with_answers* adds the tables of ``quorum``, which do not depend on the run.
+    """
     timeline = health.timeline
-    histories, tables = consensus_tables(case, timeline, streams)
+    histories, tables = consensus_tables(case, timeline, streams, with_answers=with_answers)
     connections = connection_table(timeline, case.model)
     ledgers: tuple[LedgerSeries, ...] = ()
     assumptions: tuple[str, ...] = ()
@@ -70,7 +73,9 @@ def _unplayed_faults(timeline: Timeline) -> tuple[Note, ...]:
     )
 
 
-def consensus_tables(case: Case, timeline: Timeline, streams: Streams) -> tuple[list[LeaderHistory], list[Table]]:
+def consensus_tables(
+    case: Case, timeline: Timeline, streams: Streams, *, with_answers: bool = True
+) -> tuple[list[LeaderHistory], list[Table]]:
     """The leaders of every consensus group of the model, and the tables about them; nothing without groups."""
     state = timeline.state
     groups = case.model.consensus_groups
@@ -81,7 +86,7 @@ def consensus_tables(case: Case, timeline: Timeline, streams: Streams) -> tuple[
     return histories, [
         leader_table(histories, timeline.horizon_s, has_network=case.model.network is not None),
         write_gaps(histories, timeline.horizon_s),
-        *answers(case, state, [history.members for history in histories], streams),
+        *(answers(case, state, [history.members for history in histories], streams) if with_answers else ()),
     ]
 
 

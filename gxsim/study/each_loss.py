@@ -1,4 +1,4 @@
-"""One question about each of many losses of nodes: in this process, and in others where that would take long."""
+"""One question about each of many losses: in this process, and in others where that would take long."""
 
 import math
 import time
@@ -8,21 +8,22 @@ from typing import TypeVar
 from gxsim.progress import SIMULATE, step
 
 T = TypeVar("T")
+Lost = TypeVar("Lost")
 Nodes = tuple[int, ...]
 TRIED_S = 1.0  # losses are worked out here for so long, which tells how long the others take
 BATCH_S = 10.0  # of losses that a worker is given at once: it has to start, and to be sent the state
 
 
-def for_each_loss(ask: Callable[[Nodes], T], losses: Sequence[Nodes]) -> list[T]:
+def for_each_loss(ask: Callable[[Lost], T], losses: Sequence[Lost], subject: str = "losses of nodes") -> list[T]:
     """What *ask* says of each of *losses*, in their order; it must not depend on what it was asked before."""
     answers: list[T] = []
-    with step(SIMULATE, "losses of nodes", lambda: len(answers) / max(1, len(losses))):
+    with step(SIMULATE, subject, lambda: len(answers) / max(1, len(losses))):
         for answer in _answers(ask, losses):
             answers.append(answer)
     return answers
 
 
-def _answers(ask: Callable[[Nodes], T], losses: Sequence[Nodes]) -> Iterator[T]:
+def _answers(ask: Callable[[Lost], T], losses: Sequence[Lost]) -> Iterator[T]:
     yield from map(ask, losses[:1])  # which takes longer, with what all of them share
     began_s = time.thread_time()
     for timed, lost in enumerate(losses[1:], 1):
@@ -34,7 +35,7 @@ def _answers(ask: Callable[[Nodes], T], losses: Sequence[Nodes]) -> Iterator[T]:
             return
 
 
-def _in_batches(ask: Callable[[Nodes], T], losses: Sequence[Nodes], batches: int) -> Iterator[T]:
+def _in_batches(ask: Callable[[Lost], T], losses: Sequence[Lost], batches: int) -> Iterator[T]:
     from gxsim.study.workers import cpu_count, in_workers  # most questions start sooner without joblib
 
     workers = min(cpu_count(), batches)
@@ -44,5 +45,5 @@ def _in_batches(ask: Callable[[Nodes], T], losses: Sequence[Nodes], batches: int
         yield from answers
 
 
-def _asked(ask: Callable[[Nodes], T], losses: Sequence[Nodes]) -> list[T]:
+def _asked(ask: Callable[[Lost], T], losses: Sequence[Lost]) -> list[T]:
     return [ask(lost) for lost in losses]

@@ -16,6 +16,10 @@ def monitored_run(start: Case | Start, loss: Loss | None = None) -> Run:
     loss = loss or Loss(faults=case.scenario.faults, horizon_s=case.scenario.horizon_s)
     future = next(play(start, (), [loss]))
     tables = RunTables(case, future.timeline)
-    played = data_plane.play(case, tables.health, future.streams)
+    return run_of(case, tables, data_plane.play(case, tables.health, future.streams, with_answers=False))
+
+
+def run_of(case: Case, tables: RunTables, played: data_plane.Played) -> Run:
+    """The run of *case* that has these *tables*, with what was *played* over it."""
     all_tables = ChainMap(by_name(*played.tables), tables)  # type: ignore[arg-type]  # only read
     return Run(case=case, health=tables.health, tables=all_tables, ledgers=played.ledgers)

@@ -1,5 +1,6 @@
 """One run from a loaded case to its result: the straight line of the architecture."""
 
+import math
 from collections import ChainMap
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -8,7 +9,7 @@ from typing import NamedTuple
 
 from gxsim.dependencies.stores import notes_on_removed_members
 from gxsim.loader.case import Case
-from gxsim.model.expectation import MEASURES
+from gxsim.model.expectation import MEASURES, OF_ALERTS
 from gxsim.observe.answer import by_name
 from gxsim.observe.degradations import caveats
 from gxsim.observe.event_harms import event_harms
@@ -91,8 +92,9 @@ class _Measured(NamedTuple):
         figures = figures_of(tables) | event_harms(timeline)
         for verdict in verdicts:
             text, measure = verdict.expectation.text, verdict.expectation.measure
-            if not isinstance(verdict.observed, str):
-                figures[Figure(EXPECTATION, text, measure, MEASURES[measure][1])] = verdict.observed
+            if not isinstance(verdict.observed, str) and math.isfinite(verdict.observed):
+                unit = "duration" if measure in OF_ALERTS else MEASURES[measure][1]
+                figures[Figure(EXPECTATION, text, measure, unit)] = verdict.observed
         return cls(figures, tuple(verdict.expectation.text for verdict in verdicts if not verdict.holds))
 
 
@@ -100,10 +102,11 @@ def _measured(case: Case, scope: Scope, seed: int) -> _Measured:
     """A further run, of whose tables only those are made that figures and expectations read."""
     case = case.with_seed(seed)
     with case.located():
-        future = _future(Start(case, seed), None)
+        future = _future(start := Start(case, seed), None)
         run = RunTables(case, future.timeline)
         if case.scenario.expect:
-            played: Sequence[Table] = data_plane.play(case, run.health, future.streams).tables
+            whole = data_plane.play(case, run.health, future.streams)
+            played: Sequence[Table] = _with_alerts(start, run, whole).tables
         else:
             played = data_plane.gap_tables(case, future.timeline, future.streams)
         tables = ChainMap(by_name(*played), run)  # type: ignore[arg-type]  # only read
@@ -129,6 +132,20 @@ def _future(start: Start, progress: Callable[[float], None] | None) -> Future:
     return next(play(start, (), [Loss(faults=scenario.faults, horizon_s=scenario.horizon_s)], progress=progress))
 
 
+def _with_alerts(start: Start, tables: RunTables, played: data_plane.Played) -> data_plane.Played:
+    """*played* with the tables and notes of ``gxsim alerts``, where an expectation reads them."""
+    case = start.case
+    if not any(expectation.measure in OF_ALERTS for expectation in case.scenario.expect):
+        return played
+    from gxsim.monitoring.alert_tables import alert_tables  # start-up time: most runs evaluate no rule
+    from gxsim.study.alert_runs import AlertRuns
+    from gxsim.study.monitored import run_of
+
+    runs = AlertRuns(start, case.scenario.horizon_s)
+    of_alerts = alert_tables(runs.calm, runs.outcomes(run_of(case, tables, played)))
+    return replace(played, tables=(*played.tables, *of_alerts), notes=(*played.notes, *runs.notes))
+
+
 def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, *, scope: Scope) -> Result:
     start = Start(case, seed)
     at_start = [node_loss_headroom(start.state, case.model, case.profile)]
@@ -137,7 +154,7 @@ def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, 
         at_start.append(placement_table(start.state, scratch))
     scenario, future = case.scenario, _future(start, progress)
     run = RunTables(case, future.timeline)
-    played = data_plane.play(case, run.health, future.streams)
+    played = _with_alerts(start, run, data_plane.play(case, run.health, future.streams))
     evicts = any(event.reason == EVICTED for event in future.timeline.events)
     at_first = beginning(case, start.state).with_notes(notes_on_new_volumes(case.cluster, future.state))
     at_first = at_first.with_notes(notes_on_removed_members(future.state, case.model))

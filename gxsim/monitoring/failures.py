@@ -1,0 +1,149 @@
+"""The failures of a run, and which of them an alert is due to."""
+
+import math
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.dependencies.graph import SERVICE
+from gxsim.dependencies.states import FAILS
+from gxsim.model.labels import Labels
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.watch import Firing, Watch
+from gxsim.state import kind_of, workload_of
+from gxsim.timeline import FaultEvent
+from gxsim.units import listed
+
+MOST_NAMED = 2
+NOUNS = {"scale": "scaling"}  # of the actions that do not read as one
+# Labels that a pod's successor has with other values: of its target, of cAdvisor and of kube-state-metrics
+OF_ONE_POD = frozenset({"instance", "uid", "id", "name", "node", "container_id", "pod_ip", "host_ip"})
+POD_LABELS = ("pod", "exported_pod", "kubernetes_pod_name")
+
+
+class Failure(NamedTuple):
+    """The faults that begin at one time; they end at *to_s*, which is infinite where one lasts or has no end.
+
+    *services* begin to fail before the next failure. *subjects* are the names, without namespaces, of these and of the
+    nodes, pods and workloads that it strikes.
+    """
+
+    name: str
+    from_s: float
+    to_s: float
+    services: tuple[str, ...] = ()
+    subjects: frozenset[str] = frozenset()
+
+
+def failures_of(run: Run) -> list[Failure]:
+    """The failures of *run* in their order."""
+    events = run.timeline.fault_events
+    ends_s = defaultdict[tuple[str, str], list[float]](list)
+    for event in (event for event in events if not event.begins):
+        for target in event.targets or ("",):
+            ends_s[event.fault, target].append(event.time_s)
+
+    def end_s(event: FaultEvent) -> float:
+        own = (ends_s[event.fault, target] for target in event.targets or ("",))
+        return max(min(times_s[bisect_right(times_s, event.time_s) :][:1], default=math.inf) for times_s in own)
+
+    at_once = [list(own) for _, own in groupby((one for one in events if one.begins), lambda one: one.time_s)]
+    begins_s = [own[0].time_s for own in at_once]
+    failing, pods = _failing_services(run, begins_s), _pods_by_key(run)
+    return [
+        Failure(
+            name=_name(run, own, pods),
+            from_s=own[0].time_s,
+            to_s=max(map(end_s, own)),
+            services=tuple(sorted(failing[position])),
+            subjects=frozenset(name.rpartition("/")[2] for name in (*_struck(run, own, pods), *failing[position])),
+        )
+        for position, own in enumerate(at_once)
+    ]
+
+
+def _pods_by_key(run: Run) -> dict[str, int]:
+    return {run.state.pod_key(pod): pod for pod in range(len(run.state.pod_names))}
+
+
+def _failing_services(run: Run, begins_s: Sequence[float]) -> defaultdict[int, set[str]]:
+    """The Services that begin to fail, by the position of the last of *begins_s* before that."""
+    failing = defaultdict[int, set[str]](set)
+    for vertex in run.health.graph.of_kind(SERVICE) if begins_s else ():
+        for interval in run.health.intervals(vertex, begins_s[0]):
+            if interval.state == FAILS:
+                failing[bisect_right(begins_s, interval.from_s) - 1].add(vertex.key)
+    return failing
+
+
+def _name(run: Run, events: Sequence[FaultEvent], pods: dict[str, int]) -> str:
+    """``node-stop of worker-2``; pods go by the name of their workload."""
+    by_action = defaultdict[str, dict[str, None]](dict)
+    for event in events:
+        names = (workload_of(run.state, pods[name]) if name in pods else name for name in event.targets)
+        by_action[NOUNS.get(event.action, event.action)].update(
+            dict.fromkeys([event.domain] if event.domain else names)
+        )
+    named = [
+        f"{action} of {listed([*names], MOST_NAMED + 1)}" if names else action for action, names in by_action.items()
+    ]
+    return listed(named, MOST_NAMED + 1)
+
+
+def _struck(run: Run, events: Sequence[FaultEvent], pods: dict[str, int]) -> Iterator[str]:
+    """The targets of *events*, the pods on those that are nodes, and the workloads of all these pods."""
+    state, targets = run.state, [name for event in events for name in event.targets]
+    rows = [pods[name] for name in targets if name in pods]
+    if nodes := [state.node_index[name] for name in targets if name in state.node_index]:
+        rows += np.flatnonzero(np.isin(run.timeline.at("pod_node", events[0].time_s), nodes)).tolist()
+    yield from targets
+    for pod in rows:
+        yield from (state.pod_names[pod], workload_of(state, pod))
+
+
+def cause_of(firing: Firing, failures: Sequence[Failure]) -> int | None:
+    """The position of the last failure before *firing* that its labels name, else of the last one at all.
+
+    None where it fires before the first.
+    """
+    begun = bisect_right(failures, max(firing.pending_s, 0.0), key=lambda failure: failure.from_s)
+    begun = begun or bisect_right(failures, firing.firing_s, key=lambda failure: failure.from_s)
+    if not begun:
+        return None
+    values = {value for name, value in firing.labels if name not in ("alertname", "namespace", "severity")}
+    lasting = (position for position in reversed(range(begun)) if failures[position].to_s > failures[begun - 1].from_s)
+    return next((position for position in lasting if values & failures[position].subjects), begun - 1)
+
+
+class Usual:
+    """The *firings* of *calm*, which is a run without faults: none of them is due to a failure."""
+
+    def __init__(self, calm: Watch, firings: Iterable[Firing]):
+        self._spans = defaultdict[tuple[int, Labels], list[tuple[float, float]]](list)
+        for firing in firings:
+            self._spans[firing.rule, _lasting_labels(calm.run, firing.labels)].append((firing.firing_s, firing.ended_s))
+
+    def has(self, run: Run, firing: Firing) -> bool:
+        """Whether the alert of *firing* in *run* fires then without faults, too, if for an earlier pod."""
+        spans = self._spans.get((firing.rule, _lasting_labels(run, firing.labels)), ())
+        return any(from_s <= firing.firing_s < to_s for from_s, to_s in spans)
+
+
+def _lasting_labels(run: Run, labels: Labels) -> Labels:
+    """*labels* with the workload in place of a pod, and without what only that pod has."""
+    workloads = run.once(_workloads_by_pod)
+    if not any(name in POD_LABELS and value in workloads for name, value in labels):
+        return labels
+    kept = ((name, value) for name, value in labels if name not in OF_ONE_POD)
+    return tuple((name, workloads.get(value, value) if name in POD_LABELS else value) for name, value in kept)
+
+
+def _workloads_by_pod(run: Run) -> dict[str, str]:
+    """The workloads of the pods whose successors have other names."""
+    state = run.state
+    pods = (pod for pod in range(len(state.pod_names)) if kind_of(state, pod) != "StatefulSet")
+    return {name: name for name in state.pod_names} | {state.pod_names[pod]: workload_of(state, pod) for pod in pods}

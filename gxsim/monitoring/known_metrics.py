@@ -1,0 +1,103 @@
+"""What gxsim knows of the metrics that a rule reads, and what their values rest on."""
+
+from collections.abc import Iterator, Mapping
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+from gxsim.model.alert_rules import Rule
+from gxsim.model.labels import NAME
+from gxsim.monitoring.exporter import Exporter
+from gxsim.monitoring.registry import EXPORTERS
+from gxsim.monitoring.scraped import Target
+from gxsim.monitoring.watch import Replica
+from gxsim.promql.syntax import Selector, parse, selectors
+from gxsim.promql.vectors import QueryError
+
+OF_PROMETHEUS = ("up", "ALERTS", "ALERTS_FOR_STATE")  # it writes these itself
+OF_ANY_PROGRAM = ("http_", "process_")  # beginnings of the names that client libraries give to every application
+
+
+class Assumption(NamedTuple):
+    """What the values of a *metric* rest on."""
+
+    metric: str
+    reason: str
+
+
+def scraped_selectors(replica: Replica, rule: Rule) -> list[Selector]:
+    """The selectors of *rule*, with those of the recording rules that it reads in place of theirs."""
+    found, rules = dict[Selector, None](), [rule]
+    for one in rules:
+        try:
+            own = selectors(parse(one.expr))
+        except QueryError:
+            continue
+        for selector in own:
+            if recording := replica.recording_rules.get(selector.name):
+                rules += (other for other in recording if other not in rules)
+            else:
+                found[selector] = None
+    return list(found)
+
+
+def why_unknown(replica: Replica, rule: Rule) -> str:
+    """Why gxsim cannot tell whether *rule* would fire; empty where it can."""
+    if rule in replica.evaluated.unsupported:
+        return replica.evaluated.unsupported[rule]
+    return next(filter(None, (_why_unknown(replica, one) for one in scraped_selectors(replica, rule))), "")
+
+
+def _why_unknown(replica: Replica, selector: Selector) -> str:
+    name, store = selector.name, replica.scraped.store
+    if name in OF_PROMETHEUS:
+        return ""
+    if not name:
+        return "" if store.select(selector.matchers) else f"not simulated: the metrics of {selector}"
+    if cause := next(filter(None, (_by_pattern(one.not_simulated, name) for one in EXPORTERS)), ""):
+        return f"not simulated: {cause} ({name})"
+    if store.select(selector.matchers):
+        return ""
+    if not exporters_of(name):
+        return f"not simulated: the metric {name}"
+    targets = [target for target in replica.scraped.targets if _may_have(target, selector)]
+    if name.startswith(OF_ANY_PROGRAM) and (others := [one for one in targets if not _exposes(one, name)]):
+        return f"not simulated: {name} of the job {dict(others[0].labels).get('job', others[0].job.job_name)}"
+    return ""
+
+
+def exporters_of(name: str) -> list[Exporter]:
+    """The exporters that have the metric *name*."""
+    return [exporter for exporter in EXPORTERS if name in exporter.metrics]
+
+
+def _exposes(target: Target, name: str) -> bool:
+    return any(name in exporter.metrics for exporter in target.exporters)
+
+
+def is_exposed(replica: Replica, name: str) -> bool:
+    """Whether some target of *replica* has the metric *name*."""
+    return any(_exposes(target, name) for target in replica.scraped.targets)
+
+
+def _may_have(target: Target, selector: Selector) -> bool:
+    """Whether the labels of *target* allow series that *selector* selects."""
+    labels = dict(target.labels)
+    return all(one.matches(labels[one.name]) for one in selector.matchers if one.name in labels and one.name != NAME)
+
+
+def targets_of(replica: Replica, selector: Selector) -> list[Target]:
+    """The targets whose series *selector* may select."""
+    own = (one for one in replica.scraped.targets if selector.name == "up" or _exposes(one, selector.name))
+    return [target for target in own if _may_have(target, selector)]
+
+
+def assumptions_of(replica: Replica, rule: Rule) -> Iterator[Assumption]:
+    """What the series that *rule* reads rest on."""
+    for selector in scraped_selectors(replica, rule):
+        for exporter in dict.fromkeys(one for target in targets_of(replica, selector) for one in target.exporters):
+            if selector.name in exporter.metrics and (reason := _by_pattern(exporter.assumptions, selector.name)):
+                yield Assumption(selector.name, reason)
+
+
+def _by_pattern(texts: Mapping[str, str], name: str) -> str:
+    return next((text for pattern, text in texts.items() if fnmatchcase(name, pattern)), "")

@@ -1,0 +1,139 @@
+"""What the monitoring makes of each failure of a run, held against the same time without faults."""
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache, cached_property
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.model.alert_rules import Rule
+from gxsim.model.labels import Labels
+from gxsim.monitoring.corrections import Correction, correction_of
+from gxsim.monitoring.failures import Failure, Usual, cause_of, failures_of
+from gxsim.monitoring.known_metrics import scraped_selectors, why_unknown
+from gxsim.monitoring.silence import PROMETHEUS_AWAY, VALUE, Silence, why_silent
+from gxsim.monitoring.watch import Firing, Replica, Watch
+from gxsim.promql.syntax import Selector
+from gxsim.promql.vectors import QueryError
+
+MOST_EXPLAINED = 50  # failures of one run for which silent rules are looked into
+COMPARED = 16  # times of a failure at which series are held against those without it
+SHORTEST_S = 120.0  # of a failure as it is looked at: it takes a scrape and an evaluation to show
+
+Samples = Mapping[Labels, bytes]
+
+
+class Outcome(NamedTuple):
+    """The *firings* that are due to a *failure*, and the *silences* of other rules whose series it changes.
+
+    *corrected_s* is when the correction of a rule first fires for it. Rules are positions in ``alerting_rules``.
+    *away* says that no Prometheus runs for most of it.
+    """
+
+    failure: Failure
+    firings: tuple[Firing, ...]
+    silences: Mapping[int, Silence]
+    corrected_s: Mapping[int, float]
+    away: str = ""
+
+
+class Calm:
+    """A *watch* of a run without faults, against which those of runs with faults are held."""
+
+    def __init__(self, watch: Watch):
+        self.watch = watch
+        self._replicas = {at: own[0] for at, rule in enumerate(watch.rules) if (own := watch.replicas_of(rule))}
+        self._samples = cache(_samples)
+
+    @cached_property
+    def unknown(self) -> Mapping[int, str]:
+        """Why gxsim cannot tell of some rules whether they would fire."""
+        whys = ((at, why_unknown(replica, self.watch.rules[at])) for at, replica in self._replicas.items())
+        return {at: why for at, why in whys if why}
+
+    @cached_property
+    def firings(self) -> list[Firing]:
+        """The alerts that fire while nothing fails, but for those that only miss series which are not simulated."""
+        rules = self.watch.rules
+        missing = {at for at in self.unknown if "absent" in rules[at].expr or "unless" in rules[at].expr}
+        return [firing for firing in self.watch.firings if firing.rule not in missing]
+
+    @cached_property
+    def corrections(self) -> Mapping[int, Correction]:
+        found = ((at, correction_of(replica, self.watch.rules[at])) for at, replica in self._replicas.items())
+        return {at: correction for at, correction in found if correction}
+
+    @cached_property
+    def corrected_firings(self) -> list[Firing]:
+        """What the corrections fire while nothing fails."""
+        return self.watch.tried(self._corrected_rules)
+
+    def silence(self, rule: int) -> Silence | None:
+        """Why *rule* does not fire in this run; None where no replica evaluates it."""
+        if rule not in self._replicas:
+            return None
+        return why_silent(self._replicas[rule], self.watch.rules[rule], 0.0, self.watch.run.timeline.horizon_s)
+
+    def outcomes(self, watch: Watch) -> list[Outcome]:
+        """That of each failure of *watch*, whose run has the same start and horizon."""
+        failures = failures_of(watch.run)
+        fired = _by_cause(watch, watch.firings, failures, self._usual[0])
+        corrected = _by_cause(watch, watch.tried(self._corrected_rules), failures, self._usual[1])
+        outcomes = []
+        for position, (failure, own, others) in enumerate(zip(failures, fired, corrected, strict=True)):
+            corrected_s = {firing.rule: firing.firing_s for firing in reversed(others)}
+            outcome = Outcome(failure, tuple(own), {}, corrected_s)
+            outcomes.append(self._explained(watch, outcome) if position < MOST_EXPLAINED else outcome)
+        return outcomes
+
+    @cached_property
+    def _corrected_rules(self) -> Mapping[Rule, Rule]:
+        return {self.watch.rules[at]: correction.rule for at, correction in self.corrections.items()}
+
+    @cached_property
+    def _usual(self) -> tuple[Usual, Usual]:
+        return Usual(self.watch, self.watch.firings), Usual(self.watch, self.corrected_firings)
+
+    def _explained(self, watch: Watch, outcome: Outcome) -> Outcome:
+        failure, horizon_s = outcome.failure, watch.run.timeline.horizon_s
+        span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + SHORTEST_S))
+        firing = {one.rule for one in watch.firings if one.firing_s < span_s[1] and span_s[0] < one.ended_s}
+        firing |= {one.rule for one in outcome.firings}
+        samples, silences = cache(_samples), dict[int, Silence]()
+        for at in sorted(self._replicas.keys() - firing) if span_s[0] < span_s[1] else ():
+            rule = watch.rules[at]
+            replicas = watch.replicas_of(rule)
+            if at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas):
+                found = min((why_silent(one, rule, *span_s) for one in replicas), key=lambda one: one.rank)
+                is_corrected = found.cause == VALUE and at in outcome.corrected_s
+                silences[at] = found._replace(why=self.corrections[at].problem, distance=0.0) if is_corrected else found
+        aways = [one.why for one in silences.values() if one.cause == PROMETHEUS_AWAY]
+        return outcome._replace(silences=silences, away=aways[0] if aways and len(aways) == len(silences) else "")
+
+    def _differs(
+        self, rule: int, replica: Replica, span_s: tuple[float, float], samples: Callable[..., Samples]
+    ) -> bool:
+        """Whether a series that *rule* reads is another one on *replica* than without faults."""
+        calm = self._replicas[rule]
+        own = scraped_selectors(calm, self.watch.rules[rule])
+        return any(samples(replica, one, *span_s) != self._samples(calm, one, *span_s) for one in own)
+
+
+def _samples(replica: Replica, selector: Selector, from_s: float, to_s: float) -> Samples:
+    """What *selector* gives at some times, which lie closer together at first."""
+    times_s = from_s + (to_s - from_s) * np.linspace(0, 1, COMPARED + 1)[1:] ** 2
+    try:
+        vectors = replica.engine.evaluate(selector, np.unique([*map(replica.run.unix_ms, times_s.tolist())]))
+    except QueryError:
+        return {}
+    values = np.where(vectors.present, vectors.values, math.nan).astype(np.float32)  # but for rounding
+    return {labels: values[row].tobytes() for row, labels in enumerate(vectors.labels) if vectors.present[row].any()}
+
+
+def _by_cause(watch: Watch, firings: Sequence[Firing], failures: Sequence[Failure], usual: Usual) -> list[list[Firing]]:
+    by_cause: list[list[Firing]] = [[] for _ in failures]
+    for firing in firings:
+        if not usual.has(watch.run, firing) and (cause := cause_of(firing, failures)) is not None:
+            by_cause[cause].append(firing)
+    return by_cause

@@ -1,0 +1,255 @@
+"""Why an alerting rule does not fire: the part of its expression that gives nothing, or what ends its wait."""
+
+import math
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.model.alert_rules import Rule
+from gxsim.model.labels import NAME, Labels
+from gxsim.monitoring.activation import Activation
+from gxsim.monitoring.known_metrics import exporters_of, is_exposed, scraped_selectors
+from gxsim.monitoring.watch import Replica
+from gxsim.promql.series import Bools, Ints
+from gxsim.promql.syntax import COMPARISONS, Binary, Call, Expression, Range, Selector, Subquery, children, parse
+from gxsim.promql.templates import uses_value
+from gxsim.promql.vectors import QueryError, Vectors
+from gxsim.units import human_duration, listed
+
+# From the cause that is nearest to firing to the farthest
+CAUSES = ERROR, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, PROMETHEUS_AWAY = (
+    "error",
+    "for too long",
+    "value",
+    "series ends",
+    "no match",
+    "no series",
+    "Prometheus away",
+)
+DENSE = 120  # evaluations from the beginning of a failure that are looked at, and as many over the rest of it
+LONGEST_PART = 60  # characters of an expression within a sentence
+MATCHERS = re.compile(r'(?<=\w)\{(?:"(?:\\.|[^"\\])*"|[^}"])*\}')
+MIRRORED = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
+
+
+class Silence(NamedTuple):
+    """One of ``CAUSES``, and the clause that says *why*; of two with one cause the smaller *distance* is nearer."""
+
+    cause: str
+    why: str
+    distance: float = 0.0
+
+    @property
+    def rank(self) -> tuple[int, float]:
+        return CAUSES.index(self.cause), self.distance
+
+
+def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Silence:
+    """Why *rule* does not fire on *replica* between these times of its run."""
+    if rule in replica.evaluated.errors:
+        return Silence(ERROR, f"Prometheus cannot evaluate it: {replica.evaluated.errors[rule]}")
+    times_s = _times_s(replica, rule, from_s, to_s)
+    runs = _runs(replica, times_s)
+    if runs.mean() < 0.5:
+        return _away(replica, from_s, to_s)
+    look = _Look(replica, np.array([*map(replica.run.unix_ms, times_s[runs].tolist())]), replica.run.unix_ms(from_s))
+    span_ms = replica.run.unix_ms(from_s), replica.run.unix_ms(to_s)
+    pending = [one for one in replica.activations.get(rule, ()) if span_ms[0] <= one.pending_ms <= span_ms[1]]
+    pending = [one for one in pending if one.firing_ms is None]
+    try:
+        if pending:
+            return _why_not_long_enough(look, rule, pending)
+        return _about_whole(look.why_empty(whole := parse(rule.expr)), whole)
+    except QueryError as error:
+        return Silence(ERROR, f"Prometheus cannot evaluate it: {error}")
+
+
+def _about_whole(silence: Silence | None, whole: Expression) -> Silence:
+    """*silence* without the text of what the rule itself compares."""
+    if silence is None:
+        return Silence(FOR_TOO_LONG, "it holds only between two evaluations", 1.0)
+    if (
+        silence.cause == VALUE
+        and isinstance(whole, Binary)
+        and silence.why.startswith(left := f"{_short(whole.left)} ")
+    ):
+        return silence._replace(why=f"its value {silence.why.removeprefix(left)}")
+    return silence
+
+
+def _times_s(replica: Replica, rule: Rule, from_s: float, to_s: float) -> np.ndarray:
+    dense_s = min(to_s, from_s + DENSE * replica.interval_s(rule))
+    return np.union1d(np.linspace(from_s, dense_s, DENSE + 1)[1:], np.linspace(dense_s, to_s, DENSE * (dense_s < to_s)))
+
+
+def _runs(replica: Replica, times_s: np.ndarray) -> Bools:
+    """(times,) whether the Prometheus of *replica* runs."""
+    lives_s = np.array(replica.scraped.lives_s, float).reshape(-1, 2)
+    return np.asarray(((lives_s[:, :1] <= times_s) & (times_s < lives_s[:, 1:])).any(axis=0))
+
+
+def _away(replica: Replica, from_s: float, to_s: float) -> Silence:
+    running_s = sum(max(0.0, min(end_s, to_s) - max(start_s, from_s)) for start_s, end_s in replica.scraped.lives_s)
+    away_s = to_s - from_s - running_s
+    return Silence(PROMETHEUS_AWAY, f"Prometheus {replica.scraped.name} does not run for {human_duration(away_s)}")
+
+
+def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation]) -> Silence:
+    end_ms = look.replica.run.unix_ms(look.replica.run.timeline.horizon_s)
+
+    def held_s(one: Activation) -> float:
+        return ((end_ms if one.ended_ms is None else one.ended_ms - one.interval_ms) - one.pending_ms) / 1000
+
+    longest = max(pending, key=held_s)
+    wait, distance = f"for: {human_duration(rule.for_s)}", 1 - held_s(longest) / rule.for_s if rule.for_s else 0.0
+    if changing := [name for name, text in rule.labels.items() if uses_value(text)]:
+        return Silence(FOR_TOO_LONG, f"the label {changing[0]} has the value, so each change begins {wait} anew")
+    if longest.ended_ms is None:
+        return Silence(FOR_TOO_LONG, f"it is still pending when the run ends, and has {wait}", distance)
+    if longest.is_cut_off:
+        return Silence(PROMETHEUS_AWAY, f"Prometheus {look.replica.scraped.name} stops before {wait} has passed")
+    if ended := look.ended_series(rule, longest.series):
+        return ended
+    held = f"for {human_duration(held_s(longest))} at most" if held_s(longest) > 0 else "at single evaluations"
+    return Silence(FOR_TOO_LONG, f"it holds {held}, and has {wait}", distance)
+
+
+class _Look:
+    """Parts of expressions on *replica* at *times_ms*, which follow the beginning of a failure at *from_ms*."""
+
+    def __init__(self, replica: Replica, times_ms: Ints, from_ms: int):
+        self.replica, self._times_ms, self._from_ms = replica, times_ms, from_ms
+        self._entered = set[Rule]()
+
+    def why_empty(self, part: Expression) -> Silence | None:
+        """Why *part* gives nothing at any of the times; None where it gives something."""
+        if isinstance(part, Range | Subquery):
+            return None if self._has_any(Call("count_over_time", (part,))) else self.why_empty(children(part)[0])
+        if self._has_any(part):
+            return None
+        if isinstance(part, Selector):
+            return self._why_no_series(part)
+        if isinstance(part, Call) and part.function.startswith("absent"):
+            return Silence(VALUE, f"{_short(part.arguments[0])} is never absent", math.inf)
+        needed = children(part)[:1] if isinstance(part, Binary) and part.operator == "unless" else children(part)
+        if causes := [cause for cause in map(self.why_empty, needed) if cause]:
+            return min(causes, key=lambda cause: cause.rank)
+        return self._why_no_result(part) if isinstance(part, Binary) else _too_few_samples(part)
+
+    def ended_series(self, rule: Rule, labels: Labels) -> Silence | None:
+        """That the series ends from which *rule* made the alert with *labels*; None where it goes on."""
+        own = dict(labels)
+        for selector in scraped_selectors(self.replica, rule):
+            vectors = self._evaluate(selector, with_beginning=True)
+            rows = [row for row, each in enumerate(vectors.labels) if _agree(each, own) and vectors.present[row].any()]
+            if rows and vectors.present[rows].any(axis=0).mean() < 0.5:
+                return _ends(selector)
+        return None
+
+    def _evaluate(self, part: Expression, *, with_beginning: bool = False) -> Vectors:
+        times_ms = np.append(self._from_ms, self._times_ms) if with_beginning else self._times_ms
+        return self.replica.engine.evaluate(part, times_ms)
+
+    def _has_any(self, part: Expression) -> bool:
+        return not _is_vector(part) or bool(self._evaluate(part).present.any())
+
+    def _why_no_series(self, selector: Selector) -> Silence:
+        name, store = selector.name, self.replica.scraped.store
+        if self._evaluate(selector, with_beginning=True).present.any():
+            return _ends(selector)
+        if series := store.named(name):
+            return _why_not_selected(selector, [dict(one.labels) for one in series])
+        for rule in (rule for rule in self.replica.recording_rules.get(name, ()) if rule not in self._entered):
+            self._entered.add(rule)
+            if cause := self.why_empty(parse(rule.expr)):
+                return cause
+        if (exporters := exporters_of(name)) and not is_exposed(self.replica, name):
+            return Silence(NO_SERIES, f"no series: Prometheus scrapes no {exporters[0].name}, which has {name}")
+        return Silence(NO_SERIES, f"no series of {_short(selector)}")
+
+    def _why_no_result(self, part: Binary) -> Silence:
+        if part.operator == "unless":
+            return Silence(NO_MATCH, f"unless {_short(part.right)} removes all that it finds")
+        left, right = self._evaluate(part.left), self._evaluate(part.right)
+        if part.operator in COMPARISONS and (left.is_scalar or right.is_scalar):
+            if left.is_scalar:
+                part = replace(
+                    part, left=part.right, right=part.left, operator=MIRRORED.get(part.operator, part.operator)
+                )
+                left, right = right, left
+            return self._series_that_end(part, right) or _nearest_value(part, left, right)
+        if part.operator in COMPARISONS and self._has_any(replace(part, is_bool=True)):
+            return Silence(VALUE, f"{_short(part.left)} is never {part.operator} {_short(part.right)}", math.inf)
+        return Silence(NO_MATCH, f"no series of {_short(part.left)} matches one of {_short(part.right)}")
+
+    def _series_that_end(self, comparison: Binary, bound: Vectors) -> Silence | None:
+        """That series end where *comparison* waits for 0, or that all of them do; None where they go on."""
+        vectors = self._evaluate(comparison.left, with_beginning=True)
+        waits_for_0 = (comparison.operator, bound.values[0, 0]) in (("==", 0), ("<=", 0), ("<", 1), ("!=", 1))
+        counts = vectors.present.sum(axis=0)
+        is_less = counts < counts[0] if waits_for_0 else counts == 0
+        return _ends(comparison.left) if counts[0] and is_less.mean() > 0.5 else None
+
+
+def _is_vector(part: Expression) -> bool:
+    """Whether *part* can be empty; a number or a text cannot."""
+    return isinstance(part, Selector | Call) or bool(children(part))
+
+
+def _agree(labels: Labels, others: dict[str, str]) -> bool:
+    return all(others.get(name, value) == value for name, value in labels if name != NAME)
+
+
+def _ends(part: Expression) -> Silence:
+    if isinstance(part, Selector) and part.name == "up":
+        return Silence(SERIES_ENDS, "the target disappears from discovery, so that up has no series in place of 0")
+    return Silence(SERIES_ENDS, f"the series of {_short(part)} ends with its target or its object")
+
+
+def _too_few_samples(part: Expression) -> Silence:
+    if any(isinstance(child, Range | Subquery) for child in children(part)):
+        return Silence(NO_SERIES, f"the window of {_short(part)} has fewer than two samples")
+    return Silence(NO_MATCH, f"{_short(part)} gives nothing")
+
+
+def _why_not_selected(selector: Selector, series: Sequence[dict[str, str]]) -> Silence:
+    """The first matcher of *selector* that none of the *series* of its metric passes."""
+    for matcher in selector.matchers:
+        if not (passed := [labels for labels in series if matcher.matches(labels.get(matcher.name, ""))]):
+            values = sorted({labels[matcher.name] for labels in series if matcher.name in labels})
+            there = f"only {listed(values, 3)}" if values else f"nor any label {matcher.name}"
+            return Silence(NO_SERIES, f"no series of {selector.name} has {matcher}, {there}")
+        series = passed
+    return Silence(NO_SERIES, f"no series of {_short(selector)} at that time")
+
+
+def _nearest_value(comparison: Binary, vectors: Vectors, bound: Vectors) -> Silence:
+    """How near the left side of *comparison* comes to the *bound* on its right."""
+    threshold, values = float(bound.values[0, -1]), vectors.values[vectors.present]
+    wanted = f"never {comparison.operator} {number(threshold)}"
+    if not len(values := values[~np.isnan(values)]):
+        return Silence(VALUE, f"{_short(comparison.left)} is NaN, {wanted}", math.inf)
+    low, high = float(values.min()), float(values.max())
+    if low == high:
+        nearest, words = low, f"stays at {number(low)}"
+    elif comparison.operator in MIRRORED:
+        is_low = comparison.operator.startswith(">")
+        nearest, words = (high, f"is {number(high)} at most") if is_low else (low, f"is {number(low)} at least")
+    else:
+        nearest, words = float(values[np.abs(values - threshold).argmin()]), f"is {number(low)} to {number(high)}"
+    return Silence(VALUE, f"{_short(comparison.left)} {words}, {wanted}", abs(nearest - threshold))
+
+
+def number(value: float) -> str:
+    """A value of a series in three figures, or all of them before the point."""
+    return f"{value:,.0f}" if 1000 <= abs(value) < 1e15 else f"{value:.3g}".replace("inf", "Inf")
+
+
+def _short(part: Expression) -> str:
+    """*part* as PromQL, without its matchers or its end where it is long."""
+    text = str(part)
+    text = text if len(text) <= LONGEST_PART else MATCHERS.sub("", text)
+    return text if len(text) <= LONGEST_PART else f"{text[:LONGEST_PART]}…"

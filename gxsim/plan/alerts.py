@@ -1,0 +1,132 @@
+"""Which alert fires after which failure, and who is notified: the function behind ``gxsim alerts``."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any
+
+import numpy as np
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.case import Case
+from gxsim.loader.monitoring_setup import is_read_for_alerts
+from gxsim.model.expectation import OF_ALERTS
+from gxsim.model.limits import TIMES, at_most
+from gxsim.model.notes import ASSUMED, Note
+from gxsim.monitoring.alert_tables import alert_tables
+from gxsim.monitoring.outcomes import MOST_EXPLAINED, Outcome
+from gxsim.observe.answer import Answer, by_name
+from gxsim.observe.expectations import Verdict, judge
+from gxsim.observe.scope import scope_of
+from gxsim.observe.table import Table
+from gxsim.plan import standard_failures as standard
+from gxsim.plan.standard_failures import StandardFailure, standard_failures
+from gxsim.progress import SIMULATE, step
+from gxsim.study.alert_runs import AlertRuns
+from gxsim.study.beginning import Beginning, beginning
+from gxsim.study.case import Input, case_of
+from gxsim.study.each_loss import for_each_loss
+from gxsim.study.play import Start
+
+MOST_PODS_IN_MATRIX = 1_000_000 * TIMES  # failures times the pods of the cluster
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Alerting(Answer):
+    """The alerts of a scenario, or of the standard failures; ``kinds`` then has the kind of each by its name.
+
+    ``verdicts`` are those on the expectations ``fires`` and ``notified`` of the scenario.
+    """
+
+    alerts: Table
+    alert_failures: Table
+    silent_rules: Table
+    alert_rules: Table
+    receivers: Table
+    beginning: Beginning
+    case: Case = field(repr=False)
+    horizon_s: float
+    verdicts: tuple[Verdict, ...] = ()
+    kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
+
+    @property
+    def passed(self) -> bool:
+        """Whether every expectation holds."""
+        return all(verdict.holds for verdict in self.verdicts)
+
+
+def alerts(
+    paths: Input,
+    *,
+    matrix: bool | None = None,
+    seed: int | None = None,
+    namespace: str = "",
+    prometheus_version: int | None = None,
+    node_shapes: str | Sequence[str] = (),
+    variables: Mapping[str, str] | None = None,
+    strict: bool = False,
+) -> Alerting:
+    """Which alerts of the input fire for the faults of its Scenario, when, and which receivers are notified.
+
+    With *matrix*, or without a Scenario, the standard failures are played one by one instead: each node, zone, workload
+    and part of the control plane for an hour; with *namespace* those of its workloads and their nodes.
+    *prometheus_version*, 2 or 3, takes the place of that of the input. The other arguments are as for ``run``.
+    Raises ScenarioError.
+    """
+    case = case_of(paths, node_shapes, variables, strict=strict).with_seed(seed)
+    case.check_names(*case.scenario.data_plane)
+    scope_of(case, namespace)  # raises for one that the input lacks
+    with case.located():
+        is_matrix = case.document is None if matrix is None else matrix
+        runs = AlertRuns(Start(case), standard.HORIZON_S if is_matrix else case.scenario.horizon_s, prometheus_version)
+        if is_matrix:
+            return _of_standard_failures(runs, namespace)
+        with step(SIMULATE, "alerts"):
+            outcomes = runs.outcomes(runs.run(case.scenario.faults)) if case.scenario.faults else []
+            tables: dict[str, Any] = by_name(*alert_tables(runs.calm, outcomes))
+        verdicts = judge(case.scenario.expect, tables, measures=OF_ALERTS)
+    reason = f"why they are silent is looked into for the first {MOST_EXPLAINED} failures"
+    notes = [Note(category=ASSUMED, subject="silent rules", reason=reason, first=True)] * (
+        len(outcomes) > MOST_EXPLAINED
+    )
+    return Alerting(
+        **tables,
+        beginning=_beginning(runs).with_notes(notes),
+        case=case,
+        horizon_s=runs.horizon_s,
+        verdicts=verdicts,
+    )
+
+
+def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
+    start = runs.start
+    failures = standard_failures(start.settled, namespace)
+    if (pods := int(np.count_nonzero(start.state.pod_active))) * len(failures) > MOST_PODS_IN_MATRIX:
+        problem = (
+            f"{len(failures):,} failures of {pods:,} pods are too many: gxsim plays {at_most(MOST_PODS_IN_MATRIX)} "
+            "failures times pods; name a namespace, or write a Scenario"
+        )
+        raise ScenarioError(Argument("namespace"), problem)
+    outcomes = for_each_loss(partial(_outcome, runs), failures, "failures")
+    tables: dict[str, Any] = by_name(*alert_tables(runs.calm, outcomes, is_matrix=True))
+    return Alerting(
+        **tables,
+        beginning=_beginning(runs),
+        case=start.case,
+        horizon_s=runs.horizon_s,
+        kinds={failure.name: failure.kind for failure in failures},
+    )
+
+
+def _outcome(runs: AlertRuns, failure: StandardFailure) -> Outcome:
+    outcome = runs.outcomes(runs.run(failure.faults))[0]
+    return outcome._replace(failure=outcome.failure._replace(name=failure.name, subjects=frozenset()))
+
+
+def _beginning(runs: AlertRuns) -> Beginning:
+    """Without the notes that other commands have on what only alerts read."""
+    case = runs.start.case
+    unmodelled = tuple(one for one in case.cluster.unmodelled if not is_read_for_alerts(one.note))
+    notes = tuple(note for note in case.notes if not is_read_for_alerts(note))
+    case = replace(case, cluster=replace(case.cluster, unmodelled=unmodelled), notes=notes)
+    return beginning(case, runs.start.state).with_notes(runs.notes)

@@ -1,0 +1,176 @@
+"""The answer of ``alerts`` in sentences: what fires for a failure, who is notified, and what stays silent."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from gxsim.monitoring.alert_tables import ALWAYS, FIRES, NEVER, UNKNOWN, VERDICTS, WITHOUT_NEED
+from gxsim.monitoring.silence import ERROR, FOR_TOO_LONG, SERIES_ENDS
+from gxsim.plan.alerts import Alerting
+from gxsim.report.advice_text import AdviceList
+from gxsim.report.words import counted, duration, listed
+
+Row = Mapping[str, Any]
+MOST_NAMED = 3
+MOST_LINES = 5  # of one kind
+VERDICT_WORDS = {
+    FIRES: "{} fire{s} for a failure",
+    WITHOUT_NEED: "{} fire{s} without need",
+    NEVER: "{} never fire{s}",
+    UNKNOWN: "{} cannot be judged",
+    ALWAYS: "{} always fire{s}",
+}
+
+
+def sentences(answer: Alerting) -> Iterator[str]:
+    """What fires for the failures, and whether the expectations hold."""
+    failures = list(answer.alert_failures.rows())
+    if not failures:
+        needless = _names(answer, WITHOUT_NEED)
+        fires = f"{listed(needless, MOST_NAMED)} {_verb(needless, 'fire')}" if needless else "no alert fires"
+        yield f"Nothing fails in the {duration(answer.horizon_s)} of this scenario, and {fires}."
+    elif answer.kinds or len(failures) > 1:
+        yield _of_all(failures, "standard failure" if answer.kinds else "failure")
+    else:
+        yield _of_one(answer, failures[0])
+    if answer.kinds:
+        yield _of_rules(answer)
+    if failed := [one for one in answer.verdicts if not one.holds]:
+        texts = [f"{one.expectation.text} ({one.why_unknown or f'it is {one.observed_text}'})" for one in failed]
+        yield f"{len(failed)} of {counted(len(answer.verdicts), 'expectation')} failed: {listed(texts)}."
+    elif answer.verdicts:
+        yield f"All {len(answer.verdicts)} expectations hold." if answer.verdicts[1:] else "The expectation holds."
+
+
+def lines(answer: Alerting) -> Iterator[str]:
+    """Each of several failures, then what an operator would not expect."""
+    failures = list(answer.alert_failures.rows())
+    if answer.kinds:
+        yield from _unseen_outages(failures)
+    else:
+        yield from _at_most((_of_one(answer, one) for one in failures if failures[1:]), "failure")
+        yield from _at_most(_silent(answer), "silent rule")
+    yield from _at_most(_not_notified(answer), "alert that is not sent")
+    if outlasting := list(dict.fromkeys(row["alert"] for row in answer.alerts.rows() if row["outlasts"])):
+        yield f"Still firing at the end of the run, although the failure has ended: {listed(outlasting, MOST_NAMED)}."
+    if failures and (needless := _names(answer, WITHOUT_NEED)):
+        yield f"Firing while nothing fails: {listed(needless, MOST_NAMED)}."
+    if unknown := _names(answer, UNKNOWN):
+        what = f"{counted(len(unknown), 'rule')} {_verb(unknown, 'read')} what is not simulated"
+        yield f"Unknown: {what} ({listed(unknown, MOST_NAMED)})."
+
+
+def corrections(answer: Alerting, *, verbose: bool) -> list[AdviceList]:
+    """For each broken rule what is wrong, what that changes in the same runs, and what to write.
+
+    Of a scenario, and without *verbose*, only the rules that fail in it.
+    """
+    broken = [rule for rule in answer.alert_rules.rows() if rule["problem"]]
+    shown = [rule for rule in broken if verbose or answer.kinds or _gain(rule)]
+    items = [(f"{rule['alert']}: {rule['problem']}.{_gain(rule)}", [rule["corrected"]]) for rule in shown]
+    if others := [rule["alert"] for rule in broken if rule not in shown]:
+        items.append(
+            (f"With -v: the correction of {listed(others, MOST_NAMED + 1)}, which changes nothing in this run.", [])
+        )
+    return [AdviceList("Corrected rules:", items, is_shell=False)] * bool(items)
+
+
+def _gain(rule: Row) -> str:
+    """What the correction of *rule* does otherwise, as a sentence; empty where it does the same."""
+    gains = []
+    if rule["corrected_failures"] != rule["failures"]:
+        gains.append(f"fires for {counted(rule['corrected_failures'], 'failure')} in place of {rule['failures']}")
+    if rule["corrected_without_need"] != (rule["verdict"] == WITHOUT_NEED):
+        gains.append(f"{'fires' if rule['corrected_without_need'] else 'is silent'} while nothing fails")
+    return f" Corrected, it {' and '.join(gains)}." * bool(gains)
+
+
+def _verb(names: Sequence[str], verb: str) -> str:
+    return verb + "s" * (len(names) == 1)
+
+
+def _names(answer: Alerting, verdict: str) -> list[str]:
+    return list(dict.fromkeys(rule["alert"] for rule in answer.alert_rules.rows() if rule["verdict"] == verdict))
+
+
+def _at_most(texts: Iterable[str], noun: str) -> Iterator[str]:
+    all_texts = list(dict.fromkeys(texts))
+    yield from all_texts[:MOST_LINES]
+    if more := len(all_texts[MOST_LINES:]):
+        yield f"With -v: {more} more of this kind ({noun})."
+
+
+def _is_unsent(failure: Row) -> bool:
+    return failure["notified_after_s"] is None and not failure["is_unknown"]
+
+
+def _of_all(failures: Sequence[Row], noun: str) -> str:
+    seen, sent = (sum(row[column] is not None for row in failures) for column in ("fires_after_s", "notified_after_s"))
+    if not seen:
+        return f"No alert fires for any of the {counted(len(failures), noun)}."
+    fires = f"An alert fires for {seen} of {counted(len(failures), noun)}"
+    if unknown := next((row for row in failures if row["is_unknown"]), None):
+        return f"{fires}; who is notified is unknown: {unknown['why_not']}."
+    return f"{fires}; a notification is sent for {'each' if sent == seen else sent or 'none'} of these."
+
+
+def _of_rules(answer: Alerting) -> str:
+    counts = Counter(answer.alert_rules.columns["verdict"])
+    parts = [VERDICT_WORDS[one].format(counts[one], s="s" * (counts[one] == 1)) for one in VERDICTS if counts[one]]
+    broken = sum(map(bool, answer.alert_rules.columns["problem"]))
+    corrected = f"; {broken} {'has' if broken == 1 else 'have'} a correction" * bool(broken)
+    return f"Of {counted(len(answer.alert_rules), 'rule')}, {listed(parts, len(parts))}{corrected}."
+
+
+def _of_one(answer: Alerting, failure: Row) -> str:
+    """``After node-stop of worker-2, NodeDown fires in 6m10s; pager is notified after 6m40s.``"""
+    if not failure["alerts"]:
+        is_said = any(row["from_s"] == failure["from_s"] for row in _worth_a_line(answer))
+        why = "" if is_said else f": {failure['why_not']}"
+        return f"No alert fires for the {failure['failure']}{why}."
+    more = f", and {counted(len(failure['alerts']) - 1, 'more alert')} later" * bool(failure["alerts"][1:])
+    fires = f"{failure['alerts'][0]} fires {duration(failure['fires_after_s'])} after the {failure['failure']}{more}"
+    if failure["notified_after_s"] is not None:
+        return f"{fires}; {failure['receiver']} is notified after {duration(failure['notified_after_s'])}."
+    outcome = "who is notified is unknown" if failure["is_unknown"] else "it is never sent"
+    return f"{fires}; {outcome}: {failure['why_not']}."
+
+
+def _worth_a_line(answer: Alerting) -> Iterator[Row]:
+    """The silent rules that were meant for their failure: they nearly fire, or fire once they are corrected."""
+    rules = {rule["alert"]: rule["verdict"] for rule in answer.alert_rules.rows()}
+    unseen = {row["from_s"] for row in answer.alert_failures.rows() if not row["alerts"]}
+    for row in answer.silent_rules.rows():
+        is_near = row["cause"] in (ERROR, FOR_TOO_LONG) or (row["cause"] == SERIES_ENDS and row["from_s"] in unseen)
+        if rules[row["alert"]] != UNKNOWN and (is_near or row["corrected_after_s"] is not None):
+            yield row
+
+
+def _silent(answer: Alerting) -> Iterator[str]:
+    never = set(_names(answer, NEVER))
+    for row in _worth_a_line(answer):
+        how = "never fires" if row["alert"] in never else f"stays silent for the {row['failure']}"
+        yield f"{row['alert']} {how}: {row['why']}."
+
+
+def _not_notified(answer: Alerting) -> Iterator[str]:
+    """Alerts that a receiver of their routes is not notified of, by the reason; those of the sentences are left out."""
+    said = () if answer.kinds else {row["why_not"] for row in answer.alert_failures.rows()}
+    alerts = dict[tuple[str, str], dict[str, None]]()
+    for row in (row for row in answer.alerts.rows() if row["notifications"] is not None):
+        if row["failure"] and row["notified_after_s"] is None and row["why_not"] and row["why_not"] not in said:
+            alerts.setdefault((row["receiver"], row["why_not"]), {})[row["alert"]] = None
+    for (receiver, why), names in alerts.items():
+        yield f"{receiver or 'A receiver'} is not notified of {listed([*names], MOST_NAMED)}: {why}."
+
+
+def _unseen_outages(failures: Sequence[Row]) -> Iterator[str]:
+    outages = sorted((row for row in failures if row["services"]), key=lambda row: -len(row["services"]))
+    if unseen := [row["failure"] for row in outages if not row["alerts"]]:
+        yield f"A Service fails and no alert fires in {_some(unseen)}."
+    if unsent := [row["failure"] for row in outages if row["alerts"] and _is_unsent(row)]:
+        yield f"A Service fails, an alert fires, and no notification is sent in {_some(unsent)}."
+
+
+def _some(failures: Sequence[str]) -> str:
+    return f"{counted(len(failures), 'failure')}: {listed(failures, MOST_NAMED + 1)}"

@@ -1,0 +1,205 @@
+"""What ``alerts`` shows."""
+
+from collections.abc import Iterator, Sequence
+
+from gxsim.model.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_LOSS, ABOUT_OUTAGES
+from gxsim.monitoring.alert_tables import ALERTS, FAILURES, FIRES, NEVER, RULES, SILENT, VERDICTS, WITHOUT_NEED
+from gxsim.plan import standard_failures as standard
+from gxsim.plan.alerts import Alerting
+from gxsim.report.alert_words import Row, corrections, lines, sentences
+from gxsim.report.answer import Answer
+from gxsim.report.document import tables_document
+from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.junit import Check
+from gxsim.report.words import counted, duration, listed
+
+MOST_RULES = 20  # that are all shown without -v
+MOST_COLUMNS = 8  # of the matrix, one for each alert
+TONES: dict[str, Tone] = {FIRES: "good", WITHOUT_NEED: "bad", NEVER: "warn"}
+
+
+def alerts_answer(answer: Alerting, *, verbose: bool = False) -> Answer:
+    """The matrix of the standard failures, or the alerts of a scenario; then the verdict on each rule."""
+    first = _matrix_grid if answer.kinds else _alerts_grid
+    return Answer(
+        sentences=[*sentences(answer)],
+        lines=[*lines(answer)],
+        grids=lambda: [
+            grid for grid in (first(answer, verbose=verbose), _rules_grid(answer, verbose=verbose)) if grid.rows
+        ],
+        details=lambda: [
+            _failures_grid(answer),
+            _silent_grid(answer),
+            *([_alerts_grid(answer, verbose=False)] if answer.kinds else []),
+        ],
+        advice=corrections(answer, verbose=verbose),
+        closing=[*_closing(answer)],
+        main_table=FAILURES.name if answer.kinds else ALERTS.name,
+        document=lambda: tables_document("AlertsResult", answer.tables.values(), passed=answer.passed),
+        beginning=answer.beginning,
+        about=(ABOUT_NODE_LOSS, ABOUT_CONTROL_PLANE, *ABOUT_OUTAGES),
+        is_of_namespace=bool(answer.kinds),
+    )
+
+
+def alerts_checks(answer: Alerting) -> list[Check]:
+    """A test case of JUnit for each expectation; without any, one that is skipped."""
+    if not answer.verdicts:
+        reason = "no expectation such as fires(NAME) <= 10m was judged"
+        return [Check(group=answer.case.scenario.name, name="expectations", skipped=reason)]
+    return [
+        Check(
+            group=answer.case.scenario.name,
+            name=one.expectation.text,
+            failure="" if one.holds else one.why_unknown or f"it is {one.observed_text}",
+            detail=f"observed: {one.observed_text}",
+        )
+        for one in answer.verdicts
+    ]
+
+
+def _closing(answer: Alerting) -> Iterator[str]:
+    if answer.kinds:
+        yield (
+            f"Each failure lasts {duration(standard.DURATION_S)}. In a crash loop is one pod of a workload, or each of "
+            "a StatefulSet in turn. No standard failure fills memory or a disk, or adds load; a Scenario can."
+        )
+        return
+    if not len(answer.alert_failures):
+        yield "--matrix plays the standard failures: each node, zone, workload and part of the control plane."
+    if others := len(answer.case.scenario.expect) - len(answer.verdicts):
+        yield f"Not judged: {counted(others, 'expectation')} on other things than alerts; gxsim run judges all."
+
+
+def _first_of(names: Sequence[str]) -> str:
+    return names[0] + f" and {len(names) - 1} more" * bool(names[1:])
+
+
+def _latest(rows: Sequence[Row], column: str) -> str:
+    return duration(max((one[column] for one in rows if one[column] is not None), default=None))
+
+
+def _span(values_s: Sequence[float | None]) -> str:
+    """``5m30s``, or ``5m30s–7m`` where *values_s* differ."""
+    known = sorted(value for value in values_s if value is not None)
+    return "–".join(dict.fromkeys(map(duration, known[:1] + known[-1:]))) or "–"
+
+
+def _notified(rows: Sequence[Row]) -> Cell:
+    if any(one["notified_after_s"] is not None for one in rows):
+        return Cell(_latest(rows, "notified_after_s"))
+    is_unknown = rows[0]["is_unknown"] if "is_unknown" in rows[0] else rows[0]["notifications"] is None
+    return Cell("unknown", "warn") if is_unknown else Cell("never", "bad")
+
+
+def _alerts_grid(answer: Alerting, *, verbose: bool) -> Grid:
+    """Without *verbose* the alerts of one rule, failure and receiver are one row."""
+    alike = dict[tuple[object, ...], list[Row]]()
+    for position, one in enumerate(answer.alerts.rows()):
+        key = one["failure"], one["from_s"], one["alert"], one["receiver"], one["notified_after_s"] is None
+        alike.setdefault((*key, position * verbose), []).append(one)
+    rows = (
+        row(
+            own[0]["failure"] or Cell("none", "warn"),
+            own[0]["alert"],
+            _first_of([*filter(None, dict.fromkeys(one["subject"] for one in own))] or ["–"]),
+            _latest(own, "fires_after_s"),
+            own[0]["receiver"] or "–",
+            _notified(own),
+            "lasts" if any(one["ends_after_s"] is None for one in own) else _latest(own, "ends_after_s"),
+        )
+        for own in alike.values()
+    )
+    names = ("failure", "alert", "subject", "fires_after_s", "receiver", "notified_after_s", "ends_after_s")
+    first = int(len({key[:2] for key in alike}) == 1)  # the sentence names the only failure
+    return Grid(
+        name=ALERTS.name,
+        title="Alerts",
+        legend="Times count from the beginning of the failure; a row of several alerts has the latest.",
+        columns=headings(ALERTS, *names[first:]),
+        rows=tuple(cells[first:] for cells in rows),
+    )
+
+
+def _matrix_grid(answer: Alerting, *, verbose: bool) -> Grid:
+    """Without *verbose* the failures of one kind with the same alerts are one row."""
+    after_s = dict[tuple[str, str], float]()
+    for one in answer.alerts.rows():
+        after_s.setdefault((one["failure"], one["alert"]), one["fires_after_s"])
+    names = list(dict.fromkeys(one["alert"] for one in answer.alert_rules.rows() if one["failures"]))
+    alike = dict[tuple[object, ...], list[Row]]()
+    for one in answer.alert_failures.rows():
+        alerts = frozenset(one["alerts"]) if len(names) <= MOST_COLUMNS else tuple(one["alerts"][:1])
+        key = answer.kinds[one["failure"]], bool(one["services"]), alerts, one["notified_after_s"] is None
+        alike.setdefault((*key, one["failure"] * verbose), []).append(one)
+
+    def latest_s(own: Sequence[Row], name: str) -> float | None:
+        return max((after_s[one["failure"], name] for one in own if name in one["alerts"]), default=None)
+
+    def fires(own: Sequence[Row]) -> list[str]:
+        if len(names) <= MOST_COLUMNS:
+            return [duration(latest_s(own, name)) for name in names]
+        first = own[0]["alerts"][0] if own[0]["alerts"] else "–"
+        return [first, _latest(own, "fires_after_s")]
+
+    def outage(own: Sequence[Row]) -> Cell:
+        return Cell(str(max(len(one["services"]) for one in own)), "bad" if own[0]["services"] else "quiet")
+
+    rows = (
+        row(
+            _first_of([one["failure"] for one in own]),
+            outage(own),
+            *fires(own),
+            _notified(own) if own[0]["alerts"] else "–",
+        )
+        for own in sorted(alike.values(), key=lambda own: standard.KINDS.index(answer.kinds[own[0]["failure"]]))
+    )
+    numbered = [Heading(str(number), numeric=True, stays=True) for number in range(1, len(names) + 1)]
+    is_wide = len(names) <= MOST_COLUMNS
+    numbers = "; ".join(f"{number}: {name}" for number, name in enumerate(names, 1))
+    return Grid(
+        name=FAILURES.name,
+        title="Failures and alerts",
+        legend=f"When each alert fires at the latest. {numbers}." * (is_wide and bool(names)),
+        columns=(
+            Heading("Failure"),
+            Heading("Services down", numeric=True),
+            *(numbered if is_wide else (Heading("First alert"), Heading("Fires", numeric=True))),
+            Heading("Notified", numeric=True),
+        ),
+        rows=tuple(rows),
+    )
+
+
+def _rules_grid(answer: Alerting, *, verbose: bool) -> Grid:
+    """Of many rules, and without *verbose*, only those that fire without need or are broken."""
+    rules = sorted(answer.alert_rules.rows(), key=lambda rule: VERDICTS.index(rule["verdict"]))
+    shown = [
+        one for one in rules if verbose or len(rules) <= MOST_RULES or one["verdict"] == WITHOUT_NEED or one["problem"]
+    ]
+    rows = (row(one["alert"], Cell(one["verdict"], TONES.get(one["verdict"], "quiet")), _why(one)) for one in shown)
+    note = f"{len(shown)} of {len(rules)}; -v shows all." * (len(shown) < len(rules))
+    columns = headings(RULES, "alert", "verdict", "why")
+    return Grid(name=RULES.name, title="Rules", note=note, columns=columns, rows=tuple(rows))
+
+
+def _why(rule: Row) -> str:
+    span = _span([rule["least_after_s"], rule["most_after_s"]])
+    fires = f"after {span}, for {counted(rule['failures'], 'failure')}" if rule["failures"] else ""
+    return "; ".join(filter(None, (rule["why"], fires) if rule["verdict"] == WITHOUT_NEED else (fires, rule["why"])))
+
+
+def _failures_grid(answer: Alerting) -> Grid:
+    rows = (
+        row(one["failure"], listed(one["services"], 3), one["why_not"])
+        for one in answer.alert_failures.rows()
+        if one["notified_after_s"] is None
+    )
+    columns = headings(FAILURES, "failure", "services", "why_not")
+    return Grid(name=FAILURES.name, title="Failures without a notification", columns=columns, rows=tuple(rows))
+
+
+def _silent_grid(answer: Alerting) -> Grid:
+    rows = (row(one["failure"], one["alert"], one["why"]) for one in answer.silent_rules.rows())
+    columns = headings(SILENT, "failure", "alert", "why")
+    return Grid(name=SILENT.name, title="Silent rules", columns=columns, rows=tuple(rows))

@@ -1,0 +1,73 @@
+"""Runs of one start under its monitoring, each held against the same time without faults."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import Any
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.monitoring_setup import monitoring_setup
+from gxsim.model.fault import Fault
+from gxsim.model.notes import ASSUMED, Note
+from gxsim.monitoring.known_metrics import assumptions_of
+from gxsim.monitoring.outcomes import Calm, Outcome
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.watch import Watch, alerting_rules
+from gxsim.study.monitored import monitored_run
+from gxsim.study.play import Loss, Start
+from gxsim.units import listed
+
+NO_RULES = (
+    "it has no alerting rule; add a rule file or PrometheusRule objects with -f, "
+    "or the ConfigMap that Prometheus reads them from"
+)
+
+
+class AlertRuns:
+    """The monitoring of *start* in runs up to *horizon_s*, under another *version* of Prometheus if one is given.
+
+    Raises ScenarioError where it has no alerting rule.
+    """
+
+    def __init__(self, start: Start, horizon_s: float, version: int | None = None):
+        self.start, self.horizon_s, self.setup = start, horizon_s, monitoring_setup(start.case)
+        if version not in (None, 2, 3):
+            raise ScenarioError(Argument("prometheus_version", str(version)), "expected 2 or 3")
+        if version is not None:
+            prometheuses = tuple(replace(one, version=version) for one in self.setup.prometheuses)
+            self.setup = replace(self.setup, prometheuses=prometheuses)
+        if not alerting_rules(self.setup):
+            why = [f"{note.subject}: {note.reason}" for note in self.setup.notes if note.first]
+            raise ScenarioError("the input", "; ".join([NO_RULES, *why[:2]]))
+
+    @cached_property
+    def calm(self) -> Calm:
+        """The run without faults."""
+        return Calm(Watch(self.run(()), self.setup))
+
+    def run(self, faults: Sequence[Fault]) -> Run:
+        """The run with *faults*."""
+        return monitored_run(self.start, Loss(faults=tuple(faults), horizon_s=self.horizon_s))
+
+    def outcomes(self, run: Run) -> list[Outcome]:
+        """That of each failure of *run*."""
+        return self.calm.outcomes(Watch(run, self.setup)) if run.timeline.fault_events else []
+
+    @property
+    def notes(self) -> list[Note]:
+        """What is assumed, unknown or without effect in the monitoring and in the series that its rules read."""
+        of_scrapes = (note for replica in self.calm.watch.replicas for note in replica.scraped.notes)
+        return [*self.setup.notes, *of_scrapes, *self._notes_on_metrics()]
+
+    def _notes_on_metrics(self) -> Iterator[Note]:
+        watch, metrics = self.calm.watch, dict[str, dict[str, None]]()
+        for rule in watch.rules:
+            for replica in watch.replicas_of(rule)[:1]:
+                for metric, reason in assumptions_of(replica, rule):
+                    metrics.setdefault(reason, {})[metric] = None
+        for reason, names in metrics.items():
+            yield Note(category=ASSUMED, subject=listed(sorted(names), 3), reason=reason)
+
+    def __getstate__(self) -> dict[str, Any]:
+        """A worker plays the run without faults again, which costs less than sending its series."""
+        return {name: value for name, value in vars(self).items() if name != "calm"}

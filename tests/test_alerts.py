@@ -1,0 +1,347 @@
+"""``gxsim alerts``: what fires for a failure, who is notified, why a rule is silent, and what to write instead."""
+
+import json
+import xml.etree.ElementTree as ET
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.report.document import plain
+
+TRANSCRIPTS = Path(__file__).parent / "testdata" / "alerts"
+NOT_READY = 'kube_node_status_condition{condition="Ready", status="true"} == 0'
+NO_REPLICA = 'kube_deployment_status_replicas_available{namespace="shop"} == 0'
+PAGER = {"route": {"receiver": "pager"}}
+
+
+def workload(name, image, node, *, namespace="monitoring", kind="Deployment", port=80, **container):
+    container |= {"name": name, "image": image, "ports": [{"name": "http", "containerPort": port}]}
+    container |= {"readinessProbe": {"tcpSocket": {"port": port}}}
+    pod = {"nodeSelector": {"kubernetes.io/hostname": node}, "containers": [container]}
+    spec = {
+        "selector": {"matchLabels": {"app": name}},
+        "template": {"metadata": {"labels": {"app": name}}, "spec": pod},
+    }
+    metadata = {"name": name, "namespace": namespace}
+    service = {"selector": {"app": name}, "ports": [{"name": "http", "port": port}]}
+    return [
+        {"apiVersion": "apps/v1", "kind": kind, "metadata": metadata, "spec": spec},
+        {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service},
+    ]
+
+
+def config_map(name, files):
+    data = {file: json.dumps(value) for file, value in files.items()}
+    return {
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"name": name, "namespace": "monitoring"},
+        "data": data,
+    }
+
+
+def cluster(rules, routing):
+    """Prometheus on the node a, Alertmanager on b, and the shop on c."""
+    by_service = [
+        {"source_labels": ["__meta_kubernetes_service_name"], "regex": "cart|postgres-exporter", "action": "keep"},
+        {"source_labels": ["__meta_kubernetes_service_name"], "target_label": "job"},
+    ]
+    prometheus = {
+        "global": {"scrape_interval": "30s", "evaluation_interval": "30s"},
+        "rule_files": ["rules.yml"],
+        "alerting": {"alertmanagers": [{"static_configs": [{"targets": ["alertmanager.monitoring:9093"]}]}]},
+        "scrape_configs": [
+            {"job_name": "objects", "static_configs": [{"targets": ["kube-state-metrics.monitoring:8080"]}]},
+            {"job_name": "shop", "kubernetes_sd_configs": [{"role": "endpoints"}], "relabel_configs": by_service},
+        ],
+    }
+    receivers = [
+        {"name": name, "webhook_configs": [{"url": "https://pager.example.com"}]} for name in ("pager", "chat")
+    ]
+    address = [{"name": "DATA_SOURCE_URI", "value": "db.shop:5432/shop"}]
+    allocatable = {"cpu": "4", "memory": "8Gi", "pods": "110"}
+    return [
+        *(
+            {
+                "apiVersion": "v1",
+                "kind": "Node",
+                "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
+                "status": {"allocatable": allocatable},
+            }
+            for name in "abc"
+        ),
+        config_map(
+            "prometheus", {"prometheus.yml": prometheus, "rules.yml": {"groups": [{"name": "own", "rules": rules}]}}
+        ),
+        config_map("alertmanager", {"alertmanager.yml": routing | {"receivers": receivers}}),
+        *workload("prometheus", "prom/prometheus:v3.1.0", "a", port=9090),
+        *workload(
+            "kube-state-metrics", "registry.k8s.io/kube-state-metrics/kube-state-metrics:v2.14.0", "a", port=8080
+        ),
+        *workload("alertmanager", "prom/alertmanager:v0.28.0", "b", kind="StatefulSet", port=9093),
+        *workload("cart", "shop/cart:1", "c", namespace="shop"),
+        *workload("search", "shop/search:1", "c", namespace="shop"),
+        *workload("db", "postgres:16", "c", namespace="shop", kind="StatefulSet", port=5432),
+        *workload(
+            "postgres-exporter",
+            "prometheuscommunity/postgres-exporter:v0.15.0",
+            "c",
+            namespace="shop",
+            port=9187,
+            env=address,
+        ),
+    ]
+
+
+def rule(expr, wait="0s", name="Own", **more):
+    return {"alert": name, "expr": expr, "for": wait, **more}
+
+
+def stop(node, **more):
+    return {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": [node]}, "at": "10m", **more}
+
+
+def fail(name, **more):
+    return {
+        "kind": "PodChaos",
+        "action": "pod-failure",
+        "selector": {"workloads": [f"shop/{name}"]},
+        "at": "10m",
+        **more,
+    }
+
+
+def scale(name):
+    selector = {"workloads": [f"shop/{name}"]}
+    return {"kind": "Operation", "action": "scale", "selector": selector, "parameters": {"replicas": 0}, "at": "10m"}
+
+
+@pytest.fixture
+def scenario(tmp_path):
+    def write(rules, *faults, routing=PAGER, expect=()):
+        (tmp_path / "cluster.json").write_text(json.dumps(cluster(rules, routing)))
+        faults = [{"name": f"fault-{number}", **fault} for number, fault in enumerate(faults)]
+        spec = {"manifests": ["cluster.json"], "horizon": "1h", "faults": faults, "expect": list(expect)}
+        document = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "shop"}, "spec": spec}
+        (tmp_path / "scenario.json").write_text(json.dumps(document))
+        return tmp_path / "scenario.json"
+
+    return write
+
+
+def only(table):
+    (row,) = table.rows()
+    return row
+
+
+def invoke(*words):
+    return CliRunner().invoke(app, [*map(str, words)])
+
+
+def test_an_alert_fires_after_detection_and_its_wait_and_is_sent_after_the_wait_of_its_group(scenario):
+    alert = only(gxsim.alerts(scenario([rule(NOT_READY, "5m")], stop("c"))).alerts)
+    assert 40 + 300 <= alert["fires_after_s"] <= 55 + 30 + 30 + 300
+    assert alert["notified_after_s"] - alert["fires_after_s"] == pytest.approx(30, abs=1)
+    assert (alert["failure"], alert["subject"], alert["receiver"]) == ("node-stop of c", "c", "pager")
+
+
+def test_an_alert_is_resolved_after_its_failure_ends(scenario):
+    alert = only(gxsim.alerts(scenario([rule(NOT_READY)], stop("c", duration="10m"))).alerts)
+    assert 600 < alert["ends_after_s"] <= alert["resolved_after_s"] <= alert["ends_after_s"] + 300
+
+
+def test_no_notification_leaves_an_alertmanager_on_the_lost_node(scenario):
+    failure = only(gxsim.alerts(scenario([rule(NOT_READY)], stop("b"))).alert_failures)
+    assert (failure["alerts"], failure["notified_after_s"]) == (["Own"], None)
+    assert "alertmanager-0 is on the lost node b" in failure["why_not"]
+
+
+def test_a_parent_route_is_named_that_loses_the_alert_to_its_child(scenario):
+    routing = {"route": {"receiver": "pager", "routes": [{"receiver": "chat", "routes": [{"receiver": "pager"}]}]}}
+    answer = gxsim.alerts(scenario([rule(NOT_READY)], stop("c"), routing=routing))
+    assert {row["receiver"]: row["notified_after_s"] is None for row in answer.alerts.rows()} == {
+        "pager": False,
+        "chat": True,
+    }
+
+
+def test_an_alert_belongs_to_the_failure_that_its_labels_name(scenario):
+    answer = gxsim.alerts(scenario([rule(NO_REPLICA, "5m")], fail("cart"), fail("search", at="10m05s")))
+    assert {row["subject"]: row["from_s"] for row in answer.alerts.rows()} == {"shop/cart": 600, "shop/search": 605}
+
+
+@pytest.mark.parametrize(
+    ("own", "fault", "cause", "words"),
+    [
+        (rule(NO_REPLICA, "20m"), fail("cart", duration="10m"), "for too long", "at most, and has for: 20m"),
+        (rule(NO_REPLICA, "2h"), fail("cart"), "for too long", "still pending when the run ends"),
+        (
+            rule("sum(kube_deployment_status_replicas_unavailable) > 2"),
+            fail("cart"),
+            "value",
+            "is 1 at most, never > 2",
+        ),
+        (rule('up{job="cart"} == 0', "5m"), scale("cart"), "series ends", "disappears from discovery"),
+        (rule(NOT_READY), stop("a"), "Prometheus away", "does not run for 50m"),
+        (rule(f'{NO_REPLICA} and up{{job="cart"}} >= 0'), fail("cart"), "no match", "matches one of"),
+        (rule('rate(up{job="cart"}[20s]) >= 0'), fail("cart"), "no series", "fewer than two samples"),
+        (rule('pg_up * on () group_left up{job=~".+"} == 0'), scale("db"), "error", "cannot evaluate it"),
+    ],
+)
+def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
+    silent = only(gxsim.alerts(scenario([own], fault)).silent_rules)
+    assert silent["cause"] == cause
+    assert words in silent["why"]
+
+
+@pytest.mark.parametrize(
+    ("expr", "verdict", "words"),
+    [
+        ('up{job="carts"} == 0', "never", 'no series of up has job="carts", only cart, objects and postgres-exporter'),
+        ("node_load1 > 4", "never", "scrapes no node-exporter"),
+        ("shop_orders_waiting > 10", "unknown", "not simulated: the metric shop_orders_waiting"),
+        ("absent(shop_orders_waiting)", "unknown", "not simulated: the metric shop_orders_waiting"),
+        ('rate(http_requests_total{job="cart"}[5m]) == 0', "unknown", "http_requests_total of the job cart"),
+        ('up{job="cart"} == 1', "without need", "all the time"),
+        ("vector(1)", "always", "watchdog"),
+    ],
+)
+def test_a_rule_that_says_nothing_of_a_failure_has_its_verdict(scenario, expr, verdict, words):
+    answer = gxsim.alerts(scenario([rule(expr)], fail("search")))
+    assert (only(answer.alert_rules)["verdict"], only(answer.alert_failures)["alerts"]) == (verdict, [])
+    assert words in only(answer.alert_rules)["why"]
+
+
+def test_an_alert_that_always_fires_is_no_news_when_it_moves_to_a_new_pod(scenario):
+    kill = fail("cart") | {"action": "pod-kill"}
+    answer = gxsim.alerts(scenario([rule('kube_pod_info{pod=~"cart.*"}')], kill))
+    assert only(answer.alert_failures)["alerts"] == []
+
+
+def test_an_alert_that_outlasts_its_failure_is_named(scenario):
+    loop = fail("cart", duration="5m") | {"action": "crash-loop"}
+    answer = gxsim.alerts(scenario([rule("kube_pod_container_status_restarts_total > 0")], loop))
+    assert only(answer.alerts)["outlasts"]
+    assert only(answer.alert_rules)["corrected"] == "expr: increase(kube_pod_container_status_restarts_total[15m]) > 0"
+
+
+@pytest.mark.parametrize(
+    ("own", "fault", "corrected"),
+    [
+        (rule('up{job="cart"} == 0', "5m"), scale("cart"), 'up{job="cart"} == 0 or absent(up{job="cart"})'),
+        (rule('up{job="postgres-exporter"} == 0'), scale("db"), 'pg_up{job="postgres-exporter"} == 0 or'),
+        (rule('delta(up{job="cart"}[30s]) < 0'), fail("cart"), 'delta(up{job="cart"}[2m]) < 0'),
+        (rule(f"({NO_REPLICA}) + time()", "2m", labels={"at": "{{ $value }}"}), fail("cart"), "at under annotations"),
+    ],
+)
+def test_a_correction_fires_where_its_rule_does_not(scenario, own, fault, corrected):
+    verdict = only(gxsim.alerts(scenario([own], fault)).alert_rules)
+    assert (verdict["verdict"], verdict["corrected_failures"], verdict["corrected_without_need"]) == ("never", 1, False)
+    assert corrected in verdict["corrected"]
+
+
+@pytest.mark.parametrize(
+    ("expr", "summary", "corrected"),
+    [
+        ('rate(errors_total{code=~"5.."}[5m]) > 0.05', "", "/ sum by (job) (rate(errors_total[5m])) > 0.05"),
+        ('rate(errors_total{code=~"5.."}[5m]) > 0.05', "over 0.05 errors per second", ""),
+        ("rate(container_cpu_usage_seconds_total[5m]) > 0.9", "", "container_spec_cpu_quota"),
+        ("rate(container_cpu_usage_seconds_total[5m]) > 2", "", ""),
+        ("write_seconds > 100", "slower than 100ms", "write_seconds > 0.1"),
+        ("write_seconds * 1000 > 100", "slower than 100ms", ""),
+        ('up{job="cart"} == 0', "", ""),
+    ],
+)
+def test_only_a_rule_that_is_plainly_broken_is_corrected_without_a_failure(scenario, expr, summary, corrected):
+    text = only(gxsim.alerts(scenario([rule(expr, annotations={"summary": summary})])).alert_rules)["corrected"]
+    assert (corrected in text, bool(text)) == (True, bool(corrected))
+
+
+EXPECTED = {
+    "fires(NodeDown) <= 7m": True,
+    "fires(NodeDown) <= 5m": False,
+    "fires(NodeDown) == never": False,
+    "fires(Silent) == never": True,
+    "fires(Silent) <= 1h": False,
+    "fires(Needless) <= 1h": False,
+    "fires(Needless) == never": False,
+    "fires(Foreign) == never": False,
+    "notified(pager) <= 8m": True,
+    "notified(pager) <= 5m": False,
+    "notified(chat) <= 1h": False,
+    "notified(chat) == never": True,
+}
+
+
+@pytest.mark.parametrize("ask", [gxsim.alerts, gxsim.simulate])
+def test_expectations_on_alerts_are_judged(scenario, ask):
+    rules = {"Silent": "up > 1", "Needless": "up == 1", "Foreign": "shop_orders > 0"}
+    rules = [rule(NOT_READY, "5m", "NodeDown"), *(rule(expr, name=name) for name, expr in rules.items())]
+    routing = {"route": {"receiver": "pager", "group_by": ["alertname"]}}
+    verdicts = ask(scenario(rules, stop("c"), routing=routing, expect=EXPECTED)).verdicts
+    assert {one.expectation.text: one.holds for one in verdicts} == EXPECTED
+
+
+@pytest.mark.parametrize(("text", "near"), [("fires(Onw) <= 1m", "'Own'"), ("notified(pagr) <= 1m", "'pager'")])
+def test_an_expectation_that_names_nothing_is_refused_with_the_nearest_name(scenario, text, near):
+    with pytest.raises(gxsim.ScenarioError, match=near):
+        gxsim.alerts(scenario([rule(NOT_READY)], stop("c"), expect=[text]))
+
+
+def test_a_failed_expectation_gives_exit_code_1_and_a_failure_in_junit(scenario, tmp_path):
+    file = scenario([rule(NOT_READY, "5m")], stop("c"), expect=["fires(Own) <= 1m", "fires(Own) <= 9m", "pending == 9"])
+    assert invoke("alerts", file, "--junit", tmp_path / "alerts.xml").exit_code == 1
+    cases = ET.parse(tmp_path / "alerts.xml").iter("testcase")
+    assert {case.get("name"): case.find("failure") is None for case in cases} == {
+        "fires(Own) <= 1m": False,
+        "fires(Own) <= 9m": True,
+    }
+
+
+def test_the_command_prints_the_tables_of_the_function(scenario):
+    file = scenario([rule(NOT_READY)], stop("c"))
+    printed = json.loads(invoke("alerts", file, "-o", "json").stdout)["tables"]
+    tables = gxsim.alerts(file).tables
+    assert {name: one["columns"] for name, one in printed.items()} == {
+        name: plain(dict(one.columns)) for name, one in tables.items()
+    }
+
+
+def test_an_input_without_rules_is_refused(tmp_path):
+    (tmp_path / "shop.json").write_text(json.dumps(workload("cart", "shop/cart:1", "c")))
+    with pytest.raises(gxsim.ScenarioError, match="it has no alerting rule; add a rule file"):
+        gxsim.alerts(tmp_path / "shop.json", node_shapes="cpu=4,memory=8Gi")
+
+
+def test_without_a_scenario_the_standard_failures_of_a_namespace_are_played(scenario):
+    manifests = scenario([rule(NOT_READY, name="NodeDown"), rule(NO_REPLICA, "5m")]).with_name("cluster.json")
+    alerts = {row["failure"]: row["alerts"] for row in gxsim.alerts(manifests, namespace="shop").alert_failures.rows()}
+    assert {name for name in alerts if name.startswith("node")} == {"node c"}
+    assert [
+        alerts[name] for name in ("node c", "all pods of shop/cart", "crash loop of shop/db-0", "control plane: etcd")
+    ] == [
+        ["NodeDown", "Own"],
+        ["Own"],
+        [],
+        [],
+    ]
+
+
+def test_a_matrix_beyond_the_limit_is_refused_at_once(scenario, monkeypatch):
+    monkeypatch.setattr("gxsim.plan.alerts.MOST_PODS_IN_MATRIX", 100)
+    with pytest.raises(gxsim.ScenarioError, match="21 failures of 7 pods are too many"):
+        gxsim.alerts(scenario([rule(NOT_READY)]), matrix=True)
+
+
+@pytest.mark.parametrize("words", [pytest.param("-f gx", marks=pytest.mark.slow), "gx/node-loss"])
+def test_the_documented_rules_get_the_verdicts_of_the_transcript(words, request, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "120")
+    text = invoke("alerts", *words.split()).stdout.partition("\nWith -v: ")[0] + "\n"
+    transcript = TRANSCRIPTS / ("matrix.txt" if "-f" in words else "node-loss.txt")
+    if request.config.getoption("--rewrite"):
+        transcript.parent.mkdir(exist_ok=True)
+        transcript.write_text(text, encoding="utf-8")
+    assert text == transcript.read_text(encoding="utf-8")
