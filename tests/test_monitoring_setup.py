@@ -171,3 +171,28 @@ def test_the_notes_of_other_commands_on_monitoring_are_known(tmp_path):
 def test_an_object_of_which_a_snapshot_has_only_the_name_is_unknown(setup_of):
     setup = setup_of("{apiVersion: monitoring.coreos.com/v1, kind: Prometheus, metadata: {name: k8s}}")
     assert [note.subject for note in setup.notes] == ["objects of the Prometheus operator"]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_rule_file_is_read_as_windows_saves_it(tmp_path, encoding):
+    (tmp_path / "rules.yaml").write_bytes(f"# rules\r\n{GROUPS}\r\n".encode(encoding))
+    (prometheus,) = monitoring_setup(case_of(tmp_path / "rules.yaml")).prometheuses
+    assert prometheus.groups[0].rules[0].name == "Down"
+
+
+def test_a_tab_is_not_blamed_on_helm(setup_of):
+    with pytest.raises(ScenarioError, match=r"input.yaml:3: not YAML: .* indented with a tab"):
+        setup_of("groups:\n\t- name: '{{ a }}'")
+
+
+@pytest.mark.parametrize(
+    ("document", "reason"),
+    [
+        ("groups:", "it has no rule under groups"),
+        (GROUPS.replace("kubelet", "{{ .Values.job }}"), "it looks like a template of Helm"),
+        (secret("own", "rules.yml", "groups:\n\t- rules:\n\t\t- expr: up"), "not YAML"),
+    ],
+    ids=["empty", "unrendered", "broken"],
+)
+def test_rules_that_cannot_work_as_they_are_saved_are_named_first(setup_of, document, reason):
+    assert any(note.first and reason in note.reason for note in setup_of(document).notes)

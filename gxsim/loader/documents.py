@@ -387,7 +387,9 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
         cut_off = b"\nitems:" in data and not data.endswith(b"\n") and (error.line or 0) >= data.count(b"\n")
         hint = "; the file may end in the middle: save it again" if cut_off else ""
         hint = _message_hint(data) or hint
-        if b"{{" in data:
+        if error.line and re.match(rb" *\t", b"".join(data.split(b"\n")[error.line - 1 : error.line])):
+            hint = "; the line is indented with a tab: write spaces"
+        elif b"{{" in data:
             hint = "; if it is a template of Helm, render it first: helm template FOLDER | gxsim … -f -"
         raise ScenarioError(where, f"not YAML: {error.problem}{hint}") from None
 

@@ -4,7 +4,7 @@ import re
 from base64 import b64decode
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -12,7 +12,7 @@ from gxsim.api.context import name_of, namespace_of
 from gxsim.errors import ScenarioError
 from gxsim.loader.archives import decompressed
 from gxsim.loader.documents import Document, subject_of
-from gxsim.loader.monitoring_files import format_of
+from gxsim.loader.monitoring_files import RULES, format_of
 from gxsim.loader.parts import Part
 from gxsim.loader.yaml_values import YamlError, yaml_documents
 from gxsim.model.cluster import CONFIGURING_KINDS, Cluster
@@ -22,6 +22,7 @@ from gxsim.model.prometheus import OPERATOR_GROUP, OPERATOR_KINDS
 Key = tuple[str, str, str]  # kind, namespace and name
 _GZIP = b"\x1f\x8b"
 _FIELD = re.compile(r"\b(groups|scrape_configs|rule_files|alerting|receivers)[\"']?\s*:")  # spares parsing the others
+_RULES = re.compile(r"^groups:.*?\sexpr:", re.MULTILINE | re.DOTALL)
 
 
 @dataclass(frozen=True, eq=False)
@@ -74,10 +75,13 @@ class StoredFile:
 
     @cached_property
     def format(self) -> str:
-        """That of ``monitoring_files`` which it has; empty for any other."""
-        with suppress(ScenarioError):
-            return format_of(self.document.value) if _FIELD.search(self.text) else ""
-        return ""
+        """That of ``monitoring_files`` which it has; empty for any other. Rules are known also in broken YAML."""
+        text = ""
+        try:
+            text = self.text
+            return format_of(self.document.value) if _FIELD.search(text) else ""
+        except ScenarioError:
+            return RULES if _RULES.search(text) else ""
 
 
 class MonitoringObjects:

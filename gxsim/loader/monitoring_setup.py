@@ -25,7 +25,7 @@ from gxsim.loader.prometheus_servers import (
     unconfigured,
 )
 from gxsim.loader.releases import UNNAMED, release_of
-from gxsim.loader.rule_files import PROMETHEUS_RULE, rule_groups
+from gxsim.loader.rule_files import PROMETHEUS_RULE, notes_on_unrendered, rule_groups
 from gxsim.loader.stock_jobs import (
     FIRES_WITHOUT_TARGETS,
     INTERVAL_S,
@@ -65,6 +65,7 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False) -> MonitoringSet
         servers = [PrometheusServer(subject="the assumed Prometheus", prometheus=Prometheus())]
     main = max(servers, key=lambda server: (len(server.prometheus.jobs), len(server.prometheus.groups)), default=None)
     servers = [_completed(objects, stated, server, added, is_main=server is main) for server in servers]
+    objects.notes += notes_on_unrendered(_groups_of(servers))
     _note_unused(objects, servers)
     prometheuses = _with_alertmanagers(objects, stated, servers, files[ALERTMANAGER])
     notes = {(note.subject, note.reason, note.source): note for note in objects.notes}.values()
@@ -141,7 +142,11 @@ def _added_groups(
 
     A group that a server has already, rule for rule, is not among them.
     """
-    groups = [group for file in files for group in rule_groups(file)]
+    groups = list[RuleGroup]()
+    for document in files:
+        groups += (own := rule_groups(document))
+        if not any(group.rules for group in own):
+            objects.note(NO_EFFECT, document.file, "it has no rule under groups", document.source, first=True)
     rules = [] if objects.of_kind("Prometheus") else objects.of_kind(PROMETHEUS_RULE)
     groups += groups_of(objects, rules)
     if rules and servers:

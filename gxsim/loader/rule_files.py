@@ -3,7 +3,8 @@
 What is refused is what ``promtool check rules`` of Prometheus 3 refuses (prometheus model/rulefmt/rulefmt.go).
 """
 
-from collections.abc import Mapping
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
@@ -11,7 +12,7 @@ from gxsim.loader.documents import Document, read
 from gxsim.loader.parts import Part
 from gxsim.model.alert_rules import Rule, RuleGroup
 from gxsim.model.labels import NAME
-from gxsim.model.notes import NO_EFFECT, Note
+from gxsim.model.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.promql.syntax import parse
 from gxsim.promql.templates import template_problem
 from gxsim.promql.vectors import NotSupported, QueryError
@@ -21,6 +22,9 @@ _OF_GROUP = ("name", "interval", "query_offset", "limit", "labels", "rules")
 _OF_THANOS = "partial_response_strategy"  # of a group; the operator removes it for Prometheus
 _OF_ALERT = ("for", "keep_firing_for", "annotations")
 _OF_RULE = ("alert", "record", "expr", "labels", *_OF_ALERT)
+# An object of Helm, its function include, or braces that a chart escapes.
+_OF_HELM = re.compile(r"\{\{[^{}]*\.(Values|Release|Chart)\.|\{\{-? *(include |`\{\{)")
+_RENDER = "it looks like a template of Helm; render it first with helm template"
 
 
 def read_rule_file(path: str | Path, query_offset_s: float = 0.0) -> tuple[RuleGroup, ...]:
@@ -64,6 +68,15 @@ def rule_groups(document: Document, query_offset_s: float = 0.0) -> tuple[RuleGr
     return tuple(groups.values())
 
 
+def notes_on_unrendered(groups: Iterable[RuleGroup]) -> Iterator[Note]:
+    """A note for each group with a rule that Prometheus accepts although Helm has yet to fill it in."""
+    for group in groups:
+        texts = ((rule, (rule.expr, *rule.labels.values(), *rule.annotations.values())) for rule in group.rules)
+        if rule := next((rule for rule, own in texts if any(map(_OF_HELM.search, own))), None):
+            reason = f"taken as it is written, but {_RENDER}"
+            yield Note(category=ASSUMED, subject=f"rule {rule.name}", reason=reason, source=rule.source, first=True)
+
+
 def expression_of(part: Part) -> str:
     """The PromQL in *part*; raises ScenarioError for what Prometheus refuses, not for what only gxsim lacks."""
     text = part.required_text("an expression of PromQL")
@@ -72,8 +85,12 @@ def expression_of(part: Part) -> str:
     except NotSupported:
         pass  # said where it is evaluated
     except QueryError as error:
-        raise part.error(f"not PromQL: {error}") from None
+        raise part.error(f"not PromQL: {error}{_hint(text)}") from None
     return text
+
+
+def _hint(text: str) -> str:
+    return f"; {_RENDER}" if _OF_HELM.search(text) else ""
 
 
 def _rule(part: Part, group_labels: Mapping[str, str]) -> Rule:
@@ -100,7 +117,7 @@ def _rule(part: Part, group_labels: Mapping[str, str]) -> Rule:
     for name, texts in (("labels", rule.labels), ("annotations", rule.annotations)) if alert else ():
         for key, text in texts.items():
             if "{{" in text and (problem := template_problem(text)):
-                raise part[name][key].error(f"not a template of Prometheus: {problem}")
+                raise part[name][key].error(f"not a template of Prometheus: {problem}{_hint(text)}")
     return rule
 
 
