@@ -80,7 +80,6 @@ Paths are in the repository `kubernetes/kubernetes` unless another one is named.
 """
 RUN = "gxsim run"
 PLAIN = {
-    list: "list of texts",
     str: "text",
     int: "number",
     float: "number",

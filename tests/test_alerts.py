@@ -155,7 +155,7 @@ def test_an_alert_is_resolved_after_its_failure_ends(scenario):
 
 def test_no_notification_leaves_an_alertmanager_on_the_lost_node(scenario):
     failure = only(gxsim.alerts(scenario([rule(NOT_READY)], stop("b"))).alert_failures)
-    assert (failure["alerts"], failure["notified_after_s"]) == (["Own"], None)
+    assert (failure["alerts"], failure["notified_after_s"]) == (("Own",), None)
     assert "alertmanager-0 is on the lost node b" in failure["why_not"]
 
 
@@ -211,14 +211,14 @@ def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
 )
 def test_a_rule_that_says_nothing_of_a_failure_has_its_verdict(scenario, expr, verdict, words):
     answer = gxsim.alerts(scenario([rule(expr)], fail("search")))
-    assert (only(answer.alert_rules)["verdict"], only(answer.alert_failures)["alerts"]) == (verdict, [])
+    assert (only(answer.alert_rules)["verdict"], only(answer.alert_failures)["alerts"]) == (verdict, ())
     assert words in only(answer.alert_rules)["why"]
 
 
 def test_an_alert_that_always_fires_is_no_news_when_it_moves_to_a_new_pod(scenario):
     kill = fail("cart") | {"action": "pod-kill"}
     answer = gxsim.alerts(scenario([rule('kube_pod_info{pod=~"cart.*"}')], kill))
-    assert only(answer.alert_failures)["alerts"] == []
+    assert only(answer.alert_failures)["alerts"] == ()
 
 
 def test_an_alert_that_outlasts_its_failure_is_named(scenario):
@@ -318,7 +318,9 @@ def test_an_input_without_rules_is_refused(tmp_path):
 
 def test_without_a_scenario_the_standard_failures_of_a_namespace_are_played(scenario):
     manifests = scenario([rule(NOT_READY, name="NodeDown"), rule(NO_REPLICA, "5m")]).with_name("cluster.json")
-    alerts = {row["failure"]: row["alerts"] for row in gxsim.alerts(manifests, namespace="shop").alert_failures.rows()}
+    alerts = {
+        row["failure"]: [*row["alerts"]] for row in gxsim.alerts(manifests, namespace="shop").alert_failures.rows()
+    }
     assert {name for name in alerts if name.startswith("node")} == {"node c"}
     assert [
         alerts[name] for name in ("node c", "all pods of shop/cart", "crash loop of shop/db-0", "control plane: etcd")

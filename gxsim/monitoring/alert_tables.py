@@ -54,8 +54,8 @@ FAILURES = TableSchema(
         FAILURE,
         BEGIN,
         Column("to_s", float, "When it ends; empty: it lasts, or has no end"),
-        Column("services", list, "Services that fail with it", "Services down"),
-        Column("alerts", list, "Alerts that fire for it, the soonest first", "Alerts"),
+        Column("services", tuple, "Services that fail with it", "Services down"),
+        Column("alerts", tuple, "Alerts that fire for it, the soonest first", "Alerts"),
         Column("fires_after_s", float, "When the first of them fires", "Fires"),
         Column("receiver", str, "Receiver of the first notification", "Receiver"),
         Column("notified_after_s", float, "When that is sent", "Notified"),
@@ -109,7 +109,7 @@ RECEIVERS = TableSchema(
     "The receivers of each Alertmanager",
     (
         Column("receiver", str, "Its name", "Receiver"),
-        Column("integrations", list, "How it notifies, such as slack; none: it notifies no one"),
+        Column("integrations", tuple, "How it notifies, such as slack; none: it notifies no one"),
         Column("failures", int, "Failures of which it is notified"),
     ),
     given_by=GIVEN_BY,
@@ -178,8 +178,8 @@ def _failure_row(calm: Calm, outcome: Outcome) -> Row:
         "failure": failure.name,
         "from_s": failure.from_s,
         "to_s": failure.to_s if math.isfinite(failure.to_s) else None,
-        "services": list(failure.services),
-        "alerts": list(dict.fromkeys(rules[firing.rule].name for firing in outcome.firings)),
+        "services": failure.services,
+        "alerts": tuple(dict.fromkeys(rules[firing.rule].name for firing in outcome.firings)),
         "fires_after_s": outcome.firings[0].firing_s - failure.from_s if outcome.firings else None,
         "receiver": first.receiver if first else "",
         "notified_after_s": first and _after_s(calm, first.notified_ms, failure.from_s),
@@ -213,7 +213,7 @@ def _receiver_rows(calm: Calm, outcomes: Sequence[Outcome]) -> Iterator[Row]:
     sent = [[one for firing in outcome.firings for one in firing.deliveries] for outcome in outcomes]
     notified = Counter(name for own in sent for name in {one.receiver for one in own if one.notified_ms is not None})
     for name, integrations in {name: own for one in routings for name, own in one.receivers.items()}.items():
-        yield {"receiver": name, "integrations": [one.kind for one in integrations], "failures": notified[name]}
+        yield {"receiver": name, "integrations": tuple(one.kind for one in integrations), "failures": notified[name]}
 
 
 def _rule_row(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> Row:
