@@ -48,6 +48,8 @@ class Exporter:
     ``answers`` is 1 while it answers a scrape, where more decides that than whether its pod or node runs.
     ``not_simulated`` names, by the shell pattern of a metric, the cause that gxsim lacks for it, as a noun phrase such
     as "expiry of certificates". Such a metric has no series, or one that stays healthy.
+    ``in_part`` says, by pattern too, which series and labels it has of a metric of which a real program has more. A
+    rule that asks for others is not judged.
     ``assumptions`` says for a metric of *metrics*, by pattern too, what its values rest on that the input may not give.
     With ``has_timestamps`` its samples carry their own times and get no staleness marker.
     """
@@ -57,6 +59,7 @@ class Exporter:
     metrics: Mapping[str, Metric]
     answers: Callable[[Run, Endpoint], Signal] | None = None
     not_simulated: Mapping[str, str] = field(default_factory=dict)
+    in_part: Mapping[str, str] = field(default_factory=dict)
     assumptions: Mapping[str, str] = field(default_factory=dict)
     has_timestamps: bool = False
 

@@ -17,18 +17,22 @@ from gxsim.state import ClusterState
 from gxsim.timeline import BLANKS, Timeline
 
 if TYPE_CHECKING:
+    from gxsim.consensus.history import LeaderHistory
     from gxsim.fabric.series import LedgerSeries
+    from gxsim.traffic.run import Traffic
 
 T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Run:
-    """*tables* are those of ``gxsim run`` by name; those of requests and *ledgers* only where they were played."""
+    """*tables* are those of ``gxsim run`` by name; *traffic*, *ledgers* and their tables only where played."""
 
     case: Case
     health: Health
     tables: Mapping[str, Table]
+    histories: tuple[LeaderHistory, ...] = ()
+    traffic: Traffic | None = None
     ledgers: tuple[LedgerSeries, ...] = ()
     _computed: dict[Hashable, Any] = field(default_factory=dict, repr=False)
 

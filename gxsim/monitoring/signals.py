@@ -117,6 +117,11 @@ def combined(function: Callable[..., ArrayLike], *signals: Signal) -> Signal:
     return _without_repeats(Signal(times_s, values, np.zeros(len(times_s))))
 
 
+def product(*factors: Signal) -> Signal:
+    """The product of the steps of *factors*."""
+    return combined(lambda *values: np.prod(values, axis=0), *factors)
+
+
 def all_of(*conditions: Signal) -> Signal:
     """1 while all *conditions*, which are 0 or 1, are 1."""
     return _joined(np.minimum, conditions, ALWAYS)

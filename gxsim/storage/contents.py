@@ -1,6 +1,7 @@
 """What is on the disks of a run when its clock starts: the growth model's level of that day, and its rates."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 from numpy.typing import NDArray
@@ -11,7 +12,7 @@ from gxsim.nodes.disks import Contents, NetworkVolume, disk_bytes, sized
 from gxsim.state import ClusterState
 from gxsim.storage.drivers import DAY_S, Middles, Source, levels
 from gxsim.storage.places import container_counts, empty_dir_counts
-from gxsim.storage.plan import Row, plan
+from gxsim.storage.plan import Plan, Row, plan
 from gxsim.storage.standbys import slotted_stores
 
 
@@ -25,13 +26,7 @@ def contents(state: ClusterState, model: Model) -> Contents | None:
     if not (model.growth or model.host_growth):
         return None
     planned = plan(state, model, Middles())
-    lead = planned.lead_days
-    drivers = levels(planned.drivers, np.arange(-lead, 2.0), slice(0, 1))[:, 0, lead:]
-    for number, driver in enumerate(planned.drivers):
-        if isinstance(driver, Source) and driver.retention_days is not None and driver.retention_days <= 1.0:
-            drivers[number, 0] = drivers[number, 1]
-    amounts = planned.weights @ drivers  # (rows, 2) on day 0 and on day 1
-    rates = (amounts[:, 1] - amounts[:, 0]) / DAY_S
+    amounts, rates = _first_day(planned)
     claims = {row.name: float(rates[i]) for i, row in enumerate(planned.rows) if row.kind == "volume" and row.node}
     container, container_rate = _of_each(model.host_growth, "container")
     empty_dir, empty_dir_rate = _of_each(model.host_growth, "emptyDir")
@@ -58,6 +53,28 @@ def contents(state: ClusterState, model: Model) -> Contents | None:
         replications=replications,
         network_volumes=network_volumes,
     )
+
+
+def saved_data(state: ClusterState, model: Model) -> dict[str, tuple[float, float]]:
+    """By claim the bytes at the start and per second, as in ``contents``, without logs and copies."""
+    growth = tuple(one for one in model.growth if one.saved and not one.is_wal)
+    if not growth:
+        return {}
+    planned = plan(state, replace(model, growth=growth, backups=()), Middles())
+    amounts, rates = _first_day(planned)
+    volumes = ((i, row) for i, row in enumerate(planned.rows) if row.kind == "volume" and row.holds)
+    return {row.name: (float(amounts[i, 0]), max(float(rates[i]), 0.0)) for i, row in volumes}
+
+
+def _first_day(planned: Plan) -> tuple[NDArray, NDArray]:
+    """(rows, 2) the bytes on day 0 and on day 1, and (rows,) their rates."""
+    lead = planned.lead_days
+    drivers = levels(planned.drivers, np.arange(-lead, 2.0), slice(0, 1))[:, 0, lead:]
+    for number, driver in enumerate(planned.drivers):
+        if isinstance(driver, Source) and driver.retention_days is not None and driver.retention_days <= 1.0:
+            drivers[number, 0] = drivers[number, 1]
+    amounts = planned.weights @ drivers
+    return amounts, (amounts[:, 1] - amounts[:, 0]) / DAY_S
 
 
 def _of_each(entries: Sequence[HostGrowth], each: str) -> tuple[float, float]:

@@ -57,7 +57,14 @@ def collected(result: Result) -> Collected:
     """
     case, setup = result.case, monitoring_setup(result.case, at_least_one=True)
     health = Health(result.timeline, case.model, result.services)
-    run = Run(case=case, health=health, tables=result.tables, ledgers=result.ledgers)
+    run = Run(
+        case=case,
+        health=health,
+        tables=result.tables,
+        histories=result.histories,
+        traffic=result.traffic,
+        ledgers=result.ledgers,
+    )
     prometheus = max(setup.prometheuses, key=lambda one: len(one.jobs))
     all_replicas = scraped(run, prometheus)
     replicas = _one_at_a_time(all_replicas, result.timeline.horizon_s)

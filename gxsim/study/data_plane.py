@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
-
-from numpy.typing import NDArray
 
 from gxsim.consensus.history import LeaderHistory
 from gxsim.dependencies.health import Health
@@ -24,13 +21,16 @@ from gxsim.traffic.delays import delays_by_region
 
 if TYPE_CHECKING:
     from gxsim.fabric.series import LedgerSeries
+    from gxsim.traffic.run import Traffic
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Played:
-    """What was played over a Timeline: its tables, the ledgers' series, and what is approximate about it."""
+    """What was played over a Timeline: its tables, leaders, requests and ledgers, and what is approximate about it."""
 
     tables: tuple[Table, ...]
+    histories: tuple[LeaderHistory, ...] = ()
+    traffic: Traffic | None = None
     ledgers: tuple[LedgerSeries, ...] = ()
     assumptions: tuple[str, ...] = ()
     notes: tuple[Note, ...] = ()
@@ -48,19 +48,27 @@ def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = T
     assumptions: tuple[str, ...] = ()
     if connections is not None:
         tables.append(connections)
-    writes_s = None
+    traffic = None
     if "traffic" in case.scenario.data_plane:
         from gxsim.traffic.run import ASSUMPTIONS as TRAFFIC_ASSUMPTIONS  # start-up time, as in traffic_tables
 
-        writes_s, request_tables = traffic_tables(case, health, streams)
+        traffic, request_tables = traffic_tables(case, health, streams)
         tables, assumptions = [*tables, *request_tables], (*assumptions, *TRAFFIC_ASSUMPTIONS)
     if "ledger" in case.scenario.data_plane:
         from gxsim.study.channels import LEDGER_ASSUMPTIONS, ledger_tables  # start-up time: most runs have no ledger
 
+        writes_s = traffic.writes_s if traffic else None
         ledgers, channel_tables = ledger_tables(case, health, histories, streams, writes_s)
         tables, assumptions = [*tables, *channel_tables], (*assumptions, *LEDGER_ASSUMPTIONS)
     notes = _unplayed_faults(timeline) if ledgers else ()
-    return Played(tables=tuple(tables), ledgers=ledgers, assumptions=assumptions, notes=notes)
+    return Played(
+        tables=tuple(tables),
+        histories=tuple(histories),
+        traffic=traffic,
+        ledgers=ledgers,
+        assumptions=assumptions,
+        notes=notes,
+    )
 
 
 def _unplayed_faults(timeline: Timeline) -> tuple[Note, ...]:
@@ -98,8 +106,8 @@ def gap_tables(case: Case, timeline: Timeline, streams: Streams) -> list[Table]:
     return [write_gaps(leader_histories(timeline, case.model.consensus_groups, delays_s, streams), timeline.horizon_s)]
 
 
-def traffic_tables(case: Case, health: Health, streams: Streams) -> tuple[Mapping[str, NDArray], list[Table]]:
-    """Every request of the model's users followed to its end: when each outbox was written to, and all tables.
+def traffic_tables(case: Case, health: Health, streams: Streams) -> tuple[Traffic, list[Table]]:
+    """Every request of the model's users followed to its end: what was counted, and all tables.
 
     Raises ScenarioError for a model without users or paths.
     """
@@ -109,4 +117,4 @@ def traffic_tables(case: Case, health: Health, streams: Streams) -> tuple[Mappin
 
     timeline = health.timeline
     traffic = run_traffic(case.model, timeline, streams, clock_s=case.scenario.clock_s, keep_writes=True, health=health)
-    return traffic.writes_s, [*tables_of(traffic, timeline.state), *bridged_tables(traffic, health)]
+    return traffic, [*tables_of(traffic, timeline.state), *bridged_tables(traffic, health)]

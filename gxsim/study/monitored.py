@@ -22,4 +22,11 @@ def monitored_run(start: Case | Start, loss: Loss | None = None) -> Run:
 def run_of(case: Case, tables: RunTables, played: data_plane.Played) -> Run:
     """The run of *case* that has these *tables*, with what was *played* over it."""
     all_tables = ChainMap(by_name(*played.tables), tables)  # type: ignore[arg-type]  # only read
-    return Run(case=case, health=tables.health, tables=all_tables, ledgers=played.ledgers)
+    return Run(
+        case=case,
+        health=tables.health,
+        tables=all_tables,
+        histories=played.histories,
+        traffic=played.traffic,
+        ledgers=played.ledgers,
+    )

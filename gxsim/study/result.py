@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from gxsim.observe.answer import Answer
 
 if TYPE_CHECKING:
+    from gxsim.consensus.history import LeaderHistory
     from gxsim.dependencies.endpoints import ServiceSeries
     from gxsim.fabric.series import LedgerSeries
     from gxsim.loader.case import Case
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from gxsim.state import ClusterState
     from gxsim.study.beginning import Beginning
     from gxsim.timeline import Timeline
+    from gxsim.traffic.run import Traffic
 
 SCHEMA_VERSION = 1
 
@@ -39,6 +41,8 @@ class Result(Answer):
     tables: Mapping[str, Table] = field()
     services: tuple[ServiceSeries, ...]
     quorum: tuple[QuorumSeries, ...]
+    histories: tuple[LeaderHistory, ...] = ()
+    traffic: Traffic | None = None
     ledgers: tuple[LedgerSeries, ...] = ()
     verdicts: tuple[Verdict, ...]
     assumptions: tuple[str, ...]

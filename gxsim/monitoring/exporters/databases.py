@@ -7,15 +7,21 @@ import numpy as np
 
 from gxsim.dependencies.graph import FROM_MODEL, SERVICE, Vertex, service_vertex
 from gxsim.dependencies.host_names import Host, host_names
+from gxsim.model.paths import Station
 from gxsim.model.pod import PodTemplate
 from gxsim.monitoring.addresses import template_of
 from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed, Metric
+from gxsim.monitoring.exporters.played_calls import calls_at
 from gxsim.monitoring.exporters.programs import image_name, settings_of
+from gxsim.monitoring.exporters.requests import steps_of_pods
 from gxsim.monitoring.reachability import Destination, Route, addressed, reaches, route_to, service_at
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.signals import Signal, constant, steps
+from gxsim.monitoring.signals import HISTORY_S, NEVER, Signal, all_of, any_of, constant, counter, product, since, steps, total
 from gxsim.nodes.connections import DEFAULTS
 from gxsim.observe.connections import Pools, connection_pools
+from gxsim.storage.contents import saved_data
+
+OfServer = Callable[[Run, int], Signal | None]  # by the row of its pod; None where the input does not give it
 
 
 class Database(NamedTuple):
@@ -39,15 +45,24 @@ DATABASES = (
         ("postgres", "postgis", "timescaledb", "spilo"),
         5432,
         {
-            "pg_replication_*": "the lag of a standby as its exporter reads it",
-            "pg_database_size_bytes": "the size of each database of a server",
-            "pg_stat_database_[bcdtx]*": "the transactions, rows and caches within a database",
+            "pg_replication_*": "the lag of a standby and what its slot keeps, over time",
+            "pg_stat_replication_*": "the lag of a standby and what its slot keeps, over time",
+            "pg_stat_database_[bcdht]*": "the rows and caches within a database",
+            "pg_stat_database_xact_rollback": "transactions that are rolled back",
             "pg_stat_[bsu]*": "the statements, tables and checkpoints within a database",
             "pg_locks_*": "locks within a database",
         },
     ),
     Database(
-        "redis", ("redis-exporter",), ("redis", "valkey"), 6379, {"redis_*_*": "the keys, clients and memory of Redis"}
+        "redis",
+        ("redis-exporter",),
+        ("redis", "valkey"),
+        6379,
+        {
+            "redis_*_keys*": "the keys of Redis",
+            "redis_connected_slave*": "the replicas of Redis as its exporter reads them",
+            "redis_rdb_*": "single snapshots of Redis",
+        },
     ),
     Database(
         "mysql",
@@ -65,7 +80,7 @@ DATABASES = (
         ("couchdb-prometheus-exporter",),
         ("couchdb",),
         5984,
-        {"couchdb_d*": "the documents of CouchDB"},
+        {"couchdb_d*": "the documents of CouchDB", "couchdb_httpd_*request*": "the requests of peers to CouchDB"},
     ),
 )
 
@@ -120,17 +135,14 @@ def _pools(run: Run) -> list[Pools]:
     return list(connection_pools(run.timeline, run.case.model))
 
 
-def _of_pools(database: Database, value: Callable[[Run, Pools], Signal]) -> Metric:
-    """A metric of a server to which the Model's callers keep pools, while it answers its exporter."""
+def _of_pools(value: Callable[[Run, Pools], Signal]) -> OfServer:
+    """A value of a server to which the Model's callers keep pools."""
 
-    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        destination = _destination(run, endpoint, database) or Destination()
-        pods = {route.endpoint.pod for route in destination.routes}
-        own = (pools for pools in run.once(_pools) if pods & set(run.health.own.pods(service_vertex(pools.step))))
-        if (pools := next(own, None)) is not None:
-            yield Exposed({}, value(run, pools).during(destination.answered))
+    def of_server(run: Run, pod: int) -> Signal | None:
+        own = (pools for pools in run.once(_pools) if pod in run.health.own.pods(service_vertex(pools.step)))
+        return next((value(run, pools) for pools in own), None)
 
-    return metric
+    return of_server
 
 
 def _connections(_: Run, pools: Pools) -> Signal:
@@ -142,31 +154,112 @@ def _most_of_postgresql(run: Run, pools: Pools) -> Signal:
     return constant((station and station.max_connections) or pools.accepted.most + reserved)
 
 
-OF_POOLS: dict[str, Callable[[Run, Pools], Signal]] = {
-    "pg_stat_activity_count": _connections,
-    "pg_stat_database_numbackends": _connections,
-    "pg_settings_max_connections": _most_of_postgresql,
-    "mysql_global_status_threads_connected": _connections,
-    "mysql_global_variables_max_connections": lambda _, pools: constant(pools.accepted.most),
-}
+def _saved_data(run: Run) -> dict[str, tuple[float, float]]:
+    return saved_data(run.state, run.case.model)
+
+
+def _data_bytes(run: Run, pod: int) -> Signal | None:
+    """What is on the claims of *pod*; it has grown through the history, and grows while a pod of its name runs."""
+    template, data = template_of(run, pod), run.once(_saved_data)
+    amounts = [data[key] for claim in template.claims if (key := f"{template.namespace}/{claim}") in data]
+    if not amounts:
+        return None
+    at_start, rate = np.sum(amounts, axis=0).tolist()
+    grown_s = min(HISTORY_S, at_start / rate) if rate > 0 else 0.0
+    own = run.health.own
+    alike = (one for one in own.pods(own.pod_workloads[pod]) if template_of(run, one).claims == template.claims)
+    is_written = product(any_of(*(run.column("pod_running", one) for one in alike)), since(-grown_s))
+    return counter(is_written.scaled(rate)).scaled(1, at_start - rate * grown_s)
+
+
+def _calls(share: Callable[[Station | None], float | None]) -> OfServer:
+    """The count of a *share* of the calls of request paths, by the station of each step; None: that is not known."""
+
+    def of_server(run: Run, pod: int) -> Signal | None:
+        shares = {step: share(run.case.model.station_of(step)) for step in run.once(steps_of_pods).get(pod, ())}
+        rates = [total(calls_at(run, step, pod)).scaled(part) for step, part in shares.items() if part is not None]
+        return counter(total(rates), run.starts_s(pod)) if rates else None
+
+    return of_server
+
+
+class Source(NamedTuple):
+    """What the input *needs* to have for some *metrics* of a server, and the *assumption* that they rest on."""
+
+    needs: str
+    assumption: str
+    metrics: dict[str, OfServer]
+
+
+SOURCES = (
+    Source(
+        "a `pool` at the database's station in the Model",
+        "the connections are the pools of the Model's callers",
+        {
+            "pg_stat_activity_count": _of_pools(_connections),
+            "pg_stat_database_numbackends": _of_pools(_connections),
+            "pg_settings_max_connections": _of_pools(_most_of_postgresql),
+            "mysql_global_status_threads_connected": _of_pools(_connections),
+            "mysql_global_variables_max_connections": _of_pools(lambda _, pools: constant(pools.accepted.most)),
+            "redis_connected_clients": _of_pools(_connections),
+        },
+    ),
+    Source(
+        "a `growth` of the database's volume in the Model",
+        "the data is the middle of the Model's `growth` of the volume, without the WAL, at the rate of the first day",
+        {"pg_database_size_bytes": _data_bytes, "redis_memory_used_bytes": _data_bytes},
+    ),
+    Source(
+        "a path of the Model that calls the database",
+        "each call of a path of the Model, a read too, is one transaction or command",
+        {
+            "pg_stat_database_xact_commit": _calls(lambda _: 1.0),
+            "redis_commands_processed_total": _calls(lambda _: 1.0),
+        },
+    ),
+    Source(
+        "a `hitRatio` at the cache's station in the Model",
+        "the stated `hitRatio` holds at all times, also in a cache that has just started",
+        {
+            "redis_keyspace_hits_total": _calls(lambda station: (station and station.hit_ratio) or None),
+            "redis_keyspace_misses_total": _calls(lambda one: 1 - one.hit_ratio if one and one.hit_ratio else None),
+        },
+    ),
+)
+
+
+def _of_server(database: Database, value: OfServer) -> Metric:
+    """The metric with the *value* of the first pod that answers the exporter."""
+
+    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+        parts, is_answered = [], NEVER
+        for server, answers in (_destination(run, endpoint, database) or Destination()).routes:
+            if server.pod != NONE and (signal := value(run, server.pod)) is not None:
+                parts.append(signal.during(all_of(answers, is_answered.scaled(-1, 1))))
+                is_answered = any_of(is_answered, answers)
+        if parts:
+            yield Exposed({}, total(parts).during(is_answered))
+
+    return metric
 
 
 def _exporter(database: Database) -> Exporter:
-    up, of_pools = f"{database.prefix}_up", [name for name in OF_POOLS if name.startswith(f"{database.prefix}_")]
+    up = f"{database.prefix}_up"
+    own = {name: one for one in SOURCES for name in one.metrics if name.startswith(f"{database.prefix}_")}
     return Exporter(
         name=database.images[0],
         serves=lambda _, endpoint: endpoint.pod != NONE and image_name(endpoint).endswith(database.images),
-        metrics={up: _is_up(database), **{name: _of_pools(database, OF_POOLS[name]) for name in of_pools}},
+        metrics={up: _is_up(database), **{name: _of_server(database, one.metrics[name]) for name, one in own.items()}},
         not_simulated=database.not_simulated,
+        in_part={
+            up: "it needs the exporter's address of its database, and has no labels",
+            **{name: f"it needs {one.needs}, and has no labels" for name, one in own.items()},
+        },
         assumptions={
             up: "where the input lacks the exporter's address of its database, that is the one in its pod, the one "
             "that the Model says it needs, the one named as its container, or the only one, and of a StatefulSet the "
             "first pod; else there is no series",
-            **dict.fromkeys(
-                of_pools,
-                "the connections are the pools of the Model's callers, in one series for all databases and states; "
-                "without a `pool` there is no series",
-            ),
+            **{name: f"{one.assumption}, in one series for the whole server" for name, one in own.items()},
         },
     )
 

@@ -21,6 +21,11 @@ class Observed(NamedTuple):
     resets_s: Floats
 
 
+def bucket_label(bound_s: float) -> dict[str, str]:
+    """The label of the bucket that ends at *bound_s*."""
+    return {"le": f"{bound_s:g}".replace("inf", "+Inf")}
+
+
 def histogram(
     name: str, bounds_s: Sequence[float], observed: Callable[[Run, Endpoint], Iterable[Observed]]
 ) -> dict[str, Metric]:
@@ -30,7 +35,7 @@ def histogram(
         for labels, rate, duration_s, resets_s in observed(run, endpoint):
             for bound_s in (*bounds_s, np.inf):
                 within = rate.during(combined(partial(np.greater_equal, bound_s), duration_s), 0.0)
-                yield Exposed({**labels, "le": f"{bound_s:g}".replace("inf", "+Inf")}, counter(within, resets_s))
+                yield Exposed({**labels, **bucket_label(bound_s)}, counter(within, resets_s))
 
     def sums(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
         for labels, rate, duration_s, resets_s in observed(run, endpoint):

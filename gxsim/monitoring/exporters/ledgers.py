@@ -9,113 +9,49 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.dependencies.graph import CHANNEL, PATH, Vertex, group_vertex, service_vertex
-from gxsim.fabric.commands import write_rate, writing_paths
-from gxsim.fabric.series import LedgerSeries
+from gxsim.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
 from gxsim.model.ledger import Ledger
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.exporters.requests import is_application, product, working
+from gxsim.monitoring.exporters.channel_flow import Flow, flow_of
+from gxsim.monitoring.exporters.requests import is_application
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.signals import ALWAYS, NEVER, Signal, combined, constant, counter, steps, total
-from gxsim.timeline import SOONEST_S
+from gxsim.monitoring.signals import NEVER, Signal, combined, constant, counter, steps
 
 PEER, ORDERER, SUBMITTER, PROJECTOR = "peer", "orderer", "submitter", "projector"
-
-
-class Flow(NamedTuple):
-    """The *blocks* and *transactions* per second of a channel, each peer's blocks, and what waits."""
-
-    blocks: Signal
-    peer_blocks: list[Signal]
-    transactions: Signal
-    outbox: Signal
-    projector_lag_s: Signal
 
 
 class Part(NamedTuple):
     """What a *pod* is for a *ledger*; *peer* is its position among the peers."""
 
     ledger: Ledger
-    flow: Flow
     pod: int
     peer: int = 0
 
 
-def _blocks_per_s(ledger: Ledger, commands_per_s: np.ndarray) -> np.ndarray:
-    """A batch begins with a command and ends after the batch time-out, or when it is full."""
-    return commands_per_s / np.minimum(1 + commands_per_s * ledger.batch_timeout_s, ledger.max_message_count)
+def _named_flow(run: Run, name: str) -> Flow:
+    return flow_of(run, next(ledger for ledger in run.case.model.ledgers if ledger.name == name))
 
 
-def _while_failing(rate: Signal, works: Signal) -> Signal:
-    """What piles up at *rate* while *works* is 0, and is gone as soon as it is 1."""
-    return counter(product(rate, works.scaled(-1, 1)), works.times_s[1:])
-
-
-def _projectors(run: Run, ledger: Ledger) -> list[Vertex]:
-    return run.health.graph.workloads_named(ledger.projector)
-
-
-def _stated_flow(run: Run, ledger: Ledger) -> Flow:
-    """The flow at the stated rate of writes, while their paths and the channel work."""
-    states, paths = run.health.states, [path for path in writing_paths(run.case.model, ledger) if path.share]
-    shares = sum(path.share for path in paths)
-    written = total(working(states.of(Vertex(PATH, "", path.name))).scaled(path.share / shares) for path in paths)
-    has_outbox = working(states.of(service_vertex(ledger.outbox))) if ledger.outbox else ALWAYS
-    commands = product(written if paths else ALWAYS, has_outbox).scaled(write_rate(run.case.model, ledger))
-    works = working(states.of(Vertex(CHANNEL, "", ledger.name)))
-    committed = product(commands, works)
-    blocks = combined(lambda rates: _blocks_per_s(ledger, rates), committed)
-    projects = product(ALWAYS, *(working(states.of(workload)) for workload in _projectors(run, ledger)))
-    is_behind = combined(lambda count: count > 0, _piled_up(committed, projects))
-    return Flow(
-        blocks=blocks,
-        peer_blocks=[blocks] * len(ledger.peers),
-        transactions=committed,
-        outbox=_while_failing(commands, works),
-        projector_lag_s=_while_failing(is_behind, projects),
-    )
-
-
-def _piled_up(rate: Signal, works: Signal) -> Signal:
-    """Steps that are above 0 from when something begins to pile up."""
-    times_s, values, slopes = _while_failing(rate, works)
-    return Signal(times_s, values + slopes, np.zeros(len(times_s)))
-
-
-def _played_flow(series: LedgerSeries, stated: Flow) -> Flow:
-    """The flow in the bins of *series*; before the run it is the *stated* one."""
-    begins_s = np.append(SOONEST_S, series.time_s[:-1])
-
-    def rate(counts: np.ndarray, before: Signal) -> Signal:
-        return steps(begins_s, counts / np.diff(series.time_s, prepend=0.0), float(before.values[0]))
-
-    return Flow(
-        blocks=rate(series.blocks, stated.blocks),
-        peer_blocks=[rate(counts, stated.blocks) for counts in series.peer_blocks],
-        transactions=rate(series.committed, stated.transactions),
-        outbox=steps(series.time_s, series.outbox),
-        projector_lag_s=steps(series.time_s, series.projector_lag_s),
-    )
+def _flow(run: Run, part: Part) -> Flow:
+    return run.once(_named_flow, part.ledger.name)
 
 
 def _parts(run: Run) -> dict[tuple[str, int], list[Part]]:
     """By role and pod."""
-    own, graph, played = run.health.own, run.health.graph, {series.name: series for series in run.ledgers}
+    own, graph = run.health.own, run.health.graph
     parts: dict[tuple[str, int], list[Part]] = {}
     for ledger in run.case.model.ledgers:
         if Vertex(CHANNEL, "", ledger.name) not in graph.vertices:
             continue
-        flow = _stated_flow(run, ledger)
-        flow = _played_flow(played[ledger.name], flow) if ledger.name in played else flow
         roles = [
             *((PEER, service_vertex(peer), position) for position, peer in enumerate(ledger.peers)),
             (ORDERER, group_vertex(ledger.orderers), 0),
             *((SUBMITTER, workload, 0) for workload in graph.workloads_named(ledger.submitter)),
-            *((PROJECTOR, workload, 0) for workload in _projectors(run, ledger)),
+            *((PROJECTOR, workload, 0) for workload in graph.workloads_named(ledger.projector)),
         ]
         for role, vertex, position in roles:
             for pod in own.pods(vertex):
-                parts.setdefault((role, pod), []).append(Part(ledger, flow, pod, position))
+                parts.setdefault((role, pod), []).append(Part(ledger, pod, position))
     return parts
 
 
@@ -149,8 +85,16 @@ def _active_voters(run: Run, part: Part) -> Signal:
     return steps(votes.times_s, np.where(votes.up >= votes.needed, votes.up, 0)) if len(votes.times_s) else NEVER
 
 
-def _peer_height(_: Run, part: Part) -> Signal:
-    return counter(part.flow.peer_blocks[part.peer]).scaled(1, 1)
+def _peer_height(run: Run, part: Part) -> Signal:
+    return counter(_flow(run, part).peer_blocks[part.peer]).scaled(1, 1)
+
+
+def _peer_transactions(run: Run, part: Part) -> Signal:
+    return counter(_flow(run, part).peer_transactions[part.peer], run.starts_s(part.pod))
+
+
+def _last_block(run: Run, part: Part) -> Signal:
+    return counter(_flow(run, part).blocks)
 
 
 def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_simulated: dict[str, str]) -> Exporter:
@@ -163,14 +107,16 @@ def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_s
 
     flowing = (
         "with `dataPlane: [ledger]` it is that of the played channel, minute by minute; else writes come evenly at the "
-        "stated rate, and what waits is gone as soon as the channel works. Heights count from three days before the run"
+        "stated rate, and each stage catches up at its limit. The projector's lag is the age of the oldest block that "
+        "it has not projected, so 0 while none is ordered. Heights count from three days before the run"
     )
     return Exporter(
         name=f"Fabric {role}" if role in (PEER, ORDERER) else role,
         serves=lambda run, endpoint: (role, endpoint.pod) in run.once(_parts) and is_application(run, endpoint),
         metrics={name: metric(value) for name, value in values.items()},
         not_simulated=not_simulated,
-        assumptions={name: flowing for name in values if "consensus" not in name},
+        in_part={"ledger_transaction_count": "it has no label but channel"},
+        assumptions={name: flowing for name in values if "consensus" not in name or "block" in name},
     )
 
 
@@ -180,22 +126,34 @@ LEDGER_EXPORTERS = (
         {
             "fabric_ledger_height": _peer_height,
             "ledger_blockchain_height": _peer_height,
-            "ledger_transaction_count": lambda run, part: counter(part.flow.transactions, run.starts_s(part.pod)),
+            "ledger_transaction_count": _peer_transactions,
         },
-        {"*gossip_*": "the messages of gossip", "*chaincode_*": "single executions of chaincode"},
+        {
+            "*gossip_*": "the messages of gossip",
+            "*chaincode_*": "single executions of chaincode",
+            "endorser_*": "the proposals that each peer endorses",
+            "ledger_*_time*": "the time that each block takes at a peer",
+        },
     ),
     _exporter(
         ORDERER,
         {
             "consensus_etcdraft_active_nodes": _active_voters,
             "consensus_etcdraft_cluster_size": _voters,
+            "consensus_etcdraft_committed_block_number": _last_block,
             "consensus_etcdraft_is_leader": _is_leader,
             "consensus_etcdraft_leader_changes": _leader_changes,
             "fabric_orderer_consensus_state": _is_leader,
-            "ledger_blockchain_height": lambda _, part: counter(part.flow.blocks).scaled(1, 1),
+            "ledger_blockchain_height": lambda run, part: _last_block(run, part).scaled(1, 1),
         },
-        {"*_data_persist*": "single writes of an orderer's log"},
+        {
+            "*_data_persist*": "single writes of an orderer's log",
+            "broadcast_*": "the transactions that each orderer is sent",
+            "blockcutter_*": "the time in which each block is filled",
+        },
     ),
-    _exporter(SUBMITTER, {"outbox_command_queue_depth": lambda _, part: part.flow.outbox}, {}),
-    _exporter(PROJECTOR, {"projector_lag_milliseconds": lambda _, part: part.flow.projector_lag_s.scaled(1000)}, {}),
+    _exporter(SUBMITTER, {"outbox_command_queue_depth": lambda run, part: _flow(run, part).outbox}, {}),
+    _exporter(
+        PROJECTOR, {"projector_lag_milliseconds": lambda run, part: _flow(run, part).projector_lag_s.scaled(1000)}, {}
+    ),
 )

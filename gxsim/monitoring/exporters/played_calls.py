@@ -1,0 +1,105 @@
+"""The calls that each pod got where the traffic was played, and their durations, in the slots of its tally."""
+
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kernels.histogram import edges_s
+from gxsim.model.paths import Path
+from gxsim.monitoring.exporters.stated_calls import Calls, is_below, stated_calls, succeeding
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import Signal, steps
+from gxsim.timeline import SOONEST_S
+from gxsim.traffic.run import Traffic
+from gxsim.traffic.tally import ANSWERED, VISITS
+
+BOUNDS_S = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, np.inf)  # DefBuckets of client_golang
+
+
+class Durations(NamedTuple):
+    """The answers per second that took no longer than each of ``BOUNDS_S``, and the seconds that all took."""
+
+    buckets: list[Signal]
+    sum_s: Signal
+
+
+def calls_at(run: Run, step: str, pod: int) -> Calls:
+    """The calls of *step* that *pod* gets: the played ones, and the stated ones before the run or without those."""
+    stated, traffic = stated_calls(run, step, pod), run.traffic
+    if traffic is None or not _visits(traffic, step).any():
+        return stated
+    rates, failing = _visits(traffic, step, pod) / traffic.slots.lengths_s, run.once(_failing_share, step)
+    begins_s = np.append(SOONEST_S, traffic.slots.edges_s[1:-1])
+    return Calls(
+        steps(begins_s, rates * (1 - failing), stated.good.values[0]),
+        steps(begins_s, rates * failing, stated.bad.values[0]),
+    )
+
+
+def durations_at(run: Run, step: str, pod: int) -> Durations | None:
+    """The share of *pod* in the answered requests that enter the cluster at *step*; None where none was played."""
+    if (traffic := run.traffic) is None or (counts := run.once(_durations, step)) is None:
+        return None
+    share = _visits(traffic, step, pod) / _visits(traffic, step).clip(min=1)
+    *buckets, sum_s = (steps(traffic.slots.edges_s[:-1], row * share / traffic.slots.lengths_s) for row in counts)
+    return Durations(buckets, sum_s)
+
+
+def _by_slot(traffic: Traffic, counts: NDArray) -> NDArray:
+    """(slots,) the sums of *counts* (..., keys) over all else."""
+    return counts.reshape(-1, len(traffic.slots.lengths_s)).sum(axis=0)
+
+
+def _visits(traffic: Traffic, step: str, pod: int | None = None) -> NDArray:
+    """(slots,) those of *step* at one *pod*, or at all."""
+    visits = np.zeros(len(traffic.slots.lengths_s))
+    for stop, sums in zip(traffic.plan.stops, traffic.tally.replicas, strict=True):
+        if stop.name == step:
+            visits += _by_slot(
+                traffic, sums[VISITS] if pod is None else sums[VISITS, stop.endpoints.replicas.pod == pod]
+            )
+    return visits
+
+
+def _failing_share(run: Run, step: str) -> NDArray:
+    """(slots,) of the visits of *step*."""
+    traffic = run.traffic
+    assert traffic is not None
+    middles_s = traffic.slots.edges_s[:-1] + traffic.slots.lengths_s / 2
+    failed = np.zeros(len(middles_s))
+    for number, route in enumerate(traffic.plan.routes):
+        if not (positions := [at for at, name in enumerate(route.path.steps) if name == step]):
+            continue
+        visits = _by_slot(traffic, traffic.tally.steps[number][np.array(route.steps) == step, VISITS])
+        if _decides(run, route.path, positions):
+            failed += (visits - _by_slot(traffic, traffic.tally.outcomes[number, ANSWERED])).clip(min=0)
+        else:
+            failed += visits * np.mean([1 - succeeding(run, route.path, at).at(middles_s) for at in positions], axis=0)
+    return (failed / _visits(traffic, step).clip(min=1)).clip(max=1.0)
+
+
+def _decides(run: Run, path: Path, positions: list[int]) -> bool:
+    """Whether each answer to a user of *path* is that of one call at *positions*; the tally has only the former."""
+    position, calls = positions[0], path.calls()
+    stations = [run.case.model.station_of(step) for step in path.steps[: position + 1]]
+    return (
+        len(positions) == path.times_called(position) == 1
+        and all(is_below(calls, later, position) for later in range(position, len(calls)))
+        and not any(call.together for call in calls[: position + 1])
+        and not any(station.hit_ratio or station.pages for station in stations[:-1] if station)
+        and not any(station.passed_over for station in stations if station)
+    )
+
+
+def _durations(run: Run, step: str) -> NDArray | None:
+    """(bounds + 1, slots) answers up to each bound, and their seconds, of the paths that enter at *step*."""
+    traffic = run.traffic
+    assert traffic is not None
+    entries = [next((name for name in route.path.steps if "/" in name), "") for route in traffic.plan.routes]
+    routes = [number for number, entry in enumerate(entries) if entry == step]
+    if not traffic.tally.sent[routes].any():
+        return None
+    ends = np.searchsorted((edges_s()[:-1] + edges_s()[1:]) / 2, BOUNDS_S)
+    buckets = [sum(_by_slot(traffic, traffic.tally.histograms[n, :, :end].sum(axis=1)) for n in routes) for end in ends]
+    return np.array([*buckets, _by_slot(traffic, traffic.tally.latency_s[routes])])
