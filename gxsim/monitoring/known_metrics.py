@@ -55,6 +55,8 @@ def _why_unknown(replica: Replica, selector: Selector) -> str:
         return "" if store.select(selector.matchers) else f"not simulated: the metrics of {selector}"
     if cause := next(filter(None, (_by_pattern(one.not_simulated, name) for one in EXPORTERS)), ""):
         return f"not simulated: {cause} ({name})"
+    if lacking := _lacking_part(replica, selector):
+        return f"not simulated: {selector}; {lacking}"
     if store.select(selector.matchers):
         return ""
     if not exporters_of(name):
@@ -63,6 +65,15 @@ def _why_unknown(replica: Replica, selector: Selector) -> str:
     if name.startswith(OF_ANY_PROGRAM) and (others := [one for one in targets if not _exposes(one, name)]):
         return f"not simulated: {name} of the job {dict(others[0].labels).get('job', others[0].job.job_name)}"
     return ""
+
+
+def _lacking_part(replica: Replica, selector: Selector) -> str:
+    """What there is of a metric that is simulated in part, if *selector* asks for other series or labels."""
+    exporters = (one for target in targets_of(replica, selector) for one in target.exporters)
+    if not (part := next(filter(None, (_by_pattern(one.in_part, selector.name) for one in exporters)), "")):
+        return ""
+    labels = {name for series in replica.scraped.store.select(selector.matchers) for name, _ in series.labels}
+    return "" if labels and all(matcher.name in labels for matcher in selector.matchers) else part
 
 
 def exporters_of(name: str) -> list[Exporter]:

@@ -63,8 +63,7 @@ def _fluid_flow(run: Run, channel: Channel) -> Flow:
     has_leader = within(zip(terms.from_s, terms.to_s, strict=True))
     is_endorsed = combined(lambda count: count >= channel.endorsements, total(map(within, channel.endorsing)))
     submits = all_of(within(channel.submitting), is_endorsed, has_leader)
-    limit = next(one for one in limits(calm) if one.stage != COMMIT and one.kind != PROJECTOR)
-    outbox = queue(_commands(run, channel), submits.scaled(min(limit.rate, AT_ONCE)))
+    outbox = queue(_commands(run, channel), submits.scaled(_most_submitted(calm)))
     ordered = queue(_later(outbox.served, ledger.batch_timeout_s), has_leader.scaled(AT_ONCE)).served
     blocks = combined(lambda rates: rates / _block_size(channel, rates), ordered)
     usual_rate, paces = write_rate(run.case.model, ledger), pace_at(calm, 0.0).peers
@@ -88,6 +87,12 @@ def _commands(run: Run, channel: Channel) -> Signal:
     shares = sum(share for share, _ in paths)
     written = total(within(works).scaled(share / shares) for share, works in paths) if paths else ALWAYS
     return product(written, within(channel.outbox)).scaled(write_rate(run.case.model, channel.ledger))
+
+
+def _most_submitted(calm: Channel) -> float:
+    """The commands per second that can leave the outbox; a gateway that fills holds them to the pace of commits."""
+    own = (one for one in limits(calm) if one.kind != PROJECTOR and (one.stage != COMMIT or calm.gateway_fills))
+    return min(next(own).rate, AT_ONCE)
 
 
 def _most_committed(channel: Channel, peer: str, pace: PeerPace, sizes: Signal) -> Signal:

@@ -16,7 +16,17 @@ from gxsim.monitoring.exporters.programs import image_name, settings_of
 from gxsim.monitoring.exporters.requests import steps_of_pods
 from gxsim.monitoring.reachability import Destination, Route, addressed, reaches, route_to, service_at
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.signals import HISTORY_S, NEVER, Signal, all_of, any_of, constant, counter, product, since, steps, total
+from gxsim.monitoring.signals import (
+    HISTORY_S,
+    Signal,
+    any_of,
+    constant,
+    counter,
+    product,
+    since,
+    steps,
+    total,
+)
 from gxsim.nodes.connections import DEFAULTS
 from gxsim.observe.connections import Pools, connection_pools
 from gxsim.storage.contents import saved_data
@@ -193,7 +203,7 @@ class Source(NamedTuple):
 
 SOURCES = (
     Source(
-        "a `pool` at the database's station in the Model",
+        "a `pool` at the database's station in the Model, and for Redis `maxConnections`",
         "the connections are the pools of the Model's callers",
         {
             "pg_stat_activity_count": _of_pools(_connections),
@@ -229,16 +239,13 @@ SOURCES = (
 
 
 def _of_server(database: Database, value: OfServer) -> Metric:
-    """The metric with the *value* of the first pod that answers the exporter."""
+    """The metric with the *value* of the pod that answers the exporter."""
 
     def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        parts, is_answered = [], NEVER
-        for server, answers in (_destination(run, endpoint, database) or Destination()).routes:
-            if server.pod != NONE and (signal := value(run, server.pod)) is not None:
-                parts.append(signal.during(all_of(answers, is_answered.scaled(-1, 1))))
-                is_answered = any_of(is_answered, answers)
-        if parts:
-            yield Exposed({}, total(parts).during(is_answered))
+        destination = _destination(run, endpoint, database) or Destination()
+        values = [(value(run, server.pod), answers) for server, answers in destination.routes if server.pod != NONE]
+        if parts := [signal.during(answers) for signal, answers in values if signal is not None]:
+            yield Exposed({}, total(parts).during(destination.answered))
 
     return metric
 
