@@ -13,7 +13,6 @@ from gxsim.monitoring.exporters.channel_flow import flow_of, oldest_age_s, queue
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
 from gxsim.monitoring.exporters.kube_state.server import OBJECTS, TELEMETRY
 from gxsim.monitoring.known_metrics import why_unknown
-from gxsim.monitoring.rules import evaluate_run
 from gxsim.monitoring.scrape import scraped
 from gxsim.monitoring.signals import constant, steps
 from gxsim.monitoring.watch import Replica
