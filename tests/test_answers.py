@@ -15,7 +15,7 @@ from gxsim.report.document import plain
 from tests.released.offers import RECORDING, world
 
 COMMANDS = typer.main.get_command(app).commands
-ANSWERING = sorted(COMMANDS.keys() - {"snapshot", "init", "alerts"})  # two write files; alerts needs rules: test_alerts.py
+ANSWERING = sorted(COMMANDS.keys() - {"snapshot", "init", "alerts"})  # two write files; see test_alerts.py
 
 
 @pytest.fixture(scope="module")

@@ -138,7 +138,7 @@ def ranks(counts: Ints) -> tuple[Ints, Ints]:
     return owner, np.arange(len(owner)) - (np.cumsum(counts) - counts)[owner]
 
 
-def is_same(left: Floats, right: Floats) -> Bools:
+def is_same(left: Floats | Bools, right: Floats | Bools) -> Bools:
     """Where both are equal, or both NaN."""
     return (left == right) | ((left != left) & (right != right))
 

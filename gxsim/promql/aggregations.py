@@ -84,7 +84,7 @@ def aggregated(context: Context, node: Aggregation, vectors: Vectors, parameter:
     labels = groups.labels
     if context.delays_name_removal and NAME in node.labels:
         goes = np.array([NAME_GOES in one for one in vectors.labels], bool)[:, None]
-        loses_name = groups.any(vectors.present & goes).any(axis=1)
+        loses_name = np.asarray(groups.any(vectors.present & goes).any(axis=1))
         labels = [nameless(one, True) if loses else one for one, loses in zip(labels, loses_name, strict=True)]
     return Vectors(labels, values, groups.any(vectors.present))
 

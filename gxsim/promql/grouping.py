@@ -65,7 +65,7 @@ class Groups:
         for groups, rows in self.blocks:
             if len(rows) > 1:
                 several[groups] = present[rows].sum(axis=0, dtype=np.int32) > 1
-        if (fails := several.any(axis=0)).any():
+        if (fails := np.asarray(several.any(axis=0))).any():
             labels = self.labels[several[:, fails.argmax()].argmax()]
             raise QueryError(problem.replace("{}", labels_text(labels)), fails)
 
