@@ -67,7 +67,7 @@ class Sampler:
 
     def results(self, *, needs_values: bool, step_by_step: bool) -> Results:
         """What the expression gives; without *needs_values* all values are 0."""
-        schedule, parts = self._schedule, []
+        schedule, parts = self._schedule, list[Runs]()
         whole = np.ones(len(schedule.times_ms), bool)
         if not step_by_step and self._period <= LONGEST_PERIOD and all(map(_is_regular, walk(self._expression))):
             parts += self._settled_runs(whole, needs_values)
