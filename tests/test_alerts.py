@@ -177,7 +177,7 @@ def test_an_alert_belongs_to_the_failure_that_its_labels_name(scenario):
     ("own", "fault", "cause", "words"),
     [
         (rule(NO_REPLICA, "20m"), fail("cart", duration="10m"), "for too long", "at most, and has for: 20m"),
-        (rule(NO_REPLICA, "2h"), fail("cart"), "for too long", "still pending when the run ends"),
+        (rule(NO_REPLICA, "2h"), fail("cart"), "still pending", "still pending when the run ends"),
         (
             rule("sum(kube_deployment_status_replicas_unavailable) > 2"),
             fail("cart"),
@@ -205,6 +205,7 @@ def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
         ("shop_orders_waiting > 10", "unknown", "not simulated: the metric shop_orders_waiting"),
         ("absent(shop_orders_waiting)", "unknown", "not simulated: the metric shop_orders_waiting"),
         ('rate(http_requests_total{job="cart"}[5m]) == 0', "unknown", "http_requests_total of the job cart"),
+        ("time() - kube_pod_created > 1e5", "unknown", "not given by the input: when objects were created"),
         ('up{job="cart"} == 1', "without need", "all the time"),
         ("vector(1)", "always", "watchdog"),
     ],
@@ -233,6 +234,7 @@ def test_an_alert_that_outlasts_its_failure_is_named(scenario):
     [
         (rule('up{job="cart"} == 0', "5m"), scale("cart"), 'up{job="cart"} == 0 or absent(up{job="cart"})'),
         (rule('up{job="postgres-exporter"} == 0'), scale("db"), 'pg_up{job="postgres-exporter"} == 0 or'),
+        (rule('count(up{job="cart"} == 1) == 0'), fail("cart"), 'or absent(up{job="cart"} == 1)'),
         (rule('delta(up{job="cart"}[30s]) < 0'), fail("cart"), 'delta(up{job="cart"}[2m]) < 0'),
         (rule(f"({NO_REPLICA}) + time()", "2m", labels={"at": "{{ $value }}"}), fail("cart"), "at under annotations"),
     ],
@@ -249,6 +251,11 @@ def test_a_correction_fires_where_its_rule_does_not(scenario, own, fault, correc
         ('rate(errors_total{code=~"5.."}[5m]) > 0.05', "", "/ sum by (job) (rate(errors_total[5m])) > 0.05"),
         ('rate(errors_total{code=~"5.."}[5m]) > 0.05', "over 0.05 errors per second", ""),
         ("rate(container_cpu_usage_seconds_total[5m]) > 0.9", "", "container_spec_cpu_quota"),
+        (
+            "sum by (pod) (rate(container_cpu_usage_seconds_total[5m])) * 100 > 80",
+            "",
+            '_period{container!=""}) * 100 > 80',
+        ),
         ("rate(container_cpu_usage_seconds_total[5m]) > 2", "", ""),
         ("write_seconds > 100", "slower than 100ms", "write_seconds > 0.1"),
         ("write_seconds * 1000 > 100", "slower than 100ms", ""),
@@ -283,6 +290,28 @@ def test_expectations_on_alerts_are_judged(scenario, ask):
     routing = {"route": {"receiver": "pager", "group_by": ["alertname"]}}
     verdicts = ask(scenario(rules, stop("c"), routing=routing, expect=EXPECTED)).verdicts
     assert {one.expectation.text: one.holds for one in verdicts} == EXPECTED
+
+
+def test_a_fault_that_comes_again_and_again_is_one_failure(scenario):
+    flapping = fail("cart", duration="1m", schedule="2m") | {"action": "pod-unresponsive"}
+    failure = only(gxsim.alerts(scenario([rule('avg_over_time(up{job="cart"}[10m]) < 0.6')], flapping)).alert_failures)
+    assert failure["fires_after_s"] > 7 * 60
+
+
+def test_a_rule_that_fires_already_is_named_for_a_second_failure(scenario):
+    answer = gxsim.alerts(scenario([rule(f"count({NO_REPLICA})")], fail("cart"), fail("search", at="30m")))
+    assert only(answer.silent_rules)["cause"] == "fires already"
+
+
+def test_no_expectation_holds_by_leaving_out_the_failure_that_takes_prometheus(scenario):
+    expect = ["fires(Own) <= 5m", "notified(pager) <= 6m"]
+    file = scenario([rule(NOT_READY)], stop("c", duration="5m"), stop("a", at="30m"), expect=expect)
+    assert [one.observed_text for one in gxsim.alerts(file).verdicts] == ["never", "never"]
+
+
+def test_never_is_unknown_while_an_alert_is_pending_at_the_end(scenario):
+    file = scenario([rule(NOT_READY, "2h")], stop("c"), expect=["fires(Own) == never", "notified(pager) == never"])
+    assert [one.observed_text for one in gxsim.alerts(file).verdicts] == ["unknown", "unknown"]
 
 
 @pytest.mark.parametrize(("text", "near"), [("fires(Onw) <= 1m", "'Own'"), ("notified(pagr) <= 1m", "'pager'")])

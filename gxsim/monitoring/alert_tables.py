@@ -9,7 +9,7 @@ from gxsim.model.labels import labels_text
 from gxsim.monitoring.delivery import Delivery
 from gxsim.monitoring.known_metrics import scraped_selectors
 from gxsim.monitoring.outcomes import Calm, Outcome
-from gxsim.monitoring.silence import PROMETHEUS_AWAY, SERIES_ENDS, Silence, number
+from gxsim.monitoring.silence import CAUSES, PROMETHEUS_AWAY, SERIES_ENDS, Silence, number
 from gxsim.monitoring.watch import Firing
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.units import human_duration, listed
@@ -71,9 +71,7 @@ SILENT = TableSchema(
         FAILURE,
         BEGIN,
         ALERT,
-        Column(
-            "cause", str, "error, for too long, value, series ends, no match, no series or Prometheus away", "Cause"
-        ),
+        Column("cause", str, ", ".join(CAUSES), "Cause"),
         Column("why", str, "The same in words and figures", "Why"),
         Column("corrected_after_s", float, "When the corrected rule fires for it", "Corrected fires"),
     ),

@@ -9,7 +9,19 @@ from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import NAME, Matcher
 from gxsim.monitoring.known_metrics import targets_of
 from gxsim.monitoring.watch import Replica
-from gxsim.promql.syntax import Binary, Call, Expression, Number, Range, Selector, duration_text, parse, selectors, walk
+from gxsim.promql.syntax import (
+    Aggregation,
+    Binary,
+    Call,
+    Expression,
+    Number,
+    Range,
+    Selector,
+    duration_text,
+    parse,
+    selectors,
+    walk,
+)
 from gxsim.promql.templates import uses_value
 from gxsim.promql.vectors import QueryError
 from gxsim.units import human_duration
@@ -20,6 +32,7 @@ LONGEST_BACK_OFF_S = 300  # MaxCrashLoopBackOff in kubernetes pkg/kubelet/kubele
 CPU, MEMORY_LIMIT = "container_cpu_usage_seconds_total", "container_spec_memory_limit_bytes"
 RESTARTS, OUTBOX = "kube_pod_container_status_restarts_total", "outbox_command_queue_depth"
 HEIGHTS = ("fabric_ledger_height", "ledger_blockchain_height")
+DATABASE_UP = ("pg_up", "redis_up", "mysql_up", "mongodb_up", "couchdb_httpd_up")
 STATUS_LABELS = ("status", "code", "status_code")
 PER_SECOND = re.compile(r"per sec|/s\b|\brps\b|\bcores?\b", re.IGNORECASE)  # in annotations that mean no share
 
@@ -59,6 +72,10 @@ class Threshold(NamedTuple):
         """Whether the bound looks like a share, and the annotations do not say that it is none."""
         is_share = self.operator in (">", ">=") and 0 < self.bound < 1
         return is_share and not any(map(PER_SECOND.search, self.rule.annotations.values()))
+
+    @property
+    def waits_for_0(self) -> bool:
+        return (self.operator, self.bound) in (("==", 0), ("<", 1), ("!=", 1))
 
     @property
     def comparison(self) -> str:
@@ -104,14 +121,14 @@ def _short_window(replica: Replica, rule: Rule, expression: Expression) -> Corre
 
 def _up_is_0(threshold: Threshold) -> Selector | None:
     """The selector of a rule ``up{…} == 0``."""
-    value, is_0 = threshold.value, (threshold.operator, threshold.bound) in (("==", 0), ("<", 1), ("!=", 1))
-    return value if is_0 and isinstance(value, Selector) and value.name == "up" else None
+    value = threshold.value
+    return value if threshold.waits_for_0 and isinstance(value, Selector) and value.name == "up" else None
 
 
 def _exporter_for_database(threshold: Threshold) -> Correction | None:
     if not (up := _up_is_0(threshold)) or not (targets := targets_of(threshold.replica, up)):
         return None
-    own = ({name for one in target.exporters for name in one.metrics if name.endswith("_up")} for target in targets)
+    own = ({name for one in target.exporters for name in one.metrics if name in DATABASE_UP} for target in targets)
     if not (names := sorted(set.intersection(*own))):
         return None
     database = replace(up, matchers=(Matcher(NAME, "=", names[0]), *up.matchers[1:]))
@@ -121,22 +138,36 @@ def _exporter_for_database(threshold: Threshold) -> Correction | None:
 
 
 def _target_disappears(threshold: Threshold) -> Correction | None:
-    if not (up := _up_is_0(threshold)):
+    value = threshold.value
+    counted = value.expression if isinstance(value, Aggregation) else value
+    if not threshold.waits_for_0 or [one.name for one in selectors(counted)] != ["up"]:
         return None
     problem = "a target that discovery no longer lists has no up at all"
-    return threshold.corrected(problem, f"{up} == 0 or absent({up})", is_plain=False)
+    problem = problem if isinstance(counted, Selector) else "a sum or count of no series is empty, not 0"
+    return threshold.corrected(problem, f"{value} {threshold.comparison} or absent({counted})", is_plain=False)
 
 
 def _cores_for_share(threshold: Threshold) -> Correction | None:
-    window = threshold.rate("rate", "irate")
-    if not window or window.selector.name != CPU or not threshold.may_mean_share:
+    """For the rate of the CPU's time, also in a sum and times 100."""
+    value, percent = threshold.value, ""
+    if isinstance(value, Binary) and value.operator == "*" and Number(100) in (value.left, value.right):
+        value, percent = value.left if value.right == Number(100) else value.right, " * 100"
+    labels = value.labels if isinstance(value, Aggregation) and not value.is_without else ()
+    value = value.expression if isinstance(value, Aggregation) and labels else value
+    cores = threshold._replace(value=value, bound=threshold.bound / (100 if percent else 1))
+    window = cores.rate("rate", "irate")
+    if not window or window.selector.name != CPU or not cores.may_mean_share:
         return None
     containers = _with_containers(window.selector)
-    used, by = replace(window, selector=containers), "sum by (namespace, pod, container)"
+    used, by = (
+        replace(window, selector=containers),
+        f"sum by ({', '.join(labels or ('namespace', 'pod', 'container'))})",
+    )
     quota, period = (_renamed(containers, f"container_spec_cpu_{name}") for name in ("quota", "period"))
-    limit = f"{by} ({quota} / {period})"
-    problem = f"it compares cores with a share: {Number(threshold.bound)} cores, whatever the limit is"
-    return threshold.corrected(problem, f"{by} (rate({used})) / {limit} {threshold.comparison}")
+    problem = f"it compares cores with a share: {Number(cores.bound)} cores, whatever the limit is"
+    return threshold.corrected(
+        problem, f"{by} (rate({used})) / {by} ({quota} / {period}){percent} {threshold.comparison}"
+    )
 
 
 def _rate_for_ratio(threshold: Threshold) -> Correction | None:

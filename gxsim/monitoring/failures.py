@@ -3,7 +3,7 @@
 import math
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
@@ -19,6 +19,7 @@ from gxsim.timeline import FaultEvent
 from gxsim.units import listed
 
 MOST_NAMED = 2
+PAUSE_S = 900.0  # chosen: a fault that comes again within so long after its end is still the same failure
 NOUNS = {"scale": "scaling"}  # of the actions that do not read as one
 # Labels that a pod's successor has with other values: of its target, of cAdvisor and of kube-state-metrics
 OF_ONE_POD = frozenset({"instance", "uid", "id", "name", "node", "container_id", "pod_ip", "host_ip"})
@@ -26,7 +27,7 @@ POD_LABELS = ("pod", "exported_pod", "kubernetes_pod_name")
 
 
 class Failure(NamedTuple):
-    """The faults that begin at one time; they end at *to_s*, which is infinite where one lasts or has no end.
+    """The faults that begin at one time, with their repeats; *to_s* is infinite where one lasts or has no end.
 
     *services* begin to fail before the next failure. *subjects* are the names, without namespaces, of these and of the
     nodes, pods and workloads that it strikes.
@@ -51,19 +52,36 @@ def failures_of(run: Run) -> list[Failure]:
         own = (ends_s[event.fault, target] for target in event.targets or ("",))
         return max(min(times_s[bisect_right(times_s, event.time_s) :][:1], default=math.inf) for times_s in own)
 
-    at_once = [list(own) for _, own in groupby((one for one in events if one.begins), lambda one: one.time_s)]
+    at_once = _with_repeats((one for one in events if one.begins), end_s)
     begins_s = [own[0].time_s for own in at_once]
     failing, pods = _failing_services(run, begins_s), _pods_by_key(run)
     return [
         Failure(
             name=_name(run, own, pods),
             from_s=own[0].time_s,
-            to_s=max(map(end_s, own)),
+            to_s=max(end_s(event) for event in own if event.time_s == own[-1].time_s),
             services=tuple(sorted(failing[position])),
             subjects=frozenset(name.rpartition("/")[2] for name in (*_struck(run, own, pods), *failing[position])),
         )
         for position, own in enumerate(at_once)
     ]
+
+
+def _with_repeats(beginnings: Iterable[FaultEvent], end_s: Callable[[FaultEvent], float]) -> list[list[FaultEvent]]:
+    """The *beginnings* of each failure: those of one time, and those of the same faults that follow soon."""
+    failures, last = list[list[FaultEvent]](), dict[frozenset[str], list[FaultEvent]]()
+    for time_s, at_once in groupby(beginnings, lambda event: event.time_s):
+        own = list(at_once)
+        earlier = last.get(faults := frozenset(event.fault for event in own))
+        if (
+            earlier
+            and time_s - (ended_s if math.isfinite(ended_s := end_s(earlier[-1])) else earlier[-1].time_s) <= PAUSE_S
+        ):
+            earlier += own
+        else:
+            failures.append(own)
+            last[faults] = own
+    return failures
 
 
 def _pods_by_key(run: Run) -> dict[str, int]:

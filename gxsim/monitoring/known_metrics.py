@@ -15,6 +15,8 @@ from gxsim.promql.vectors import QueryError
 
 OF_PROMETHEUS = ("up", "ALERTS", "ALERTS_FOR_STATE")  # it writes these itself
 OF_ANY_PROGRAM = ("http_", "process_")  # beginnings of the names that client libraries give to every application
+# Every cluster has these metrics; gxsim has them only where the input gives this
+FROM_INPUT = {"node_filesystem_*": "the size of the nodes' disks", "kube_*_created": "when objects were created"}
 
 
 class Assumption(NamedTuple):
@@ -59,6 +61,8 @@ def _why_unknown(replica: Replica, selector: Selector) -> str:
         return f"not simulated: {selector}; {lacking}"
     if store.select(selector.matchers):
         return ""
+    if (lacking := _by_pattern(FROM_INPUT, name)) and is_exposed(replica, name) and not store.named(name):
+        return f"not given by the input: {lacking} ({name})"
     if not exporters_of(name):
         return f"not simulated: the metric {name}"
     targets = [target for target in replica.scraped.targets if _may_have(target, selector)]

@@ -12,7 +12,7 @@ from gxsim.model.labels import Labels
 from gxsim.monitoring.corrections import Correction, correction_of
 from gxsim.monitoring.failures import Failure, Usual, cause_of, failures_of
 from gxsim.monitoring.known_metrics import scraped_selectors, why_unknown
-from gxsim.monitoring.silence import PROMETHEUS_AWAY, VALUE, Silence, why_silent
+from gxsim.monitoring.silence import FIRING, PROMETHEUS_AWAY, VALUE, Silence, why_silent
 from gxsim.monitoring.watch import Firing, Replica, Watch
 from gxsim.promql.syntax import Selector
 from gxsim.promql.vectors import QueryError
@@ -99,17 +99,22 @@ class Calm:
         failure, horizon_s = outcome.failure, watch.run.timeline.horizon_s
         span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + SHORTEST_S))
         firing = {one.rule for one in watch.firings if one.firing_s < span_s[1] and span_s[0] < one.ended_s}
-        firing |= {one.rule for one in outcome.firings}
+        others = self._replicas.keys() - {one.rule for one in outcome.firings}
         samples, silences = cache(_samples), dict[int, Silence]()
-        for at in sorted(self._replicas.keys() - firing) if span_s[0] < span_s[1] else ():
+        for at in sorted(others) if span_s[0] < span_s[1] else ():
             rule = watch.rules[at]
             replicas = watch.replicas_of(rule)
-            if at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas):
+            if not (at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas)):
+                continue
+            if at in firing:
+                silences[at] = Silence(FIRING, "it fires for another failure or without one, and tells nothing new")
+            else:
                 found = min((why_silent(one, rule, *span_s) for one in replicas), key=lambda one: one.rank)
                 is_corrected = found.cause == VALUE and at in outcome.corrected_s
                 silences[at] = found._replace(why=self.corrections[at].problem, distance=0.0) if is_corrected else found
         aways = [one.why for one in silences.values() if one.cause == PROMETHEUS_AWAY]
-        return outcome._replace(silences=silences, away=aways[0] if aways and len(aways) == len(silences) else "")
+        is_away = {one.cause for one in silences.values()} - {FIRING} == {PROMETHEUS_AWAY}
+        return outcome._replace(silences=silences, away=aways[0] if is_away else "")
 
     def _differs(
         self, rule: int, replica: Replica, span_s: tuple[float, float], samples: Callable[..., Samples]

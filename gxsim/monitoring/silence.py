@@ -11,7 +11,7 @@ import numpy as np
 from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import NAME, Labels
 from gxsim.monitoring.activation import Activation
-from gxsim.monitoring.known_metrics import exporters_of, is_exposed, scraped_selectors
+from gxsim.monitoring.known_metrics import exporters_of, is_exposed, scraped_selectors, targets_of
 from gxsim.monitoring.watch import Replica
 from gxsim.promql.series import Bools, Ints
 from gxsim.promql.syntax import COMPARISONS, Binary, Call, Expression, Range, Selector, Subquery, children, parse
@@ -20,14 +20,16 @@ from gxsim.promql.vectors import QueryError, Vectors
 from gxsim.units import human_duration, listed
 
 # From the cause that is nearest to firing to the farthest
-CAUSES = ERROR, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, PROMETHEUS_AWAY = (
+CAUSES = ERROR, PENDING, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, PROMETHEUS_AWAY, FIRING = (
     "error",
+    "still pending",
     "for too long",
     "value",
     "series ends",
     "no match",
     "no series",
     "Prometheus away",
+    "fires already",
 )
 DENSE = 120  # evaluations from the beginning of a failure that are looked at, and as many over the rest of it
 LONGEST_PART = 60  # characters of an expression within a sentence
@@ -108,9 +110,15 @@ def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation
     if changing := [name for name, text in rule.labels.items() if uses_value(text)]:
         return Silence(FOR_TOO_LONG, f"the label {changing[0]} has the value, so each change begins {wait} anew")
     if longest.ended_ms is None:
-        return Silence(FOR_TOO_LONG, f"it is still pending when the run ends, and has {wait}", distance)
+        return Silence(PENDING, f"it is still pending when the run ends, and has {wait}", distance)
     if longest.is_cut_off:
         return Silence(PROMETHEUS_AWAY, f"Prometheus {look.replica.scraped.name} stops before {wait} has passed")
+    targets = (one for selector in scraped_selectors(look.replica, rule) for one in targets_of(look.replica, selector))
+    lookback_s = look.replica.scraped.prometheus.lookback_s
+    if (interval_s := max((one.job.interval_s for one in targets), default=0.0)) > lookback_s:
+        every, counts = human_duration(interval_s), human_duration(lookback_s)
+        why = f"it is scraped every {every} and a sample counts for {counts}, so each gap begins {wait} anew"
+        return Silence(FOR_TOO_LONG, f"{why}; last_over_time() bridges that", distance)
     if ended := look.ended_series(rule, longest.series):
         return ended
     held = f"for {human_duration(held_s(longest))} at most" if held_s(longest) > 0 else "at single evaluations"
@@ -144,7 +152,7 @@ class _Look:
         own = dict(labels)
         for selector in scraped_selectors(self.replica, rule):
             vectors = self._evaluate(selector, with_beginning=True)
-            rows = [row for row, each in enumerate(vectors.labels) if _agree(each, own) and vectors.present[row].any()]
+            rows = [row for row, each in enumerate(vectors.labels) if _agree(each, own) and vectors.present[row, 0]]
             if rows and vectors.present[rows].any(axis=0).mean() < 0.5:
                 return _ends(selector)
         return None

@@ -25,6 +25,7 @@ from gxsim.units import human_duration, listed
 
 Tables = Mapping[str, Table]
 Span = tuple[float, float]
+MISSING = ("error", "still pending", "for too long", "Prometheus away")  # why a rule misses a failure that is its own
 NOTHING_SENT = "no such request was sent; users with a rate above 0 in the Model give it"
 
 
@@ -506,26 +507,43 @@ AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence
 
 def _fires(tables: Tables, expectation: Expectation) -> float:
     """An alert that fires while nothing fails is no news of a failure, and yet it is not one that never fires."""
-    rules = _matching(tables["alert_rules"], "alert", expectation)
-    if not _is_upper_bound(expectation) and any(row["verdict"] in ("without need", "always") for row in rules):
+    rules, is_upper_bound = _matching(tables["alert_rules"], "alert", expectation), _is_upper_bound(expectation)
+    if not is_upper_bound and any(row["verdict"] in ("without need", "always") for row in rules):
         return 0.0
-    rows = (row for row in tables["alerts"].rows() if fnmatchcase(row["alert"], expectation.argument))
-    delay_s = _longest_delay_s(rows, "fires_after_s")
-    if math.isinf(delay_s) and (unknown := [row for row in rules if row["verdict"] == UNKNOWN]):
+    alerts, silent = (
+        [row for row in tables[name].rows() if fnmatchcase(row["alert"], expectation.argument) and row["failure"]]
+        for name in ("alerts", "silent_rules")
+    )
+    if not alerts and (unknown := [row for row in rules if row["verdict"] == UNKNOWN]):
         raise NotKnown(f"{unknown[0]['alert']} reads what is {unknown[0]['why']}")
-    return delay_s
+    if not is_upper_bound:
+        return _soonest_s(alerts, "fires_after_s", silent)
+    missed_s = {row["from_s"] for row in silent if row["cause"] in MISSING} - {row["from_s"] for row in alerts}
+    return math.inf if missed_s else _longest_delay_s(alerts, "fires_after_s")
 
 
 def _notified(tables: Tables, expectation: Expectation) -> float:
-    """An alert that reaches no Alertmanager counts for every receiver."""
-    alerts = list(tables["alerts"].rows())
+    """A failure of which no receiver is notified counts for every receiver, unless it does no harm."""
+    alerts, silent = list(tables["alerts"].rows()), list(tables["silent_rules"].rows())
     if unknown := next((row for row in alerts if row["notifications"] is None), None):
         raise NotKnown(unknown["why_not"])
     _matching(tables["receivers"], "receiver", expectation)
-    rows = [row for row in alerts if fnmatchcase(row["receiver"], expectation.argument) or not row["receiver"]]
-    if _is_upper_bound(expectation):
-        return _longest_delay_s(rows, "notified_after_s")
-    return min((row["notified_after_s"] for row in rows if row["notified_after_s"] is not None), default=math.inf)
+    rows = [row for row in alerts if fnmatchcase(row["receiver"], expectation.argument)]
+    if not _is_upper_bound(expectation):
+        return _soonest_s(rows, "notified_after_s", silent)
+    missed_s = {row["from_s"] for row in silent if row["cause"] in MISSING}
+    unsent = (row for row in tables["alert_failures"].rows() if row["notified_after_s"] is None)
+    if any(row["alerts"] or row["services"] or row["from_s"] in missed_s for row in unsent):
+        return math.inf
+    return _longest_delay_s(rows, "notified_after_s")
+
+
+def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterable[Mapping[str, Any]]) -> float:
+    """The least time in *column*; NotKnown where there is none and one of the *silent* rules is about to fire."""
+    soonest_s = min((row[column] for row in alerts if row[column] is not None), default=math.inf)
+    if math.isinf(soonest_s) and (pending := [row["alert"] for row in silent if row["cause"] == "still pending"]):
+        raise NotKnown(f"{pending[0]} is still pending at the end of the run; a longer horizon tells")
+    return float(soonest_s)
 
 
 def _is_upper_bound(expectation: Expectation) -> bool:

@@ -2,10 +2,11 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from operator import itemgetter
 from typing import Any
 
 from gxsim.monitoring.alert_tables import ALWAYS, FIRES, NEVER, UNKNOWN, VERDICTS, WITHOUT_NEED
-from gxsim.monitoring.silence import ERROR, FOR_TOO_LONG, SERIES_ENDS
+from gxsim.monitoring.silence import ERROR, FOR_TOO_LONG, PENDING, SERIES_ENDS
 from gxsim.plan.alerts import Alerting
 from gxsim.report.advice_text import AdviceList
 from gxsim.report.words import counted, duration, listed
@@ -51,6 +52,7 @@ def lines(answer: Alerting) -> Iterator[str]:
         yield from _at_most((_of_one(answer, one) for one in failures if failures[1:]), "failure")
         yield from _at_most(_silent(answer), "silent rule")
     yield from _at_most(_not_notified(answer), "alert that is not sent")
+    yield from _at_most(_late(answer), "late notification") if not answer.kinds else ()
     if outlasting := list(dict.fromkeys(row["alert"] for row in answer.alerts.rows() if row["outlasts"])):
         yield f"Still firing at the end of the run, although the failure has ended: {listed(outlasting, MOST_NAMED)}."
     if failures and (needless := _names(answer, WITHOUT_NEED)):
@@ -60,23 +62,15 @@ def lines(answer: Alerting) -> Iterator[str]:
         yield f"Unknown: {what} ({listed(unknown, MOST_NAMED)})."
 
 
-def corrections(answer: Alerting, *, verbose: bool) -> list[AdviceList]:
-    """For each broken rule what is wrong, what that changes in the same runs, and what to write.
-
-    Of a scenario, and without *verbose*, only the rules that fail in it.
-    """
-    broken = [rule for rule in answer.alert_rules.rows() if rule["problem"]]
-    shown = [rule for rule in broken if verbose or answer.kinds or _gain(rule)]
-    items = [(f"{rule['alert']}: {rule['problem']}.{_gain(rule)}", [rule["corrected"]]) for rule in shown]
-    if others := [rule["alert"] for rule in broken if rule not in shown]:
-        items.append(
-            (f"With -v: the correction of {listed(others, MOST_NAMED + 1)}, which changes nothing in this run.", [])
-        )
+def corrections(answer: Alerting) -> list[AdviceList]:
+    """For each broken rule what is wrong, what that changes in the same runs, and what to write."""
+    broken = (rule for rule in answer.alert_rules.rows() if rule["problem"])
+    items = [(f"{rule['alert']}: {rule['problem']}.{_gain(rule)}", [rule["corrected"]]) for rule in broken]
     return [AdviceList("Corrected rules:", items, is_shell=False)] * bool(items)
 
 
 def _gain(rule: Row) -> str:
-    """What the correction of *rule* does otherwise, as a sentence; empty where it does the same."""
+    """For what else the correction of *rule* fires, as a sentence; empty where that is the same."""
     gains = []
     if rule["corrected_failures"] != rule["failures"]:
         gains.append(f"fires for {counted(rule['corrected_failures'], 'failure')} in place of {rule['failures']}")
@@ -123,7 +117,7 @@ def _of_rules(answer: Alerting) -> str:
 
 
 def _of_one(answer: Alerting, failure: Row) -> str:
-    """``After node-stop of worker-2, NodeDown fires in 6m10s; pager is notified after 6m40s.``"""
+    """``NodeDown fires 6m10s after the node-stop of worker-2; pager is notified after 6m40s.``"""
     if not failure["alerts"]:
         is_said = any(row["from_s"] == failure["from_s"] for row in _worth_a_line(answer))
         why = "" if is_said else f": {failure['why_not']}"
@@ -131,7 +125,10 @@ def _of_one(answer: Alerting, failure: Row) -> str:
     more = f", and {counted(len(failure['alerts']) - 1, 'more alert')} later" * bool(failure["alerts"][1:])
     fires = f"{failure['alerts'][0]} fires {duration(failure['fires_after_s'])} after the {failure['failure']}{more}"
     if failure["notified_after_s"] is not None:
-        return f"{fires}; {failure['receiver']} is notified after {duration(failure['notified_after_s'])}."
+        key = itemgetter("failure", "from_s", "receiver", "notified_after_s")
+        sent = [row["alert"] for row in answer.alerts.rows() if key(row) == key(failure)]
+        of = "" if failure["alerts"][0] in sent else f" of {sent[0]}"
+        return f"{fires}; {failure['receiver']} is notified{of} after {duration(failure['notified_after_s'])}."
     outcome = "who is notified is unknown" if failure["is_unknown"] else "it is never sent"
     return f"{fires}; {outcome}: {failure['why_not']}."
 
@@ -141,7 +138,9 @@ def _worth_a_line(answer: Alerting) -> Iterator[Row]:
     rules = {rule["alert"]: rule["verdict"] for rule in answer.alert_rules.rows()}
     unseen = {row["from_s"] for row in answer.alert_failures.rows() if not row["alerts"]}
     for row in answer.silent_rules.rows():
-        is_near = row["cause"] in (ERROR, FOR_TOO_LONG) or (row["cause"] == SERIES_ENDS and row["from_s"] in unseen)
+        is_near = row["cause"] in (ERROR, PENDING, FOR_TOO_LONG) or (
+            row["cause"] == SERIES_ENDS and row["from_s"] in unseen
+        )
         if rules[row["alert"]] != UNKNOWN and (is_near or row["corrected_after_s"] is not None):
             yield row
 
@@ -161,7 +160,14 @@ def _not_notified(answer: Alerting) -> Iterator[str]:
         if row["failure"] and row["notified_after_s"] is None and row["why_not"] and row["why_not"] not in said:
             alerts.setdefault((row["receiver"], row["why_not"]), {})[row["alert"]] = None
     for (receiver, why), names in alerts.items():
-        yield f"{receiver or 'A receiver'} is not notified of {listed([*names], MOST_NAMED)}: {why}."
+        who = f"The receiver {receiver} is not" if receiver else "No receiver is"
+        yield f"{who} notified of {listed([*names], MOST_NAMED)}: {why}."
+
+
+def _late(answer: Alerting) -> Iterator[str]:
+    for row in answer.alerts.rows():
+        if row["failure"] and row["notified_after_s"] is not None and row["why_not"]:
+            yield f"The receiver {row['receiver']} is notified of {row['alert']} late: {row['why_not']}."
 
 
 def _unseen_outages(failures: Sequence[Row]) -> Iterator[str]:

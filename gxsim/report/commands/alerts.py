@@ -32,7 +32,7 @@ def alerts_answer(answer: Alerting, *, verbose: bool = False) -> Answer:
             _silent_grid(answer),
             *([_alerts_grid(answer, verbose=False)] if answer.kinds else []),
         ],
-        advice=corrections(answer, verbose=verbose),
+        advice=corrections(answer),
         closing=[*_closing(answer)],
         main_table=FAILURES.name if answer.kinds else ALERTS.name,
         document=lambda: tables_document("AlertsResult", answer.tables.values(), passed=answer.passed),
