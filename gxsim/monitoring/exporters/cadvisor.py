@@ -1,7 +1,7 @@
 """cAdvisor in the kubelet: CPU and memory of each container, of each pod's cgroup, and of the root cgroup.
 
-Names and labels are those of metrics/prometheus.go in google/cadvisor, and of containerPrometheusLabelsFunc in
-pkg/kubelet/server/server.go of kubernetes.
+Names and labels are those of prometheus.go and prometheus_machine.go in lib/metrics of google/cadvisor, and of
+containerPrometheusLabelsFunc in pkg/kubelet/server/server.go of kubernetes.
 """
 
 from collections import defaultdict
@@ -149,7 +149,10 @@ def _working_set(run: Run, cgroup: Cgroup) -> Signal:
 
 
 def _oom_events(run: Run, cgroup: Cgroup) -> Signal:
-    """The kills in *cgroup* since it began; that of a container goes with the container, and so shows none."""
+    """The kills in *cgroup* since it began; that of a container goes with the container, and so shows none.
+
+    That the cgroup of the pod counts them is assumed: cAdvisor counts a kill only for the cgroup of the killed process.
+    """
     is_pod = cgroup.pod != NONE and "container" not in cgroup.labels
     kills_s = run.once(_kills_s).get(run.state.pod_key(cgroup.pod), ()) if is_pod else ()
     own_s = [time_s for time_s in kills_s if cgroup.exists.at(time_s) > 0]

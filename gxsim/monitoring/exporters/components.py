@@ -73,7 +73,11 @@ def has_api_server(run: Run) -> Signal:
 
 
 def authorizes(run: Run, cached_s: float) -> Signal:
-    """1 while a process can have the token of a scrape reviewed by an API server, or remembers it for *cached_s*."""
+    """1 while a process can have the token of a scrape reviewed by an API server, or remembers it for *cached_s*.
+
+    A review needs no etcd, as it reads listers (pkg/controller/serviceaccount/tokengetter.go). It is assumed that the
+    last one came just before the API servers stopped: *cached_s* counts from the review, so it is the longest time.
+    """
     return within((begin_s, end_s + cached_s) for begin_s, end_s in run.once(has_api_server).intervals())
 
 

@@ -31,7 +31,8 @@ from gxsim.traffic.delays import node_delays
 
 DISK_BOUNDS_S = tuple(0.001 * 2**power for power in range(14))
 ROUND_TRIP_BOUNDS_S = tuple(0.0001 * 2**power for power in range(16))
-PROBE_RATE = 1 / 5  # ConnReadTimeout in server/etcdserver/api/rafthttp/peer.go gives the interval of the prober
+# Assumed. Each of two probers records a peer every 30 s, or 5 s while that fails (rafthttp/probing_status.go).
+PROBE_RATE = 1 / 5
 WRITE_RATE, LEAST_ROUND_TRIP_S = 10.0, 0.0005  # chosen
 NO_LEADER, ELSEWHERE = -2, -1  # in place of the row of the leader's node
 

@@ -96,7 +96,8 @@ def _mounted(run: Run, node: int) -> list[tuple[Mapping[str, str], FileSystem, S
 def _file_system(run: Run, key: str, node: int) -> FileSystem | None:
     """What statfs says in the volume of the claim *key*: a folder on the disk of a node is as large as that disk.
 
-    A hostPath has no statistics (MetricsNil in pkg/volume/hostpath/host_path.go).
+    A local volume has statistics (NewMetricsStatFS in pkg/volume/local/local.go); a hostPath has none (MetricsNil in
+    pkg/volume/hostpath/host_path.go).
     """
     storage = run.state.storage
     claim = storage.claims.get(key)

@@ -1,6 +1,6 @@
 """node-exporter: processors, memory, disk, network and clock of a host.
 
-Names and labels are those of collector/fixtures/e2e-output.txt in prometheus/node_exporter.
+Names and labels are those of the folder collector in prometheus/node_exporter.
 """
 
 import math
