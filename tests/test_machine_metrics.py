@@ -124,8 +124,6 @@ def test_the_working_set_is_at_the_limit_when_the_kernel_kills(played, usage):
     [used] = signals(run, CADVISOR, "container_memory_working_set_bytes", container="web")
     assert len(kills_s) > 1
     assert used.at(np.array(kills_s) - 1.0) == pytest.approx(498 * MI, abs=MI)
-    pod = run.state.pod_names[0]
-    assert values(run, CADVISOR, "container_oom_events_total", [5, 50], pod=pod, container="") == [0, len(kills_s)]
 
 
 def test_a_pod_of_unknown_usage_shows_half_of_its_request(played):

@@ -110,7 +110,8 @@ def assumptions_of(replica: Replica, rule: Rule) -> Iterator[Assumption]:
     """What the series that *rule* reads rest on."""
     for selector in scraped_selectors(replica, rule):
         for exporter in dict.fromkeys(one for target in targets_of(replica, selector) for one in target.exporters):
-            if selector.name in exporter.metrics and (reason := _by_pattern(exporter.assumptions, selector.name)):
+            is_own = selector.name in exporter.metrics or selector.name in exporter.assumptions
+            if is_own and (reason := _by_pattern(exporter.assumptions, selector.name)):
                 yield Assumption(selector.name, reason)
 
 

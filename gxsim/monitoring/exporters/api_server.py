@@ -126,5 +126,9 @@ API_SERVER_METRICS = Exporter(
         "apiserver_flowcontrol_*": "the load of API servers",
         "apiserver_current_in*": "the load of API servers",
     },
-    assumptions={**ASSUMED_BY_COMPONENTS, "apiserver_request_*": ASSUMED_REQUESTS},
+    assumptions={
+        **ASSUMED_BY_COMPONENTS,
+        "apiserver_request_*": ASSUMED_REQUESTS,
+        "up": "an API server runs on without a majority of etcd; its liveness probe, or K3s, may restart a real one",
+    },
 )

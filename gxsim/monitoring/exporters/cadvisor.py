@@ -4,7 +4,6 @@ Names and labels are those of prometheus.go and prometheus_machine.go in lib/met
 containerPrometheusLabelsFunc in pkg/kubelet/server/server.go of kubernetes.
 """
 
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -20,7 +19,6 @@ from gxsim.monitoring.exporters.hosts import (
     at_most,
     boots_s,
     clock,
-    occurrences,
     pods_on,
     rises_s,
     start_time,
@@ -148,25 +146,6 @@ def _working_set(run: Run, cgroup: Cgroup) -> Signal:
     return at_most(run.once(pod_bytes, cgroup.pod).scaled(cgroup.memory_share), cgroup.limit_bytes or np.inf)
 
 
-def _oom_events(run: Run, cgroup: Cgroup) -> Signal:
-    """The kills in *cgroup* since it began; that of a container goes with the container, and so shows none.
-
-    That the cgroup of the pod counts them is assumed: cAdvisor counts a kill only for the cgroup of the killed process.
-    """
-    is_pod = cgroup.pod != NONE and "container" not in cgroup.labels
-    kills_s = run.once(_kills_s).get(run.state.pod_key(cgroup.pod), ()) if is_pod else ()
-    own_s = [time_s for time_s in kills_s if cgroup.exists.at(time_s) > 0]
-    return combined(np.nan_to_num, occurrences(own_s, cgroup.starts_s)) if own_s else constant(0.0)
-
-
-def _kills_s(run: Run) -> Mapping[str, list[float]]:
-    by_pod = defaultdict(list)
-    for event in run.timeline.events:
-        if event.reason == "OOMKilling":
-            by_pod[event.name].append(event.time_s)
-    return by_pod
-
-
 def _start_time(run: Run, cgroup: Cgroup) -> Signal:
     pods = run.state.cluster.pods
     started_unix_s = pods[cgroup.pod].started_unix_s if 0 <= cgroup.pod < len(pods) else None
@@ -201,13 +180,13 @@ CADVISOR = Exporter(
         "container_memory_usage_bytes": _metric(_working_set),
         "container_memory_rss": _metric(_working_set),
         "container_spec_memory_limit_bytes": _metric(lambda run, cgroup: constant(cgroup.limit_bytes)),
-        "container_oom_events_total": _metric(_oom_events),
         "container_start_time_seconds": _metric(_start_time),
         "container_last_seen": _metric(lambda run, cgroup: run.once(clock)),
         "machine_cpu_cores": _machine(cores_of),
         "machine_memory_bytes": _machine(capacity_bytes),
     },
     not_simulated={
+        "container_oom_events_total": "whether a killed container is scraped once more before its cgroup goes",
         "container_memory_cache": "the page cache",
         "container_memory_swap": "paging",
         "container_cpu_cfs_throttled_seconds_total": "the threads of containers",
@@ -218,6 +197,5 @@ CADVISOR = Exporter(
         "container_cpu_usage_*": f"{ASSUMED_CPU}; {SHARED}",
         "container_cpu_cfs_throttled_*": f"{ASSUMED_CPU}; bursts that are throttled below the limit are left out",
         "container_memory_[wur]*": f"{ASSUMED_MEMORY}; {SHARED}",
-        "container_oom_events_total": "a container that is killed goes before it is scraped; its pod counts the kill",
     },
 )

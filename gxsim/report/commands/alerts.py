@@ -61,7 +61,7 @@ def alerts_checks(answer: Alerting) -> list[Check]:
 def _closing(answer: Alerting) -> Iterator[str]:
     if answer.kinds:
         yield (
-            f"Each failure lasts {duration(standard.DURATION_S)}. In a crash loop is one pod of a workload, or each of "
+            f"Each failure lasts {duration(standard.DURATION_S)}. A crash loop is that of one pod, and of each pod of "
             "a StatefulSet in turn. No standard failure fills memory or a disk, or adds load; a Scenario can."
         )
         return
