@@ -11,6 +11,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from tests.test_alerts import NOT_READY, PAGER, cluster, rule, stop
 
 SHARED = Path(__file__).parent.parent.parent / "shared"
 MIXIN, CASES = SHARED / "truth/promql/mixin/tests", SHARED / "review/cases/alerts"
@@ -121,6 +122,49 @@ def test_the_command_prints_the_table_and_the_notes_of_the_function(tmp_path):
     )
     assert document["tables"]["rule_checks"]["columns"] == gxsim.rule_tests(file).checks.columns
     assert [note["reason"] for note in document["notes"]] == ["no rule has this name; did you mean 'Long'?"]
+
+
+def with_scenario(folder: Path, checks: str, head: str = "") -> Path:
+    """A file of tests whose scenario stops the node c after 10 minutes."""
+    unknown = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "one"}}
+    (folder / "cluster.json").write_text(json.dumps([*cluster([rule(NOT_READY, "5m")], PAGER), unknown]))
+    spec = {"manifests": ["cluster.json"], "horizon": "1h", "faults": [stop("c", name="loss")]}
+    scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "shop"}, "spec": spec}
+    (folder / "scenario.json").write_text(json.dumps(scenario))
+    return written(folder, f"{head}tests:\n- scenario: scenario.json\n{checks}")
+
+
+def test_a_scenario_gives_the_series_the_rules_and_its_notes(tmp_path):
+    labels = "{node: c, condition: Ready, status: 'true', job: objects, instance: 'kube-state-metrics.monitoring:8080'}"
+    checks = f"""  alert_rule_test:
+  - {{eval_time: 14m, alertname: Own}}
+  - {{eval_time: 20m, alertname: Own, exp_alerts: [{{exp_labels: {labels}}}]}}
+  - {{eval_time: 20m, alertname: Own}}
+"""
+    answer = gxsim.rule_tests(with_scenario(tmp_path, checks + SAMPLE("20m", "count(kube_node_info)", "", 3)))
+    assert [row["passed"] for row in answer.checks.rows()] == [True, True, False, True]
+    assert any("Widget" in note.subject for note in answer.notes)
+    assert {*answer.notes} <= {*gxsim.alerts(tmp_path / "scenario.json").notes}
+    assert str(tmp_path / "cluster.json") in answer.inputs
+
+
+def test_rule_files_take_the_place_of_the_rules_of_a_scenario(tmp_path):
+    answer = gxsim.rule_tests(with_scenario(tmp_path, ALERT("20m", "Long", ""), "rule_files: [rules.yaml]\n"))
+    assert answer.passed
+    assert f"{tmp_path}/scenario.json gives no series of this name" in [note.reason for note in answer.notes]
+
+
+def test_a_scenario_without_a_prometheus_is_given_one(tmp_path):
+    file = with_scenario(tmp_path, SAMPLE("5m", "count(kube_node_info)", "", 3))
+    (tmp_path / "cluster.json").write_text(json.dumps([one for one in cluster([], PAGER) if one["kind"] == "Node"]))
+    answer = gxsim.rule_tests(file)
+    assert answer.passed
+    assert any(note.reason.startswith("the input has none") for note in answer.notes)
+
+
+def test_a_check_after_the_horizon_of_its_scenario_is_refused(tmp_path):
+    with pytest.raises(gxsim.ScenarioError, match="eval_time: expected at most 1h, the horizon of"):
+        gxsim.rule_tests(with_scenario(tmp_path, ALERT("2h", "Own", "")))
 
 
 @pytest.mark.parametrize(

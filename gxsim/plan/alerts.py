@@ -1,7 +1,7 @@
 """Which alert fires after which failure, and who is notified: the function behind ``gxsim alerts``."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
@@ -9,7 +9,6 @@ import numpy as np
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.monitoring_setup import is_read_for_alerts
 from gxsim.model.expectation import OF_ALERTS
 from gxsim.model.limits import TIMES, at_most
 from gxsim.model.notes import ASSUMED, Note
@@ -23,9 +22,10 @@ from gxsim.plan import standard_failures as standard
 from gxsim.plan.standard_failures import StandardFailure, standard_failures
 from gxsim.progress import SIMULATE, step
 from gxsim.study.alert_runs import AlertRuns
-from gxsim.study.beginning import Beginning, beginning
+from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, case_of
 from gxsim.study.each_loss import for_each_loss
+from gxsim.study.monitored import monitored_beginning
 from gxsim.study.play import Start
 
 MOST_PODS_IN_MATRIX = 1_000_000 * TIMES  # failures times the pods of the cluster
@@ -124,9 +124,4 @@ def _outcome(runs: AlertRuns, failure: StandardFailure) -> Outcome:
 
 
 def _beginning(runs: AlertRuns) -> Beginning:
-    """Without the notes that other commands have on what only alerts read."""
-    case = runs.start.case
-    unmodelled = tuple(one for one in case.cluster.unmodelled if not is_read_for_alerts(one.note))
-    notes = tuple(note for note in case.notes if not is_read_for_alerts(note))
-    case = replace(case, cluster=replace(case.cluster, unmodelled=unmodelled), notes=notes)
-    return beginning(case, runs.start.state).with_notes(runs.notes)
+    return monitored_beginning(runs.start).with_notes(runs.notes)

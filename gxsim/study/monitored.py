@@ -1,11 +1,14 @@
 """A future as monitoring reads it."""
 
 from collections import ChainMap
+from dataclasses import replace
 
 from gxsim.loader.case import Case
+from gxsim.loader.monitoring_setup import is_read_for_alerts
 from gxsim.monitoring.run import Run
 from gxsim.observe.answer import by_name
 from gxsim.study import data_plane
+from gxsim.study.beginning import Beginning, beginning
 from gxsim.study.play import Loss, Start, play
 from gxsim.study.tables import RunTables
 
@@ -17,6 +20,14 @@ def monitored_run(start: Case | Start, loss: Loss | None = None) -> Run:
     future = next(play(start, (), [loss]))
     tables = RunTables(case, future.timeline)
     return run_of(case, tables, data_plane.play(case, tables.health, future.streams, with_answers=False))
+
+
+def monitored_beginning(start: Start) -> Beginning:
+    """The beginning of *start*, without the notes that other commands have on what only alerts read."""
+    case = start.case
+    unmodelled = tuple(one for one in case.cluster.unmodelled if not is_read_for_alerts(one.note))
+    notes = tuple(note for note in case.notes if not is_read_for_alerts(note))
+    return beginning(replace(case, cluster=replace(case.cluster, unmodelled=unmodelled), notes=notes), start.state)
 
 
 def run_of(case: Case, tables: RunTables, played: data_plane.Played) -> Run:

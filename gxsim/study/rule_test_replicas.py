@@ -23,7 +23,8 @@ from gxsim.promql.syntax import duration_text
 from gxsim.promql.templates import render
 from gxsim.promql.vectors import Vectors
 from gxsim.study.case import case_of
-from gxsim.study.monitored import monitored_run
+from gxsim.study.monitored import monitored_beginning, monitored_run
+from gxsim.study.play import Start
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -148,23 +149,29 @@ class Scenarios:
 
     def __init__(self) -> None:
         self._runs: dict[str, Run] = {}
+        self._notes: dict[str, tuple[Note, ...]] = {}
 
     @property
     def inputs(self) -> list[str]:
         """The files that were read."""
-        return [file for run in self._runs.values() for file in run.case.digests]
+        return [file for run in self._runs.values() for file in run.case.file_names]
 
     def replicas(self, test: RuleTest, version: int | None) -> list[Replica]:
         """The replicas of the first Prometheus in the scenario of *test*; raises ScenarioError."""
         if test.scenario not in self._runs:
-            self._runs[test.scenario] = monitored_run(case_of(test.scenario))
+            case = case_of(test.scenario)
+            case.check_names(*case.scenario.data_plane)
+            with case.located():
+                start = Start(case)
+                self._runs[test.scenario] = monitored_run(start)
+            self._notes[test.scenario] = monitored_beginning(start).notes
         run = self._runs[test.scenario]
         horizon_s = run.case.scenario.horizon_s
         for check in test.checks:
             if check.time_ms > horizon_s * 1000:
                 problem = f"expected at most {duration_text(round(horizon_s * 1000))}, the horizon of {test.scenario}"
                 raise ScenarioError(f"{check.source}: eval_time", problem)
-        setup = monitoring_setup(run.case)
+        setup = monitoring_setup(run.case, at_least_one=True)
         own = setup.prometheuses[0]
         prometheus = replace(
             own,
@@ -180,7 +187,7 @@ class Scenarios:
                 evaluated=evaluate_run(run, replica),
                 start_ms=run.unix_ms(0.0),
                 lives_s=replica.lives_s,
-                notes=(*setup.notes, *replica.notes),
+                notes=(*self._notes[test.scenario], *setup.notes, *replica.notes),
             )
             for replica in scraped(run, prometheus)
         ]
