@@ -3,6 +3,7 @@
 import math
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
@@ -19,6 +20,7 @@ EVAL = re.compile(
     r"eval(?:_(\w+))?\s+(?:instant\s+(?:at\s+(\S+))?|range\s+from\s+(\S+)\s+to\s+(\S+)\s+step\s+(\S+))\s+(.+)"
 )
 SERIES = re.compile(r"""([a-zA-Z_:][\w:]*)?\s*(\{(?!\{)(?:"(?:\\.|[^"])*"|[^}"])*\})?""")
+HISTOGRAM = re.compile(r"\{\{.*?\}\}(?:[-+]\{\{.*?\}\})?(?:x(\d+))?")
 Result = list[tuple[Labels, list[tuple[int, float]]]]
 
 
@@ -48,8 +50,19 @@ def commands(script: str) -> Iterator[tuple[int, str, list[str]]]:
         yield start + 1, lines[start], list(filter(None, lines[start + 1 : stop]))
 
 
+def parts_of(labels_text: str, values_text: str, step_ms: int) -> list[Series]:
+    """The floats of a series, and the times of its native histograms if it has any."""
+    gaps = HISTOGRAM.sub(lambda term: f"_x{int(term[1] or 0) + 1}", values_text)
+    floats = series_of(labels_text, gaps, step_ms=step_ms)
+    if gaps == values_text:
+        return [floats]
+    both = series_of(labels_text, HISTOGRAM.sub(lambda term: f"0x{term[1] or 0}", values_text), step_ms=step_ms)
+    times_ms = np.setdiff1d(both.samples()[0], floats.samples()[0])
+    return [floats, replace(Series.of_samples(floats.labels, times_ms, np.zeros(len(times_ms))), is_histogram=True)]
+
+
 class Data:
-    """The loaded series; a selector that meets native histograms or start timestamps is refused."""
+    """The loaded series; a selector that meets start timestamps, or histograms made of buckets, is refused."""
 
     def __init__(self) -> None:
         self.store, self.refused = Store(), {}
@@ -75,7 +88,7 @@ class Data:
             try:
                 if values_text.startswith("@st"):
                     raise NotSupported("gxsim does not evaluate start timestamps")
-                self.store.add([series_of(labels_text, values_text, step_ms=ms(command.split()[1]))])
+                self.store.add(parts_of(labels_text, values_text, ms(command.split()[1])))
             except NotSupported as error:
                 self.refuse(labels, error)
             if command.startswith("load_with_nhcb") and "le" in dict(labels):

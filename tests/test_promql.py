@@ -17,20 +17,20 @@ from gxsim.promql.range_functions import range_functions
 from gxsim.promql.series import Series
 from gxsim.promql.store import Store
 from gxsim.promql.syntax import parse
-from gxsim.promql.vectors import QueryError
-from tests.promql_scripts import outcomes
+from gxsim.promql.vectors import NotSupported, QueryError
+from tests.promql_scripts import outcomes, parts_of
 
 SCRIPTS = Path(__file__).parent.parent.parent / "shared" / "truth" / "promql" / "testdata"
-CLASSIC = {  # evaluations that agree; the others select native histograms
-    "aggregators": 125,
+CLASSIC = {  # evaluations that agree; the others need the values of native histograms
+    "aggregators": 153,
     "at_modifier": 78,
     "collision": 2,
-    "functions": 323,
+    "functions": 365,
     "histograms": 93,
     "limit": 1,
     "literals": 25,
     "name_label_dropping": 30,
-    "operators": 142,
+    "operators": 184,
     "range_queries": 16,
     "selectors": 31,
     "staleness": 17,
@@ -92,6 +92,17 @@ def test_duplicates_fail_only_at_the_times_at_which_both_are_present():
     with pytest.raises(QueryError, match="duplicate series") as error:
         engine.evaluate("vector(1) * on () m", np.arange(3) * MINUTE_MS)
     assert error.value.fails.tolist() == [False, True, False]
+
+
+def test_a_native_histogram_is_dropped_counted_or_refused():
+    store = Store()
+    store.add(parts_of("m", "1 {{count:1}} 3", MINUTE_MS))
+    engine, times_ms = Engine(store), np.arange(3) * MINUTE_MS
+    assert engine.evaluate("max(m)", times_ms).present.tolist() == [[True, False, True]]
+    assert engine.evaluate("count_over_time(m[5m])", times_ms).values.tolist() == [[1, 2, 3]]
+    for query, version in (("m", 3), ("sum(m)", 3), ("max(m * 2)", 3), ("count(m > m)", 3), ("max(m)", 2)):
+        with pytest.raises(NotSupported, match="native histograms"):
+            Engine(store, version=version).evaluate(query, times_ms)
 
 
 def test_series_that_are_added_later_are_selected():

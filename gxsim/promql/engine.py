@@ -10,15 +10,16 @@ from numpy.typing import ArrayLike
 from gxsim.model.labels import Labels
 from gxsim.promql.aggregations import aggregated
 from gxsim.promql.grouping import METADATA, NAME_GOES, Context, Groups, scalar, without
-from gxsim.promql.instant_functions import DATE_FUNCTIONS, INSTANT_FUNCTIONS
+from gxsim.promql.instant_functions import DATE_FUNCTIONS, INSTANT_FUNCTIONS, OF_FLOATS
 from gxsim.promql.label_functions import absent_labels
 from gxsim.promql.operators import combined
 from gxsim.promql.range_functions import range_functions
 from gxsim.promql.runs import Runs, Windows
-from gxsim.promql.selection import Selection, Selections
+from gxsim.promql.selection import Histograms, Selection, Selections
 from gxsim.promql.series import Bools, Floats, Ints, Series
 from gxsim.promql.store import Store
 from gxsim.promql.syntax import (
+    COMPARISONS,
     Aggregation,
     Binary,
     Call,
@@ -38,6 +39,10 @@ _QUERY_FUNCTIONS = ("start", "end", "range", "step")
 _OTHER_FUNCTIONS = ("time", "pi", "timestamp", "absent", "absent_over_time", *_QUERY_FUNCTIONS)
 _RENAMED = {"holt_winters": "double_exponential_smoothing", "double_exponential_smoothing": "holt_winters"}
 _MOST_SUBQUERY_STEPS = 50_000_000  # --query.max-samples, in prometheus/docs/command-line/prometheus.md
+_HISTOGRAMS = {  # by aggregation and function, as in prometheus/promql/engine.go and functions.go; others refuse them
+    **dict.fromkeys(("min", "max", "stddev", "stdvar", "quantile", "topk", "bottomk", *OF_FLOATS), Histograms.DROP),
+    **dict.fromkeys(("count", "absent", "absent_over_time", "count_over_time", "present_over_time"), Histograms.COUNT),
+}
 
 
 class _Query(NamedTuple):
@@ -109,7 +114,8 @@ class Engine:
         """The result of an instant query whose *expression* is a range vector."""
         self.checked(expression)
         with np.errstate(all="ignore"):
-            labels, windows = self._windows(expression, _Query(np.array([time_ms]), time_ms, time_ms), fewest=1)
+            query = _Query(np.array([time_ms]), time_ms, time_ms)
+            labels, windows = self._windows(expression, query, Histograms.REFUSE, fewest=1)
             rows, runs = np.flatnonzero(windows.present), windows.runs
             return [
                 Series.of_samples(_final(labels[rows[window]]), times_ms, values)
@@ -164,21 +170,23 @@ class Engine:
     def _context(self, node: Expression, query: _Query) -> Context:
         return Context(self.version, self._delays_name_removal, query.is_ordered, self._memories[node])
 
-    def _vectors(self, node: Expression, query: _Query) -> Vectors:
+    def _vectors(self, node: Expression, query: _Query, histograms: Histograms = Histograms.REFUSE) -> Vectors:
+        """The result of *node*; *histograms* holds only if it is a selector."""
         match node:
             case Number():
                 return scalar(np.full(len(query.times_ms), float(node.value)))
             case Selector():
-                labels, runs = self._selections.of(node.matchers)
+                labels, runs = self._selections.of(node.matchers, histograms)
                 return Vectors(labels, *runs.latest(query.shifted(node), self.lookback_ms + (self.version == 2)))
             case Call():
                 return self._call(node, query)
             case Aggregation():
                 is_number = node.parameter is not None and not isinstance(node.parameter, String)
                 parameter = self._argument(node.parameter, query) if node.parameter and is_number else None
-                return aggregated(self._context(node, query), node, self._vectors(node.expression, query), parameter)
+                operand = self._vectors(node.expression, query, _histograms(node))
+                return aggregated(self._context(node, query), node, operand, parameter)
             case Binary():
-                left, right = self._vectors(node.left, query), self._vectors(node.right, query)
+                left, right = (self._vectors(side, query, _histograms(node)) for side in (node.left, node.right))
                 return combined(self._context(node, query), node, left, right)
             case Unary():
                 labels, values, present, is_scalar = self._vectors(node.expression, query)
@@ -190,15 +198,16 @@ class Engine:
         kind = "a string" if isinstance(node, String) else "a range vector"
         raise QueryError(f"{node} is {kind}; write an expression that gives an instant vector or a scalar")
 
-    def _argument(self, node: Expression, query: _Query) -> Any:
+    def _argument(self, node: Expression, query: _Query, histograms: Histograms = Histograms.REFUSE) -> Any:
         """A str, Vectors, or (times,) the values of a scalar."""
         if isinstance(node, String):
             return node.value
-        vectors = self._vectors(node, query)
+        vectors = self._vectors(node, query, histograms)
         return vectors.values[0] if vectors.is_scalar else vectors
 
     def _call(self, node: Call, query: _Query) -> Vectors:
         context, name, times_s = self._context(node, query), node.function, query.times_ms / 1000
+        histograms = _histograms(node)
         match name, node.arguments:
             case "time", ():
                 return scalar(times_s)
@@ -210,9 +219,9 @@ class Engine:
                 times_ms = query.start_ms, query.end_ms, query.end_ms - query.start_ms, query.step_ms
                 return self._vectors(Number(times_ms[_QUERY_FUNCTIONS.index(name)] / 1000), query)
             case "absent", (argument,):
-                return _absent(argument, self._vectors(argument, query).present)
+                return _absent(argument, self._vectors(argument, query, histograms).present)
             case "absent_over_time", (Range() | Subquery() as argument,):
-                return _absent(argument, self._windows(argument, query, fewest=1)[1].present)
+                return _absent(argument, self._windows(argument, query, histograms, fewest=1)[1].present)
             case "timestamp", (argument,):
                 labels, _, present, _ = self._vectors(argument, query)
                 if isinstance(argument, Selector):
@@ -221,7 +230,7 @@ class Engine:
                 return context.without_name(labels, np.broadcast_to(times_s, present.shape), present)
         if name in self._range_functions:
             return self._over_time(node, query)
-        return INSTANT_FUNCTIONS[name](context, *(self._argument(argument, query) for argument in node.arguments))
+        return INSTANT_FUNCTIONS[name](context, *(self._argument(one, query, histograms) for one in node.arguments))
 
     def _over_time(self, node: Call, query: _Query) -> Vectors:
         function = self._range_functions[node.function]
@@ -229,23 +238,28 @@ class Engine:
         scalars = [self._argument(argument, query) for argument in node.arguments if argument is not source]
         if node.function == "predict_linear":
             scalars.append(query.times_ms)
-        labels, windows = self._windows(source, query, fewest=function.fewest)
+        labels, windows = self._windows(source, query, _histograms(node), fewest=function.fewest)
         values = np.zeros(windows.present.shape)
         values[windows.present] = function.values(windows, *scalars)
         if function.keeps_name:
             return Vectors(labels, values, windows.present)
         return self._context(node, query).without_name(labels, values, windows.present)
 
-    def _windows(self, node: Range | Subquery, query: _Query, *, fewest: int) -> tuple[list[Labels], Windows]:
+    def _windows(
+        self, node: Range | Subquery, query: _Query, histograms: Histograms, *, fewest: int
+    ) -> tuple[list[Labels], Windows]:
         if isinstance(node, Range):
-            ends_ms, (labels, runs) = query.shifted(node.selector), self._selections.of(node.selector.matchers)
+            ends_ms, (labels, runs) = (
+                query.shifted(node.selector),
+                self._selections.of(node.selector.matchers, histograms),
+            )
         else:
-            ends_ms, (labels, runs) = query.shifted(node), self._subquery(node, query)
+            ends_ms, (labels, runs) = query.shifted(node), self._subquery(node, query, histograms)
         return labels, Windows.of(
             runs.without_stale, ends_ms, node.range_ms, is_left_open=self.version > 2, fewest=fewest
         )
 
-    def _subquery(self, node: Subquery, query: _Query) -> Selection:
+    def _subquery(self, node: Subquery, query: _Query, histograms: Histograms) -> Selection:
         """The inner expression at those multiples of the step that are in the range of some time."""
         step_ms, ends_ms = node.step_ms or self.subquery_step_ms, query.shifted(node).astype(np.int64)
         firsts, stops = (ends_ms - node.range_ms - (self.version == 2)) // step_ms + 1, ends_ms // step_ms + 1
@@ -254,7 +268,8 @@ class Engine:
             raise QueryError("query processing would load too many samples into memory in query execution", fails)
         steps = np.arange(counts.sum()) + np.repeat(stops - np.cumsum(counts), counts)
         try:
-            result = self._vectors(node.expression, query._replace(times_ms=steps * step_ms, is_ordered=False))
+            inner = query._replace(times_ms=steps * step_ms, is_ordered=False)
+            result = self._vectors(node.expression, inner, histograms)
         except QueryError as error:
             if error.fails is not None:
                 failing = steps[error.fails]
@@ -268,6 +283,14 @@ def _reads_query(node: Expression) -> bool:
     if isinstance(node, Selector | Subquery):
         return isinstance(node.at, str)
     return isinstance(node, Call) and node.function in ("start", "end")
+
+
+def _histograms(node: Aggregation | Binary | Call) -> Histograms:
+    """What *node* does with the native histograms in its operands."""
+    if isinstance(node, Binary):
+        has_number = isinstance(node.left, Number) or isinstance(node.right, Number)
+        return Histograms.DROP if has_number and node.operator in COMPARISONS else Histograms.REFUSE
+    return _HISTOGRAMS.get(node.function if isinstance(node, Call) else node.operator, Histograms.REFUSE)
 
 
 def _absent(argument: Expression, present: Bools) -> Vectors:

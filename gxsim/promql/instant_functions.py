@@ -101,10 +101,11 @@ def _histogram_quantiles(context: Context, vectors: Vectors, name: str, *shares:
 
 
 def _of_native_histograms(context: Context, vectors: Vectors) -> Vectors:
-    """No series: these functions skip samples that are numbers, and a Store has no others."""
+    """No series: these functions skip samples that are numbers, and a selector refuses others."""
     return in_order(vectors, np.zeros(0, np.int64))
 
 
+OF_FLOATS = (*_OF_VALUES, "clamp", "scalar")  # which drop native histograms
 INSTANT_FUNCTIONS: dict[str, Callable[..., Vectors]] = {
     **{name: partial(_of_values, function) for name, function in _OF_VALUES.items()},
     **{f"histogram_{name}": _of_native_histograms for name in ("avg", "count", "sum", "stddev", "stdvar")},

@@ -18,6 +18,7 @@ class Series:
 
     Sample ``k < count`` of a run is at ``start_ms + k * step_ms`` since 1970 and has ``value + k * increment``.
     ``step_ms`` is at least 1. A run that ``is_stale`` has one sample, which is a staleness marker.
+    Of a series that ``is_histogram`` only the times mean something: its samples are native histograms.
     """
 
     labels: Labels
@@ -27,6 +28,7 @@ class Series:
     value: Floats
     increment: Floats
     is_stale: Bools
+    is_histogram: bool = False
 
     @classmethod
     def of_samples(
