@@ -58,19 +58,19 @@ def node_picture(result: Result, span: Span, shown: Sequence[NodePods]) -> Pictu
     """Node × time: how many pods of each node answer, are dead and still marked Ready, are down."""
     tallest = max((int(node.counts.sum(axis=1).max()) for node in shown), default=1)
     areas, labels = [], []
-    for base, node in zip(_bases(shown), shown, strict=True):
+    for base, node in zip(bases(shown), shown, strict=True):
         times, counts = _clipped(node.times_s, node.counts, span)
         level = np.full(len(times), float(base))
         for condition, (colour, hatched) in CONDITIONS.items():
             above = level + BAND * counts[:, condition] / tallest
             if counts[:, condition].any():
-                areas.append(Area([_steps(times, level, above)], colour, hatched))
+                areas.append(Area([step_outline(times, level, above)], colour, hatched))
             level = above
         at_start, at_most = int(node.counts[0].sum()), int(node.counts.sum(axis=1).max())
         most = f", at most {at_most}" if at_most > at_start else ""
         labels.append(f"{node.name}: {counted(at_start, 'pod')}{most}")
     said = [list(zip(node.times_s.tolist(), map(pods_in_words, node.counts), strict=True)) for node in shown]
-    return _over_time(result, span, labels, areas, said=said)
+    return over_time(result, span, labels, areas, said=said)
 
 
 def service_picture(result: Result, span: Span, shown: Sequence[str]) -> Picture:
@@ -79,7 +79,7 @@ def service_picture(result: Result, span: Span, shown: Sequence[str]) -> Picture
     for row in result.tables["service_intervals"].rows():
         intervals[row["service"]].append(row)
     bars = _Bars(span)
-    for base, name in zip(_bases(shown), shown, strict=True):
+    for base, name in zip(bases(shown), shown, strict=True):
         for part in (TRUE, BELIEVED):
             bars.add(base, span.from_s, span.to_s, "whole", part=part)
         for row in intervals[name]:
@@ -88,7 +88,7 @@ def service_picture(result: Result, span: Span, shown: Sequence[str]) -> Picture
             bars.add(base, row["from_s"], row["to_s"], SERVICE_STATES[row["believed"]], part=BELIEVED)
     worst_last = sorted(bars.areas(), key=lambda area: (area.colour != "whole", area.colour == "bad"))
     areas = [area._replace(outlined=area.colour != "whole") for area in worst_last]
-    return _over_time(result, span, shown, areas, said=[_endpoints(intervals[name]) for name in shown])
+    return over_time(result, span, shown, areas, said=[_endpoints(intervals[name]) for name in shown])
 
 
 def _endpoints(intervals: Sequence[dict[str, Any]]) -> Steps:
@@ -108,7 +108,7 @@ def place_picture(result: Result, span: Span, shown: Sequence[Place]) -> Picture
     """A band per lost pod: it answers, is dead and still marked Ready, is known to be gone, has a successor."""
     bars = _Bars(span)
     said: list[Steps] = []
-    for base, place in zip(_bases(shown), shown, strict=True):
+    for base, place in zip(bases(shown), shown, strict=True):
         said.append([(0.0, CONDITION_WORDS[ANSWERING])])
         bars.add(base, 0.0, result.timeline.horizon_s, "answering")
         for fate in place.fates:
@@ -119,37 +119,37 @@ def place_picture(result: Result, span: Span, shown: Sequence[Place]) -> Picture
             bars.add(base, lost_s, known_s, "bad", hatched=True)
             bars.add(base, known_s, end_s, "down")
             said[-1] += [(lost_s, CONDITION_WORDS[DEAD]), (known_s, "missing"), (end_s, CONDITION_WORDS[ANSWERING])]
-    return _over_time(result, span, [place.name for place in shown], bars.areas(), said=said)
+    return over_time(result, span, [place.name for place in shown], bars.areas(), said=said)
 
 
 def quorum_picture(result: Result, span: Span, shown: Sequence[QuorumSeries]) -> Picture:
     """Members up per consensus group over time, against the majority it needs."""
     areas, lines, labels, said = [], [], [], []
-    for base, group in zip(_bases(shown), shown, strict=True):
+    for base, group in zip(bases(shown), shown, strict=True):
         times, up = _clipped(group.times_s, group.up, span)
         needed = int(majority(group.voters))
         for holds, colour in ((up >= needed, "answering"), (up < needed, "bad")):
             top = base + np.where(holds, BAND * up / group.voters, 0.0)
-            areas.append(Area([_steps(times, np.full(len(times), base), top)], colour))
+            areas.append(Area([step_outline(times, np.full(len(times), base), top)], colour))
         height = base + BAND * needed / group.voters
         lines.append(Line((span.from_s, height), (span.to_s, height), dashes=(4, 3)))
         labels.append(f"{group.name}: {counted(group.voters, 'member')}, {needed} needed")
         said.append([(float(time_s), f"{members} up") for time_s, members in zip(times, up, strict=True)])
-    return _over_time(result, span, labels, areas, lines=lines, said=said)
+    return over_time(result, span, labels, areas, lines=lines, said=said)
 
 
 def ledger_picture(result: Result, span: Span, shown: Sequence[tuple[LedgerSeries, str]]) -> Picture:
     """A row per quantity of a channel, each against its own highest value."""
     areas, labels, said = [], [], []
-    for base, (series, quantity) in zip(_bases(shown), shown, strict=True):
+    for base, (series, quantity) in zip(bases(shown), shown, strict=True):
         values = np.asarray(getattr(series, quantity), float)
         highest = float(values.max())
         times, level = _clipped(np.append(0.0, series.time_s[:-1]), values, span)
-        outline = _steps(times, np.full(len(times), base), base + BAND * level / (highest or 1.0))
+        outline = step_outline(times, np.full(len(times), base), base + BAND * level / (highest or 1.0))
         areas.append(Area([outline], "answering" if quantity == "committed" else "warn"))
         labels.append(f"{series.name}: {LEDGER_QUANTITIES[quantity].format(highest)}")
         said.append([(float(time_s), f"{round(value, 2):,.10g}") for time_s, value in zip(times, level, strict=True)])
-    return _over_time(result, span, labels, areas, said=said)
+    return over_time(result, span, labels, areas, said=said)
 
 
 def load_picture(result: Result, resource: str, shown: Sequence[str]) -> Picture:
@@ -171,7 +171,7 @@ def load_picture(result: Result, resource: str, shown: Sequence[str]) -> Picture
             lines.append(Line((share["limits"], y - 0.13), (share["limits"], y + 0.13), "bad", 2.4))
         texts.append(Text((-1.5, y), row["moment"], "faint", 11.5, "right", centred=True))
         most = max(most, *share.values())
-    for base, node in zip(_bases(shown), shown, strict=True):
+    for base, node in zip(bases(shown), shown, strict=True):
         is_unknown = usages and any(row[f"usage_{amount}"] is None for row in rows if row["node"] == node)
         label = f"{node} (usage unknown)" if is_unknown else node
         texts.append(Text((0, base + 0.93), label, centred=True, backed=True))
@@ -187,7 +187,7 @@ def load_picture(result: Result, resource: str, shown: Sequence[str]) -> Picture
     )
 
 
-def _bases(shown: Sequence[Any]) -> range:
+def bases(shown: Sequence[Any]) -> range:
     """The height at which the row of each of *shown* begins: the first is the uppermost."""
     return range(len(shown) - 1, -1, -1)
 
@@ -206,7 +206,7 @@ def _clipped(times_s: NDArray, values: NDArray, span: Span) -> tuple[NDArray, ND
     return times, np.concatenate([values[[first]], values[inside], values[[last]]])
 
 
-def _steps(times_s: NDArray, below: NDArray, above: NDArray) -> list[Point]:
+def step_outline(times_s: NDArray, below: NDArray, above: NDArray) -> list[Point]:
     """The outline of what is between two step functions, whose values hold from their time to the next."""
 
     def edge(values: NDArray) -> list[Point]:
@@ -243,7 +243,7 @@ class _Bars:
         return [Area(corners, colour, hatched) for (colour, hatched), corners in self.corners.items()]
 
 
-def _over_time(
+def over_time(
     result: Result,
     span: Span,
     labels: Sequence[str],
@@ -255,7 +255,7 @@ def _over_time(
     """Rows with their *labels*, the time of day below, and the moments of the fault as lines; *said* on hover."""
     bottom, top = -0.06, max(len(labels), 1) + 0.12
     moments = marks(result, span)
-    bases = _bases(labels)
+    rows = list(zip(bases(labels), labels, strict=True))
     beyond = [(span.cut_s, "not drawn")] if span.cut_s < span.to_s else []
     return Picture(
         x_limits=(span.from_s, span.to_s),
@@ -264,11 +264,11 @@ def _over_time(
         areas=areas,
         lines=[*lines, *(Line((second, bottom), (second, top), dashes=(1, 2)) for second, _ in moments)],
         texts=[
-            *(Text((span.from_s, base + LABEL), label, backed=True) for base, label in zip(bases, labels, strict=True)),
+            *(Text((span.from_s, base + LABEL), label, backed=True) for base, label in rows),
             *(Text((second, top), f" {name}", size=12.5, italic=True) for second, name in moments),
         ],
         readings=[
             Reading(label, base + LABEL, base, [*(step for step in steps if step[0] < span.drawn_to_s), *beyond])
-            for base, label, steps in zip(bases, labels, said, strict=True)
+            for (base, label), steps in zip(rows, said, strict=True)
         ],
     )

@@ -11,6 +11,7 @@ from markupsafe import Markup, escape
 
 from gxsim.model.notes import NOT_MODELLED
 from gxsim.report.advice import advice_lists, in_documents
+from gxsim.report.dashboards import dashboard_section
 from gxsim.report.details import details
 from gxsim.report.faults import what_goes_wrong
 from gxsim.report.footer import footer, input_lines
@@ -34,6 +35,7 @@ from gxsim.version import VERSION
 MOST_BYTES = 1_000_000  # of a page, so that it can be sent by mail
 SHARES = (1, 0.7, 0.5, 0.3, 0.2, 0.1, 0.05)  # of the limits below; the first with which the page is small enough counts
 MOST_ROWS, MOST_MARKS, MOST_CHART_BYTES, MOST_LETTERS = 300, 1000, 200_000, 8000
+MOST_DASHBOARD_BYTES = 400_000
 MOST_OBJECTS = 2000  # under all entries of the incident together
 OPENING = ("services", "paths")  # the sections that follow the tiles, after expectations that fail
 # The section that each chart illustrates.
@@ -61,8 +63,9 @@ def render(result: Result) -> str:
     environment.filters["in_words"] = _in_words
     environment.filters["with_code"] = _with_code
     template, grids = environment.get_template("report.html.j2"), (sections(result), details(result))
-    context = _context(result)
+    context, dashboards = _context(result), dashboard_section(result)
     for share in SHARES:
+        context["dashboards"] = dashboards.within(MOST_DASHBOARD_BYTES * share)
         page = printable(template.render(**context, **_cut_context(result, *grids, share=share)))
         if len(page.encode()) < MOST_BYTES:
             break

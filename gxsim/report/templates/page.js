@@ -109,16 +109,19 @@ function zoom(start_s, end_s) {
   const length_s = clamp(end_s - start_s, Math.min(SHORTEST_S, run.horizon_s), run.horizon_s);
   from_s = clamp(start_s, 0, run.horizon_s - length_s);
   to_s = from_s + length_s;
+  all(".shown").forEach(shown => { shown.textContent = `${timeOfDay(from_s)} to ${timeOfDay(to_s)}`; });
   charts.forEach(chart => chart.draw());
 }
 
-function zoomButtons() {
+function zoomBar() {
   const by = (start, end) => () => zoom(from_s + start * (to_s - from_s), from_s + end * (to_s - from_s));
-  return [
+  const unmarked = run.all_marks > run.marks.length ? ` Faults after ${timeOfDay(run.marks.at(-1)[0])} are not marked.` : "";
+  return html("div", {class: "filter"},
     ...run.spans.map(([title, start_s, end_s]) => button(title, () => zoom(start_s, end_s))),
     button("Zoom in", by(0.25, 0.75)), button("Zoom out", by(-0.5, 1.5)),
     button("Earlier", by(-0.5, 0.5)), button("Later", by(0.5, 1.5)),
-  ];
+    html("span", {class: "note shown"}), html("span", {class: "note"}, `Drag to zoom; arrow keys give values.${unmarked}`),
+  );
 }
 
 function ticks(most) {
@@ -136,7 +139,7 @@ function ticks(most) {
 function liveChart(still, number) {
   const {left, right, top, bottom, rows} = JSON.parse(still.dataset.chart), height = still.viewBox.baseVal.height;
   const described = {role: "application", "aria-roledescription": "chart", "aria-label": `${still.ariaLabel}. ${KEYS}`};
-  const picture = svg("svg", {height, tabindex: 0, ...described}), shown = html("span", {class: "note shown"});
+  const picture = svg("svg", {height, tabindex: 0, ...described});
   const cursor = svg("path", {class: "cursor"}), brush = svg("rect", {class: "brush", y: top, height: bottom - top});
   const hatch = still.querySelector("pattern")?.cloneNode(true);
   if (hatch) hatch.id = `live-hatch-${number}`;
@@ -171,7 +174,6 @@ function liveChart(still, number) {
 
   function draw() {
     width = picture.getBoundingClientRect().width;
-    shown.textContent = `${timeOfDay(from_s)} to ${timeOfDay(to_s)}`;
     if (!width) return;
     const onAxis = ticks(Math.max(2, width / 120));
     picture.replaceChildren(
@@ -255,9 +257,7 @@ function liveChart(still, number) {
   picture.onkeydown = onKey;
   picture.ondblclick = () => zoom(0, run.horizon_s);
 
-  const unmarked = run.all_marks > run.marks.length ? ` Faults after ${timeOfDay(run.marks.at(-1)[0])} are not marked.` : "";
-  const panels = still.closest(".panels"), hint = html("span", {class: "note"}, `Drag to zoom; arrow keys give values.${unmarked}`);
-  const live = html("div", {class: "live"}, html("div", {class: "filter"}, ...zoomButtons(), shown, hint), picture);
+  const panels = still.closest(".panels"), live = html("div", {class: "live"}, still.closest(".dashboard") ? "" : zoomBar(), picture);
   panels.classList.add("on-paper");
   panels.before(live);
   new ResizeObserver(draw).observe(live);
@@ -265,6 +265,7 @@ function liveChart(still, number) {
 }
 
 document.body.append(tip, spoken);
+all(".dashboard").forEach(dashboard => dashboard.before(zoomBar()));  // one for all its panels
 charts.push(...all("svg[data-chart]").map(liveChart));
 zoom(from_s, to_s);
 

@@ -1,0 +1,229 @@
+"""The dashboards of a run: each panel with its title, its unit and its query.
+
+Every query aggregates, so that the labels that are left name its lines. ``$__rate_interval`` is Grafana's variable.
+"""
+
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Literal, NamedTuple
+
+RATE_INTERVAL = "$__rate_interval"
+Unit = Literal["count", "height", "share", "per second", "seconds", "bytes per day", "yes or no"]
+
+
+class Panel(NamedTuple):
+    """*rest* makes one line of those that are not shown. In a panel that *is_harm*, higher is worse.
+
+    One that *needs_usage* says nothing where the input gives no usage of CPU and memory. One with *if_zero* says
+    nothing if all its values are 0, for that reason.
+    """
+
+    title: str
+    unit: Unit
+    query: str
+    rest: Literal["sum", "highest", "lowest"] = "sum"
+    is_harm: bool = False
+    needs_usage: bool = False
+    if_zero: str = ""
+
+
+class Dashboard(NamedTuple):
+    """*not_simulated* has the titles of further panels, each with what gxsim lacks for it."""
+
+    title: str
+    panels: tuple[Panel, ...]
+    not_simulated: Mapping[str, str] = MappingProxyType({})
+
+
+def _rate(selector: str) -> str:
+    return f"rate({selector}[{RATE_INTERVAL}])"
+
+
+def _requested(resource: str) -> str:
+    """The share of *resource* that the pods on each node request."""
+    return (
+        f'sum by (node) (kube_pod_container_resource_requests{{resource="{resource}"}} and on (namespace, pod) '
+        f'kube_pod_status_phase{{phase=~"Pending|Running"}} == 1) '
+        f'/ sum by (node) (kube_node_status_allocatable{{resource="{resource}"}})'
+    )
+
+
+_IDLE = _rate('node_cpu_seconds_total{mode="idle"}')
+_REQUESTS, _FAILED = _rate("http_requests_total"), _rate('http_requests_total{status=~"5.."}')
+_NO_CONTENTS = "the input does not say what disks hold"
+
+NODES = Panel(
+    "Nodes that are Ready",
+    "count",
+    'max by (node) (kube_node_status_condition{condition="Ready", status="true"})',
+)
+PHASES = Panel("Pods by phase", "count", "sum by (phase) (kube_pod_status_phase)")
+NOT_READY = Panel(
+    "Pods that are not Ready",
+    "count",
+    'sum by (namespace) (kube_pod_status_ready{condition="false"} and on (namespace, pod) '
+    'kube_pod_status_phase{phase=~"Pending|Running"} == 1)',
+    is_harm=True,
+)
+RESTARTS = Panel(
+    "Restarts of containers in ten minutes",
+    "count",
+    "round(sum by (namespace) (increase(kube_pod_container_status_restarts_total[10m])))",
+    is_harm=True,
+)
+TARGETS = Panel("Targets that are down", "count", "sum by (job) (1 - up)", is_harm=True)
+ETCD = Panel("Members of etcd that have a leader", "count", "sum(etcd_server_has_leader)")
+ENDPOINTS = Panel(
+    "Ready endpoints",
+    "count",
+    'count by (namespace, endpoint) (count by (namespace, endpoint, ip) (kube_endpoint_address{ready="true"})) '
+    "or 0 * count by (namespace, endpoint) (kube_endpoint_info)",
+    if_zero="kube_endpoint_address has no ready address",
+)
+UNAVAILABLE = Panel(
+    "Unavailable replicas of Deployments",
+    "count",
+    "max by (namespace, deployment) (kube_deployment_status_replicas_unavailable)",
+    is_harm=True,
+)
+REQUESTS = Panel("Request rate", "per second", f"sum by (service) ({_REQUESTS})")
+ERRORS = Panel(
+    "Error rate (5xx)",
+    "share",
+    f"sum by (service) ({_FAILED}) / sum by (service) ({_REQUESTS})",
+    "highest",
+    is_harm=True,
+)
+STATUS_CODES = Panel("Status codes", "per second", f"sum by (status) ({_REQUESTS})")
+DATABASES = Panel(
+    "Databases that answer their exporter",
+    "count",
+    "max by (instance, database) (pg_up or redis_up or mysql_up or mongodb_up or couchdb_httpd_up)",
+)
+STATEFUL_SETS = Panel(
+    "Ready replicas of StatefulSets",
+    "count",
+    "max by (namespace, statefulset) (kube_statefulset_status_replicas_ready)",
+)
+VOLUMES = Panel(
+    "Usage of volumes",
+    "share",
+    "max by (namespace, persistentvolumeclaim) (kubelet_volume_stats_used_bytes / kubelet_volume_stats_capacity_bytes)",
+    "highest",
+    if_zero=_NO_CONTENTS,
+)
+UNSCHEDULED = Panel(
+    "Pods that fit on no node",
+    "count",
+    "sum(kube_pod_status_unschedulable) or 0 * count(kube_node_info)",
+    is_harm=True,
+)
+JOBS = Panel("Active pods of Jobs", "count", "sum by (namespace) (kube_job_status_active)")
+OUTBOX = Panel("Outbox queue depth", "count", "max by (channel) (outbox_command_queue_depth)", is_harm=True)
+PROJECTOR = Panel(
+    "Projector lag", "seconds", "max by (channel) (projector_lag_milliseconds) / 1000", "highest", is_harm=True
+)
+CPU = Panel("CPU utilisation of nodes", "share", f"1 - avg by (node, instance) ({_IDLE})", "highest", needs_usage=True)
+POD_CPU = Panel(
+    "Cores that pods use",
+    "count",
+    "sum by (namespace, pod) ({})".format(_rate('container_cpu_usage_seconds_total{container!=""}')),
+    needs_usage=True,
+)
+MEMORY = Panel(
+    "Memory utilisation of nodes",
+    "share",
+    "max by (node, instance) (1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes)",
+    "highest",
+    needs_usage=True,
+)
+DISKS = Panel(
+    "Disk usage of nodes",
+    "share",
+    "max by (node, instance) (1 - node_filesystem_avail_bytes / node_filesystem_size_bytes)",
+    "highest",
+    if_zero=_NO_CONTENTS,
+)
+CPU_REQUESTS = Panel("Requested CPU of nodes", "share", _requested("cpu"), "highest")
+MEMORY_REQUESTS = Panel("Requested memory of nodes", "share", _requested("memory"), "highest")
+AUTOSCALERS = Panel(
+    "Replicas of autoscalers",
+    "count",
+    "max by (namespace, horizontalpodautoscaler) (kube_horizontalpodautoscaler_status_current_replicas)",
+)
+CLUSTER_CPU = Panel("CPU utilisation of the cluster", "share", f"1 - avg({_IDLE})", needs_usage=True)
+CLUSTER_MEMORY = Panel(
+    "Memory utilisation of the cluster",
+    "share",
+    "1 - sum(node_memory_MemAvailable_bytes) / sum(node_memory_MemTotal_bytes)",
+    needs_usage=True,
+)
+GROWTH = Panel(
+    "Storage growth rate",
+    "bytes per day",
+    f"0 - 86400 * sum by (node, instance) (deriv(node_filesystem_avail_bytes[{RATE_INTERVAL}]))",
+    if_zero="the input does not say how disks grow",
+)
+POD_COUNT = Panel(
+    "Pod count against the limit of nodes",
+    "share",
+    'count by (node) (kube_pod_info) / sum by (node) (kube_node_status_allocatable{resource="pods"})',
+    "highest",
+)
+HEIGHT = Panel("Block height of peers", "height", "max by (channel, instance) (fabric_ledger_height)", "lowest")
+LEADER = Panel(
+    "Orderer is the leader", "yes or no", "max by (channel, instance) (fabric_orderer_consensus_state)", "highest"
+)
+THROUGHPUT = Panel("Transaction throughput", "per second", f"max by (channel) ({_rate('ledger_transaction_count')})")
+BLOCK_TIME = Panel(
+    "Average block time", "seconds", f"1 / (max by (channel) ({_rate('fabric_ledger_height')}) > 0)", "highest"
+)
+
+OF_ANY_CLUSTER = (
+    Dashboard("Cluster", (NODES, PHASES, NOT_READY, RESTARTS, TARGETS, ETCD)),
+    Dashboard("Services", (ENDPOINTS, UNAVAILABLE, REQUESTS, ERRORS)),
+    Dashboard("Databases", (DATABASES, STATEFUL_SETS, VOLUMES)),
+    Dashboard("Queues and lag", (UNSCHEDULED, JOBS)),
+    Dashboard("Capacity", (CPU_REQUESTS, MEMORY_REQUESTS, CPU, MEMORY, DISKS, AUTOSCALERS)),
+)
+
+# §8.2 of the report on the documented cluster; TARGETS, DATABASES, STATEFUL_SETS and ENDPOINTS are not in it.
+_NETWORK = "the traffic of nodes in bytes"
+OF_A_LEDGER = (
+    Dashboard(
+        "Blockchain overview",
+        (HEIGHT, LEADER, THROUGHPUT, BLOCK_TIME),
+        {"Peer gossip messages": "the messages of gossip", "Chaincode execution time": "single executions"},
+    ),
+    Dashboard(
+        "Cluster health", (NODES, PHASES, CPU, POD_CPU, MEMORY, DISKS, VOLUMES, TARGETS), {"Network I/O": _NETWORK}
+    ),
+    Dashboard(
+        "Database performance",
+        (DATABASES, STATEFUL_SETS),
+        {
+            "PostgreSQL connections": "the sessions of a database",
+            "Query latency": "single queries",
+            "Database size growth": "the size of each database of a server",
+            "Cache hit rate": "the keys of Redis",
+            "Transaction count": "the commits of a database",
+        },
+    ),
+    Dashboard(
+        "CQRS health",
+        (OUTBOX, PROJECTOR),
+        {
+            "Outbox processing rate": "a counter of the submitter",
+            "Event processing rate": "a counter of the projector",
+            "Failed projections": "errors of the projector",
+        },
+    ),
+    Dashboard(
+        "API gateway",
+        (REQUESTS, ERRORS, STATUS_CODES, ENDPOINTS),
+        {"Response time": "the latency at each pod over time", "Rate limited requests": "a counter of the gateway"},
+    ),
+    Dashboard(
+        "Capacity planning", (CLUSTER_CPU, CLUSTER_MEMORY, GROWTH, POD_COUNT), {"Network bandwidth trend": _NETWORK}
+    ),
+)

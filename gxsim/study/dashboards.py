@@ -1,0 +1,163 @@
+"""The panels of a run with their values: few lines for each, at the times that a picture needs."""
+
+import math
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.model.labels import Labels
+from gxsim.model.notes import ASSUMED, Note
+from gxsim.monitoring.panels import OF_A_LEDGER, OF_ANY_CLUSTER, RATE_INTERVAL, Dashboard, Panel
+from gxsim.observe.nodes import coverage_at_start
+from gxsim.promql.engine import Engine
+from gxsim.promql.series import Floats
+from gxsim.promql.syntax import parse, selectors
+from gxsim.promql.vectors import QueryError
+from gxsim.study.collected import Collected, collected
+from gxsim.study.result import Result
+from gxsim.units import listed
+
+MOST_LINES = 4  # of a panel, the one for the rest included
+SCRAPES_PER_RATE = 4  # as in Grafana's $__rate_interval
+DECIMALS = 6  # lines that differ only beyond them, by rounding, are equal
+NO_SERIES = "this Prometheus has no such series"
+NO_USAGE = "the input gives no usage of CPU and memory"
+
+
+class Line(NamedTuple):
+    """The *values* that the series with these *names* have in common; NaN where they have none.
+
+    The line that *is_rest* has their sum, highest or lowest value, as its panel says.
+    """
+
+    names: list[str]
+    values: Floats
+    is_rest: bool = False
+
+    @property
+    def changes(self) -> bool:
+        return bool(np.nanmin(self.values) < np.nanmax(self.values))
+
+
+class Graph(NamedTuple):
+    """A *panel* with its *query* as it was evaluated, and its *lines* or *why_not*."""
+
+    panel: Panel
+    query: str
+    lines: Sequence[Line] = ()
+    why_not: str = ""
+
+    @property
+    def has_series(self) -> bool:
+        return self.why_not != NO_SERIES
+
+
+class Dashboards(NamedTuple):
+    """The graphs of each dashboard at *times_s*; *away_s* are the stretches of the run in which no Prometheus ran."""
+
+    graphs: list[tuple[Dashboard, list[Graph]]]
+    times_s: Floats
+    away_s: list[tuple[float, float]]
+    notes: list[Note]
+
+
+def dashboards(result: Result, times_s: Floats) -> Dashboards:
+    """The dashboards of *result* at *times_s*, and at the times at which Prometheus stops or starts.
+
+    Raises ScenarioError for what is wrong in the configuration of the monitoring.
+    """
+    seen = collected(result)
+    away_s = _away_s(seen)
+    times_s = np.union1d(times_s, np.minimum(away_s, result.timeline.horizon_s))
+    reader = _Reader(seen, times_s, away_s, has_usage=not coverage_at_start(result.tables["nodes"]).is_unknown)
+    graphs = [
+        (dashboard, [reader.graph(panel) for panel in dashboard.panels])
+        for dashboard in (OF_A_LEDGER if result.case.model.ledgers else OF_ANY_CLUSTER)
+    ]
+    drawn = [graph for _, own in graphs for graph in own if graph.lines]
+    return Dashboards(graphs, times_s, away_s, [*seen.notes, *_assumptions(seen, drawn)])
+
+
+class _Reader:
+    """Evaluates panels on the series of *seen* at *times_s*; no Grafana gets an answer during *away_s*."""
+
+    def __init__(self, seen: Collected, times_s: Floats, away_s: Sequence[tuple[float, float]], *, has_usage: bool):
+        self._seen, self._has_usage = seen, has_usage
+        self._engine = Engine(
+            seen.store(), version=seen.prometheus.version, lookback_ms=round(seen.prometheus.lookback_s * 1000)
+        )
+        self._times_ms = np.array([seen.run.unix_ms(time_s) for time_s in times_s.tolist()])
+        self._is_away = np.zeros(len(times_s), bool)
+        for from_s, to_s in away_s:
+            self._is_away |= (from_s <= times_s) & (times_s < to_s)
+
+    def graph(self, panel: Panel) -> Graph:
+        interval_s = max(map(self._seen.interval_s, _metrics(panel)))
+        query = panel.query.replace(RATE_INTERVAL, f"{max(1, math.ceil(SCRAPES_PER_RATE * interval_s / 60))}m")
+        if panel.needs_usage and not self._has_usage:
+            return Graph(panel, query, why_not=NO_USAGE)
+        try:
+            labels, values, present, _ = self._engine.evaluate(query, self._times_ms)
+        except QueryError as error:
+            return Graph(panel, query, why_not=f"its query fails: {error}")
+        values = np.where(present & np.isfinite(values) & ~self._is_away, values.round(DECIMALS) + 0.0, np.nan)
+        rows = np.flatnonzero(~np.isnan(values).all(axis=1))
+        if not len(rows):
+            return Graph(panel, query, why_not=NO_SERIES)
+        if panel.if_zero and not np.nanmax(np.abs(values)):
+            return Graph(panel, query, why_not=panel.if_zero)
+        return Graph(panel, query, few_lines([_name(labels[row]) for row in rows], values[rows], panel.rest))
+
+
+def few_lines(names: Sequence[str], values: Floats, rest: str) -> list[Line]:
+    """At most MOST_LINES for the (series, times) *values*: those that change most, equal ones as one, and the *rest*.
+
+    A change counts as a share of the highest value, so that a fall to 0 comes first. Where a series has no value and
+    others have, that is such a fall.
+    """
+    alike = dict[bytes, list[int]]()
+    for row in sorted(range(len(names)), key=names.__getitem__):
+        alike.setdefault(values[row].tobytes(), []).append(row)
+    known = np.nan_to_num(values[:, ~np.isnan(values).all(axis=0)])
+    change, highest = np.ptp(known, axis=1), known.max(axis=1)
+    share = change / np.maximum(np.abs(known).max(axis=1), 10.0**-DECIMALS)
+    groups = sorted(alike.values(), key=lambda rows: (-share[rows[0]], -change[rows[0]], -highest[rows[0]]))
+    shown = groups if len(groups) <= MOST_LINES else groups[: MOST_LINES - 1]
+    lines = [Line([names[row] for row in rows], values[rows[0]]) for rows in shown]
+    if others := [row for rows in groups[len(shown) :] for row in rows]:
+        lines.append(Line([names[row] for row in others], _folded(values[others], rest), is_rest=True))
+    return lines
+
+
+def _folded(values: Floats, rest: str) -> Floats:
+    if rest == "sum":
+        return np.where(np.isnan(values).all(axis=0), np.nan, np.nansum(values, axis=0))
+    return (np.fmax if rest == "highest" else np.fmin).reduce(values)
+
+
+def _name(labels: Labels) -> str:
+    """``shop/cart``; an address is left out beside the name of a node or a database."""
+    values = dict(labels)
+    if values.keys() & {"node", "database"}:
+        values.pop("instance", None)
+    return "/".join(values[name] for name in sorted(values, key=lambda name: name != "namespace"))
+
+
+def _metrics(panel: Panel) -> list[str]:
+    return [selector.name for selector in selectors(parse(panel.query.replace(RATE_INTERVAL, "1m")))]
+
+
+def _away_s(seen: Collected) -> list[tuple[float, float]]:
+    lives_s = sorted(life for replica in seen.replicas for life in replica.lives_s)
+    ends_s, starts_s = [0.0, *(to_s for _, to_s in lives_s)], [*(from_s for from_s, _ in lives_s), math.inf]
+    return [(end_s, start_s) for end_s, start_s in zip(ends_s, starts_s, strict=True) if end_s < start_s]
+
+
+def _assumptions(seen: Collected, graphs: Sequence[Graph]) -> list[Note]:
+    """What the metrics of *graphs* rest on; those with the same assumption share a note."""
+    metrics = dict[str, set[str]]()
+    for metric in (metric for graph in graphs for metric in _metrics(graph.panel)):
+        for reason in seen.assumptions(metric):
+            metrics.setdefault(reason, set()).add(metric)
+    return [Note(category=ASSUMED, subject=listed(sorted(names)), reason=reason) for reason, names in metrics.items()]
