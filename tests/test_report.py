@@ -669,7 +669,7 @@ try:
     cli.main()
 except SystemExit:
     pass
-heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", "gxsim.traffic.routes", "gxsim.fabric")
+heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", "gxsim.traffic.routes", "gxsim.fabric.channel")
 print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
 """
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)

@@ -111,7 +111,7 @@ def assumptions_of(replica: Replica, rule: Rule) -> Iterator[Assumption]:
     for selector in scraped_selectors(replica, rule):
         for exporter in dict.fromkeys(one for target in targets_of(replica, selector) for one in target.exporters):
             is_own = selector.name in exporter.metrics or selector.name in exporter.assumptions
-            if is_own and (reason := _by_pattern(exporter.assumptions, selector.name)):
+            if is_own and (reason := exporter.assumption(selector.name)):
                 yield Assumption(selector.name, reason)
 
 

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.file_names import note_in_documents, source_in_documents
+from gxsim.loader.file_names import note_in_documents
+from gxsim.model.notes import LEFT_OUT, Note
 from gxsim.report.plots import Panel, svg
 from gxsim.report.time_axis import CLOSE_S, STEPS_S, all_marks
 from gxsim.report.words import duration, listed
@@ -64,8 +66,16 @@ def dashboard_section(result: Result) -> Section:
     try:
         return _section(result)
     except ScenarioError as error:
-        where = source_in_documents(error.path, result.case.file_names)
-        return Section(f"Left out, as the configuration of the monitoring cannot be read: {where}: {error.problem}")
+        problem = _text(Note(category=LEFT_OUT, subject=error.path, reason=error.problem), result)
+        return Section(f"Left out, as the configuration of the monitoring cannot be read: {problem}")
+
+
+def _text(note: Note, result: Result) -> str:
+    """*note* with the names that documents have for the files of the input."""
+    names = result.case.file_names
+    files = tuple(file for file in names if file in note.subject or file in note.reason)
+    renamed = note_in_documents(replace(note, files=files), names)
+    return f"{renamed.subject}: {renamed.reason}"
 
 
 def _section(result: Result) -> Section:
@@ -93,11 +103,10 @@ def _section(result: Result) -> Section:
         f"What Grafana would show of the series that Prometheus scrapes, evaluated {how_often}. A row is a line of "
         "its panel, those that change most first; it is empty where the query gives no value."
     )
-    notes = (note_in_documents(one, result.case.file_names) for one in found.notes)
     return Section(
         f"{note}{' Grey: Prometheus is away.' * bool(found.away_s)} {INSTEAD}.",
         [board for board in boards if board.panels or board.missing],
-        [f"{one.subject}: {one.reason}" for one in notes],
+        [_text(one, result) for one in found.notes],
     )
 
 

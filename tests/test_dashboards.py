@@ -1,0 +1,88 @@
+"""The dashboards on the page of a run."""
+
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import gxsim
+from benchmarks.realistic import write_cluster
+from gxsim.monitoring.panels import OF_A_LEDGER, OF_ANY_CLUSTER, RATE_INTERVAL
+from gxsim.monitoring.registry import EXPORTERS
+from gxsim.promql.syntax import parse, selectors
+from gxsim.report import dashboards as section_module
+from gxsim.report.dashboards import dashboard_section
+from gxsim.report.html import render
+from gxsim.study.dashboards import dashboards, few_lines
+from gxsim.study.result import Result
+
+NAN = np.nan
+
+
+def five_nodes(folder: Path, *more: Path) -> Result:
+    """A cluster without a Prometheus, of which a node stops."""
+    write_cluster(folder, 5)
+    whole = json.loads((folder / "run.yaml").read_text())
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["node-00004"]}, "at": "60s"}
+    whole["spec"] |= {"faults": [fault], "horizon": "300s"}
+    (folder / "run.yaml").write_text(json.dumps(whole))
+    return gxsim.simulate(gxsim.load([folder / "run.yaml", *more]))
+
+
+@pytest.fixture(scope="module")
+def five(tmp_path_factory: pytest.TempPathFactory) -> Result:
+    return five_nodes(tmp_path_factory.mktemp("five"))
+
+
+@pytest.fixture(scope="module")
+def without_prometheus() -> Result:
+    """The documented cluster loses the node of its Prometheus."""
+    return gxsim.simulate("gx/node-loss-srv1089624")
+
+
+def test_every_metric_of_a_panel_has_an_exporter() -> None:
+    queries = [panel.query for dashboard in (*OF_ANY_CLUSTER, *OF_A_LEDGER) for panel in dashboard.panels]
+    metrics = {one.name for query in queries for one in selectors(parse(query.replace(RATE_INTERVAL, "1m")))}
+    assert metrics - {name for exporter in EXPORTERS for name in exporter.metrics} == {"up"}
+
+
+def test_a_fall_to_zero_comes_first_equal_lines_are_one_and_the_rest_is_summed() -> None:
+    values = np.array([[9, 5], [1, 0], [1, 0], [2, NAN], [3, 3], [4, 4]], float)
+    lines = few_lines("abcdef", values, "sum")
+    assert [line.names for line in lines] == [["d"], ["b", "c"], ["a"], ["f", "e"]]
+    assert lines[-1].values.tolist() == [7, 7]
+
+
+def test_a_lost_node_is_the_first_row_of_its_panel(five: Result) -> None:
+    nodes = dashboard_section(five).boards[0].panels[0]
+    assert 'aria-label="Nodes that are Ready: node-00004: 0 to 1; node-00000 and 3 alike: 1"' in nodes.image
+
+
+def test_a_panel_without_series_is_left_out(five: Result) -> None:
+    assert "Request rate" not in render(five)
+
+
+def test_no_line_has_a_value_while_prometheus_is_away(without_prometheus: Result) -> None:
+    found = dashboards(without_prometheus, np.arange(0.0, without_prometheus.timeline.horizon_s, 600))
+    ((from_s, to_s),) = found.away_s
+    values = np.array([line.values for _, graphs in found.graphs for graph in graphs for line in graph.lines])
+    assert np.isnan(values[:, (from_s <= found.times_s) & (found.times_s < to_s)]).all()
+    assert not np.isnan(values[:, 0]).all()
+
+
+def test_a_ledger_has_six_dashboards_which_name_what_is_not_simulated(without_prometheus: Result) -> None:
+    boards = dashboard_section(without_prometheus).boards
+    assert [board.missing[-1].startswith("Not simulated: ") for board in boards] == [True] * 6
+
+
+def test_a_large_run_has_no_dashboards(five: Result, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(section_module, "MOST_NODES", 4)
+    assert "Left out, as this run has more than 4 nodes or 500 pods" in render(five)
+
+
+def test_a_faulty_rule_costs_the_dashboards_only(tmp_path: Path) -> None:
+    (tmp_path / "rules.yml").write_text("groups: [{name: a, rules: [{alert: A, expr: 'up =='}]}]")
+    (tmp_path / "cluster").mkdir()
+    page = render(five_nodes(tmp_path / "cluster", tmp_path / "rules.yml"))
+    assert "Left out, as the configuration of the monitoring cannot be read: rules.yml:1" in page
