@@ -660,21 +660,30 @@ def test_a_run_does_not_write_through_a_link_in_its_folder(result: Result, tmp_p
     assert (tmp_path / "own").read_text() == "mine"
 
 
-def test_a_run_without_requests_and_ledger_loads_neither_nor_matplotlib(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("option", "unneeded"),
+    [
+        ("--no-report", ("gxsim.traffic.routes", "gxsim.fabric", "gxsim.monitoring", "gxsim.promql")),
+        ("--report", ()),  # the dashboards of a ledger need its channel and its paths
+    ],
+)
+def test_a_run_without_requests_and_ledger_loads_no_more_than_it_needs(
+    option: str, unneeded: tuple[str, ...], tmp_path: Path
+) -> None:
     program = f"""
 import sys
 from gxsim import cli
-sys.argv = ["gxsim", "run", "gx/node-loss-srv1117946", "--out", {str(tmp_path)!r}]
+sys.argv = ["gxsim", "run", "gx/node-loss-srv1117946", {option!r}, "--out", {str(tmp_path)!r}]
 try:
     cli.main()
 except SystemExit:
     pass
-heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", "gxsim.traffic.routes", "gxsim.fabric.channel")
+heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", *{unneeded!r})
 print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
 """
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert ended.stderr.splitlines()[-1] == "[]"
-    assert (tmp_path / "report.html").exists()
+    assert (tmp_path / "report.html").exists() == (option == "--report")
 
 
 def test_a_shape_is_where_its_axes_put_it_and_a_text_is_no_markup() -> None:
