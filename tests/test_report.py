@@ -686,6 +686,13 @@ print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
     assert (tmp_path / "report.html").exists() == (option == "--report")
 
 
+def test_dashboards_and_alerts_load_fabric_only_once_they_meet_a_channel() -> None:
+    program = "import sys, gxsim.study.dashboards, gxsim.plan.alerts; print('gxsim.fabric' in sys.modules)"
+    assert (
+        subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout == "False\n"
+    )
+
+
 def test_a_shape_is_where_its_axes_put_it_and_a_text_is_no_markup() -> None:
     picture = Picture(
         x_limits=(10, 20),

@@ -4,18 +4,22 @@ Fabric's own names are those of its docs/source/metrics_reference.rst; those tha
 documented cluster.
 """
 
+from __future__ import annotations
+
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 from gxsim.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
 from gxsim.model.ledger import Ledger
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.exporters.channel_flow import Flow, flow_of
 from gxsim.monitoring.exporters.requests import is_application
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import NEVER, Signal, combined, constant, counter, steps
+
+if TYPE_CHECKING:
+    from gxsim.monitoring.exporters.channel_flow import Flow
 
 PEER, ORDERER, SUBMITTER, PROJECTOR = "peer", "orderer", "submitter", "projector"
 
@@ -29,6 +33,8 @@ class Part(NamedTuple):
 
 
 def _named_flow(run: Run, name: str) -> Flow:
+    from gxsim.monitoring.exporters.channel_flow import flow_of  # start-up time: most clusters have no channel
+
     return flow_of(run, next(ledger for ledger in run.case.model.ledgers if ledger.name == name))
 
 
