@@ -8,7 +8,7 @@ from types import MappingProxyType
 from typing import Literal, NamedTuple
 
 RATE_INTERVAL = "$__rate_interval"
-Unit = Literal["count", "height", "share", "per second", "seconds", "bytes per day", "yes or no"]
+Unit = Literal["count", "height", "share", "per second", "seconds", "bytes", "bytes per day", "yes or no"]
 
 
 class Panel(NamedTuple):
@@ -100,6 +100,9 @@ DATABASES = Panel(
     "count",
     "max by (instance, database) (pg_up or redis_up or mysql_up or mongodb_up or couchdb_httpd_up)",
 )
+CONNECTIONS = Panel("PostgreSQL connections", "count", "sum by (instance) (pg_stat_activity_count)")
+COMMITS = Panel("Transaction count", "per second", f"sum by (instance) ({_rate('pg_stat_database_xact_commit')})")
+DATABASE_SIZE = Panel("Database size", "bytes", "sum by (instance) (pg_database_size_bytes)")
 STATEFUL_SETS = Panel(
     "Ready replicas of StatefulSets",
     "count",
@@ -182,7 +185,7 @@ BLOCK_TIME = Panel(
 OF_ANY_CLUSTER = (
     Dashboard("Cluster", (NODES, PHASES, NOT_READY, RESTARTS, TARGETS, ETCD)),
     Dashboard("Services", (ENDPOINTS, UNAVAILABLE, REQUESTS, ERRORS)),
-    Dashboard("Databases", (DATABASES, STATEFUL_SETS, VOLUMES)),
+    Dashboard("Databases", (DATABASES, CONNECTIONS, STATEFUL_SETS, VOLUMES)),
     Dashboard("Queues and lag", (UNSCHEDULED, JOBS)),
     Dashboard("Capacity", (CPU_REQUESTS, MEMORY_REQUESTS, CPU, MEMORY, DISKS, AUTOSCALERS)),
 )
@@ -200,14 +203,8 @@ OF_A_LEDGER = (
     ),
     Dashboard(
         "Database performance",
-        (DATABASES, STATEFUL_SETS),
-        {
-            "PostgreSQL connections": "the sessions of a database",
-            "Query latency": "single queries",
-            "Database size growth": "the size of each database of a server",
-            "Cache hit rate": "the keys of Redis",
-            "Transaction count": "the commits of a database",
-        },
+        (DATABASES, CONNECTIONS, COMMITS, DATABASE_SIZE, STATEFUL_SETS),
+        {"Query latency": "single queries", "Cache hit rate": "the keys of Redis"},
     ),
     Dashboard(
         "CQRS health",

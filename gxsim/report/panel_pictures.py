@@ -30,6 +30,7 @@ WORDS: dict[Unit, Callable[[float], str]] = {
     "share": lambda value: percent(100 * value),
     "per second": lambda value: f"{_amount(value)}/s",
     "seconds": human_duration,
+    "bytes": human_bytes,
     "bytes per day": lambda value: f"{'-' * (value < 0)}{human_bytes(abs(value))}/day",
     "yes or no": lambda value: "yes" if value else "no",
 }
