@@ -205,7 +205,7 @@ def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
         ("shop_orders_waiting > 10", "unknown", "not simulated: the metric shop_orders_waiting"),
         ("absent(shop_orders_waiting)", "unknown", "not simulated: the metric shop_orders_waiting"),
         ('rate(http_requests_total{job="cart"}[5m]) == 0', "unknown", "http_requests_total of the job cart"),
-        ("time() - kube_pod_created > 1e5", "unknown", "not given by the input: when objects were created"),
+        ("time() - kube_pod_created > 1e5", "without need", "all the time"),
         ('up{job="cart"} == 1', "without need", "all the time"),
         ("vector(1)", "always", "watchdog"),
     ],

@@ -102,6 +102,26 @@ def test_a_lost_node_shows_as_the_control_plane_learns_of_it(node_loss, name, la
     assert sums(node_loss, name, 0, 620, 700, 3000, **labels) == expected
 
 
+@pytest.mark.parametrize(
+    "name", ["created", "status_scheduled_time", "start_time", "container_state_started", "status_ready_time"]
+)
+def test_a_pod_of_a_manifest_is_three_days_old_and_its_successor_is_new(node_loss, name):
+    own = (one for one in OBJECTS.metrics[f"kube_pod_{name}"](node_loss, ENDPOINT) if "web" in one.labels["pod"])
+    before, after = np.array([one.signal.at([0, 3000]) for one in own]).T - node_loss.case.began_unix_s
+    assert before[~np.isnan(before)].tolist() == [-3 * 86400] * 3
+    assert 900 < np.nanmax(after) < 1100
+
+
+@pytest.mark.parametrize("phase", ["Running", "Pending", "Succeeded"])
+def test_a_pod_of_a_snapshot_has_its_own_times(tmp_path, phase):
+    ready = {"type": "Ready", "status": str(phase == "Running"), "lastTransitionTime": "2026-03-10T00:00:00Z"}
+    status = {"phase": phase, "startTime": "2026-03-01T00:01:00Z", "conditions": [ready]}
+    pod = plain("v1", "Pod", "old", spec={"nodeName": "a", **JOB["template"]["spec"]}, status=status)
+    pod["metadata"]["creationTimestamp"] = "2026-03-01T00:00:00Z"
+    run = run_of(tmp_path, [CLUSTER[0], pod])
+    assert sums(run, "pod_created", 0) + sums(run, "pod_start_time", 0) == [1772323200, 1772323260]
+
+
 def test_every_metric_has_rising_times(node_loss):
     for metric in OBJECTS.metrics.values():
         assert all((np.diff(one.signal.times_s) > 0).all() for one in metric(node_loss, ENDPOINT))

@@ -23,6 +23,7 @@ from gxsim.monitoring.exporters.hosts import (
     rises_s,
     start_time,
 )
+from gxsim.monitoring.exporters.kube_state.families import snapshot_s
 from gxsim.monitoring.exporters.kubelet import has_sandbox, kubelet_answers
 from gxsim.monitoring.exporters.memory_usage import ASSUMED_MEMORY, capacity_bytes, node_bytes, pod_bytes
 from gxsim.monitoring.run import Run
@@ -148,9 +149,8 @@ def _working_set(run: Run, cgroup: Cgroup) -> Signal:
 
 def _start_time(run: Run, cgroup: Cgroup) -> Signal:
     pods = run.state.cluster.pods
-    started_unix_s = pods[cgroup.pod].started_unix_s if 0 <= cgroup.pod < len(pods) else None
-    first_s = -HISTORY_S if started_unix_s is None else started_unix_s - run.case.began_unix_s
-    return start_time(run, cgroup.starts_s, first_s)
+    first_s = snapshot_s(run, pods[cgroup.pod].started_unix_s if 0 <= cgroup.pod < len(pods) else None)
+    return start_time(run, cgroup.starts_s, first_s if np.isfinite(first_s) else -HISTORY_S)
 
 
 def _machine(amount: Callable[[Run, int], float]) -> Metric:
@@ -194,6 +194,7 @@ CADVISOR = Exporter(
         "container_fs_*": "reads and writes of containers",
     },
     assumptions={
+        "container_start_time_seconds": "a container whose start the input lacks started three days before the run",
         "container_cpu_usage_*": f"{ASSUMED_CPU}; {SHARED}",
         "container_cpu_cfs_throttled_*": f"{ASSUMED_CPU}; bursts that are throttled below the limit are left out",
         "container_memory_[wur]*": f"{ASSUMED_MEMORY}; {SHARED}",

@@ -10,6 +10,7 @@ from gxsim.api.requests import qos_class
 from gxsim.model.pod import Container
 from gxsim.monitoring.addresses import node_ip, pod_ip
 from gxsim.monitoring.exporter import Exposed
+from gxsim.monitoring.exporters.kube_state import pod_times
 from gxsim.monitoring.exporters.kube_state.families import (
     Family,
     Sample,
@@ -31,7 +32,6 @@ from gxsim.monitoring.exporters.kube_state.pod_status import (
 )
 from gxsim.monitoring.signals import ALWAYS, Signal, all_of, constant, since
 from gxsim.state import PENDING, PHASES
-from gxsim.state.columns import LONG_AGO_S
 
 QOS_CLASSES = ("BestEffort", "Burstable", "Guaranteed")
 OfPod = Callable[[PodStatus], Iterable[Exposed]]
@@ -52,11 +52,6 @@ def _info(pod: PodStatus) -> Iterator[Exposed]:
             {"pod_ip": pod_ip(pod.run, pod.row), "host_ip": node_ip(pod.run, int(pod.node.values[-1]))} if node else {}
         )
         yield pod.object.while_so(is_there, node=node, **labels, **ips)
-
-
-def _created(pod: PodStatus) -> Iterator[Exposed]:
-    if (created_s := float(pod.run.state.pod_created_s[pod.row])) != LONG_AGO_S:
-        yield pod.object.series(constant(unix_s(pod.run, created_s)))
 
 
 def _deletion(pod: PodStatus) -> Iterator[Exposed]:
@@ -121,6 +116,11 @@ def _ready(pod: PodStatus) -> Iterator[Exposed]:
     return _of_containers(pod, all_of(pod.ready.held(pod.is_reported), _in_state(pod, RUNNING)))
 
 
+def _started(pod: PodStatus) -> Iterator[Exposed]:
+    has_started = one_of(_in_state(pod, state) for state in (RUNNING, TERMINATED))
+    return _of_containers(pod, pod_times.container_start_time(pod).during(has_started))
+
+
 def _restarts(pod: PodStatus) -> Iterator[Exposed]:
     return _of_containers(pod, pod.run.column("pod_restarts", pod.row).held(pod.is_reported))
 
@@ -145,6 +145,10 @@ def _family(of_pod: OfPod) -> Family:
     return lambda run: (series for pod in run.once(pod_statuses) for series in of_pod(pod))
 
 
+def _time(time_of: Callable[[PodStatus], Signal]) -> OfPod:
+    return lambda pod: [pod.object.series(time_of(pod))]
+
+
 def _is_in(state: str) -> OfPod:
     return lambda pod: _of_containers(pod, _in_state(pod, state))
 
@@ -153,7 +157,10 @@ _OF_PODS: dict[str, OfPod] = {
     "kube_pod_info": _info,
     "kube_pod_labels": lambda pod: [pod.object.series(**object_labels(pod.template.labels))],
     "kube_pod_owner": lambda pod: [pod.object.series(**owner_labels(*pod.controller))],
-    "kube_pod_created": _created,
+    "kube_pod_created": _time(pod_times.created_time),
+    "kube_pod_start_time": _time(pod_times.start_time),
+    "kube_pod_status_ready_time": _time(pod_times.ready_time),
+    "kube_pod_status_scheduled_time": _time(pod_times.scheduled_time),
     "kube_pod_deletion_timestamp": _deletion,
     "kube_pod_restart_policy": lambda pod: [pod.object.series(type=pod.template.restart_policy)],
     "kube_pod_spec_volumes_persistentvolumeclaims_info": _claims,
@@ -166,6 +173,7 @@ _OF_PODS: dict[str, OfPod] = {
     "kube_pod_container_info": _container_info,
     "kube_pod_container_resource_limits": _resources(attrgetter("limits")),
     "kube_pod_container_resource_requests": _resources(attrgetter("requests")),
+    "kube_pod_container_state_started": _started,
     "kube_pod_container_status_ready": _ready,
     "kube_pod_container_status_restarts_total": _restarts,
     "kube_pod_container_status_running": _is_in(RUNNING),

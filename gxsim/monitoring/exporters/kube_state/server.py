@@ -19,6 +19,7 @@ from gxsim.monitoring.exporters.kube_state import (
     volumes,
 )
 from gxsim.monitoring.exporters.kube_state.families import LABEL, Family, exposed_label, negated
+from gxsim.monitoring.exporters.kube_state.pod_times import ASSUMED_AGE
 from gxsim.monitoring.exporters.programs import containers_of, flag, release, settings_of
 from gxsim.monitoring.reachability import reaches_api_server, runs
 from gxsim.monitoring.run import Run
@@ -159,6 +160,7 @@ OBJECTS = Exporter(
         "kube_*_annotations": "annotations as labels",
     },
     assumptions={
+        **dict.fromkeys(("kube_pod_created", "kube_pod_*_time", "kube_pod_container_state_started"), ASSUMED_AGE),
         "kube_pod_container_status_*": "all containers of a pod start and end together; one that waits for a Service "
         "that it needs is in CrashLoopBackOff without further restarts",
         "kube_node_status_capacity": "it is what is allocatable where the input gives no capacity",

@@ -1,0 +1,67 @@
+"""When a pod was created, scheduled, started and Ready, as kube-state-metrics internal/store/pod.go exposes it."""
+
+import numpy as np
+
+from gxsim.monitoring.exporters.hosts import rises_s
+from gxsim.monitoring.exporters.kube_state.families import snapshot_s, unix_s
+from gxsim.monitoring.exporters.kube_state.pod_status import PodStatus
+from gxsim.monitoring.signals import ABSENT, HISTORY_S, Signal, all_of, constant, since, steps
+from gxsim.promql.series import Floats
+from gxsim.state.columns import LONG_AGO_S
+
+ASSUMED_AGE = "a pod whose times the input lacks, as one of a manifest, is three days old at the start"
+
+
+def created_time(pod: PodStatus) -> Signal:
+    """Its ``creationTimestamp``."""
+    return _latest(pod, _created_s(pod), np.empty(0))
+
+
+def scheduled_time(pod: PodStatus) -> Signal:
+    """When it got its node."""
+    return _first(pod, "scheduled_unix_s", pod.is_bound)
+
+
+def start_time(pod: PodStatus) -> Signal:
+    """Its ``startTime``: when its kubelet first reported it."""
+    return _first(pod, "start_s", all_of(pod.is_bound, pod.is_reported))
+
+
+def ready_time(pod: PodStatus) -> Signal:
+    """When it last became Ready, while it is."""
+    return _latest(pod, _before_run_s(pod, "ready_since_unix_s"), rises_s(pod.ready)).during(pod.ready)
+
+
+def container_start_time(pod: PodStatus) -> Signal:
+    """When its containers last started, as its kubelet has reported it."""
+    return _latest(pod, _before_run_s(pod, "started_unix_s"), pod.run.starts_s(pod.row)).held(pod.is_reported)
+
+
+def _of_input_s(pod: PodStatus, field: str) -> float:
+    """The time in *field* of the pod of the input on the clock of the run; -inf where it has none."""
+    return snapshot_s(pod.run, pod.of_input and getattr(pod.of_input, field))
+
+
+def _created_s(pod: PodStatus) -> float:
+    if np.isfinite(stated_s := _of_input_s(pod, "created_unix_s")):
+        return stated_s
+    created_s = float(pod.run.state.pod_created_s[pod.row])
+    return -HISTORY_S if created_s == LONG_AGO_S else created_s
+
+
+def _before_run_s(pod: PodStatus, field: str) -> float:
+    """The time in *field*, else that of its creation."""
+    return max(_of_input_s(pod, field), _created_s(pod))
+
+
+def _first(pod: PodStatus, field: str, condition: Signal) -> Signal:
+    """When *condition* first held; *field* says it where that was before the run."""
+    for from_s, _ in condition.intervals():
+        return _latest(pod, max(from_s, _created_s(pod)) if from_s > 0 else _before_run_s(pod, field), np.empty(0))
+    return constant(ABSENT)
+
+
+def _latest(pod: PodStatus, first_s: float, later_s: Floats) -> Signal:
+    """The last of *first_s* and *later_s* in seconds since 1970; absent before *first_s*."""
+    times = steps(later_s, [unix_s(pod.run, time_s) for time_s in later_s.tolist()], unix_s(pod.run, first_s))
+    return times.during(since(first_s))
