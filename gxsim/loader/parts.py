@@ -1,6 +1,5 @@
 """A part of a document in the formats of Prometheus, read as the type that is asked for; errors name its place."""
 
-import re
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Any, TypeVar
@@ -8,14 +7,11 @@ from typing import Any, TypeVar
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import Document
 from gxsim.loader.fields import unknown_name
-from gxsim.units import duration_s
+from gxsim.promql.durations import duration_ms
 
 T = TypeVar("T")
 
-# Whole numbers with their units in falling order (ParseDuration in prometheus/common model/time.go).
-_DURATION = re.compile(r"0|(?=.)(\d+y)?(\d+w)?(\d+d)?(\d+h)?(\d+m)?(\d+s)?(\d+ms)?", re.ASCII)
 _COLLECTIONS: dict[type, str] = {dict: "a mapping", list: "a list"}
-_LONGEST_S = 2**63 / 1e9  # of Go's time.Duration
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,14 +114,12 @@ class Part:
         if self.value in (None, ""):
             return default_s
         text = self.text()
-        if len(text) > 40 or not _DURATION.fullmatch(text):
-            raise self.error(f"expected a duration such as 30s, 5m or 1h30m, got {text!r}")
         try:
-            if (seconds := duration_s(text)) <= _LONGEST_S:
-                return seconds
+            return duration_ms(text) / 1000
         except ValueError:
-            pass
-        raise self.error(f"expected at most 292 years, got {text!r}")
+            raise self.error(f"expected a duration such as 30s, 5m or 1h30m, got {text!r}") from None
+        except OverflowError:
+            raise self.error(f"expected at most 292 years, got {text!r}") from None
 
     def _of_type(self, kind: type, expected: str, default: Any) -> Any:
         if self.value is None:

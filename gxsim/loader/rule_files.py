@@ -31,15 +31,21 @@ def read_rule_file(path: str | Path, query_offset_s: float = 0.0) -> tuple[RuleG
     """The groups of a rule file, or of the PrometheusRule objects in a file; raises ScenarioError."""
     if Path(path).is_file() and not Path(path).stat().st_size:
         return ()
+    documents = read_with_unique_keys(path)
+    with_rules = [document for document in documents if document.kind in ("", PROMETHEUS_RULE)]
+    if documents and not with_rules:
+        raise documents[0].error((), f"expected groups of rules or a {PROMETHEUS_RULE}, got a {documents[0].kind}")
+    return tuple(group for document in with_rules for group in rule_groups(document, query_offset_s))
+
+
+def read_with_unique_keys(path: str | Path) -> list[Document]:
+    """The documents of a file; raises ScenarioError also for a key that is given twice, as promtool does."""
     notes = list[Note]()
     documents = read([path], notes=notes)
     for note in notes:
         if note.category == NO_EFFECT and note.source:
             raise ScenarioError(note.source, f"the key {note.subject!r} is given twice")
-    with_rules = [document for document in documents if document.kind in ("", PROMETHEUS_RULE)]
-    if documents and not with_rules:
-        raise documents[0].error((), f"expected groups of rules or a {PROMETHEUS_RULE}, got a {documents[0].kind}")
-    return tuple(group for document in with_rules for group in rule_groups(document, query_offset_s))
+    return documents
 
 
 def rule_groups(document: Document, query_offset_s: float = 0.0) -> tuple[RuleGroup, ...]:

@@ -11,12 +11,11 @@ from datetime import datetime
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.documents import read
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.files import nearest_file
 from gxsim.loader.inputs import path_of
 from gxsim.loader.parts import Part
-from gxsim.loader.rule_files import read_rule_file
+from gxsim.loader.rule_files import read_rule_file, read_with_unique_keys
 from gxsim.model.alert_rules import RuleGroup
 from gxsim.model.labels import Labels
 from gxsim.model.notes import NO_EFFECT, Note
@@ -81,13 +80,8 @@ def read_rule_tests(path: str | Path, notes: list[Note]) -> list[RuleTest]:
     """The tests in the file at *path*; *notes* receives what has no effect. Raises ScenarioError."""
     if Path(path).is_dir():
         raise ScenarioError(str(path), f"expected a file, got a folder; write {Path(path, '*.yaml')}")
-    repeated = list[Note]()
-    documents = read([path], notes=repeated)
-    for note in repeated:
-        if note.category == NO_EFFECT and note.source:
-            raise ScenarioError(note.source, f"the key {note.subject!r} is given twice")
     tests = []
-    for file in map(Part.of, documents):
+    for file in map(Part.of, read_with_unique_keys(path)):
         if file["groups"] or file["kind"]:
             raise file.error("expected rule_files and tests; rules belong in a file that rule_files names")
         file.check_names(_OF_FILE)

@@ -11,6 +11,7 @@ from typing import Any, Literal
 import promql_parser as parser
 
 from gxsim.model.labels import NAME, Matcher, pattern_of
+from gxsim.promql.durations import UNITS_MS
 from gxsim.promql.vectors import NotSupported, QueryError
 
 At = int | Literal["start", "end"] | None  # the @ modifier; a number is in ms since 1970
@@ -19,7 +20,6 @@ SET_OPERATORS = ("and", "or", "unless")
 # From the loosest to the tightest: prometheus/docs/querying/operators.md, "Binary operator precedence"
 _LEVELS = (("or",), ("and", "unless"), COMPARISONS, ("+", "-"), ("*", "/", "%", "atan2"), ("^",))
 _PRECEDENCE = {operator: level for level, operators in enumerate(_LEVELS) for operator in operators}
-_UNITS_MS = {"d": 86_400_000, "h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1}
 _KEYWORDS = {*_PRECEDENCE, "inf", "nan", "bool", "on", "ignoring", "group_left", "group_right"}
 _MOST_NESTED = 200  # Python's stack holds the evaluation of such a tree
 
@@ -183,8 +183,8 @@ def selectors(expression: Expression) -> list[Selector]:
 def duration_text(duration_ms: int) -> str:
     """``1h30m``, as PromQL writes a duration."""
     text, rest_ms = "", abs(duration_ms)
-    for unit, unit_ms in _UNITS_MS.items():
-        count, rest_ms = divmod(rest_ms, unit_ms)
+    for unit in ("d", "h", "m", "s", "ms"):
+        count, rest_ms = divmod(rest_ms, UNITS_MS[unit])
         text += f"{count}{unit}" if count else ""
     return "-" * (duration_ms < 0) + (text or "0s")
 

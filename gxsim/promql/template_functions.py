@@ -14,6 +14,7 @@ from urllib.parse import quote_plus, urlsplit
 
 from gxsim.model.labels import pattern_of
 from gxsim.model.re2 import expanded
+from gxsim.promql.durations import duration_ms
 from gxsim.promql.go_format import StringMap, quoted, sprint, sprintf, type_name
 from gxsim.promql.go_time import NANOS, Duration, Time
 from gxsim.promql.template_syntax import TemplateError
@@ -22,9 +23,6 @@ from gxsim.promql.vectors import NotSupported, QueryError, Vectors
 Query = Callable[[str], Vectors]  # evaluates an expression at the one time of the expansion
 LARGE, SMALL = "kMGTPEZY", "munpfazy"
 BINARY = ("ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi")
-_UNITS_MS = {"y": 365 * 86_400_000, "w": 7 * 86_400_000, "d": 86_400_000, "h": 3_600_000, "m": 60_000, "s": 1000}
-_UNITS_MS |= {"ms": 1}
-_DURATION = re.compile("".join(rf"(?:(\d{{1,15}}){unit})?" for unit in _UNITS_MS), re.ASCII)
 _HOST_PORT = re.compile(r"(?:\[([^\[\]]*)\]|([^\[\]:]*)):([^\[\]:]*)")
 _WORD = {2: re.compile(r"(?<!\w)\w"), 3: re.compile(r"(?<![^\W_])(?<![^\W_]_)(?<![^\W\d_]['.:’])[^\W\d_]")}
 
@@ -78,14 +76,6 @@ class Evaluation:
     def _title(self, text: str) -> str:
         """*text* with a capital at the start of each word; from version 3 on ``a.b`` and ``it's`` are one word."""
         return _WORD[self.version].sub(lambda letter: letter[0].upper(), text)
-
-
-def duration_ms(text: str) -> int:
-    """A duration as Prometheus writes it, such as ``1h30m``; raises ValueError."""
-    parts = _DURATION.fullmatch(text)
-    if text != "0" and not (text and parts):
-        raise ValueError(f"not a valid duration string: {quoted(text)}")
-    return sum(int(n or 0) * ms for n, ms in zip(parts.groups(), _UNITS_MS.values(), strict=True)) if parts else 0
 
 
 def _first(samples: list) -> object:
@@ -200,7 +190,13 @@ def _time(value: object) -> Time:
 
 
 def _parsed_duration(text: str) -> float:
-    return (-duration_ms(text[1:]) if text.startswith("-") else duration_ms(text)) / 1000
+    unsigned = text.removeprefix("-")
+    try:
+        return duration_ms(unsigned) * (1 if unsigned == text else -1) / 1000
+    except ValueError:
+        raise TemplateError(f"not a valid duration string: {quoted(unsigned)}") from None
+    except OverflowError:
+        raise TemplateError("duration out of range") from None
 
 
 def _on_text(function: Callable[[str], str]) -> Callable[[str], str]:
