@@ -13,7 +13,7 @@ from gxsim.promql.engine import Engine
 from gxsim.promql.notation import labels_in, series_of
 from gxsim.promql.series import Series
 from gxsim.promql.store import Store
-from gxsim.promql.syntax import Range, String, Subquery, parse
+from gxsim.promql.syntax import Range, String, Subquery, parse, selectors
 from gxsim.promql.vectors import NotSupported, QueryError
 
 EVAL = re.compile(
@@ -25,12 +25,13 @@ Result = list[tuple[Labels, list[tuple[int, float]]]]
 
 
 class Outcome(NamedTuple):
-    """*verdict* is agrees, differs or refused."""
+    """*verdict* is agrees, differs or refused; a query that *reads_histograms* selects a series with native ones."""
 
     line: int
     query: str
     verdict: str
-    detail: str = ""
+    detail: str
+    reads_histograms: bool
 
 
 def ms(text: str | None) -> int:
@@ -66,16 +67,24 @@ class Data:
 
     def __init__(self) -> None:
         self.store, self.refused = Store(), {}
-        select = self.store.select
+        self._select = self.store.select
 
         def refusing(matchers, **options) -> list[Series]:
-            selected = select(matchers, **options)
+            selected = self._select(matchers, **options)
             for series in selected:
                 if series.labels in self.refused:
                     raise self.refused[series.labels]
             return selected
 
         self.store.select = refusing
+
+    def has_histograms_for(self, query: str) -> bool:
+        """Whether a selector of *query* matches a series that has native histograms, or start timestamps."""
+        try:
+            selected = (series for one in selectors(parse(query)) for series in self._select(one.matchers))
+        except QueryError:
+            return False
+        return any(series.is_histogram or series.labels in self.refused for series in selected)
 
     def refuse(self, labels: Labels, error: NotSupported) -> None:
         self.refused[labels] = error
@@ -159,8 +168,9 @@ def outcomes(script: str, **options: object) -> Iterator[Outcome]:
             must_fail = match[1] == "fail" or any(line.startswith("expect fail") for line in lines)
             try:
                 agrees, detail = compared(Engine(data.store, **options), match, [] if must_fail else lines)
-                yield Outcome(number, match[6], "agrees" if agrees and not must_fail else "differs", detail)
+                verdict = "agrees" if agrees and not must_fail else "differs"
             except NotSupported as error:
-                yield Outcome(number, match[6], "refused", str(error))
+                verdict, detail = "refused", str(error)
             except QueryError as error:
-                yield Outcome(number, match[6], "agrees" if must_fail else "differs", str(error))
+                verdict, detail = "agrees" if must_fail else "differs", str(error)
+            yield Outcome(number, match[6], verdict, detail, data.has_histograms_for(match[6]))

@@ -21,21 +21,23 @@ from gxsim.promql.vectors import NotSupported, QueryError
 from tests.promql_scripts import outcomes, parts_of
 
 SCRIPTS = Path(__file__).parent.parent.parent / "shared" / "truth" / "promql" / "testdata"
-CLASSIC = {  # evaluations that agree; the others need the values of native histograms
-    "aggregators": 153,
-    "at_modifier": 78,
-    "collision": 2,
-    "functions": 365,
-    "histograms": 93,
-    "limit": 1,
-    "literals": 25,
-    "name_label_dropping": 30,
-    "operators": 184,
-    "range_queries": 16,
-    "selectors": 31,
-    "staleness": 17,
-    "subquery": 32,
-    "trig_functions": 19,
+# Evaluations that select no series with native histograms, of which all agree (934); those that select one and agree
+# (112); and those that select one and are refused (235).
+CLASSIC = {
+    "aggregators": (125, 28, 7),
+    "at_modifier": (78, 0, 0),
+    "collision": (2, 0, 0),
+    "functions": (323, 42, 66),
+    "histograms": (93, 0, 92),
+    "limit": (1, 0, 36),
+    "literals": (25, 0, 0),
+    "name_label_dropping": (30, 0, 0),
+    "operators": (142, 42, 30),
+    "range_queries": (16, 0, 2),
+    "selectors": (31, 0, 0),
+    "staleness": (17, 0, 0),
+    "subquery": (32, 0, 2),
+    "trig_functions": (19, 0, 0),
 }
 NEWER = "duration_expression extended_vectors fill-modifier info native_histograms start_timestamps type_and_unit"
 MINUTE_MS = 60_000
@@ -51,11 +53,19 @@ def store_of(**values: str) -> Store:
 
 
 @pytest.mark.skipif(not SCRIPTS.is_dir(), reason="needs the test scripts of Prometheus")
-@pytest.mark.parametrize("name", [*CLASSIC, *NEWER.split()])
-def test_each_evaluation_of_prometheus_agrees_or_is_refused_by_name(name):
-    results = list(outcomes((SCRIPTS / f"{name}.test").read_text(), delays_name_removal=True))
+@pytest.mark.parametrize("name", CLASSIC)
+def test_each_classic_evaluation_of_prometheus_agrees_unless_it_selects_native_histograms(name):
+    results = outcomes((SCRIPTS / f"{name}.test").read_text(), delays_name_removal=True)
+    kinds = ((False, "agrees"), (True, "agrees"), (True, "refused"))
+    expected = Counter(dict(zip(kinds, CLASSIC[name], strict=True)))
+    assert Counter((result.reads_histograms, result.verdict) for result in results) == expected
+
+
+@pytest.mark.skipif(not SCRIPTS.is_dir(), reason="needs the test scripts of Prometheus")
+@pytest.mark.parametrize("name", NEWER.split())
+def test_each_newer_evaluation_of_prometheus_agrees_or_is_refused_by_name(name):
+    results = outcomes((SCRIPTS / f"{name}.test").read_text(), delays_name_removal=True)
     assert not [result for result in results if result.verdict == "differs"]
-    assert Counter(result.verdict for result in results)["agrees"] >= CLASSIC.get(name, 0)
 
 
 @settings(max_examples=25, derandomize=True, deadline=None, database=None)
