@@ -6,10 +6,15 @@ from pathlib import Path
 
 import pytest
 
+import gxsim
 from gxsim.errors import ScenarioError
+from gxsim.export.anonymise import anonymised
+from gxsim.export.snapshot_file import write_file
 from gxsim.loader.case import case_of
 from gxsim.loader.monitoring_setup import is_read_for_alerts, monitoring_setup
 from gxsim.model.labels import Matcher
+from gxsim.model.notes import NO_EFFECT
+from gxsim.model.origin import Origin
 from gxsim.model.prometheus import KUBELET, WorkloadName
 
 DOCUMENTED = Path(__file__).parent.parent / "scenarios/gx.yaml"
@@ -196,3 +201,56 @@ def test_a_tab_is_not_blamed_on_helm(setup_of):
 )
 def test_rules_that_cannot_work_as_they_are_saved_are_named_first(setup_of, document, reason):
     assert any(note.first and reason in note.reason for note in setup_of(document).notes)
+
+
+def live(kind, name, **fields):
+    metadata = {
+        "name": name,
+        "uid": f"{len(name):x}",
+        "resourceVersion": "7",
+        "creationTimestamp": "2026-01-01T00:00:00Z",
+    }
+    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, **fields}
+
+
+SNAPSHOT = [
+    live("Namespace", "kube-system"),
+    live("Node", "worker", status={"allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"}}),
+]
+
+
+def test_rules_in_a_namespace_that_the_snapshot_lacks_are_evaluated_and_not_called_left_out(tmp_path):
+    write_file(SNAPSHOT, Origin(), tmp_path / "cluster.json")
+    (tmp_path / "rules.yaml").write_text(of_operator("PrometheusRule", GROUPS))
+    answer = gxsim.alerts(tmp_path, matrix=False)
+    assert [row["alert"] for row in answer.alert_rules.rows()] == ["Down"]
+    (note,) = (note for note in answer.notes if note.subject == "PrometheusRule monitoring/k8s")
+    assert note.category == "assumed"
+    assert 'namespaces "monitoring" not found' in note.reason
+
+
+@pytest.mark.parametrize("is_anonymised", [False, True])
+def test_an_anonymised_snapshot_is_said_not_to_match_the_names_in_rules(tmp_path, is_anonymised):
+    write_file(anonymised(SNAPSHOT, Origin()).objects if is_anonymised else SNAPSHOT, Origin(), tmp_path / "one.json")
+    (tmp_path / "rules.yaml").write_text(GROUPS)
+    notes = monitoring_setup(case_of(tmp_path)).notes
+    assert any(note.reason.startswith("it is anonymised") for note in notes) == is_anonymised
+
+
+@pytest.mark.parametrize("form", ["[{}]", "[{{name: shop, rules: [{}]}}]", "{{rules: [{}]}}"])
+def test_rules_outside_groups_that_no_prometheus_loads_are_without_effect(setup_of, form):
+    notes = setup_of(secret("own", "alerts.yml", form.format("{alert: Down, expr: up == 0}"))).notes
+    assert [(note.category, note.subject) for note in notes] == [(NO_EFFECT, "alerts.yml of Secret monitoring/own")]
+
+
+def test_a_snapshot_without_rules_is_refused_with_the_command_on_its_own_line(tmp_path):
+    rules = live("PrometheusRule", "k8s") | {"apiVersion": "monitoring.coreos.com/v1"}
+    write_file([*SNAPSHOT, rules], Origin(), tmp_path / "cluster.json")
+    with pytest.raises(ScenarioError) as error:
+        gxsim.alerts(tmp_path / "cluster.json")
+    assert str(error.value).splitlines() == [
+        "the input: it has no alerting rule; add a rule file or PrometheusRule objects with -f",
+        "To use those of the cluster, save them and add -f monitoring.yaml:",
+        "  kubectl get prometheuses,prometheusrules,servicemonitors,podmonitors,probes,alertmanagers,"
+        "alertmanagerconfigs -A -o yaml > monitoring.yaml",
+    ]

@@ -35,6 +35,18 @@ def format_of(value: Any, *, is_meant: bool = False) -> str:
     return ALERTMANAGER if "route" in value and (is_meant or "receivers" in value) else ""
 
 
+def has_rules_outside_groups(value: Any) -> bool:
+    """Whether *value* is a rule, a group, or a list of either, in place of the mapping with ``groups``."""
+
+    def is_rule(entry: Any) -> bool:
+        return isinstance(entry, dict) and "expr" in entry and not entry.keys().isdisjoint(("alert", "record"))
+
+    def is_group(entry: Any) -> bool:
+        return isinstance(entry, dict) and isinstance(entry.get("rules"), list) and any(map(is_rule, entry["rules"]))
+
+    return any(is_rule(entry) or is_group(entry) for entry in (value if isinstance(value, list) else [value]))
+
+
 def files_beside(document: Document, pattern: str) -> list[Path]:
     """The files that a *pattern* under ``rule_files`` of a plain prometheus.yml names.
 

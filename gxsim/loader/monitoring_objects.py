@@ -12,7 +12,7 @@ from gxsim.api.context import name_of, namespace_of
 from gxsim.errors import ScenarioError
 from gxsim.loader.archives import decompressed
 from gxsim.loader.documents import Document, subject_of
-from gxsim.loader.monitoring_files import RULES, format_of
+from gxsim.loader.monitoring_files import RULES, format_of, has_rules_outside_groups
 from gxsim.loader.parts import Part
 from gxsim.loader.yaml_values import YamlError, yaml_documents
 from gxsim.model.cluster import CONFIGURING_KINDS, Cluster
@@ -22,6 +22,7 @@ from gxsim.model.prometheus import OPERATOR_GROUP, OPERATOR_KINDS
 Key = tuple[str, str, str]  # kind, namespace and name
 _GZIP = b"\x1f\x8b"
 _FIELD = re.compile(r"\b(groups|scrape_configs|rule_files|alerting|receivers)[\"']?\s*:")  # spares parsing the others
+_ALERT_OR_RECORD = re.compile(r"\b(alert|record)[\"']?\s*:")
 _RULES = re.compile(r"^groups:.*?\sexpr:", re.MULTILINE | re.DOTALL)
 
 
@@ -83,17 +84,26 @@ class StoredFile:
         except ScenarioError:
             return RULES if _RULES.search(text) else ""
 
+    @property
+    def has_loose_rules(self) -> bool:
+        """Whether it has rules, but not under the field ``groups`` that a rule file needs."""
+        try:
+            return bool(_ALERT_OR_RECORD.search(self.text)) and has_rules_outside_groups(self.document.value)
+        except ScenarioError:
+            return False
+
 
 class MonitoringObjects:
     """The objects in *documents*, of which a later one holds, and the ``notes`` on reading them.
 
     ``used`` are the files and objects that have found the program which they configure. *distribution* is that
-    of the cluster's release; empty where it is unknown.
+    of the cluster's release; empty where it is unknown. ``exports`` is as in MonitoringSetup.
     """
 
     def __init__(self, documents: tuple[Document, ...], cluster: Cluster, distribution: str):
         self.cluster, self.distribution = cluster, distribution
         self.notes = list[Note]()
+        self.exports = dict[str, str]()
         self.used = set[StoredFile | Document]()
         self._by_kind = defaultdict[str, dict[tuple[str, str], Document]](dict)
         for document in filter(_is_needed, documents):
@@ -112,10 +122,18 @@ class MonitoringObjects:
         """The files of a ConfigMap or Secret by their keys; none where the input lacks it or its contents."""
         return self._files.get(key, {})
 
+    def unused(self) -> list[StoredFile]:
+        """The files that configure no program so far."""
+        return [file for files in self._files.values() for file in files.values() if file not in self.used]
+
     def unused_files(self, file_format: str) -> list[StoredFile]:
-        """The files with this format that configure no program so far."""
-        stored = (file for files in self._files.values() for file in files.values())
-        return [file for file in stored if file not in self.used and file.format == file_format]
+        """Those of them with this format."""
+        return [file for file in self.unused() if file.format == file_format]
+
+    def subjects_read(self) -> set[str]:
+        """The objects of the operator, and the ConfigMaps and Secrets with a file that is used."""
+        holders = (file.holder for file in self.used if isinstance(file, StoredFile))
+        return set(map(subject_of, (*holders, *(one for kind in OPERATOR_KINDS for one in self.of_kind(kind)))))
 
     def note(self, category: str, subject: str, reason: str, source: str = "", *, first: bool = False) -> None:
         """Add a note."""
@@ -124,9 +142,13 @@ class MonitoringObjects:
     def note_lacking(self, key: Key, content: str) -> None:
         """Say that the input lacks the ConfigMap or Secret with this *content*, and how it is added."""
         kind, namespace, name = key
-        command = f"kubectl get {kind.lower()} {name} -n {namespace} -o yaml > {name}.yaml, then -f {name}.yaml"
-        reason = f"it has {content}, and the input lacks its contents; add them: {command}"
-        self.note(UNKNOWN, f"{kind} {namespace}/{name}", reason, first=True)
+        reason = f"it has {content}, and the input lacks its contents"
+        self.note_export(f"{kind} {namespace}/{name}", reason, f"{kind.lower()} {name} -n {namespace}", f"{name}.yaml")
+
+    def note_export(self, subject: str, reason: str, resources: str, file: str) -> None:
+        """Say that *subject* is unknown until the *resources* of ``kubectl get`` are added as *file*."""
+        self.exports[file] = f"kubectl get {resources} -o yaml > {file}"
+        self.note(UNKNOWN, subject, f"{reason}; add them: {self.exports[file]}, then -f {file}", first=True)
 
     @contextmanager
     def refusals_noted(self, subject: str, outcome: str) -> Iterator[None]:

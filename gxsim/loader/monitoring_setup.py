@@ -38,7 +38,7 @@ from gxsim.loader.stock_jobs import (
 from gxsim.model.alert_rules import RuleGroup
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.labels import labels_of
-from gxsim.model.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
+from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.prometheus import OPERATOR_KINDS, MonitoringSetup, Prometheus
 from gxsim.units import counted, listed
 
@@ -68,8 +68,16 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False) -> MonitoringSet
     objects.notes += notes_on_unrendered(_groups_of(servers))
     _note_unused(objects, servers)
     prometheuses = _with_alertmanagers(objects, stated, servers, files[ALERTMANAGER])
+    overruled = _note_read_though_refused(objects, case)
+    if _groups_of(servers):
+        _note_anonymised(objects, case)
     notes = {(note.subject, note.reason, note.source): note for note in objects.notes}.values()
-    return MonitoringSetup(prometheuses=prometheuses, notes=tuple(sorted(notes, key=lambda note: not note.first)))
+    return MonitoringSetup(
+        prometheuses=prometheuses,
+        notes=tuple(sorted(notes, key=lambda note: not note.first)),
+        overruled=overruled,
+        exports=objects.exports,
+    )
 
 
 def is_read_for_alerts(note: Note) -> bool:
@@ -112,9 +120,33 @@ def _note_lacking_objects(objects: MonitoringObjects, case: Case) -> None:
     is_owned = any(workload.owner and workload.owner.kind == "Prometheus" for workload in case.cluster.workloads)
     is_named = any(one.kind in OPERATOR_KINDS and "spec" not in one.value for one in case.objects)
     if (is_owned or is_named) and not objects.of_kind("Prometheus"):
-        command = f"kubectl get {_RESOURCES} -A -o yaml > monitoring.yaml, then -f monitoring.yaml"
-        reason = f"they have the rules and the jobs, and the input lacks their contents; add them: {command}"
-        objects.note(UNKNOWN, "objects of the Prometheus operator", reason, first=True)
+        reason = "they have the rules and the jobs, and the input lacks their contents"
+        objects.note_export("objects of the Prometheus operator", reason, f"{_RESOURCES} -A", "monitoring.yaml")
+
+
+def _note_read_though_refused(objects: MonitoringObjects, case: Case) -> tuple[Note, ...]:
+    """The notes of *case* on objects that its cluster would refuse and that are read here; each gets one that says so.
+
+    Rules beside a snapshot are meant to be evaluated, also where it lacks their namespace.
+    """
+    subjects = objects.subjects_read()
+    overruled = tuple(note for note in case.notes if note.category == LEFT_OUT and note.subject in subjects)
+    for note in overruled:
+        reason = f"read for alerts, though kubectl apply would fail: {note.reason}"
+        objects.note(ASSUMED, note.subject, reason, note.source)
+    return overruled
+
+
+def _note_anonymised(objects: MonitoringObjects, case: Case) -> None:
+    """Say which files are anonymised snapshots: these have an Origin, and no object has a resourceVersion."""
+    saved = [document for document in case.objects if document.origin and document.is_live]
+    plain = {document.file for document in saved if document.value["metadata"].get("resourceVersion")}
+    for file in dict.fromkeys(document.file for document in saved if document.file not in plain):
+        reason = (
+            "it is anonymised, so that a rule or job which names a namespace, a workload or a label of the cluster "
+            "matches nothing; use the snapshot with the real names"
+        )
+        objects.notes.append(Note(category=UNKNOWN, subject=file, reason=reason, files=(file,), first=True))
 
 
 def _evaluates_rules(objects: MonitoringObjects, program: Program) -> bool:
@@ -239,6 +271,9 @@ def _note_unused(objects: MonitoringObjects, servers: Sequence[PrometheusServer]
         patterns = [pattern for server in servers for pattern in server.rule_files]
         named = f"rule_files names {listed(patterns)}" if patterns else "none has it among its rule_files"
         objects.note(NO_EFFECT, file.subject, f"no Prometheus loads it: {named}", file.source, first=True)
+    for file in (file for file in objects.unused() if file.has_loose_rules):
+        reason = "no Prometheus loads it, and none could: rules belong in groups: [{name: …, rules: […]}]"
+        objects.note(NO_EFFECT, file.subject, reason, file.source, first=True)
     for kind in (PROMETHEUS_RULE, *MONITORS) if owners else ():
         note_unselected(objects, owners, kind)
     for monitor in (

@@ -116,7 +116,13 @@ class Prometheus:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitoringSetup:
-    """Each Prometheus of an input, and what is assumed, unknown or without effect in them."""
+    """Each Prometheus of an input, and what is assumed, unknown or without effect in them.
+
+    ``overruled`` are the notes of the Case that call an object left out which is read here. ``exports`` has for each
+    file that would add what the input lacks the command that writes it.
+    """
 
     prometheuses: tuple[Prometheus, ...]
     notes: tuple[Note, ...] = ()
+    overruled: tuple[Note, ...] = ()
+    exports: Mapping[str, str] = field(default_factory=dict)

@@ -124,4 +124,4 @@ def _outcome(runs: AlertRuns, failure: StandardFailure) -> Outcome:
 
 
 def _beginning(runs: AlertRuns) -> Beginning:
-    return monitored_beginning(runs.start).with_notes(runs.notes)
+    return monitored_beginning(runs.start, runs.setup).with_notes(runs.notes)

@@ -8,7 +8,8 @@ from typing import Any
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.monitoring_setup import monitoring_setup
 from gxsim.model.fault import Fault
-from gxsim.model.notes import ASSUMED, Note
+from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note
+from gxsim.model.prometheus import MonitoringSetup
 from gxsim.monitoring.known_metrics import assumptions_of
 from gxsim.monitoring.outcomes import Calm, Outcome
 from gxsim.monitoring.run import Run
@@ -17,10 +18,8 @@ from gxsim.study.monitored import monitored_run
 from gxsim.study.play import Loss, Start
 from gxsim.units import listed
 
-NO_RULES = (
-    "it has no alerting rule; add a rule file or PrometheusRule objects with -f, "
-    "or the ConfigMap that Prometheus reads them from"
-)
+NO_RULES = "it has no alerting rule; add a rule file or PrometheusRule objects with -f"
+MOST_CAUSES = 3
 
 
 class AlertRuns:
@@ -37,8 +36,7 @@ class AlertRuns:
             prometheuses = tuple(replace(one, version=version) for one in self.setup.prometheuses)
             self.setup = replace(self.setup, prometheuses=prometheuses)
         if not alerting_rules(self.setup):
-            why = [f"{note.subject}: {note.reason}" for note in self.setup.notes if note.first]
-            raise ScenarioError("the input", "; ".join([NO_RULES, *why[:2]]))
+            raise ScenarioError("the input", "\n".join([NO_RULES, *_why_no_rules(self.setup)]))
 
     @cached_property
     def calm(self) -> Calm:
@@ -71,3 +69,15 @@ class AlertRuns:
     def __getstate__(self) -> dict[str, Any]:
         """A worker plays the run without faults again, which costs less than sending its series."""
         return {name: value for name, value in vars(self).items() if name != "calm"}
+
+
+def _why_no_rules(setup: MonitoringSetup) -> Iterator[str]:
+    """Lines on the rules that do not count, and on what the input lacks; each command has a line of its own."""
+    causes = [note for note in setup.notes if note.first and note.category in (LEFT_OUT, NO_EFFECT)]
+    yield from (f"{note.subject}: {note.reason}." for note in causes[:MOST_CAUSES])
+    if setup.exports:
+        options = " ".join(f"-f {file}" for file in setup.exports)
+        yield f"To use those of the cluster, save them and add {options}:"
+        yield from (f"  {command}" for command in setup.exports.values())
+    elif not causes:
+        yield "The ConfigMap that Prometheus reads them from does as well."

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from gxsim.loader.case import Case
 from gxsim.loader.monitoring_setup import is_read_for_alerts
+from gxsim.model.prometheus import MonitoringSetup
 from gxsim.monitoring.run import Run
 from gxsim.observe.answer import by_name
 from gxsim.study import data_plane
@@ -22,11 +23,11 @@ def monitored_run(start: Case | Start, loss: Loss | None = None) -> Run:
     return run_of(case, tables, data_plane.play(case, tables.health, future.streams, with_answers=False))
 
 
-def monitored_beginning(start: Start) -> Beginning:
-    """The beginning of *start*, without the notes that other commands have on what only alerts read."""
+def monitored_beginning(start: Start, setup: MonitoringSetup) -> Beginning:
+    """The beginning of *start*, without the notes that other commands have on what only its *setup* reads."""
     case = start.case
     unmodelled = tuple(one for one in case.cluster.unmodelled if not is_read_for_alerts(one.note))
-    notes = tuple(note for note in case.notes if not is_read_for_alerts(note))
+    notes = tuple(note for note in case.notes if not (is_read_for_alerts(note) or note in setup.overruled))
     return beginning(replace(case, cluster=replace(case.cluster, unmodelled=unmodelled), notes=notes), start.state)
 
 

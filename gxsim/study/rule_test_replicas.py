@@ -11,7 +11,7 @@ from gxsim.loader.rule_test_files import EVALUATION_INTERVAL_MS, Alert, RuleTest
 from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import Labels
 from gxsim.model.notes import Note
-from gxsim.model.prometheus import Prometheus
+from gxsim.model.prometheus import MonitoringSetup, Prometheus
 from gxsim.monitoring.activation import Activation, Evaluated
 from gxsim.monitoring.rules import evaluate_groups, evaluate_run
 from gxsim.monitoring.run import Run
@@ -149,6 +149,7 @@ class Scenarios:
 
     def __init__(self) -> None:
         self._runs: dict[str, Run] = {}
+        self._setups: dict[str, MonitoringSetup] = {}
         self._notes: dict[str, tuple[Note, ...]] = {}
 
     @property
@@ -164,15 +165,15 @@ class Scenarios:
             with case.located():
                 start = Start(case)
                 self._runs[test.scenario] = monitored_run(start)
-            self._notes[test.scenario] = monitored_beginning(start).notes
+            self._setups[test.scenario] = setup = monitoring_setup(case, at_least_one=True)
+            self._notes[test.scenario] = (*monitored_beginning(start, setup).notes, *setup.notes)
         run = self._runs[test.scenario]
         horizon_s = run.case.scenario.horizon_s
         for check in test.checks:
             if check.time_ms > horizon_s * 1000:
                 problem = f"expected at most {duration_text(round(horizon_s * 1000))}, the horizon of {test.scenario}"
                 raise ScenarioError(f"{check.source}: eval_time", problem)
-        setup = monitoring_setup(run.case, at_least_one=True)
-        own = setup.prometheuses[0]
+        own = self._setups[test.scenario].prometheuses[0]
         prometheus = replace(
             own,
             version=version or own.version,
@@ -187,7 +188,7 @@ class Scenarios:
                 evaluated=evaluate_run(run, replica),
                 start_ms=run.unix_ms(0.0),
                 lives_s=replica.lives_s,
-                notes=(*self._notes[test.scenario], *setup.notes, *replica.notes),
+                notes=(*self._notes[test.scenario], *replica.notes),
             )
             for replica in scraped(run, prometheus)
         ]
