@@ -115,6 +115,22 @@ def test_a_native_histogram_is_dropped_counted_or_refused():
             Engine(store, version=version).evaluate(query, times_ms)
 
 
+@pytest.mark.parametrize(
+    ("query", "gives_nothing"),
+    [
+        ("sum(rate(other[5m])) / 2 > 1", True),
+        ("other or m", False),
+        ("absent(other)", False),
+        ("other or vector(0)", False),
+        ("scalar(other)", False),
+        ("hour() > 5 unless other", False),
+        ('label_replace(other, "a", "", "b", "(")', False),
+    ],
+)
+def test_an_expression_gives_nothing_only_without_series_and_without_an_error(query, gives_nothing):
+    assert Engine(store_of(a="1")).gives_nothing(parse(query)) == gives_nothing
+
+
 def test_series_that_are_added_later_are_selected():
     engine = Engine(store_of(a="1"))
     engine.query("sum(m)", 0)

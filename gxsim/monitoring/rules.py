@@ -163,7 +163,7 @@ class _Evaluation:
         self._plain_engine = settings.engine(Store(self._all_names, self._ingested))
 
     def outcome(self, placed: PlacedRule) -> Outcome | None:
-        """What the rule gives; None if it cannot be evaluated."""
+        """What the rule gives; None if it cannot be evaluated, or has no series to read."""
         if placed not in self._outcomes:
             reached = sorted(self._upstream[placed], key=lambda rule: (len(self._upstream[rule]), rule.position))
             cycle = [rule for rule in reached if placed in self._upstream[rule]]
@@ -207,6 +207,8 @@ class _Evaluation:
         settings, engine = self._settings, self._plain_engine
         if self._writers[placed]:
             engine = settings.engine(Store(self._all_names, partial(self._seen_by, placed)))
+        if engine.gives_nothing(placed.expression):
+            return None
         schedule = self._schedule(placed.interval_ms, placed.phase_ms, self._lead_ms[placed])
         try:
             sampler = Sampler(engine, engine.checked(placed.expression), schedule, placed.query_offset_ms)

@@ -2,6 +2,7 @@
 
 import math
 from collections import defaultdict
+from functools import cache
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -31,12 +32,14 @@ from gxsim.promql.syntax import (
     Subquery,
     Unary,
     parse,
+    selectors,
     walk,
 )
 from gxsim.promql.vectors import NotSupported, QueryError, Vectors
 
 _QUERY_FUNCTIONS = ("start", "end", "range", "step")
 _OTHER_FUNCTIONS = ("time", "pi", "timestamp", "absent", "absent_over_time", *_QUERY_FUNCTIONS)
+_MAKING_SERIES = ("vector", "absent", "absent_over_time")
 _RENAMED = {"holt_winters": "double_exponential_smoothing", "double_exponential_smoothing": "holt_winters"}
 _MOST_SUBQUERY_STEPS = 50_000_000  # --query.max-samples, in prometheus/docs/command-line/prometheus.md
 _HISTOGRAMS = {  # by aggregation and function, as in prometheus/promql/engine.go and functions.go; others refuse them
@@ -128,6 +131,11 @@ class Engine:
     def runs_of(self, selector: Selector) -> Runs:
         """The runs of the series that *selector* selects."""
         return self._selections.of(selector.matchers).runs
+
+    def gives_nothing(self, expression: Expression) -> bool:
+        """Whether *expression* is known to have neither a sample nor an error at any time, for lack of series."""
+        needed = _needed_selectors(expression, self.version)
+        return needed is not None and not any(self.store.candidates(one.matchers) for one in needed)
 
     def checked(self, expression: str | Expression) -> Expression:
         """The tree of *expression*; raises QueryError for a function that this engine does not have."""
@@ -276,6 +284,18 @@ class Engine:
                 error.fails = np.searchsorted(failing, firsts) < np.searchsorted(failing, stops)
             raise
         return Selection(result.labels, Runs.of_grid(steps * step_ms, step_ms, result.values, result.present))
+
+
+@cache
+def _needed_selectors(node: Expression, version: int) -> list[Selector] | None:
+    """The selectors of *node*, if it gives no series and no error while they select nothing; else None."""
+    calls = (one for one in walk(node) if isinstance(one, Call))
+    if any(call.function in _MAKING_SERIES or not call.arguments for call in calls):
+        return None
+    try:
+        return None if Engine(Store(), version=version).evaluate(node, [0]).labels else selectors(node)
+    except QueryError:
+        return None
 
 
 def _reads_query(node: Expression) -> bool:
