@@ -30,7 +30,8 @@ class ScenarioError(GxsimError):
     """The input is wrong; *path* says where, *problem* says what and what to write instead.
 
     ``path`` reads ``file:line: field.path`` as far as each part is known, or is an argument. The parts of *problem* are
-    joined. ``args`` has all parts, so that the command line can write its options for arguments.
+    joined. ``args`` has all parts, so that the command line can write its options for arguments. What ``add_note``
+    adds, such as a command to run, is printed in lines of its own.
     """
 
     def __init__(self, path: str | Argument, *problem: str | Argument):

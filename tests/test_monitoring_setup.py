@@ -1,6 +1,8 @@
 """Each Prometheus of an input is found with its jobs, its rules and its Alertmanagers."""
 
 import gzip
+import subprocess
+import sys
 from base64 import b64encode
 from pathlib import Path
 
@@ -246,10 +248,10 @@ def test_rules_outside_groups_that_no_prometheus_loads_are_without_effect(setup_
 def test_a_snapshot_without_rules_is_refused_with_the_command_on_its_own_line(tmp_path):
     rules = live("PrometheusRule", "k8s") | {"apiVersion": "monitoring.coreos.com/v1"}
     write_file([*SNAPSHOT, rules], Origin(), tmp_path / "cluster.json")
-    with pytest.raises(ScenarioError) as error:
-        gxsim.alerts(tmp_path / "cluster.json")
-    assert str(error.value).splitlines() == [
-        "the input: it has no alerting rule; add a rule file or PrometheusRule objects with -f",
+    command = [sys.executable, "-m", "gxsim", "alerts", "-f", tmp_path / "cluster.json"]
+    lines = subprocess.run(command, capture_output=True, text=True).stderr.splitlines()
+    assert lines[-3:] == [
+        "error: the input: it has no alerting rule; add a rule file or PrometheusRule objects with -f",
         "To use those of the cluster, save them and add -f monitoring.yaml:",
         "  kubectl get prometheuses,prometheusrules,servicemonitors,podmonitors,probes,alertmanagers,"
         "alertmanagerconfigs -A -o yaml > monitoring.yaml",

@@ -97,7 +97,9 @@ class Help(TyperGroup):
             raise typer.Exit(CLOSED_PIPE) from None
         except ScenarioError as error:
             command = self.commands[str(ctx.invoked_subcommand)]
-            raise ScenarioError(*(_option(part, command) for part in error.args)) from None
+            with_options = ScenarioError(*(_option(part, command) for part in error.args))
+            with_options.__notes__ = getattr(error, "__notes__", [])
+            raise with_options from None
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """The command that *args* begin with, also in its American spelling."""
@@ -201,7 +203,8 @@ def main() -> None:
     except Exception as error:
         message, code = _end_of(error)
         if message:
-            causes = _skipped_lines(skipped, message) if isinstance(error, ScenarioError) else []
+            is_of_input = isinstance(error, ScenarioError)
+            causes = [*getattr(error, "__notes__", ()), *_skipped_lines(skipped, message)] if is_of_input else []
             echo(f"error: {message}", *causes, err=True)
         sys.exit(code)
 

@@ -36,7 +36,10 @@ class AlertRuns:
             prometheuses = tuple(replace(one, version=version) for one in self.setup.prometheuses)
             self.setup = replace(self.setup, prometheuses=prometheuses)
         if not alerting_rules(self.setup):
-            raise ScenarioError("the input", "\n".join([NO_RULES, *_why_no_rules(self.setup)]))
+            error = ScenarioError("the input", NO_RULES)
+            for line in _why_no_rules(self.setup):
+                error.add_note(line)
+            raise error
 
     @cached_property
     def calm(self) -> Calm:
