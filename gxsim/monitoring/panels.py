@@ -15,7 +15,8 @@ class Panel(NamedTuple):
     """*rest* makes one line of those that are not shown. In a panel that *is_harm*, higher is worse.
 
     One that *needs_usage* says nothing where the input gives no usage of CPU and memory. One with *if_zero* says
-    nothing if all its values are 0, for that reason.
+    nothing if all its values are 0, for that reason. *needs* says what gives it series. With a Focus, a panel that is
+    *about* nodes or Services has only some of them, and one about pods needs all that are not steady.
     """
 
     title: str
@@ -25,6 +26,9 @@ class Panel(NamedTuple):
     is_harm: bool = False
     needs_usage: bool = False
     if_zero: str = ""
+    needs: str = ""
+    about: Literal["", "nodes", "pods", "Services"] = ""
+    most_lines: int = 4  # the one for the rest included
 
 
 class Dashboard(NamedTuple):
@@ -48,8 +52,20 @@ def _requested(resource: str) -> str:
     )
 
 
+def _quantile(share: float, histogram: str, by: str) -> str:
+    return f"histogram_quantile({share}, sum by ({by}, le) ({_rate(f'{histogram}_bucket')}))"
+
+
+def _response_time(percentile: int) -> Panel:
+    query = _quantile(percentile / 100, "http_request_duration_seconds", "service")
+    needs = "`dataPlane: [traffic]` and a job that scrapes the pods of the paths"
+    return Panel(f"Response time (p{percentile})", "seconds", query, "highest", needs=needs)
+
+
 _IDLE = _rate('node_cpu_seconds_total{mode="idle"}')
 _REQUESTS, _FAILED = _rate("http_requests_total"), _rate('http_requests_total{status=~"5.."}')
+_HITS, _MISSES = _rate("redis_keyspace_hits_total"), _rate("redis_keyspace_misses_total")
+_PATHS = "paths in the Model and a job that scrapes their pods"
 _NO_CONTENTS = "the input does not say what disks hold"
 
 NODES = Panel(
@@ -57,19 +73,24 @@ NODES = Panel(
     "count",
     'max by (node) (kube_node_status_condition{condition="Ready", status="true"})',
 )
-PHASES = Panel("Pods by phase", "count", "sum by (phase) (kube_pod_status_phase)")
+PHASES = Panel("Pods by phase", "count", "sum by (phase) (kube_pod_status_phase)", most_lines=5)
+NOT_RUNNING = Panel(
+    "Pods that are not Running", "count", 'sum by (phase) (kube_pod_status_phase{phase!="Running"})', about="pods"
+)
 NOT_READY = Panel(
     "Pods that are not Ready",
     "count",
     'sum by (namespace) (kube_pod_status_ready{condition="false"} and on (namespace, pod) '
     'kube_pod_status_phase{phase=~"Pending|Running"} == 1)',
     is_harm=True,
+    about="pods",
 )
 RESTARTS = Panel(
     "Restarts of containers in ten minutes",
     "count",
     "round(sum by (namespace) (increase(kube_pod_container_status_restarts_total[10m])))",
     is_harm=True,
+    about="pods",
 )
 TARGETS = Panel("Targets that are down", "count", "sum by (job) (1 - up)", is_harm=True)
 ETCD = Panel("Members of etcd that have a leader", "count", "sum(etcd_server_has_leader)")
@@ -79,6 +100,7 @@ ENDPOINTS = Panel(
     'count by (namespace, endpoint) (count by (namespace, endpoint, ip) (kube_endpoint_address{ready="true"})) '
     "or 0 * count by (namespace, endpoint) (kube_endpoint_info)",
     if_zero="kube_endpoint_address has no ready address",
+    about="Services",
 )
 UNAVAILABLE = Panel(
     "Unavailable replicas of Deployments",
@@ -86,23 +108,38 @@ UNAVAILABLE = Panel(
     "max by (namespace, deployment) (kube_deployment_status_replicas_unavailable)",
     is_harm=True,
 )
-REQUESTS = Panel("Request rate", "per second", f"sum by (service) ({_REQUESTS})")
+REQUESTS = Panel("Request rate", "per second", f"sum by (service) ({_REQUESTS})", needs=_PATHS)
 ERRORS = Panel(
     "Error rate (5xx)",
     "share",
     f"sum by (service) ({_FAILED}) / sum by (service) ({_REQUESTS})",
     "highest",
     is_harm=True,
+    needs=_PATHS,
 )
-STATUS_CODES = Panel("Status codes", "per second", f"sum by (status) ({_REQUESTS})")
+P50, P95, P99 = map(_response_time, (50, 95, 99))
+STATUS_CODES = Panel("Status codes", "per second", f"sum by (status) ({_REQUESTS})", needs=_PATHS)
 DATABASES = Panel(
     "Databases that answer their exporter",
     "count",
-    "max by (instance, database) (pg_up or redis_up or mysql_up or mongodb_up or couchdb_httpd_up)",
+    "max by (pod, instance, database) (pg_up or redis_up or mysql_up or mongodb_up or couchdb_httpd_up)",
+    needs="a job that scrapes an exporter of a database",
 )
-CONNECTIONS = Panel("PostgreSQL connections", "count", "sum by (instance) (pg_stat_activity_count)")
-COMMITS = Panel("Transaction count", "per second", f"sum by (instance) ({_rate('pg_stat_database_xact_commit')})")
-DATABASE_SIZE = Panel("Database size", "bytes", "sum by (instance) (pg_database_size_bytes)")
+CONNECTIONS = Panel(
+    "PostgreSQL connections",
+    "count",
+    "sum by (pod, instance) (pg_stat_activity_count)",
+    needs="postgres-exporter and a `pool` in the Model",
+)
+COMMITS = Panel("Transaction count", "per second", f"sum by (pod, instance) ({_rate('pg_stat_database_xact_commit')})")
+DATABASE_SIZE = Panel("Database size", "bytes", "sum by (pod, instance) (pg_database_size_bytes)")
+CACHE_HITS = Panel(
+    "Cache hit rate",
+    "share",
+    f"sum by (pod, instance) ({_HITS}) / sum by (pod, instance) ({_HITS} + {_MISSES})",
+    "lowest",
+    needs="redis-exporter and a `hitRatio` in the Model",
+)
 STATEFUL_SETS = Panel(
     "Ready replicas of StatefulSets",
     "count",
@@ -113,6 +150,7 @@ VOLUMES = Panel(
     "share",
     "max by (namespace, persistentvolumeclaim) (kubelet_volume_stats_used_bytes / kubelet_volume_stats_capacity_bytes)",
     "highest",
+    about="nodes",
     if_zero=_NO_CONTENTS,
 )
 UNSCHEDULED = Panel(
@@ -120,17 +158,26 @@ UNSCHEDULED = Panel(
     "count",
     "sum(kube_pod_status_unschedulable) or 0 * count(kube_node_info)",
     is_harm=True,
+    about="pods",
 )
 JOBS = Panel("Active pods of Jobs", "count", "sum by (namespace) (kube_job_status_active)")
 OUTBOX = Panel("Outbox queue depth", "count", "max by (channel) (outbox_command_queue_depth)", is_harm=True)
 PROJECTOR = Panel(
     "Projector lag", "seconds", "max by (channel) (projector_lag_milliseconds) / 1000", "highest", is_harm=True
 )
-CPU = Panel("CPU utilisation of nodes", "share", f"1 - avg by (node, instance) ({_IDLE})", "highest", needs_usage=True)
+CPU = Panel(
+    "CPU utilisation of nodes",
+    "share",
+    f"1 - avg by (node, instance) ({_IDLE})",
+    "highest",
+    needs_usage=True,
+    about="nodes",
+)
 POD_CPU = Panel(
     "Cores that pods use",
     "count",
     "sum by (namespace, pod) ({})".format(_rate('container_cpu_usage_seconds_total{container!=""}')),
+    about="nodes",
     needs_usage=True,
 )
 MEMORY = Panel(
@@ -138,6 +185,7 @@ MEMORY = Panel(
     "share",
     "max by (node, instance) (1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes)",
     "highest",
+    about="nodes",
     needs_usage=True,
 )
 DISKS = Panel(
@@ -145,20 +193,22 @@ DISKS = Panel(
     "share",
     "max by (node, instance) (1 - node_filesystem_avail_bytes / node_filesystem_size_bytes)",
     "highest",
+    about="nodes",
     if_zero=_NO_CONTENTS,
 )
-CPU_REQUESTS = Panel("Requested CPU of nodes", "share", _requested("cpu"), "highest")
-MEMORY_REQUESTS = Panel("Requested memory of nodes", "share", _requested("memory"), "highest")
+CPU_REQUESTS = Panel("Requested CPU of nodes", "share", _requested("cpu"), "highest", about="nodes")
+MEMORY_REQUESTS = Panel("Requested memory of nodes", "share", _requested("memory"), "highest", about="nodes")
 AUTOSCALERS = Panel(
     "Replicas of autoscalers",
     "count",
     "max by (namespace, horizontalpodautoscaler) (kube_horizontalpodautoscaler_status_current_replicas)",
 )
-CLUSTER_CPU = Panel("CPU utilisation of the cluster", "share", f"1 - avg({_IDLE})", needs_usage=True)
+CLUSTER_CPU = Panel("CPU utilisation of the cluster", "share", f"1 - avg({_IDLE})", needs_usage=True, about="nodes")
 CLUSTER_MEMORY = Panel(
     "Memory utilisation of the cluster",
     "share",
     "1 - sum(node_memory_MemAvailable_bytes) / sum(node_memory_MemTotal_bytes)",
+    about="nodes",
     needs_usage=True,
 )
 GROWTH = Panel(
@@ -166,26 +216,29 @@ GROWTH = Panel(
     "bytes per day",
     f"0 - 86400 * sum by (node, instance) (deriv(node_filesystem_avail_bytes[{RATE_INTERVAL}]))",
     if_zero="the input does not say how disks grow",
+    about="nodes",
 )
 POD_COUNT = Panel(
     "Pod count against the limit of nodes",
     "share",
     'count by (node) (kube_pod_info) / sum by (node) (kube_node_status_allocatable{resource="pods"})',
     "highest",
+    about="nodes",
 )
-HEIGHT = Panel("Block height of peers", "height", "max by (channel, instance) (fabric_ledger_height)", "lowest")
+HEIGHT = Panel("Block height of peers", "height", "max by (channel, pod, instance) (fabric_ledger_height)", "lowest")
 LEADER = Panel(
-    "Orderer is the leader", "yes or no", "max by (channel, instance) (fabric_orderer_consensus_state)", "highest"
+    "Orderer is the leader", "yes or no", "max by (channel, pod, instance) (fabric_orderer_consensus_state)", "highest"
 )
 THROUGHPUT = Panel("Transaction throughput", "per second", f"max by (channel) ({_rate('ledger_transaction_count')})")
 BLOCK_TIME = Panel(
     "Average block time", "seconds", f"1 / (max by (channel) ({_rate('fabric_ledger_height')}) > 0)", "highest"
 )
 
+WITH_A_FOCUS = {PHASES: NOT_RUNNING}  # what takes the place of a panel that needs every pod
 OF_ANY_CLUSTER = (
     Dashboard("Cluster", (NODES, PHASES, NOT_READY, RESTARTS, TARGETS, ETCD)),
-    Dashboard("Services", (ENDPOINTS, UNAVAILABLE, REQUESTS, ERRORS)),
-    Dashboard("Databases", (DATABASES, CONNECTIONS, STATEFUL_SETS, VOLUMES)),
+    Dashboard("Services", (ENDPOINTS, UNAVAILABLE, REQUESTS, ERRORS, P95)),
+    Dashboard("Databases", (DATABASES, CONNECTIONS, CACHE_HITS, STATEFUL_SETS, VOLUMES)),
     Dashboard("Queues and lag", (UNSCHEDULED, JOBS)),
     Dashboard("Capacity", (CPU_REQUESTS, MEMORY_REQUESTS, CPU, MEMORY, DISKS, AUTOSCALERS)),
 )
@@ -203,8 +256,8 @@ OF_A_LEDGER = (
     ),
     Dashboard(
         "Database performance",
-        (DATABASES, CONNECTIONS, COMMITS, DATABASE_SIZE, STATEFUL_SETS),
-        {"Query latency": "single queries", "Cache hit rate": "the keys of Redis"},
+        (DATABASES, CONNECTIONS, COMMITS, DATABASE_SIZE, CACHE_HITS, STATEFUL_SETS),
+        {"Query latency": "single queries"},
     ),
     Dashboard(
         "CQRS health",
@@ -217,8 +270,8 @@ OF_A_LEDGER = (
     ),
     Dashboard(
         "API gateway",
-        (REQUESTS, ERRORS, STATUS_CODES, ENDPOINTS),
-        {"Response time": "the latency at each pod over time", "Rate limited requests": "a counter of the gateway"},
+        (REQUESTS, P50, P95, P99, ERRORS, STATUS_CODES, ENDPOINTS),
+        {"Rate limited requests": "a counter of the gateway"},
     ),
     Dashboard(
         "Capacity planning", (CLUSTER_CPU, CLUSTER_MEMORY, GROWTH, POD_COUNT), {"Network bandwidth trend": _NETWORK}

@@ -10,6 +10,7 @@ import numpy as np
 
 from gxsim.dependencies.health import Health
 from gxsim.loader.case import Case
+from gxsim.monitoring.focus import Focus
 from gxsim.monitoring.signals import Signal, constant, steps
 from gxsim.observe.table import Table
 from gxsim.promql.series import Floats
@@ -26,7 +27,10 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Run:
-    """*tables* are those of ``gxsim run`` by name; *traffic*, *ledgers* and their tables only where played."""
+    """*tables* are those of ``gxsim run`` by name; *traffic*, *ledgers* and their tables only where played.
+
+    With a *focus* only a part of the nodes and pods has series, which is not enough for rules.
+    """
 
     case: Case
     health: Health
@@ -34,6 +38,7 @@ class Run:
     histories: tuple[LeaderHistory, ...] = ()
     traffic: Traffic | None = None
     ledgers: tuple[LedgerSeries, ...] = ()
+    focus: Focus | None = None
     _computed: dict[Hashable, Any] = field(default_factory=dict, repr=False)
 
     @property
@@ -51,6 +56,10 @@ class Run:
         if key not in self._computed:
             self._computed[key] = function(self, *arguments)
         return self._computed[key]
+
+    def shows_pod(self, pod: int) -> bool:
+        """Whether the pod in that row has series."""
+        return self.focus is None or pod in self.focus.pods
 
     def column(self, quantity: str, row: int) -> Signal:
         """A quantity of the Timeline, such as ``pod_ready``, of one pod or node."""

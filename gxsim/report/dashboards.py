@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from gxsim.monitoring.panels import Dashboard
     from gxsim.study.dashboards import Graph
 
-MOST_NODES, MOST_PODS = 50, 500  # beyond them the series would take longer than the run
 MOST_COARSE, MOST_FINE, FINE_S = 120, 240, 15  # times of evaluation: over the whole run, and after its faults
 ROW_HEIGHT, MOST_NAMES = 44, 8
 INSTEAD = "`gxsim run --openmetrics FILE` writes the series for Grafana"
@@ -59,10 +58,7 @@ class Section(NamedTuple):
 
 
 def dashboard_section(result: Result) -> Section:
-    """The dashboards of *result*; a large cluster has none, nor has one whose monitoring cannot be read."""
-    state = result.timeline.state
-    if len(state.nodes) > MOST_NODES or len(state.pod_names) > MOST_PODS:
-        return Section(f"Left out, as this run has more than {MOST_NODES} nodes or {MOST_PODS} pods; {INSTEAD}.")
+    """The dashboards of *result*; there are none if its monitoring cannot be read."""
     try:
         return _section(result)
     except ScenarioError as error:
@@ -79,7 +75,7 @@ def _text(note: Note, result: Result) -> str:
 
 
 def _section(result: Result) -> Section:
-    from gxsim.report.panel_pictures import Sampling, panel_picture  # start-up time: a large cluster needs no series
+    from gxsim.report.panel_pictures import Sampling, panel_picture  # start-up time: only a page needs series
     from gxsim.study.dashboards import dashboards
 
     times_s, how_often = _times_s(result)
@@ -93,7 +89,8 @@ def _section(result: Result) -> Section:
         alike = [
             listed(one.names, MOST_NAMES) for one in graph.lines if one.names[1:] and one.changes and not one.is_rest
         ]
-        return Drawn(title, graph.query, svg(panel, f"panel/{title}", label), alike)
+        part = f" (some {graph.panel.about})" if found.focus and graph.panel.about in ("nodes", "Services") else ""
+        return Drawn(title + part, graph.query, svg(panel, f"panel/{title}", label), alike)
 
     boards = [
         Board(dashboard.title, [drawn(graph) for graph in graphs if graph.lines], list(_missing(dashboard, graphs)))
@@ -103,6 +100,13 @@ def _section(result: Result) -> Section:
         f"What Grafana would show of the series that Prometheus scrapes, evaluated {how_often}. A row is a line of "
         "its panel, those that change most first; it is empty where the query gives no value."
     )
+    if found.focus:
+        note += (
+            f" As the cluster is large, some nodes are {len(found.focus.nodes)} of its "
+            f"{len(result.timeline.state.nodes):,}: those with a fault and those on which most pods change. Some "
+            f"Services are those with a pod {'that changes or ' * found.focus.with_unsteady_pods}on these nodes. "
+            "The other panels are of the whole cluster."
+        )
     return Section(
         f"{note}{' Grey: Prometheus is away.' * bool(found.away_s)} {INSTEAD}.",
         [board for board in boards if board.panels or board.missing],
@@ -127,12 +131,12 @@ def _times_s(result: Result) -> tuple[NDArray[np.float64], str]:
 
 
 def _missing(dashboard: Dashboard, graphs: Sequence[Graph]) -> Iterator[str]:
-    """The panels that are not drawn, by reason; one without series only where *dashboard* accounts for all."""
-    titles = dict[str, list[str]]()
+    """The panels that are not drawn, by reason, with what gives them series."""
+    titles = dict[tuple[str, str], list[str]]()
     for graph in graphs:
-        if graph.why_not and (graph.has_series or dashboard.not_simulated):
-            titles.setdefault(graph.why_not, []).append(graph.panel.title)
-    for why_not, own in titles.items():
-        yield f"Not drawn, as {why_not}: {listed(own, len(own))}."
+        if graph.why_not:
+            titles.setdefault((graph.why_not, graph.panel.needs), []).append(graph.panel.title)
+    for (why_not, needs), own in titles.items():
+        yield f"Not drawn, as {why_not}: {listed(own, len(own))}.{f' That needs {needs}.' if needs else ''}"
     if dashboard.not_simulated:
         yield f"Not simulated: {'; '.join(f'{title} ({cause})' for title, cause in dashboard.not_simulated.items())}."

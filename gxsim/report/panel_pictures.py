@@ -29,7 +29,7 @@ WORDS: dict[Unit, Callable[[float], str]] = {
     "height": _amount,
     "share": lambda value: percent(100 * value),
     "per second": lambda value: f"{_amount(value)}/s",
-    "seconds": human_duration,
+    "seconds": lambda value: f"{_amount(1000 * value)} ms" if 0 < value < 1 else human_duration(value),
     "bytes": human_bytes,
     "bytes per day": lambda value: f"{'-' * (value < 0)}{human_bytes(abs(value))}/day",
     "yes or no": lambda value: "yes" if value else "no",
@@ -50,9 +50,7 @@ def panel_picture(result: Result, graph: Graph, sampling: Sampling) -> Picture:
     outlines = [
         outline
         for base, line in zip(bases(lines), lines, strict=True)
-        for outline in _outlines(
-            sampling, base, _heights(panel, line.values, line.values if _is_sum(panel, line) else each)
-        )
+        for outline in _outlines(sampling, base, _heights(panel, line.values, np.append(each, line.values)))
     ]
     away = [rectangle(from_s, min(to_s, horizon_s), 0, len(lines)) for from_s, to_s in sampling.away_s]
     areas = [Area(outlines, "warn" if panel.is_harm else "answering", outlined=True), Area(away, "line")]
@@ -66,15 +64,18 @@ def panel_picture(result: Result, graph: Graph, sampling: Sampling) -> Picture:
 
 
 def _is_sum(panel: Panel, line: Line) -> bool:
-    """Whether *line* is a sum, which has a scale of its own, as it would dwarf the others."""
+    """Whether *line* is a sum, which has a scale of its own where it would dwarf the others."""
     return line.is_rest and panel.rest == "sum"
 
 
 def _heights(panel: Panel, values: Floats, scale: Floats) -> Floats:
-    """*values* from 0 to 1, which stand for 0 and the highest of *scale*; heights of blocks begin at the lowest."""
+    """*values* from 0 to 1, which stand for 0 and the highest of *scale*; heights of blocks begin at the lowest.
+
+    A share ends at 100%, unless it is harm, of which 1% has to be seen.
+    """
     lowest, highest = float(np.nanmin(scale)), float(np.nanmax(scale))
     low = lowest if panel.unit == "height" else min(lowest, 0.0)
-    high = max(highest, 1.0) if panel.unit == "share" else highest
+    high = max(highest, 1.0) if panel.unit == "share" and not panel.is_harm else highest
     return np.ceil(LEVELS * (values - low) / (high - low or 1.0)) / LEVELS
 
 
@@ -87,13 +88,13 @@ def _outlines(sampling: Sampling, base: int, heights: Floats) -> list[list[Point
 
 
 def _label(panel: Panel, line: Line) -> str:
-    """``shop/cart and 2 more, each: 0 to 3``."""
+    """``shop/cart and 2 alike: 0 to 3``."""
     words, more = WORDS[panel.unit], len(line.names) - 1
     lowest, highest = words(float(np.nanmin(line.values))), words(float(np.nanmax(line.values)))
     between = " or " if panel.unit == "yes or no" else " to "
     name = f"{line.names[0]} and {more} alike" if more else line.names[0] or "all"
     name = f"{panel.rest} of the other {more + 1}" if line.is_rest else name
-    return f"{name}: {between.join(dict.fromkeys((lowest, highest)))}"
+    return f"{name}: {between.join(dict.fromkeys((lowest, highest)))}{f', or {NO_VALUE}' * line.has_gaps}"
 
 
 def _readings(panel: Panel, line: Line, sampling: Sampling) -> list[tuple[float, str]]:

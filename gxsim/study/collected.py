@@ -11,6 +11,7 @@ from gxsim.model.labels import Labels
 from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
 from gxsim.model.prometheus import Prometheus, ScrapeConfig
 from gxsim.monitoring.exporter import Exporter
+from gxsim.monitoring.focus import Focus
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.sampling import merged
 from gxsim.monitoring.scrape import scraped
@@ -50,7 +51,7 @@ class Collected:
         return list(dict.fromkeys((target.job, exporter) for target in targets for exporter in target.exporters))
 
 
-def collected(result: Result) -> Collected:
+def collected(result: Result, focus: Focus | None = None) -> Collected:
     """What the Prometheus with most jobs scrapes in *result*; without any, one with the jobs of kube-prometheus.
 
     Raises ScenarioError for what is wrong in the configuration of the monitoring.
@@ -64,6 +65,7 @@ def collected(result: Result) -> Collected:
         histories=result.histories,
         traffic=result.traffic,
         ledgers=result.ledgers,
+        focus=focus,
     )
     prometheus = max(setup.prometheuses, key=lambda one: len(one.jobs))
     all_replicas = scraped(run, prometheus)

@@ -6,9 +6,11 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.garbage import collector_paused
 from gxsim.model.labels import Labels
 from gxsim.model.notes import ASSUMED, Note
-from gxsim.monitoring.panels import OF_A_LEDGER, OF_ANY_CLUSTER, RATE_INTERVAL, Dashboard, Panel
+from gxsim.monitoring.focus import MOST_UNSTEADY_PODS, Focus, focus_of
+from gxsim.monitoring.panels import OF_A_LEDGER, OF_ANY_CLUSTER, RATE_INTERVAL, WITH_A_FOCUS, Dashboard, Panel
 from gxsim.observe.nodes import coverage_at_start
 from gxsim.promql.engine import Engine
 from gxsim.promql.series import Floats
@@ -18,26 +20,29 @@ from gxsim.study.collected import Collected, collected
 from gxsim.study.result import Result
 from gxsim.units import listed
 
-MOST_LINES = 4  # of a panel, the one for the rest included
+MOST_NODES, MOST_PODS = 50, 500  # of a run without a Focus; the series of a pod cost about 1 ms
 SCRAPES_PER_RATE = 4  # as in Grafana's $__rate_interval
 DECIMALS = 6  # lines that differ only beyond them, by rounding, are equal
 NO_SERIES = "this Prometheus has no such series"
 NO_USAGE = "the input gives no usage of CPU and memory"
+TOO_MANY_PODS = f"more than {MOST_UNSTEADY_PODS:,} pods change or are not Ready"
 
 
 class Line(NamedTuple):
     """The *values* that the series with these *names* have in common; NaN where they have none.
 
-    The line that *is_rest* has their sum, highest or lowest value, as its panel says.
+    The line that *is_rest* has their sum, highest or lowest value, as its panel says. One that *has_gaps* lacks a
+    value at some time at which Prometheus runs.
     """
 
     names: list[str]
     values: Floats
     is_rest: bool = False
+    has_gaps: bool = False
 
     @property
     def changes(self) -> bool:
-        return bool(np.nanmin(self.values) < np.nanmax(self.values))
+        return self.has_gaps or bool(np.nanmin(self.values) < np.nanmax(self.values))
 
 
 class Graph(NamedTuple):
@@ -48,10 +53,6 @@ class Graph(NamedTuple):
     lines: Sequence[Line] = ()
     why_not: str = ""
 
-    @property
-    def has_series(self) -> bool:
-        return self.why_not != NO_SERIES
-
 
 class Dashboards(NamedTuple):
     """The graphs of each dashboard at *times_s*; *away_s* are the stretches of the run in which no Prometheus ran."""
@@ -60,23 +61,27 @@ class Dashboards(NamedTuple):
     times_s: Floats
     away_s: list[tuple[float, float]]
     notes: list[Note]
+    focus: Focus | None
 
 
+@collector_paused()
 def dashboards(result: Result, times_s: Floats) -> Dashboards:
     """The dashboards of *result* at *times_s*, and at the times at which Prometheus stops or starts.
 
     Raises ScenarioError for what is wrong in the configuration of the monitoring.
     """
-    seen = collected(result)
+    state = result.timeline.state
+    focus = focus_of(result.timeline) if len(state.nodes) > MOST_NODES or len(state.pod_names) > MOST_PODS else None
+    seen = collected(result, focus)
     away_s = _away_s(seen)
     times_s = np.union1d(times_s, np.minimum(away_s, result.timeline.horizon_s))
     reader = _Reader(seen, times_s, away_s, has_usage=not coverage_at_start(result.tables["nodes"]).is_unknown)
     graphs = [
-        (dashboard, [reader.graph(panel) for panel in dashboard.panels])
+        (dashboard, [reader.graph(WITH_A_FOCUS.get(panel, panel) if focus else panel) for panel in dashboard.panels])
         for dashboard in (OF_A_LEDGER if result.case.model.ledgers else OF_ANY_CLUSTER)
     ]
     drawn = [graph for _, own in graphs for graph in own if graph.lines]
-    return Dashboards(graphs, times_s, away_s, [*seen.notes, *_assumptions(seen, drawn)])
+    return Dashboards(graphs, times_s, away_s, [*seen.notes, *_assumptions(seen, drawn)], focus)
 
 
 class _Reader:
@@ -97,21 +102,29 @@ class _Reader:
         query = panel.query.replace(RATE_INTERVAL, f"{max(1, math.ceil(SCRAPES_PER_RATE * interval_s / 60))}m")
         if panel.needs_usage and not self._has_usage:
             return Graph(panel, query, why_not=NO_USAGE)
+        focus = self._seen.run.focus
+        if focus and panel.about == "pods" and not focus.with_unsteady_pods:
+            return Graph(panel, query, why_not=TOO_MANY_PODS)
         try:
             labels, values, present, _ = self._engine.evaluate(query, self._times_ms)
         except QueryError as error:
             return Graph(panel, query, why_not=f"its query fails: {error}")
         values = np.where(present & np.isfinite(values) & ~self._is_away, values.round(DECIMALS) + 0.0, np.nan)
-        rows = np.flatnonzero(~np.isnan(values).all(axis=1))
-        if not len(rows):
+        rows = np.flatnonzero(~np.isnan(values).all(axis=1)).tolist()
+        if focus and panel.about == "nodes":  # other nodes have the series of only some of their pods
+            names = {"", *(self._seen.run.state.nodes[node].name for node in focus.nodes)}
+            rows = [row for row in rows if dict(labels[row]).get("node", "") in names]
+        if not rows:
             return Graph(panel, query, why_not=NO_SERIES)
-        if panel.if_zero and not np.nanmax(np.abs(values)):
+        if panel.if_zero and not np.nanmax(np.abs(values[rows])):
             return Graph(panel, query, why_not=panel.if_zero)
-        return Graph(panel, query, few_lines([_name(labels[row]) for row in rows], values[rows], panel.rest))
+        lines = few_lines(*named_rows([labels[row] for row in rows], values[rows]), panel)
+        gaps = [bool(np.isnan(line.values[~self._is_away]).any()) for line in lines]
+        return Graph(panel, query, [line._replace(has_gaps=has) for line, has in zip(lines, gaps, strict=True)])
 
 
-def few_lines(names: Sequence[str], values: Floats, rest: str) -> list[Line]:
-    """At most MOST_LINES for the (series, times) *values*: those that change most, equal ones as one, and the *rest*.
+def few_lines(names: Sequence[str], values: Floats, panel: Panel) -> list[Line]:
+    """The lines of *panel* for the (series, times) *values*: those that change most, equal ones as one, and the rest.
 
     A change counts as a share of the highest value, so that a fall to 0 comes first. Where a series has no value and
     others have, that is such a fall.
@@ -123,10 +136,10 @@ def few_lines(names: Sequence[str], values: Floats, rest: str) -> list[Line]:
     change, highest = np.ptp(known, axis=1), known.max(axis=1)
     share = change / np.maximum(np.abs(known).max(axis=1), 10.0**-DECIMALS)
     groups = sorted(alike.values(), key=lambda rows: (-share[rows[0]], -change[rows[0]], -highest[rows[0]]))
-    shown = groups if len(groups) <= MOST_LINES else groups[: MOST_LINES - 1]
+    shown = groups if len(groups) <= panel.most_lines else groups[: panel.most_lines - 1]
     lines = [Line([names[row] for row in rows], values[rows[0]]) for rows in shown]
     if others := [row for rows in groups[len(shown) :] for row in rows]:
-        lines.append(Line([names[row] for row in others], _folded(values[others], rest), is_rest=True))
+        lines.append(Line([names[row] for row in others], _folded(values[others], panel.rest), is_rest=True))
     return lines
 
 
@@ -136,12 +149,28 @@ def _folded(values: Floats, rest: str) -> Floats:
     return (np.fmax if rest == "highest" else np.fmin).reduce(values)
 
 
+def named_rows(labels: Sequence[Labels], values: Floats) -> tuple[list[str], Floats]:
+    """The names and values of series; those that follow each other under one name, as pods can, are one."""
+    by_name, named = dict[str, list[int]](), dict[str, Floats]()
+    for row, own in enumerate(labels):
+        by_name.setdefault(_name(_without_address(own)), []).append(row)
+    for name, rows in by_name.items():
+        if (~np.isnan(values[rows])).sum(axis=0).max() > 1:
+            named |= {_name(labels[row]): values[row] for row in rows}
+        else:
+            named[name] = np.fmax.reduce(values[rows])
+    return list(named), np.array(list(named.values()))
+
+
+def _without_address(labels: Labels) -> Labels:
+    """*labels* without ``instance`` where they name a node, a pod or a database."""
+    is_named = any(name in ("node", "pod", "database") for name, _ in labels)
+    return tuple(label for label in labels if label[0] != "instance") if is_named else labels
+
+
 def _name(labels: Labels) -> str:
-    """``shop/cart``; an address is left out beside the name of a node or a database."""
-    values = dict(labels)
-    if values.keys() & {"node", "database"}:
-        values.pop("instance", None)
-    return "/".join(values[name] for name in sorted(values, key=lambda name: name != "namespace"))
+    """``shop/cart``."""
+    return "/".join(value for _, value in sorted(labels, key=lambda label: label[0] != "namespace"))
 
 
 def _metrics(panel: Panel) -> list[str]:

@@ -142,7 +142,7 @@ def _reason_in(state: str) -> OfPod:
 
 
 def _family(of_pod: OfPod) -> Family:
-    return lambda run: (series for pod in run.once(pod_statuses) for series in of_pod(pod))
+    return lambda run: (series for pod in run.once(pod_statuses) if run.shows_pod(pod.row) for series in of_pod(pod))
 
 
 def _time(time_of: Callable[[PodStatus], Signal]) -> OfPod:

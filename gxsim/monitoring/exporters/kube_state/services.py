@@ -56,6 +56,8 @@ def _endpoints(run: Run) -> list[tuple[KubeObject, list[Address]]]:
     for service in services:
         lists = [(set(pods), when) for pods, when in periods([one for one in members[service.key] if one[0] < np.inf])]
         pods = sorted({pod for own, _ in lists for pod in own})
+        if run.focus and not any(map(run.shows_pod, pods)):
+            continue
         addresses = [_address(run, service, pod, one_of(when for own, when in lists if pod in own)) for pod in pods]
         versions = run.once(_services)[service.namespace, service.name]
         endpoints.append((existing(versions, namespace=service.namespace, endpoint=service.name), addresses))
