@@ -150,6 +150,7 @@ def test_the_command_says_how_the_file_gets_into_grafana(scenario: Path, tmp_pat
     options = ["--out", str(tmp_path), "--no-report", "--openmetrics", str(tmp_path / "up.om"), "--match", "up"]
     printed = CliRunner().invoke(app, ["run", str(scenario), *options]).stdout
     assert f"promtool tsdb create-blocks-from openmetrics --max-block-duration=18h {tmp_path}/up.om blocks" in printed
+    assert "--query.lookback-delta=31s" in printed
     assert "UTC and 2026-01-01 00:00:00 to 2026-01-01 00:05:00." in printed
 
 

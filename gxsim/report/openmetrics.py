@@ -1,5 +1,6 @@
 """The series of a run as a file, of which ``promtool tsdb create-blocks-from openmetrics`` makes a database."""
 
+import math
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -22,18 +23,23 @@ from gxsim.units import human_bytes
 from gxsim.whole_files import check_folder, check_not_input, write_file
 
 MOST_SAMPLES = 50_000_000  # about 11 GB; promtool reads the whole file once for each block
+SERVER = "prometheus --config.file=/dev/null --storage.tsdb.path=blocks --storage.tsdb.retention.time=10y"
 EXAMPLE = """'{__name__=~"up|kube_node_.*|kube_deployment_.*"}'"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Export:
-    """The file at *path* has so many *series* and *samples*, between the times *start* and *end*."""
+    """The file at *path* has so many *series* and *samples*, between the times *start* and *end*.
+
+    *interval_s* is the longest at which one of its series is scraped or recorded.
+    """
 
     path: Path
     series: int
     samples: int
     start: datetime
     end: datetime
+    interval_s: float
     notes: tuple[Note, ...]
 
 
@@ -61,7 +67,11 @@ def write_openmetrics(result: Result, path: str | Path, *, match: str | Sequence
         raise ScenarioError(str(path), f"would be empty: {why}")
     write_file(path, exposition(kept, lambda metric: "; ".join(seen.assumptions(metric))))
     start, end = (datetime.fromtimestamp(time_ms / 1000, UTC) for time_ms in (start_ms, end_ms))
-    return Export(path=path, series=len(kept), samples=samples, start=start, end=end, notes=notes)
+    step_ms = max(int(series.step_ms[series.count > 1].max(initial=0)) for series in kept)
+    interval_s = step_ms / 1000 or seen.prometheus.lookback_s
+    return Export(
+        path=path, series=len(kept), samples=samples, start=start, end=end, interval_s=interval_s, notes=notes
+    )
 
 
 def check_export(case: Case, path: Path, match: Sequence[str]) -> None:
@@ -76,15 +86,15 @@ def check_export(case: Case, path: Path, match: Sequence[str]) -> None:
 
 def export_lines(export: Export) -> Iterator[str]:
     """What was written, what that rests on, and how it is opened in Grafana."""
-    path = export.path
+    path, lookback = export.path, f"{math.floor(export.interval_s) + 1}s"
     size = f", {human_bytes(path.stat().st_size)}" if path.is_file() else ""
     yield f"Written: {path} ({export.series:,} series, {export.samples:,} samples{size})"
     yield from (f"  {note.category}: {note.subject}: {note.reason}" for note in export.notes)
     yield "  What the values of a metric rest on is in its line # HELP."
-    yield "  The format has no staleness markers: a series that ends is seen for 5m more."
+    yield f"  The format has no staleness markers: a series that ends is seen for {lookback} more, the lookback delta."
     yield "Make a database of it, and serve that to Grafana as a data source at http://localhost:9090:"
     yield f"  promtool tsdb create-blocks-from openmetrics --max-block-duration=18h {shlex.quote(str(path))} blocks"
-    yield "  prometheus --config.file=/dev/null --storage.tsdb.path=blocks --storage.tsdb.retention.time=10y"
+    yield f"  {SERVER} --query.lookback-delta={lookback}"
     yield f"In Grafana choose the time zone UTC and {export.start:%Y-%m-%d %H:%M:%S} to {export.end:%Y-%m-%d %H:%M:%S}."
 
 
