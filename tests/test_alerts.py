@@ -9,11 +9,14 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.loader.alertmanager_configuration import routing_of
+from gxsim.monitoring.missed_routes import missed_receivers
 from gxsim.report.document import plain
 
 TRANSCRIPTS = Path(__file__).parent / "testdata" / "alerts"
 NOT_READY = 'kube_node_status_condition{condition="Ready", status="true"} == 0'
 NO_REPLICA = 'kube_deployment_status_replicas_available{namespace="shop"} == 0'
+STATE_METRICS = {"workloads": ["monitoring/kube-state-metrics"]}
 PAGER = {"route": {"receiver": "pager"}}
 
 
@@ -168,6 +171,59 @@ def test_a_parent_route_is_named_that_loses_the_alert_to_its_child(scenario):
     }
 
 
+@pytest.mark.parametrize(
+    ("matcher", "receiver", "words"),
+    [
+        ('severity="warning"', "chat", 'asks for severity="warning", and the alert has severity="warn"'),
+        ('team="Shop"', "chat", 'asks for team="Shop", and the alert has team="shop"'),
+        ('namespace="shop"', "shop/own/chat", "AlertmanagerConfig, and the alert has no label namespace"),
+        ('severity="critical"', "chat", None),
+        ('team="shop-eu"', "chat", None),
+    ],
+)
+def test_a_route_is_named_that_misses_an_alert_by_mistake(matcher, receiver, words):
+    route = {"receiver": "pager", "routes": [{"receiver": receiver, "matchers": [matcher]}]}
+    receivers = [{"name": name, "webhook_configs": [{"url": "https://example.com"}]} for name in ("pager", receiver)]
+    routing = routing_of({"route": route, "receivers": receivers}, "alertmanager.yml")
+    missed = missed_receivers(routing, {"severity": "warn", "team": "shop"})
+    assert words in missed[receiver] if words else not missed
+
+
+@pytest.mark.parametrize(
+    ("faults", "why"),
+    [
+        ([fail("cart")], ""),
+        ([fail("cart"), stop("a", duration="3m")], "Prometheus does not run for "),
+        ([fail("cart"), fail("", selector=STATE_METRICS, at="13m", duration="40s")], "holds with a break"),
+        (
+            [fail("cart"), fail("", selector=STATE_METRICS, duration="4m")],
+            "no target with kube_deployment_status_replicas_available answers for 4m",
+        ),
+    ],
+)
+def test_an_alert_that_fires_late_has_the_reason(scenario, faults, why):
+    own = rule('kube_deployment_status_replicas_available{deployment="cart"} == 0', "5m")
+    alert = only(gxsim.alerts(scenario([own], *faults)).alerts)
+    assert why in alert["why_late"] if why else not alert["why_late"]
+
+
+def test_a_wait_begins_anew_with_the_labels_of_a_new_exporter(scenario):
+    faults = scale("db"), fail("postgres-exporter", action="pod-kill", at="13m")
+    alert = only(gxsim.alerts(scenario([rule("pg_up == 0", "5m")], *faults)).alerts)
+    assert "from a new target, with another instance, so that for: 5m begins anew" in alert["why_late"]
+
+
+def test_a_watchdog_is_named_that_falls_silent_with_its_prometheus(scenario):
+    answer = gxsim.alerts(scenario([rule(NOT_READY), rule("vector(1)", name="Watchdog")], stop("a")))
+    assert "Watchdog falls silent" in only(answer.alert_failures)["why_not"]
+
+
+def test_a_miss_counts_for_an_expectation_after_the_failures_that_are_explained(scenario, monkeypatch):
+    monkeypatch.setattr("gxsim.monitoring.outcomes.MOST_EXPLAINED", 1)
+    faults = fail("cart", duration="10m"), fail("search", at="40m", duration="2m")
+    assert not gxsim.alerts(scenario([rule(NO_REPLICA, "5m")], *faults, expect=["fires(Own) <= 10m"])).passed
+
+
 def test_an_alert_belongs_to_the_failure_that_its_labels_name(scenario):
     answer = gxsim.alerts(scenario([rule(NO_REPLICA, "5m")], fail("cart"), fail("search", at="10m05s")))
     assert {row["subject"]: row["from_s"] for row in answer.alerts.rows()} == {"shop/cart": 600, "shop/search": 605}
@@ -203,6 +259,7 @@ def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
         ('up{job="carts"} == 0', "never", 'no series of up has job="carts", only cart, objects and postgres-exporter'),
         ("node_load1 > 4", "never", "scrapes no node-exporter"),
         ("shop_orders_waiting > 10", "unknown", "not simulated: the metric shop_orders_waiting"),
+        ("kube_deployment_status_replica_available == 0", "unknown", "meant to be kube_deployment_status_replicas_av"),
         ("absent(shop_orders_waiting)", "unknown", "not simulated: the metric shop_orders_waiting"),
         ('rate(http_requests_total{job="cart"}[5m]) == 0', "unknown", "http_requests_total of the job cart"),
         ("time() - kube_pod_created > 1e5", "without need", "all the time"),

@@ -14,7 +14,8 @@ from gxsim.model.labels import labels_of
 from gxsim.model.prometheus import Alertmanager, Prometheus, WorkloadName
 from gxsim.monitoring.activation import Activation, Evaluated
 from gxsim.monitoring.dispatch import Process, dispatch
-from gxsim.monitoring.notifications import deliveries, passed_over, receivers_of
+from gxsim.monitoring.missed_routes import missed_receivers
+from gxsim.monitoring.notifications import deliveries, receivers_of
 from gxsim.monitoring.posted_alerts import Post
 from gxsim.monitoring.scrape import scraped
 from gxsim.monitoring.spans import NEVER
@@ -101,7 +102,7 @@ def test_matchers_are_read_in_both_syntaxes():
 
 def test_a_child_route_takes_the_alert_from_its_parent():
     routes = routing({"routes": [{"receiver": "chat", "continue": True, "routes": [{"receiver": "pager"}]}]})
-    assert (receivers_of(routes, {}), passed_over(routes, {})) == (("pager",), {"chat": "pager"})
+    assert (receivers_of(routes, {}), [*missed_receivers(routes, {})]) == (("pager",), ["chat"])
 
 
 def test_no_secret_address_is_kept():

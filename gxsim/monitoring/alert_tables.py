@@ -5,17 +5,17 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from gxsim.model.alert_verdicts import ALWAYS, CAUSES, FIRES, NEVER, PROMETHEUS_AWAY, SERIES_ENDS, UNKNOWN, WITHOUT_NEED
 from gxsim.model.labels import labels_text
 from gxsim.monitoring.delivery import Delivery
 from gxsim.monitoring.known_metrics import scraped_selectors
-from gxsim.monitoring.outcomes import Calm, Outcome
-from gxsim.monitoring.silence import CAUSES, PROMETHEUS_AWAY, SERIES_ENDS, Silence, number
+from gxsim.monitoring.outcomes import MOST_EXPLAINED, Calm, Outcome
+from gxsim.monitoring.silence import Silence, number
 from gxsim.monitoring.watch import Firing
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.units import human_duration, listed
 
 Row = dict[str, Any]
-VERDICTS = FIRES, WITHOUT_NEED, NEVER, UNKNOWN, ALWAYS = "fires", "without need", "never", "unknown", "always"
 GIVEN_BY = ("gxsim alerts",)
 # The first of these that an alert has says what it is about; kube-state-metrics puts its own pod on each series.
 SUBJECT_LABELS = (
@@ -37,6 +37,7 @@ ALERTS = TableSchema(
         Column("labels", str, "All its labels"),
         Column("value", float, "What its expression gives when it begins to fire"),
         Column("fires_after_s", float, "When it begins to fire; 0: it fires at the start of the run already", "Fires"),
+        Column("why_late", str, "Why its rule fires later than its for suggests"),
         Column("ends_after_s", float, "When it ends; empty: not within the run", "Ends"),
         Column("outlasts", bool, "Whether it still fires at the end of the run although its failure has ended"),
         Column("receiver", str, "Receiver of its route; empty: it reaches no Alertmanager", "Receiver"),
@@ -155,6 +156,7 @@ def _alert_rows(calm: Calm, outcome: Outcome | None, firing: Firing) -> Iterator
             "labels": labels_text(firing.labels),
             "value": firing.value,
             "fires_after_s": max(0.0, firing.firing_s - from_s),
+            "why_late": outcome.late.get(firing.rule, "") if outcome else "",
             "ends_after_s": None if lasts else firing.ended_s - from_s,
             "outlasts": lasts and outcome is not None and math.isfinite(outcome.failure.to_s),
             "receiver": delivery.receiver,
@@ -188,9 +190,19 @@ def _failure_row(calm: Calm, outcome: Outcome) -> Row:
 
 def _why_unseen(calm: Calm, outcome: Outcome) -> str:
     if outcome.away:
-        return outcome.away
-    nearest = next(_silent_rows(calm, outcome), None)
-    return f"{nearest['alert']}: {nearest['why']}" if nearest else "no rule reads a series that it changes"
+        watchdogs = (calm.watch.rules[one.rule].name for one in calm.firings if _is_watchdog(calm, one.rule))
+        silent = next(watchdogs, "")
+        return outcome.away + f"; {silent} falls silent, which only a dead man's switch notices" * bool(silent)
+    if nearest := next(_silent_rows(calm, outcome), None):
+        return f"{nearest['alert']}: {nearest['why']}"
+    if not outcome.is_explained:
+        return f"the reason is looked for only in the first {MOST_EXPLAINED} failures"
+    return "no rule reads a series that it changes"
+
+
+def _is_watchdog(calm: Calm, at: int) -> bool:
+    rule = calm.watch.rules[at]
+    return not scraped_selectors(calm.watch.replicas_of(rule)[0], rule)
 
 
 def _silent_rows(calm: Calm, outcome: Outcome) -> Iterator[Row]:
@@ -265,8 +277,7 @@ def _is_worth_a_word(calm: Calm, at: int, outcomes: Sequence[Outcome]) -> bool:
 
 def _needless(calm: Calm, at: int, firings: Sequence[Firing]) -> tuple[str, str]:
     """The verdict on a rule that fires while nothing fails, and its reason."""
-    rule = calm.watch.rules[at]
-    if not scraped_selectors(calm.watch.replicas_of(rule)[0], rule):
+    if _is_watchdog(calm, at):
         return ALWAYS, "it reads no series, as a watchdog does"
     subjects = list(filter(None, dict.fromkeys(subject_of(dict(firing.labels)) for firing in firings)))
     when = "all the time" if any(one.firing_s <= 0 and math.isinf(one.ended_s) for one in firings) else "at times"

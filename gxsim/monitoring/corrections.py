@@ -8,6 +8,7 @@ from typing import NamedTuple
 from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import NAME, Matcher
 from gxsim.monitoring.known_metrics import targets_of
+from gxsim.monitoring.silence import waits_for_0
 from gxsim.monitoring.watch import Replica
 from gxsim.promql.syntax import (
     Aggregation,
@@ -75,7 +76,7 @@ class Threshold(NamedTuple):
 
     @property
     def waits_for_0(self) -> bool:
-        return (self.operator, self.bound) in (("==", 0), ("<", 1), ("!=", 1))
+        return waits_for_0(self.operator, self.bound)
 
     @property
     def comparison(self) -> str:

@@ -1,6 +1,7 @@
 """What gxsim knows of the metrics that a rule reads, and what their values rest on."""
 
 from collections.abc import Iterator, Mapping
+from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
@@ -15,6 +16,7 @@ from gxsim.promql.vectors import QueryError
 
 OF_PROMETHEUS = ("up", "ALERTS", "ALERTS_FOR_STATE")  # it writes these itself
 OF_ANY_PROGRAM = ("http_", "process_")  # beginnings of the names that client libraries give to every application
+MISSPELT = 0.95  # likeness from which two names differ by a letter or two
 # Every cluster has these metrics; gxsim has them only where the input gives this
 FROM_INPUT = {"node_filesystem_*": "the size of the nodes' disks", "kube_*_created": "when objects were created"}
 
@@ -55,7 +57,9 @@ def _why_unknown(replica: Replica, selector: Selector) -> str:
         return ""
     if not name:
         return "" if store.select(selector.matchers) else f"not simulated: the metrics of {selector}"
-    if cause := next(filter(None, (_by_pattern(one.not_simulated, name) for one in EXPORTERS)), ""):
+    targets = [target for target in replica.scraped.targets if _may_have(target, selector)]
+    exporters = dict.fromkeys(one for target in targets for one in target.exporters)
+    if cause := next(filter(None, (_by_pattern(one.not_simulated, name) for one in exporters)), ""):
         return f"not simulated: {cause} ({name})"
     if lacking := _lacking_part(replica, selector):
         return f"not simulated: {selector}; {lacking}"
@@ -64,11 +68,17 @@ def _why_unknown(replica: Replica, selector: Selector) -> str:
     if (lacking := _by_pattern(FROM_INPUT, name)) and is_exposed(replica, name) and not store.named(name):
         return f"not given by the input: {lacking} ({name})"
     if not exporters_of(name):
-        return f"not simulated: the metric {name}"
-    targets = [target for target in replica.scraped.targets if _may_have(target, selector)]
+        return f"not simulated: the metric {name}{_if_misspelt(replica, name)}"
     if name.startswith(OF_ANY_PROGRAM) and (others := [one for one in targets if not _exposes(one, name)]):
         return f"not simulated: {name} of the job {dict(others[0].labels).get('job', others[0].job.job_name)}"
     return ""
+
+
+def _if_misspelt(replica: Replica, name: str) -> str:
+    """A clause with the known metric whose name is nearly *name*; empty where there is none."""
+    known = sorted({*replica.recording_rules, *(metric for one in EXPORTERS for metric in one.metrics)})
+    near = get_close_matches(name, known, n=1, cutoff=MISSPELT)
+    return f"; if that is meant to be {near[0]}, the rule never fires" if near else ""
 
 
 def _lacking_part(replica: Replica, selector: Selector) -> str:

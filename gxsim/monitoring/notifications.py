@@ -49,20 +49,6 @@ def receivers_of(routing: Routing, labels: Mapping[str, str] | Labels) -> tuple[
     return tuple(dict.fromkeys(path[-1].receiver for path in routing.route.paths(dict(labels))))
 
 
-def passed_over(routing: Routing, labels: Mapping[str, str] | Labels) -> dict[str, str]:
-    """Each receiver that gets nothing although its route matches *labels*, with that of the child route that takes it.
-
-    The root, which matches every alert, does not count; nor does a receiver without integrations.
-    """
-    notified = receivers_of(routing, labels)
-    return {
-        parent.receiver: path[-1].receiver
-        for path in routing.route.paths(dict(labels))
-        for parent in path[1:-1]
-        if parent.receiver not in notified and routing.receivers[parent.receiver]
-    }
-
-
 def sent_labels(prometheus: Prometheus, labels: Labels) -> Labels:
     """The *labels* of an alert as Alertmanager gets them; none where ``alert_relabel_configs`` drop it."""
     return labels_of(relabeled({**prometheus.external_labels, **dict(labels)}, prometheus.alert_relabelings) or {})

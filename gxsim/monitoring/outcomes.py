@@ -8,16 +8,18 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.model.alert_rules import Rule
+from gxsim.model.alert_verdicts import FIRING, PROMETHEUS_AWAY, VALUE
 from gxsim.model.labels import Labels
 from gxsim.monitoring.corrections import Correction, correction_of
 from gxsim.monitoring.failures import Failure, Usual, cause_of, failures_of
 from gxsim.monitoring.known_metrics import scraped_selectors, why_unknown
-from gxsim.monitoring.silence import FIRING, PROMETHEUS_AWAY, VALUE, Silence, why_silent
+from gxsim.monitoring.lateness import why_late
+from gxsim.monitoring.silence import Silence, may_miss, why_silent
 from gxsim.monitoring.watch import Firing, Replica, Watch
-from gxsim.promql.syntax import Selector
+from gxsim.promql.syntax import Binary, Call, Selector, parse, walk
 from gxsim.promql.vectors import QueryError
 
-MOST_EXPLAINED = 50  # failures of one run for which silent rules are looked into
+MOST_EXPLAINED = 50  # failures of one run for which all silent rules are looked into
 COMPARED = 16  # times of a failure at which series are held against those without it
 SHORTEST_S = 120.0  # of a failure as it is looked at: it takes a scrape and an evaluation to show
 
@@ -28,13 +30,16 @@ class Outcome(NamedTuple):
     """The *firings* that are due to a *failure*, and the *silences* of other rules whose series it changes.
 
     *corrected_s* is when the correction of a rule first fires for it. Rules are positions in ``alerting_rules``.
-    *away* says that no Prometheus runs for most of it.
+    *late* says of some rules why they fire late. *away* says that no Prometheus runs for most of it. Unless it
+    *is_explained*, *silences* has only the rules that miss it by an error, by their ``for`` or as Prometheus is away.
     """
 
     failure: Failure
     firings: tuple[Firing, ...]
     silences: Mapping[int, Silence]
     corrected_s: Mapping[int, float]
+    late: Mapping[int, str]
+    is_explained: bool
     away: str = ""
 
 
@@ -55,9 +60,9 @@ class Calm:
     @cached_property
     def firings(self) -> list[Firing]:
         """The alerts that fire while nothing fails, but for those that only miss series which are not simulated."""
-        rules = self.watch.rules
-        missing = {at for at in self.unknown if "absent" in rules[at].expr or "unless" in rules[at].expr}
-        return [firing for firing in self.watch.firings if firing.rule not in missing]
+        firing = {one.rule for one in self.watch.firings}
+        missing = {at for at in firing & self.unknown.keys() if _fires_for_absence(self.watch.rules[at])}
+        return [one for one in self.watch.firings if one.rule not in missing]
 
     @cached_property
     def corrections(self) -> Mapping[int, Correction]:
@@ -83,8 +88,9 @@ class Calm:
         outcomes = []
         for position, (failure, own, others) in enumerate(zip(failures, fired, corrected, strict=True)):
             corrected_s = {firing.rule: firing.firing_s for firing in reversed(others)}
-            outcome = Outcome(failure, tuple(own), {}, corrected_s)
-            outcomes.append(self._explained(watch, outcome) if position < MOST_EXPLAINED else outcome)
+            late = _late(watch, own, failure)
+            outcome = Outcome(failure, tuple(own), {}, corrected_s, late, is_explained=position < MOST_EXPLAINED)
+            outcomes.append(self._with_silences(watch, outcome))
         return outcomes
 
     @cached_property
@@ -95,7 +101,7 @@ class Calm:
     def _usual(self) -> tuple[Usual, Usual]:
         return Usual(self.watch, self.watch.firings), Usual(self.watch, self.corrected_firings)
 
-    def _explained(self, watch: Watch, outcome: Outcome) -> Outcome:
+    def _with_silences(self, watch: Watch, outcome: Outcome) -> Outcome:
         failure, horizon_s = outcome.failure, watch.run.timeline.horizon_s
         span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + SHORTEST_S))
         firing = {one.rule for one in watch.firings if one.firing_s < span_s[1] and span_s[0] < one.ended_s}
@@ -104,10 +110,12 @@ class Calm:
         for at in sorted(others) if span_s[0] < span_s[1] else ():
             rule = watch.rules[at]
             replicas = watch.replicas_of(rule)
+            if not (outcome.is_explained or any(may_miss(one, rule, *span_s) for one in replicas)):
+                continue
             if not (at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas)):
                 continue
             if at in firing:
-                silences[at] = Silence(FIRING, "it fires for another failure or without one, and tells nothing new")
+                silences[at] = Silence(FIRING, "it fires for another failure or without one, so it is no news")
             else:
                 found = min((why_silent(one, rule, *span_s) for one in replicas), key=lambda one: one.rank)
                 is_corrected = found.cause == VALUE and at in outcome.corrected_s
@@ -123,6 +131,22 @@ class Calm:
         calm = self._replicas[rule]
         own = scraped_selectors(calm, self.watch.rules[rule])
         return any(samples(replica, one, *span_s) != self._samples(calm, one, *span_s) for one in own)
+
+
+def _fires_for_absence(rule: Rule) -> bool:
+    """Whether a series that is missing can make *rule* fire."""
+    return any(
+        (isinstance(one, Call) and one.function.startswith("absent"))
+        or (isinstance(one, Binary) and one.operator == "unless")
+        for one in walk(parse(rule.expr))
+    )
+
+
+def _late(watch: Watch, firings: Sequence[Firing], failure: Failure) -> dict[int, str]:
+    """Why the first of the *firings* of a rule is late, for the rules of which it is."""
+    firsts = ((at, watch.rules[at], one) for at, one in {one.rule: one for one in reversed(firings)}.items())
+    whys = ((at, why_late(watch.replicas_of(rule), rule, one, failure.from_s)) for at, rule, one in firsts)
+    return {at: why for at, why in whys if why}
 
 
 def _samples(replica: Replica, selector: Selector, from_s: float, to_s: float) -> Samples:

@@ -9,6 +9,17 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.model.alert_rules import Rule
+from gxsim.model.alert_verdicts import (
+    CAUSES,
+    ERROR,
+    FOR_TOO_LONG,
+    NO_MATCH,
+    NO_SERIES,
+    PENDING,
+    PROMETHEUS_AWAY,
+    SERIES_ENDS,
+    VALUE,
+)
 from gxsim.model.labels import NAME, Labels
 from gxsim.monitoring.activation import Activation
 from gxsim.monitoring.known_metrics import exporters_of, is_exposed, scraped_selectors, targets_of
@@ -19,18 +30,6 @@ from gxsim.promql.templates import uses_value
 from gxsim.promql.vectors import QueryError, Vectors
 from gxsim.units import human_duration, listed
 
-# From the cause that is nearest to firing to the farthest
-CAUSES = ERROR, PENDING, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, PROMETHEUS_AWAY, FIRING = (
-    "error",
-    "still pending",
-    "for too long",
-    "value",
-    "series ends",
-    "no match",
-    "no series",
-    "Prometheus away",
-    "fires already",
-)
 DENSE = 120  # evaluations from the beginning of a failure that are looked at, and as many over the rest of it
 LONGEST_PART = 60  # characters of an expression within a sentence
 MATCHERS = re.compile(r'(?<=\w)\{(?:"(?:\\.|[^"\\])*"|[^}"])*\}')
@@ -57,29 +56,32 @@ def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Sile
     runs = _runs(replica, times_s)
     if runs.mean() < 0.5:
         return _away(replica, from_s, to_s)
-    look = _Look(replica, np.array([*map(replica.run.unix_ms, times_s[runs].tolist())]), replica.run.unix_ms(from_s))
-    span_ms = replica.run.unix_ms(from_s), replica.run.unix_ms(to_s)
-    pending = [one for one in replica.activations.get(rule, ()) if span_ms[0] <= one.pending_ms <= span_ms[1]]
-    pending = [one for one in pending if one.firing_ms is None]
+    times_ms = np.array([*map(replica.run.unix_ms, times_s[runs].tolist())])
     try:
-        if pending:
+        look = _Look(replica, parse(rule.expr), times_ms, replica.run.unix_ms(from_s))
+        if pending := _only_pending(replica, rule, from_s, to_s):
             return _why_not_long_enough(look, rule, pending)
-        return _about_whole(look.why_empty(whole := parse(rule.expr)), whole)
+        return look.why_empty(look.whole) or Silence(FOR_TOO_LONG, "it holds only between two evaluations", 1.0)
     except QueryError as error:
         return Silence(ERROR, f"Prometheus cannot evaluate it: {error}")
 
 
-def _about_whole(silence: Silence | None, whole: Expression) -> Silence:
-    """*silence* without the text of what the rule itself compares."""
-    if silence is None:
-        return Silence(FOR_TOO_LONG, "it holds only between two evaluations", 1.0)
-    if (
-        silence.cause == VALUE
-        and isinstance(whole, Binary)
-        and silence.why.startswith(left := f"{_short(whole.left)} ")
-    ):
-        return silence._replace(why=f"its value {silence.why.removeprefix(left)}")
-    return silence
+def may_miss(replica: Replica, rule: Rule, from_s: float, to_s: float) -> bool:
+    """Whether *rule* fails, is only pending, or lacks its Prometheus between these times; no series is read."""
+    is_away = not any(start_s <= from_s and to_s <= end_s for start_s, end_s in replica.scraped.lives_s)
+    return is_away or rule in replica.evaluated.errors or bool(_only_pending(replica, rule, from_s, to_s))
+
+
+def waits_for_0(operator: str, bound: float) -> bool:
+    """Whether a comparison of something that is 1 or more while all is well holds once it is 0."""
+    return (operator, bound) in (("==", 0), ("<=", 0), ("<", 1), ("!=", 1))
+
+
+def _only_pending(replica: Replica, rule: Rule, from_s: float, to_s: float) -> list[Activation]:
+    """The activations of *rule* that begin between these times and never fire."""
+    from_ms, to_ms = replica.run.unix_ms(from_s), replica.run.unix_ms(to_s)
+    own = replica.activations.get(rule, ())
+    return [one for one in own if one.firing_ms is None and from_ms <= one.pending_ms <= to_ms]
 
 
 def _times_s(replica: Replica, rule: Rule, from_s: float, to_s: float) -> np.ndarray:
@@ -126,10 +128,10 @@ def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation
 
 
 class _Look:
-    """Parts of expressions on *replica* at *times_ms*, which follow the beginning of a failure at *from_ms*."""
+    """The parts of the *whole* expression of a rule at *times_ms*, which follow a failure that begins at *from_ms*."""
 
-    def __init__(self, replica: Replica, times_ms: Ints, from_ms: int):
-        self.replica, self._times_ms, self._from_ms = replica, times_ms, from_ms
+    def __init__(self, replica: Replica, whole: Expression, times_ms: Ints, from_ms: int):
+        self.replica, self.whole, self._times_ms, self._from_ms = replica, whole, times_ms, from_ms
         self._entered = set[Rule]()
 
     def why_empty(self, part: Expression) -> Silence | None:
@@ -161,6 +163,10 @@ class _Look:
         times_ms = np.append(self._from_ms, self._times_ms) if with_beginning else self._times_ms
         return self.replica.engine.evaluate(part, times_ms)
 
+    def _name(self, part: Expression) -> str:
+        """*part* within a sentence about its rule."""
+        return "its value" if isinstance(self.whole, Binary) and part == self.whole.left else _short(part)
+
     def _has_any(self, part: Expression) -> bool:
         return not _is_vector(part) or bool(self._evaluate(part).present.any())
 
@@ -188,17 +194,18 @@ class _Look:
                     part, left=part.right, right=part.left, operator=MIRRORED.get(part.operator, part.operator)
                 )
                 left, right = right, left
-            return self._series_that_end(part, right) or _nearest_value(part, left, right)
+            return self._series_that_end(part, right) or _nearest_value(
+                self._name(part.left), part.operator, left, right
+            )
         if part.operator in COMPARISONS and self._has_any(replace(part, is_bool=True)):
-            return Silence(VALUE, f"{_short(part.left)} is never {part.operator} {_short(part.right)}", math.inf)
+            return Silence(VALUE, f"{self._name(part.left)} is never {part.operator} {_short(part.right)}", math.inf)
         return Silence(NO_MATCH, f"no series of {_short(part.left)} matches one of {_short(part.right)}")
 
     def _series_that_end(self, comparison: Binary, bound: Vectors) -> Silence | None:
         """That series end where *comparison* waits for 0, or that all of them do; None where they go on."""
         vectors = self._evaluate(comparison.left, with_beginning=True)
-        waits_for_0 = (comparison.operator, bound.values[0, 0]) in (("==", 0), ("<=", 0), ("<", 1), ("!=", 1))
         counts = vectors.present.sum(axis=0)
-        is_less = counts < counts[0] if waits_for_0 else counts == 0
+        is_less = counts < counts[0] if waits_for_0(comparison.operator, bound.values[0, 0]) else counts == 0
         return _ends(comparison.left) if counts[0] and is_less.mean() > 0.5 else None
 
 
@@ -234,21 +241,21 @@ def _why_not_selected(selector: Selector, series: Sequence[dict[str, str]]) -> S
     return Silence(NO_SERIES, f"no series of {_short(selector)} at that time")
 
 
-def _nearest_value(comparison: Binary, vectors: Vectors, bound: Vectors) -> Silence:
-    """How near the left side of *comparison* comes to the *bound* on its right."""
+def _nearest_value(name: str, operator: str, vectors: Vectors, bound: Vectors) -> Silence:
+    """How near *vectors*, which are called *name*, come to the *bound* on the right of the *operator*."""
     threshold, values = float(bound.values[0, -1]), vectors.values[vectors.present]
-    wanted = f"never {comparison.operator} {number(threshold)}"
+    wanted = f"never {operator} {number(threshold)}"
     if not len(values := values[~np.isnan(values)]):
-        return Silence(VALUE, f"{_short(comparison.left)} is NaN, {wanted}", math.inf)
+        return Silence(VALUE, f"{name} is NaN, {wanted}", math.inf)
     low, high = float(values.min()), float(values.max())
     if low == high:
         nearest, words = low, f"stays at {number(low)}"
-    elif comparison.operator in MIRRORED:
-        is_low = comparison.operator.startswith(">")
+    elif operator in MIRRORED:
+        is_low = operator.startswith(">")
         nearest, words = (high, f"is {number(high)} at most") if is_low else (low, f"is {number(low)} at least")
     else:
         nearest, words = float(values[np.abs(values - threshold).argmin()]), f"is {number(low)} to {number(high)}"
-    return Silence(VALUE, f"{_short(comparison.left)} {words}, {wanted}", abs(nearest - threshold))
+    return Silence(VALUE, f"{name} {words}, {wanted}", abs(nearest - threshold))
 
 
 def number(value: float) -> str:

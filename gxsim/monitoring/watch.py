@@ -12,7 +12,8 @@ from gxsim.model.labels import Labels
 from gxsim.model.prometheus import MonitoringSetup, Prometheus
 from gxsim.monitoring.activation import Activation, Evaluated
 from gxsim.monitoring.delivery import Delivery
-from gxsim.monitoring.notifications import deliveries, passed_over, sent_labels
+from gxsim.monitoring.missed_routes import missed_receivers
+from gxsim.monitoring.notifications import deliveries, sent_labels
 from gxsim.monitoring.rules import evaluate_run
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.scrape import scraped
@@ -98,7 +99,7 @@ class Watch:
             sent = deliveries(self.run, [(one.scraped, one.evaluated) for one in replicas])
             for replica in replicas:
                 own = self._firings(replica.evaluated, positions, sent)
-                found += (_with_passed_over(replica.scraped.prometheus, firing) for firing in own)
+                found += (_with_missed_receivers(replica.scraped.prometheus, firing) for firing in own)
         return _merged(found)
 
     def tried(self, others: Mapping[Rule, Rule]) -> list[Firing]:
@@ -122,14 +123,12 @@ class Watch:
                 yield Firing(positions[one.rule], one.labels, one.value, *times_s, one.is_cut_off, sent.get(one, ()))
 
 
-def _with_passed_over(prometheus: Prometheus, firing: Firing) -> Firing:
-    """*firing* with the receivers whose routes match it, and that lose it to a child route."""
-    routings = (one.routing for one in prometheus.alertmanagers if one.routing)
-    parents = (pair for one in routings for pair in passed_over(one, sent_labels(prometheus, firing.labels)).items())
-    more = (
-        Delivery(receiver=parent, notified_ms=None, why_not=f"the child route to {child} takes it from its parent")
-        for parent, child in parents
-    )
+def _with_missed_receivers(prometheus: Prometheus, firing: Firing) -> Firing:
+    """*firing* with the receivers that it seems meant for, and that its routes pass by."""
+    labels = dict(sent_labels(prometheus, firing.labels))
+    routings = (one.routing for one in prometheus.alertmanagers if one.routing and labels)
+    missed = (pair for one in routings for pair in missed_receivers(one, labels).items())
+    more = (Delivery(receiver=receiver, notified_ms=None, why_not=why) for receiver, why in missed)
     return firing._replace(deliveries=(*firing.deliveries, *more))
 
 

@@ -13,6 +13,7 @@ from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
+from gxsim.model.alert_verdicts import ALWAYS, MISSES, PENDING, WITHOUT_NEED
 from gxsim.model.expectation import MEASURES, NEVER, Expectation
 from gxsim.model.notes import UNKNOWN
 from gxsim.observe.causes import REFUSERS
@@ -25,7 +26,6 @@ from gxsim.units import human_duration, listed
 
 Tables = Mapping[str, Table]
 Span = tuple[float, float]
-MISSING = ("error", "still pending", "for too long", "Prometheus away")  # why a rule misses a failure that is its own
 NOTHING_SENT = "no such request was sent; users with a rate above 0 in the Model give it"
 
 
@@ -508,7 +508,7 @@ AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence
 def _fires(tables: Tables, expectation: Expectation) -> float:
     """An alert that fires while nothing fails is no news of a failure, and yet it is not one that never fires."""
     rules, is_upper_bound = _matching(tables["alert_rules"], "alert", expectation), _is_upper_bound(expectation)
-    if not is_upper_bound and any(row["verdict"] in ("without need", "always") for row in rules):
+    if not is_upper_bound and any(row["verdict"] in (WITHOUT_NEED, ALWAYS) for row in rules):
         return 0.0
     alerts, silent = (
         [row for row in tables[name].rows() if fnmatchcase(row["alert"], expectation.argument) and row["failure"]]
@@ -518,7 +518,7 @@ def _fires(tables: Tables, expectation: Expectation) -> float:
         raise NotKnown(f"{unknown[0]['alert']} reads what is {unknown[0]['why']}")
     if not is_upper_bound:
         return _soonest_s(alerts, "fires_after_s", silent)
-    missed_s = {row["from_s"] for row in silent if row["cause"] in MISSING} - {row["from_s"] for row in alerts}
+    missed_s = {row["from_s"] for row in silent if row["cause"] in MISSES} - {row["from_s"] for row in alerts}
     return math.inf if missed_s else _longest_delay_s(alerts, "fires_after_s")
 
 
@@ -531,7 +531,7 @@ def _notified(tables: Tables, expectation: Expectation) -> float:
     rows = [row for row in alerts if fnmatchcase(row["receiver"], expectation.argument)]
     if not _is_upper_bound(expectation):
         return _soonest_s(rows, "notified_after_s", silent)
-    missed_s = {row["from_s"] for row in silent if row["cause"] in MISSING}
+    missed_s = {row["from_s"] for row in silent if row["cause"] in MISSES}
     unsent = (row for row in tables["alert_failures"].rows() if row["notified_after_s"] is None)
     if any(row["alerts"] or row["services"] or row["from_s"] in missed_s for row in unsent):
         return math.inf
@@ -541,7 +541,7 @@ def _notified(tables: Tables, expectation: Expectation) -> float:
 def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterable[Mapping[str, Any]]) -> float:
     """The least time in *column*; NotKnown where there is none and one of the *silent* rules is about to fire."""
     soonest_s = min((row[column] for row in alerts if row[column] is not None), default=math.inf)
-    if math.isinf(soonest_s) and (pending := [row["alert"] for row in silent if row["cause"] == "still pending"]):
+    if math.isinf(soonest_s) and (pending := [row["alert"] for row in silent if row["cause"] == PENDING]):
         raise NotKnown(f"{pending[0]} is still pending at the end of the run; a longer horizon tells")
     return float(soonest_s)
 

@@ -11,9 +11,8 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.expectation import OF_ALERTS
 from gxsim.model.limits import TIMES, at_most
-from gxsim.model.notes import ASSUMED, Note
 from gxsim.monitoring.alert_tables import alert_tables
-from gxsim.monitoring.outcomes import MOST_EXPLAINED, Outcome
+from gxsim.monitoring.outcomes import Outcome
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.expectations import Verdict, judge
 from gxsim.observe.scope import scope_of
@@ -85,13 +84,9 @@ def alerts(
             outcomes = runs.outcomes(runs.run(case.scenario.faults)) if case.scenario.faults else []
             tables: dict[str, Any] = by_name(*alert_tables(runs.calm, outcomes))
         verdicts = judge(case.scenario.expect, tables, measures=OF_ALERTS)
-    reason = f"why they are silent is looked into for the first {MOST_EXPLAINED} failures"
-    notes = [Note(category=ASSUMED, subject="silent rules", reason=reason, first=True)] * (
-        len(outcomes) > MOST_EXPLAINED
-    )
     return Alerting(
         **tables,
-        beginning=_beginning(runs).with_notes(notes),
+        beginning=_beginning(runs),
         case=case,
         horizon_s=runs.horizon_s,
         verdicts=verdicts,

@@ -5,8 +5,18 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import Any
 
-from gxsim.monitoring.alert_tables import ALWAYS, FIRES, NEVER, UNKNOWN, VERDICTS, WITHOUT_NEED
-from gxsim.monitoring.silence import ERROR, FOR_TOO_LONG, PENDING, SERIES_ENDS
+from gxsim.model.alert_verdicts import (
+    ALWAYS,
+    ERROR,
+    FIRES,
+    FOR_TOO_LONG,
+    NEVER,
+    PENDING,
+    SERIES_ENDS,
+    UNKNOWN,
+    VERDICTS,
+    WITHOUT_NEED,
+)
 from gxsim.plan.alerts import Alerting
 from gxsim.report.advice_text import AdviceList
 from gxsim.report.words import counted, duration, listed
@@ -51,6 +61,8 @@ def lines(answer: Alerting) -> Iterator[str]:
     else:
         yield from _at_most((_of_one(answer, one) for one in failures if failures[1:]), "failure")
         yield from _at_most(_silent(answer), "silent rule")
+        late = (f"{row['alert']} fires late: {row['why_late']}." for row in answer.alerts.rows() if row["why_late"])
+        yield from _at_most(late, "late alert")
     yield from _at_most(_not_notified(answer), "alert that is not sent")
     yield from _at_most(_late(answer), "late notification") if not answer.kinds else ()
     if outlasting := list(dict.fromkeys(row["alert"] for row in answer.alerts.rows() if row["outlasts"])):

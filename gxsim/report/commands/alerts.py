@@ -1,9 +1,11 @@
 """What ``alerts`` shows."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
+from gxsim.model.alert_verdicts import FIRES, NEVER, VERDICTS, WITHOUT_NEED
 from gxsim.model.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_LOSS, ABOUT_OUTAGES
-from gxsim.monitoring.alert_tables import ALERTS, FAILURES, FIRES, NEVER, RULES, SILENT, VERDICTS, WITHOUT_NEED
+from gxsim.monitoring.alert_tables import ALERTS, FAILURES, RULES, SILENT
+from gxsim.monitoring.outcomes import MOST_EXPLAINED
 from gxsim.plan import standard_failures as standard
 from gxsim.plan.alerts import Alerting
 from gxsim.report.alert_words import Row, corrections, lines, sentences
@@ -13,6 +15,7 @@ from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.junit import Check
 from gxsim.report.words import counted, duration, listed
 
+Choice = Callable[..., float | None]  # min or max
 MOST_RULES = 20  # that are all shown without -v
 MOST_COLUMNS = 8  # of the matrix, one for each alert
 TONES: dict[str, Tone] = {FIRES: "good", WITHOUT_NEED: "bad", NEVER: "warn"}
@@ -67,6 +70,11 @@ def _closing(answer: Alerting) -> Iterator[str]:
         return
     if not len(answer.alert_failures):
         yield "--matrix plays the standard failures: each node, zone, workload and part of the control plane."
+    if len(answer.alert_failures) > MOST_EXPLAINED:
+        yield (
+            f"After the first {MOST_EXPLAINED} failures a silent rule is named only if it misses one by an error, "
+            "by its for, or as Prometheus is away."
+        )
     if others := len(answer.case.scenario.expect) - len(answer.verdicts):
         yield f"Not judged: {counted(others, 'expectation')} on other things than alerts; gxsim run judges all."
 
@@ -75,8 +83,8 @@ def _first_of(names: Sequence[str]) -> str:
     return names[0] + f" and {len(names) - 1} more" * bool(names[1:])
 
 
-def _latest(rows: Sequence[Row], column: str) -> str:
-    return duration(max((one[column] for one in rows if one[column] is not None), default=None))
+def _at(choose: Choice, rows: Sequence[Row], column: str) -> str:
+    return duration(choose((one[column] for one in rows if one[column] is not None), default=None))
 
 
 def _span(values_s: Sequence[float | None]) -> str:
@@ -85,9 +93,9 @@ def _span(values_s: Sequence[float | None]) -> str:
     return "–".join(dict.fromkeys(map(duration, known[:1] + known[-1:]))) or "–"
 
 
-def _notified(rows: Sequence[Row]) -> Cell:
+def _notified(choose: Choice, rows: Sequence[Row]) -> Cell:
     if any(one["notified_after_s"] is not None for one in rows):
-        return Cell(_latest(rows, "notified_after_s"))
+        return Cell(_at(choose, rows, "notified_after_s"))
     is_unknown = rows[0]["is_unknown"] if "is_unknown" in rows[0] else rows[0]["notifications"] is None
     return Cell("unknown", "warn") if is_unknown else Cell("never", "bad")
 
@@ -103,10 +111,10 @@ def _alerts_grid(answer: Alerting, *, verbose: bool) -> Grid:
             own[0]["failure"] or Cell("none", "warn"),
             own[0]["alert"],
             _first_of([*filter(None, dict.fromkeys(one["subject"] for one in own))] or ["–"]),
-            _latest(own, "fires_after_s"),
+            _at(min, own, "fires_after_s"),
             own[0]["receiver"] or "–",
-            _notified(own),
-            "lasts" if any(one["ends_after_s"] is None for one in own) else _latest(own, "ends_after_s"),
+            _notified(min, own),
+            "lasts" if any(one["ends_after_s"] is None for one in own) else _at(max, own, "ends_after_s"),
         )
         for own in alike.values()
     )
@@ -115,7 +123,7 @@ def _alerts_grid(answer: Alerting, *, verbose: bool) -> Grid:
     return Grid(
         name=ALERTS.name,
         title="Alerts",
-        legend="Times count from the beginning of the failure; a row of several alerts has the latest.",
+        legend="Times count from the beginning of the failure; a row has its first alert, and its last end.",
         columns=headings(ALERTS, *names[first:]),
         rows=tuple(cells[first:] for cells in rows),
     )
@@ -140,7 +148,7 @@ def _matrix_grid(answer: Alerting, *, verbose: bool) -> Grid:
         if len(names) <= MOST_COLUMNS:
             return [duration(latest_s(own, name)) for name in names]
         first = own[0]["alerts"][0] if own[0]["alerts"] else "–"
-        return [first, _latest(own, "fires_after_s")]
+        return [first, _at(max, own, "fires_after_s")]
 
     def outage(own: Sequence[Row]) -> Cell:
         return Cell(str(max(len(one["services"]) for one in own)), "bad" if own[0]["services"] else "quiet")
@@ -150,7 +158,7 @@ def _matrix_grid(answer: Alerting, *, verbose: bool) -> Grid:
             _first_of([one["failure"] for one in own]),
             outage(own),
             *fires(own),
-            _notified(own) if own[0]["alerts"] else "–",
+            _notified(max, own) if own[0]["alerts"] else "–",
         )
         for own in sorted(alike.values(), key=lambda own: standard.KINDS.index(answer.kinds[own[0]["failure"]]))
     )

@@ -1,0 +1,16 @@
+"""The words of the tables of ``gxsim alerts``: the verdicts on a rule, and the causes of its silence."""
+
+VERDICTS = FIRES, WITHOUT_NEED, NEVER, UNKNOWN, ALWAYS = "fires", "without need", "never", "unknown", "always"
+# From the cause that is nearest to firing to the farthest
+CAUSES = ERROR, PENDING, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, PROMETHEUS_AWAY, FIRING = (
+    "error",
+    "still pending",
+    "for too long",
+    "value",
+    "series ends",
+    "no match",
+    "no series",
+    "Prometheus away",
+    "fires already",
+)
+MISSES = (ERROR, PENDING, FOR_TOO_LONG, PROMETHEUS_AWAY)  # causes by which a rule misses a failure that is its own
