@@ -210,7 +210,18 @@ def test_an_alert_that_fires_late_has_the_reason(scenario, faults, why):
 def test_a_wait_begins_anew_with_the_labels_of_a_new_exporter(scenario):
     faults = scale("db"), fail("postgres-exporter", action="pod-kill", at="13m")
     alert = only(gxsim.alerts(scenario([rule("pg_up == 0", "5m")], *faults)).alerts)
+    assert alert["failure"] == "scaling of shop/db"
     assert "from a new target, with another instance, so that for: 5m begins anew" in alert["why_late"]
+
+
+@pytest.mark.parametrize(
+    ("expr", "second"),
+    [('up{job="cart"} == 0', [scale("cart")]), (NO_REPLICA, [fail("search"), fail("", selector=STATE_METRICS)])],
+)
+def test_a_rule_misses_a_failure_in_which_its_series_end(scenario, expr, second):
+    faults = fail("cart", duration="5m"), *({**fault, "at": "40m"} for fault in second)
+    assert gxsim.alerts(scenario([rule(expr)], faults[0], expect=["fires(Own) <= 5m"])).passed
+    assert not gxsim.alerts(scenario([rule(expr)], *faults, expect=["fires(Own) <= 5m"])).passed
 
 
 def test_a_watchdog_is_named_that_falls_silent_with_its_prometheus(scenario):
@@ -260,6 +271,8 @@ def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
         ("node_load1 > 4", "never", "scrapes no node-exporter"),
         ("shop_orders_waiting > 10", "unknown", "not simulated: the metric shop_orders_waiting"),
         ("kube_deployment_status_replica_available == 0", "unknown", "meant to be kube_deployment_status_replicas_av"),
+        ("(sum(rate(shop_orders_total[5m])) or vector(0)) < 1", "unknown", "the metric shop_orders_total"),
+        ('shop_orders_waiting > 10 or up{job="cart"} == 1', "without need", "all the time"),
         ("absent(shop_orders_waiting)", "unknown", "not simulated: the metric shop_orders_waiting"),
         ('rate(http_requests_total{job="cart"}[5m]) == 0', "unknown", "http_requests_total of the job cart"),
         ("time() - kube_pod_created > 1e5", "without need", "all the time"),

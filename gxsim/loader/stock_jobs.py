@@ -145,14 +145,14 @@ def _of_kubelet(path: str) -> ScrapeConfig:
 
 
 def _of_pods(name: str, programs: Sequence[Program], port: int) -> list[ScrapeConfig]:
-    """A job for the pods of each of *programs*, which are scraped at *port*."""
+    """A job for the pods of each of *programs*, which a ServiceMonitor has scraped at *port*."""
     address = Relabeling(
         source_labels=(f"{META}pod_ip",), regex="(.+)", target_label="__address__", replacement=f"$1:{port}"
     )
     return [
         _job(
             name,
-            Discovery(role="pod", namespaces=(program.workload.namespace,)),
+            Discovery(role="pod", namespaces=(program.workload.namespace,), as_endpoints=True),
             keep(
                 f"{META}pod_name", re.escape(program.workload.name) + _NAME_OF_POD.get(program.workload.kind, "-[^-]+")
             ),

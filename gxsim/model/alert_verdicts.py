@@ -13,4 +13,5 @@ CAUSES = ERROR, PENDING, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, 
     "Prometheus away",
     "fires already",
 )
-MISSES = (ERROR, PENDING, FOR_TOO_LONG, PROMETHEUS_AWAY)  # causes by which a rule misses a failure that is its own
+# A rule that is silent for one of these misses the failure; with another cause it sees that all is well
+MISSES = (ERROR, PENDING, FOR_TOO_LONG, SERIES_ENDS, PROMETHEUS_AWAY)

@@ -51,6 +51,7 @@ class Discovery:
     The role ``process`` is gxsim's own, for a *process* such as the kubelet whose pods or endpoints the input lacks.
     Its targets are where that process runs, with ``__address__``, ``__meta_kubernetes_node_name`` and *labels*;
     with *targets* they are pods of these names, which always run. *with_node* is ``attach_metadata.node``.
+    Pods that are discovered *as_endpoints* are dropped once they terminate, as the Endpoints of a Service drop them.
     """
 
     role: str
@@ -59,6 +60,7 @@ class Discovery:
     labels: Mapping[str, str] = field(default_factory=dict)
     process: str = ""
     with_node: bool = False
+    as_endpoints: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

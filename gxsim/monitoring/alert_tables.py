@@ -5,7 +5,18 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from gxsim.model.alert_verdicts import ALWAYS, CAUSES, FIRES, NEVER, PROMETHEUS_AWAY, SERIES_ENDS, UNKNOWN, WITHOUT_NEED
+from gxsim.model.alert_verdicts import (
+    ALWAYS,
+    CAUSES,
+    FIRES,
+    NEVER,
+    NO_MATCH,
+    PROMETHEUS_AWAY,
+    SERIES_ENDS,
+    UNKNOWN,
+    VALUE,
+    WITHOUT_NEED,
+)
 from gxsim.model.labels import labels_text
 from gxsim.monitoring.delivery import Delivery
 from gxsim.monitoring.known_metrics import scraped_selectors
@@ -291,4 +302,6 @@ def _why_never(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: b
     is_by_loss = all(one.cause in (SERIES_ENDS, PROMETHEUS_AWAY) for one in silences)
     if (not silences or (is_matrix and is_by_loss and not is_explained)) and (without := calm.silence(at)):
         silences = [without]
+    if any(one.cause == NO_MATCH for one in silences):  # then the value is reached in some failure, and does not help
+        silences = [one for one in silences if one.cause != VALUE]
     return min(silences, key=lambda one: one.rank).why if silences else "its Prometheus has no pod that runs"

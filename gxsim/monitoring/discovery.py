@@ -79,7 +79,14 @@ def discovered(run: Run, discovery: Discovery) -> Iterator[Group]:
         groups = run.once(ROLES[discovery.role])
     for namespace, group in groups:
         if not namespace or not discovery.namespaces or namespace in discovery.namespaces:
-            yield group._replace(targets=partial(_with_nodes, run, group)) if discovery.with_node else group
+            own = group._replace(targets=partial(_until_deleted, run, group)) if discovery.as_endpoints else group
+            yield own._replace(targets=partial(_with_nodes, run, own)) if discovery.with_node else own
+
+
+def _until_deleted(run: Run, group: Group) -> Iterator[Discovered]:
+    """The targets of *group*, which are pods, while these do not terminate."""
+    for target in group.targets():
+        yield target._replace(listed=all_of(target.listed, run.column_in("pod_terminating", target.pod, 0)))
 
 
 def _with_nodes(run: Run, group: Group) -> Iterator[Discovered]:

@@ -1,6 +1,8 @@
 """What gxsim knows of the metrics that a rule reads, and what their values rest on."""
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
 from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from typing import NamedTuple
@@ -11,7 +13,7 @@ from gxsim.monitoring.exporter import Exporter
 from gxsim.monitoring.registry import EXPORTERS
 from gxsim.monitoring.scraped import Target
 from gxsim.monitoring.watch import Replica
-from gxsim.promql.syntax import Selector, parse, selectors
+from gxsim.promql.syntax import COMPARISONS, Binary, Call, Expression, Selector, children, parse, selectors, walk
 from gxsim.promql.vectors import QueryError
 
 OF_PROMETHEUS = ("up", "ALERTS", "ALERTS_FOR_STATE")  # it writes these itself
@@ -28,20 +30,42 @@ class Assumption(NamedTuple):
     reason: str
 
 
+def _expressions(replica: Replica, rule: Rule) -> Iterator[Expression]:
+    """The expression of *rule*, then those of the recording rules that it reads."""
+    rules = [rule]
+    for one in rules:
+        with suppress(QueryError):
+            yield (expression := parse(one.expr))
+            for selector in selectors(expression):
+                rules += (other for other in replica.recording_rules.get(selector.name, ()) if other not in rules)
+
+
 def scraped_selectors(replica: Replica, rule: Rule) -> list[Selector]:
     """The selectors of *rule*, with those of the recording rules that it reads in place of theirs."""
-    found, rules = dict[Selector, None](), [rule]
-    for one in rules:
-        try:
-            own = selectors(parse(one.expr))
-        except QueryError:
-            continue
-        for selector in own:
-            if recording := replica.recording_rules.get(selector.name):
-                rules += (other for other in recording if other not in rules)
-            else:
-                found[selector] = None
-    return list(found)
+    every = (selector for expression in _expressions(replica, rule) for selector in selectors(expression))
+    return list(dict.fromkeys(selector for selector in every if selector.name not in replica.recording_rules))
+
+
+def fires_for_absence(replica: Replica, rule: Rule) -> bool:
+    """Whether *rule* may fire only because series are missing that are not simulated."""
+
+    def is_unknown(part: Expression) -> bool:
+        return bool(why_unknown(replica, replace(rule, expr=str(part))))
+
+    def stands_in(part: Expression) -> bool:
+        if isinstance(part, Call):
+            return part.function in ("absent", "absent_over_time", "scalar") and is_unknown(part)
+        if isinstance(part, Binary) and part.operator == "unless":
+            return is_unknown(part.right)
+        is_default = isinstance(part, Binary) and part.operator == "or" and not _filters(part.right)
+        return is_default and is_unknown(children(part)[0])
+
+    return any(stands_in(part) for whole in _expressions(replica, rule) for part in walk(whole))
+
+
+def _filters(part: Expression) -> bool:
+    """Whether *part* is a condition of its own."""
+    return isinstance(part, Binary) and part.operator in (*COMPARISONS, "and")
 
 
 def why_unknown(replica: Replica, rule: Rule) -> str:

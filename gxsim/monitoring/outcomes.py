@@ -9,17 +9,18 @@ import numpy as np
 
 from gxsim.model.alert_rules import Rule
 from gxsim.model.alert_verdicts import FIRING, PROMETHEUS_AWAY, VALUE
+from gxsim.model.expectation import OF_ALERTS
 from gxsim.model.labels import Labels
 from gxsim.monitoring.corrections import Correction, correction_of
 from gxsim.monitoring.failures import Failure, Usual, cause_of, failures_of
-from gxsim.monitoring.known_metrics import scraped_selectors, why_unknown
-from gxsim.monitoring.lateness import why_late
-from gxsim.monitoring.silence import Silence, may_miss, why_silent
+from gxsim.monitoring.known_metrics import fires_for_absence, scraped_selectors, why_unknown
+from gxsim.monitoring.lateness import first_pending_s, why_late
+from gxsim.monitoring.silence import Silence, why_silent
 from gxsim.monitoring.watch import Firing, Replica, Watch
-from gxsim.promql.syntax import Binary, Call, Selector, parse, walk
+from gxsim.promql.syntax import Selector
 from gxsim.promql.vectors import QueryError
 
-MOST_EXPLAINED = 50  # failures of one run for which all silent rules are looked into
+MOST_EXPLAINED = 50  # failures of one run for which silent rules are looked into, unless an expectation needs them all
 COMPARED = 16  # times of a failure at which series are held against those without it
 SHORTEST_S = 120.0  # of a failure as it is looked at: it takes a scrape and an evaluation to show
 
@@ -31,7 +32,7 @@ class Outcome(NamedTuple):
 
     *corrected_s* is when the correction of a rule first fires for it. Rules are positions in ``alerting_rules``.
     *late* says of some rules why they fire late. *away* says that no Prometheus runs for most of it. Unless it
-    *is_explained*, *silences* has only the rules that miss it by an error, by their ``for`` or as Prometheus is away.
+    *is_explained*, its silent rules were not looked into.
     """
 
     failure: Failure
@@ -39,7 +40,7 @@ class Outcome(NamedTuple):
     silences: Mapping[int, Silence]
     corrected_s: Mapping[int, float]
     late: Mapping[int, str]
-    is_explained: bool
+    is_explained: bool = False
     away: str = ""
 
 
@@ -60,8 +61,8 @@ class Calm:
     @cached_property
     def firings(self) -> list[Firing]:
         """The alerts that fire while nothing fails, but for those that only miss series which are not simulated."""
-        firing = {one.rule for one in self.watch.firings}
-        missing = {at for at in firing & self.unknown.keys() if _fires_for_absence(self.watch.rules[at])}
+        unknown = {one.rule for one in self.watch.firings} & self.unknown.keys()
+        missing = {at for at in unknown if fires_for_absence(self._replicas[at], self.watch.rules[at])}
         return [one for one in self.watch.firings if one.rule not in missing]
 
     @cached_property
@@ -85,12 +86,13 @@ class Calm:
         failures = failures_of(watch.run)
         fired = _by_cause(watch, watch.firings, failures, self._usual[0])
         corrected = _by_cause(watch, watch.tried(self._corrected_rules), failures, self._usual[1])
+        is_judged = any(expectation.measure in OF_ALERTS for expectation in watch.run.case.scenario.expect)
         outcomes = []
         for position, (failure, own, others) in enumerate(zip(failures, fired, corrected, strict=True)):
             corrected_s = {firing.rule: firing.firing_s for firing in reversed(others)}
             late = _late(watch, own, failure)
-            outcome = Outcome(failure, tuple(own), {}, corrected_s, late, is_explained=position < MOST_EXPLAINED)
-            outcomes.append(self._with_silences(watch, outcome))
+            outcome = Outcome(failure, tuple(own), {}, corrected_s, late)
+            outcomes.append(self._explained(watch, outcome) if is_judged or position < MOST_EXPLAINED else outcome)
         return outcomes
 
     @cached_property
@@ -101,7 +103,7 @@ class Calm:
     def _usual(self) -> tuple[Usual, Usual]:
         return Usual(self.watch, self.watch.firings), Usual(self.watch, self.corrected_firings)
 
-    def _with_silences(self, watch: Watch, outcome: Outcome) -> Outcome:
+    def _explained(self, watch: Watch, outcome: Outcome) -> Outcome:
         failure, horizon_s = outcome.failure, watch.run.timeline.horizon_s
         span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + SHORTEST_S))
         firing = {one.rule for one in watch.firings if one.firing_s < span_s[1] and span_s[0] < one.ended_s}
@@ -110,8 +112,6 @@ class Calm:
         for at in sorted(others) if span_s[0] < span_s[1] else ():
             rule = watch.rules[at]
             replicas = watch.replicas_of(rule)
-            if not (outcome.is_explained or any(may_miss(one, rule, *span_s) for one in replicas)):
-                continue
             if not (at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas)):
                 continue
             if at in firing:
@@ -122,7 +122,7 @@ class Calm:
                 silences[at] = found._replace(why=self.corrections[at].problem, distance=0.0) if is_corrected else found
         aways = [one.why for one in silences.values() if one.cause == PROMETHEUS_AWAY]
         is_away = {one.cause for one in silences.values()} - {FIRING} == {PROMETHEUS_AWAY}
-        return outcome._replace(silences=silences, away=aways[0] if is_away else "")
+        return outcome._replace(silences=silences, is_explained=True, away=aways[0] if is_away else "")
 
     def _differs(
         self, rule: int, replica: Replica, span_s: tuple[float, float], samples: Callable[..., Samples]
@@ -131,15 +131,6 @@ class Calm:
         calm = self._replicas[rule]
         own = scraped_selectors(calm, self.watch.rules[rule])
         return any(samples(replica, one, *span_s) != self._samples(calm, one, *span_s) for one in own)
-
-
-def _fires_for_absence(rule: Rule) -> bool:
-    """Whether a series that is missing can make *rule* fire."""
-    return any(
-        (isinstance(one, Call) and one.function.startswith("absent"))
-        or (isinstance(one, Binary) and one.operator == "unless")
-        for one in walk(parse(rule.expr))
-    )
 
 
 def _late(watch: Watch, firings: Sequence[Firing], failure: Failure) -> dict[int, str]:
@@ -163,6 +154,9 @@ def _samples(replica: Replica, selector: Selector, from_s: float, to_s: float) -
 def _by_cause(watch: Watch, firings: Sequence[Firing], failures: Sequence[Failure], usual: Usual) -> list[list[Firing]]:
     by_cause: list[list[Firing]] = [[] for _ in failures]
     for firing in firings:
-        if not usual.has(watch.run, firing) and (cause := cause_of(firing, failures)) is not None:
-            by_cause[cause].append(firing)
+        if not usual.has(watch.run, firing):
+            rule = watch.rules[firing.rule]
+            first = firing._replace(pending_s=first_pending_s(watch.replicas_of(rule), rule, firing))
+            if (cause := cause_of(first, failures)) is not None:
+                by_cause[cause].append(firing)
     return by_cause

@@ -23,6 +23,7 @@ from gxsim.model.alert_verdicts import (
 from gxsim.model.labels import NAME, Labels
 from gxsim.monitoring.activation import Activation
 from gxsim.monitoring.known_metrics import exporters_of, is_exposed, scraped_selectors, targets_of
+from gxsim.monitoring.signals import any_of
 from gxsim.monitoring.watch import Replica
 from gxsim.promql.series import Bools, Ints
 from gxsim.promql.syntax import COMPARISONS, Binary, Call, Expression, Range, Selector, Subquery, children, parse
@@ -66,12 +67,6 @@ def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Sile
         return Silence(ERROR, f"Prometheus cannot evaluate it: {error}")
 
 
-def may_miss(replica: Replica, rule: Rule, from_s: float, to_s: float) -> bool:
-    """Whether *rule* fails, is only pending, or lacks its Prometheus between these times; no series is read."""
-    is_away = not any(start_s <= from_s and to_s <= end_s for start_s, end_s in replica.scraped.lives_s)
-    return is_away or rule in replica.evaluated.errors or bool(_only_pending(replica, rule, from_s, to_s))
-
-
 def waits_for_0(operator: str, bound: float) -> bool:
     """Whether a comparison of something that is 1 or more while all is well holds once it is 0."""
     return (operator, bound) in (("==", 0), ("<=", 0), ("<", 1), ("!=", 1))
@@ -97,8 +92,11 @@ def _runs(replica: Replica, times_s: np.ndarray) -> Bools:
 
 def _away(replica: Replica, from_s: float, to_s: float) -> Silence:
     running_s = sum(max(0.0, min(end_s, to_s) - max(start_s, from_s)) for start_s, end_s in replica.scraped.lives_s)
-    away_s = to_s - from_s - running_s
-    return Silence(PROMETHEUS_AWAY, f"Prometheus {replica.scraped.name} does not run for {human_duration(away_s)}")
+    keys = {replica.run.state.pod_key(pod) for pod in replica.scraped.pods}
+    events = (one for one in replica.run.timeline.events if one.reason == "Preempted" and from_s <= one.time_s < to_s)
+    how = "is preempted and " * any(event.name in keys for event in events)
+    away = human_duration(to_s - from_s - running_s)
+    return Silence(PROMETHEUS_AWAY, f"Prometheus {replica.scraped.name} {how}does not run for {away}")
 
 
 def _why_not_long_enough(look: "_Look", rule: Rule, pending: Sequence[Activation]) -> Silence:
@@ -174,6 +172,8 @@ class _Look:
         name, store = selector.name, self.replica.scraped.store
         if self._evaluate(selector, with_beginning=True).present.any():
             return _ends(selector)
+        if name != "up" and self._is_unanswered(selector):
+            return Silence(SERIES_ENDS, f"no target with {name} answers")
         if series := store.named(name):
             return _why_not_selected(selector, [dict(one.labels) for one in series])
         for rule in (rule for rule in self.replica.recording_rules.get(name, ()) if rule not in self._entered):
@@ -183,6 +183,12 @@ class _Look:
         if (exporters := exporters_of(name)) and not is_exposed(self.replica, name):
             return Silence(NO_SERIES, f"no series: Prometheus scrapes no {exporters[0].name}, which has {name}")
         return Silence(NO_SERIES, f"no series of {_short(selector)}")
+
+    def _is_unanswered(self, selector: Selector) -> bool:
+        """Whether the targets that have the series of *selector* answer at some time, and mostly not at these."""
+        up = any_of(*(target.up for target in targets_of(self.replica, selector)))
+        times_s = [*map(self.replica.run.time_s, self._times_ms.tolist())]
+        return not up.is_never and bool(up.at(times_s).mean() < 0.5)
 
     def _why_no_result(self, part: Binary) -> Silence:
         if part.operator == "unless":

@@ -518,8 +518,13 @@ def _fires(tables: Tables, expectation: Expectation) -> float:
         raise NotKnown(f"{unknown[0]['alert']} reads what is {unknown[0]['why']}")
     if not is_upper_bound:
         return _soonest_s(alerts, "fires_after_s", silent)
-    missed_s = {row["from_s"] for row in silent if row["cause"] in MISSES} - {row["from_s"] for row in alerts}
-    return math.inf if missed_s else _longest_delay_s(alerts, "fires_after_s")
+    is_missed = _missed_s(silent) - {row["from_s"] for row in alerts}
+    return math.inf if is_missed else _longest_delay_s(alerts, "fires_after_s")
+
+
+def _missed_s(silent: Iterable[Mapping[str, Any]]) -> set[float]:
+    """The beginnings of the failures that one of the *silent* rules misses, or fires for once it is corrected."""
+    return {row["from_s"] for row in silent if row["cause"] in MISSES or row["corrected_after_s"] is not None}
 
 
 def _notified(tables: Tables, expectation: Expectation) -> float:
@@ -531,7 +536,7 @@ def _notified(tables: Tables, expectation: Expectation) -> float:
     rows = [row for row in alerts if fnmatchcase(row["receiver"], expectation.argument)]
     if not _is_upper_bound(expectation):
         return _soonest_s(rows, "notified_after_s", silent)
-    missed_s = {row["from_s"] for row in silent if row["cause"] in MISSES}
+    missed_s = _missed_s(silent)
     unsent = (row for row in tables["alert_failures"].rows() if row["notified_after_s"] is None)
     if any(row["alerts"] or row["services"] or row["from_s"] in missed_s for row in unsent):
         return math.inf

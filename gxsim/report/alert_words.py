@@ -46,6 +46,8 @@ def sentences(answer: Alerting) -> Iterator[str]:
         yield _of_one(answer, failures[0])
     if answer.kinds:
         yield _of_rules(answer)
+        if expected := len(answer.case.scenario.expect):
+            yield f"Not judged: {counted(expected, 'expectation')} of the Scenario, whose faults are not played."
     if failed := [one for one in answer.verdicts if not one.holds]:
         texts = [f"{one.expectation.text} ({one.why_unknown or f'it is {one.observed_text}'})" for one in failed]
         yield f"{len(failed)} of {counted(len(answer.verdicts), 'expectation')} failed: {listed(texts)}."
@@ -158,8 +160,10 @@ def _worth_a_line(answer: Alerting) -> Iterator[Row]:
 
 
 def _silent(answer: Alerting) -> Iterator[str]:
-    never = set(_names(answer, NEVER))
-    for row in _worth_a_line(answer):
+    """Of several rules with one name, none is named while another fires."""
+    never = set(_names(answer, NEVER)).difference(answer.alerts.columns["alert"])
+    fired = {(row["from_s"], row["alert"]) for row in answer.alerts.rows() if row["failure"]}
+    for row in (row for row in _worth_a_line(answer) if (row["from_s"], row["alert"]) not in fired):
         how = "never fires" if row["alert"] in never else f"stays silent for the {row['failure']}"
         yield f"{row['alert']} {how}: {row['why']}."
 

@@ -70,11 +70,8 @@ def _closing(answer: Alerting) -> Iterator[str]:
         return
     if not len(answer.alert_failures):
         yield "--matrix plays the standard failures: each node, zone, workload and part of the control plane."
-    if len(answer.alert_failures) > MOST_EXPLAINED:
-        yield (
-            f"After the first {MOST_EXPLAINED} failures a silent rule is named only if it misses one by an error, "
-            "by its for, or as Prometheus is away."
-        )
+    if len(answer.alert_failures) > MOST_EXPLAINED and not answer.verdicts:
+        yield f"Silent rules are named for the first {MOST_EXPLAINED} failures; with an expectation on alerts, for all."
     if others := len(answer.case.scenario.expect) - len(answer.verdicts):
         yield f"Not judged: {counted(others, 'expectation')} on other things than alerts; gxsim run judges all."
 
