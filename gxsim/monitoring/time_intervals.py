@@ -2,12 +2,16 @@
 
 from calendar import monthrange
 from collections.abc import Iterable, Iterator
-from datetime import datetime
+from datetime import UTC, datetime
 from itertools import pairwise
 from zoneinfo import ZoneInfo
 
+from gxsim.loader.case import Case
 from gxsim.model.alertmanager import Ranges, TimeInterval
+from gxsim.model.notes import ASSUMED, Note
+from gxsim.model.prometheus import Prometheus
 from gxsim.monitoring.spans import Spans, spans_of
+from gxsim.units import listed
 
 _MINUTE_MS = 60_000
 _QUARTER = 15  # minutes; time zones differ by whole quarters of an hour, and set their clocks between two
@@ -16,6 +20,17 @@ _QUARTER = 15  # minutes; time zones differ by whole quarters of an hour, and se
 def spans_in(intervals: Iterable[TimeInterval], begin_ms: int, end_ms: int) -> Spans:
     """When any of *intervals* holds, at least from *begin_ms* to *end_ms* since 1970."""
     return spans_of(span for interval in intervals for span in _spans(interval, begin_ms, end_ms))
+
+
+def notes_on_clock(case: Case, prometheuses: Iterable[Prometheus]) -> Iterator[Note]:
+    """The note that says when *case* begins, if a route goes by the clock and the scenario does not set that."""
+    routings = (one.routing for prometheus in prometheuses for one in prometheus.alertmanagers if one.routing)
+    routes = (route for routing in routings for route in routing.route.walk())
+    names = sorted({name for route in routes for name in (*route.mute_time_intervals, *route.active_time_intervals)})
+    if names and not (case.gives("date") and case.gives("clock")):
+        start = datetime.fromtimestamp(case.began_unix_s, UTC)
+        reason = f"the run begins on {start:%A, %Y-%m-%d %H:%M} UTC; date and clock of a Scenario set another time"
+        yield Note(category=ASSUMED, subject=f"time interval {listed(names, 3)}", reason=reason)
 
 
 def _spans(interval: TimeInterval, begin_ms: int, end_ms: int) -> Iterator[tuple[int, int]]:

@@ -13,6 +13,7 @@ from gxsim.model.prometheus import MonitoringSetup
 from gxsim.monitoring.known_metrics import assumptions_of
 from gxsim.monitoring.outcomes import Calm, Outcome
 from gxsim.monitoring.run import Run
+from gxsim.monitoring.time_intervals import notes_on_clock
 from gxsim.monitoring.watch import Watch, alerting_rules
 from gxsim.study.monitored import monitored_run
 from gxsim.study.play import Loss, Start
@@ -58,7 +59,8 @@ class AlertRuns:
     def notes(self) -> list[Note]:
         """What is assumed, unknown or without effect in the monitoring and in the series that its rules read."""
         of_scrapes = (note for replica in self.calm.watch.replicas for note in replica.scraped.notes)
-        return [*self.setup.notes, *of_scrapes, *self._notes_on_metrics()]
+        of_clock = notes_on_clock(self.start.case, self.setup.prometheuses)
+        return [*self.setup.notes, *of_scrapes, *of_clock, *self._notes_on_metrics()]
 
     def _notes_on_metrics(self) -> Iterator[Note]:
         watch, metrics = self.calm.watch, dict[str, dict[str, None]]()
