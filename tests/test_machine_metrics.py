@@ -145,6 +145,21 @@ def test_a_disk_fills_at_the_rate_of_the_fault_and_the_kubelet_counts_its_evicti
     assert values(run, OWN, "kubelet_evictions", [5, 25], eviction_signal="nodefs.available") == [np.nan, 1]
 
 
+@pytest.mark.parametrize(
+    ("signal", "filling", "pod", "kubelet"),
+    [
+        ("nodefs.inodesFree", {"percent": "30%", "inodes": "99%"}, {}, {"inodesFree": 0.05}),
+        ("imagefs.available", {"percent": "88%"}, {}, {"nodefsAvailable": 0.1, "imagefsAvailable": 0.15}),
+        ("emptydirfs.limit", {"size": "2Gi"}, {"volumes": [{"name": "tmp", "emptyDir": {"sizeLimit": "1Gi"}}]}, {}),
+    ],
+)
+def test_an_eviction_is_counted_under_the_signal_that_caused_it(played, signal, filling, pod, kubelet):
+    kind = ("PodChaos", "pod-disk-fill", OF_WEB) if pod else ("IOChaos", "disk-fill", ON_WORKER)
+    run = played(fault(*kind, rate="256Mi", **filling), objects=web(**pod), kubelet=kubelet)
+    evictions = exporter_of(run, OWN).metrics["kubelet_evictions"](run, OWN)
+    assert [one.labels for one in evictions] == [{"eviction_signal": signal}]
+
+
 def test_a_network_volume_has_grown_before_the_run_and_stops_at_its_size(played):
     spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "disk", "resources": {"requests": {"storage": "1Gi"}}}
     claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": spec}

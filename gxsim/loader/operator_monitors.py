@@ -209,6 +209,7 @@ class MonitorReader:
             params={} if monitor.kind == "Probe" else params_of(part["params"]),
             honor_labels=may_honor and part["honorLabels"].flag(),
             honor_timestamps=has_timestamps and part["honorTimestamps"].flag(default=True),
+            track_timestamps_staleness=part["trackTimestampsStaleness"].flag(),
             relabelings=(*first, *_relabelings(*(one["relabelings"] for one in classes), own)),
             metric_relabelings=_relabelings(*(one["metricRelabelings"] for one in (*classes, part))),
             source=part.source,

@@ -134,6 +134,7 @@ def _job(part: Part, defaults: ScrapeDefaults) -> ScrapeConfig:
         params=params_of(part["params"]),
         honor_labels=part["honor_labels"].flag(),
         honor_timestamps=part["honor_timestamps"].flag(default=True),
+        track_timestamps_staleness=part["track_timestamps_staleness"].flag(),
         relabelings=relabelings_of(part["relabel_configs"]),
         metric_relabelings=relabelings_of(part["metric_relabel_configs"]),
         source=part.source,

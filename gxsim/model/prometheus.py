@@ -76,6 +76,7 @@ class ScrapeConfig:
     params: Mapping[str, str] = field(default_factory=dict)
     honor_labels: bool = False
     honor_timestamps: bool = True
+    track_timestamps_staleness: bool = False
     relabelings: tuple[Relabeling, ...] = ()
     metric_relabelings: tuple[Relabeling, ...] = ()
     source: str = ""

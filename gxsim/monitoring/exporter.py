@@ -51,7 +51,7 @@ class Exporter:
     ``in_part`` says, by pattern too, which series and labels it has of a metric of which a real program has more. A
     rule that asks for others is not judged.
     ``assumptions`` says for a metric of *metrics*, by pattern too, what its values rest on that the input may not give.
-    With ``has_timestamps`` its samples carry their own times and get no staleness marker.
+    The samples of the metrics that match a pattern of ``with_timestamps`` carry their own times.
     """
 
     name: str
@@ -61,7 +61,11 @@ class Exporter:
     not_simulated: Mapping[str, str] = field(default_factory=dict)
     in_part: Mapping[str, str] = field(default_factory=dict)
     assumptions: Mapping[str, str] = field(default_factory=dict)
-    has_timestamps: bool = False
+    with_timestamps: tuple[str, ...] = ()
+
+    def has_timestamps(self, metric: str) -> bool:
+        """Whether the samples of *metric* carry their own times."""
+        return any(fnmatchcase(metric, pattern) for pattern in self.with_timestamps)
 
     def assumption(self, metric: str) -> str:
         """What the values of *metric* rest on; empty where that is the run alone."""

@@ -45,7 +45,7 @@ class _Page:
         return Scrapes(self._grid, windows_of(self._grid, self._succeeds, self.target.listed, self._lives_s))
 
     @cached_property
-    def with_own_times(self) -> Scrapes:
+    def without_markers(self) -> Scrapes:
         windows = windows_of(self._grid, self._succeeds, self.target.listed, self._lives_s)
         return Scrapes(self._grid, windows, marks_stale=False)
 
@@ -162,11 +162,11 @@ class _Scraper:
     def _read(self, source: _Source) -> Iterator[Series]:
         exporter, name, pages = source
         job, metric, version = pages[0].target.job, exporter.metrics[name], self._prometheus.version
-        has_own_times = exporter.has_timestamps and job.honor_timestamps
+        lacks_markers = exporter.has_timestamps(name) and job.honor_timestamps and not job.track_timestamps_staleness
         for page in filter(self._is_in_focus, pages):
             for exposed, signal in metric(self._run, page.endpoint):
                 labels = stored_labels(job, page.target.labels, name, tuple(exposed.items()), version)
-                scrapes = page.with_own_times if has_own_times else page.scrapes
+                scrapes = page.without_markers if lacks_markers else page.scrapes
                 if labels and (series := scrapes.series(labels, signal)):
                     yield series
 

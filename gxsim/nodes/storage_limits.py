@@ -25,6 +25,7 @@ class Limit(NamedTuple):
 
     most_bytes: float
     message: str
+    signal: str
 
 
 def limit_of(template: PodTemplate) -> Limit:
@@ -37,8 +38,8 @@ def limit_of(template: PodTemplate) -> Limit:
     sizes = [(_size_bytes(volume), volume["name"]) for volume in disk_empty_dirs(template)]
     size, name = max(sizes, default=(math.inf, ""))
     if size < total:
-        return Limit(size, f'Usage of EmptyDir volume "{name}" exceeds the limit "{size:.0f}". ')
-    return Limit(total, message)
+        return Limit(size, f'Usage of EmptyDir volume "{name}" exceeds the limit "{size:.0f}". ', "emptydirfs.limit")
+    return Limit(total, message, "ephemeralpodfs.limit")
 
 
 def _size_bytes(volume: Mapping[str, Any]) -> float:

@@ -31,6 +31,8 @@ from gxsim.monitoring.signals import HISTORY_S, Signal, combined, constant, coun
 from gxsim.promql.series import Floats
 
 PERIOD_S = 0.1  # CPUCFSQuotaPeriod in pkg/kubelet/apis/config/v1beta1/defaults.go
+# Only these have the time of their reading (collectContainersInfo); NewMainKubelet clears that of ``machine_*``.
+FROM_STATISTICS = ("container_cpu_*", "container_memory_*", "container_last_seen")
 SHARED = "the containers of a pod share its usage as they do its limits, else its requests"
 
 
@@ -165,7 +167,7 @@ CADVISOR = Exporter(
     name="cadvisor",
     serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics/cadvisor"),
     answers=kubelet_answers,
-    has_timestamps=True,
+    with_timestamps=FROM_STATISTICS,
     metrics={
         "container_cpu_usage_seconds_total": _metric(
             lambda run, cgroup: counter(_cores(run, cgroup), cgroup.starts_s), cpu="total"

@@ -28,7 +28,8 @@ from gxsim.monitoring.exporters.disk_usage import (
 from gxsim.monitoring.exporters.hosts import occurrences, of_node, pods_on
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import Signal, combined, constant, counter, total
-from gxsim.state import PHASE_RUNNING
+from gxsim.nodes.storage_limits import limit_of
+from gxsim.state import PHASE_RUNNING, Event
 from gxsim.state.volume_nodes import disk_nodes
 
 CACHED_S = 120.0  # CacheTTL of Authentication.Webhook in pkg/kubelet/apis/config/v1beta1/defaults.go
@@ -68,15 +69,25 @@ def _evictions_s(run: Run) -> Mapping[int, Mapping[str, list[float]]]:
     state, phases = run.state, run.timeline.changes("pod_phase")
     ended = np.flatnonzero(phases.values > PHASE_RUNNING)
     rows = zip(phases.times_s[ended].tolist(), phases.rows[ended].tolist(), strict=True)
-    nodes = {(time_s, state.pod_key(pod)): int(state.pod_node[pod]) for time_s, pod in rows}
+    pods = {(time_s, state.pod_key(pod)): pod for time_s, pod in rows}
     times_s: dict[int, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
     for event in run.timeline.events:
-        if event.reason == "Evicted" and event.resource and (event.time_s, event.name) in nodes:
-            node = nodes[event.time_s, event.name]
-            is_short = run.level("disk_short", state.nodes[node].name).at(event.time_s) > 0
-            of_disk = "nodefs.available" if is_short else "ephemeralpodfs.limit"
-            times_s[node]["memory.available" if event.resource == "memory" else of_disk].append(event.time_s)
+        if event.reason == "Evicted" and event.resource and (event.time_s, event.name) in pods:
+            pod = pods[event.time_s, event.name]
+            times_s[int(state.pod_node[pod])][_eviction_signal(run, pod, event)].append(event.time_s)
     return times_s
+
+
+def _eviction_signal(run: Run, pod: int, eviction: Event) -> str:
+    """The signal of the threshold or the limit for which *pod* was evicted."""
+    if eviction.resource == "memory":
+        return "memory.available"
+    if eviction.message == (limit := limit_of(template_of(run, pod))).message:
+        return limit.signal
+    kubelet, node = run.case.model.kubelet, run.state.nodes[run.state.pod_node[pod]]
+    if 1.0 - run.level("inodes_used", node.name).at(eviction.time_s) < kubelet.inodes_free:
+        return "nodefs.inodesFree"
+    return "imagefs.available" if kubelet.imagefs_available > kubelet.nodefs_available else "nodefs.available"
 
 
 def _mounted(run: Run, node: int) -> list[tuple[Mapping[str, str], FileSystem, Signal]]:
@@ -162,6 +173,8 @@ KUBELET_METRICS = Exporter(
     assumptions={
         **ASSUMED_BY_COMPONENTS,
         "up": "a kubelet refuses scrapes two minutes after the last API server stops; a real one may do so sooner",
+        "kubelet_evictions": "images lie on the node's disk, and of its thresholds that for inodes counts, else the "
+        "stricter one; a real kubelet names any that is met",
         "kubelet_volume_stats_[au]*_bytes": f"{ASSUMED_BYTES}; a volume on the disk of a node shows that whole disk",
         "kubelet_volume_stats_inodes*": ASSUMED_INODES,
     },

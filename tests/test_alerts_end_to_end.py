@@ -1,0 +1,112 @@
+"""From a fault to a notification, with the settings of Prometheus and Alertmanager that change when one comes."""
+
+import json
+
+import pytest
+
+import gxsim
+from tests.test_alerts import NOT_READY, PAGER, cluster, fail, only, rule, scale, stop, workload
+from tests.test_kube_state_metrics import plain
+
+NODE_IS_LOST = [rule(NOT_READY)]
+DISK = plain("storage.k8s.io/v1", "StorageClass", "disk", provisioner="ebs.csi.aws.com")
+
+
+@pytest.fixture
+def answer(tmp_path):
+    def play(objects, *faults, **spec):
+        (tmp_path / "cluster.json").write_text(json.dumps(objects))
+        faults = [{"name": f"fault-{number}", **fault} for number, fault in enumerate(faults)]
+        spec |= {"manifests": ["cluster.json"], "horizon": "1h", "faults": faults}
+        (tmp_path / "scenario.json").write_text(json.dumps(plain("gxsim/v1alpha1", "Scenario", "shop", spec=spec)))
+        return gxsim.alerts(tmp_path / "scenario.json")
+
+    return play
+
+
+def named(objects, kind, name):
+    return next(one for one in objects if (one["kind"], one["metadata"]["name"]) == (kind, name))
+
+
+def configured(objects, program, **fields):
+    """*objects* with these *fields* in the configuration of *program*."""
+    files = named(objects, "ConfigMap", program)["data"]
+    files[f"{program}.yml"] = json.dumps(json.loads(files[f"{program}.yml"]) | fields)
+    return objects
+
+
+def test_a_webhook_in_the_cluster_is_notified_when_its_pod_is_back(answer):
+    receivers = [{"name": "pager", "webhook_configs": [{"url": "http://hook.shop/alerts"}]}]
+    objects = configured(cluster(NODE_IS_LOST, PAGER), "alertmanager", receivers=receivers)
+    objects += workload("hook", "hook:1", "b", namespace="shop")
+    alert = only(answer(objects, stop("c"), fail("hook", duration="15m")).alerts)
+    assert 900 < alert["notified_after_s"] < 1000
+    assert "gets no answer from Service shop/hook" in alert["why_not"]
+
+
+@pytest.mark.parametrize(
+    ("relabeling", "receiver"), [({"target_label": "team"}, "chat"), ({"regex": "prod", "action": "drop"}, None)]
+)
+def test_alerts_are_relabeled_after_the_external_labels_and_before_the_routes(answer, relabeling, receiver):
+    routing = {"route": {"receiver": "pager", "routes": [{"receiver": "chat", "matchers": ["team=prod"]}]}}
+    alerting = {
+        "alertmanagers": [{"static_configs": [{"targets": ["alertmanager.monitoring:9093"]}]}],
+        "alert_relabel_configs": [{"source_labels": ["stage"], **relabeling}],
+    }
+    fields = {"global": {"external_labels": {"stage": "prod"}}, "alerting": alerting}
+    alert = only(answer(configured(cluster(NODE_IS_LOST, routing), "prometheus", **fields), stop("c")).alerts)
+    assert (alert["receiver"] or None, alert["notified_after_s"] is None) == (receiver, receiver is None)
+
+
+@pytest.mark.parametrize(("spec", "least_s"), [({}, 1200), ({"date": "2026-01-05", "clock": "08:00"}, 30)])
+def test_a_route_waits_for_its_active_time_and_an_assumed_clock_is_named(answer, spec, least_s):
+    office = {"name": "office", "time_intervals": [{"times": [{"start_time": "00:30", "end_time": "09:00"}]}]}
+    route = {"receiver": "pager", "routes": [{"receiver": "chat", "active_time_intervals": ["office"]}]}
+    result = answer(cluster(NODE_IS_LOST, {"route": route, "time_intervals": [office]}), stop("c"), **spec)
+    assert least_s <= only(result.alerts)["notified_after_s"] <= least_s + 300
+    assert any("2026-01-01 00:00 UTC" in note.reason for note in result.notes) == (not spec)
+
+
+def test_a_pod_in_the_network_of_its_host_is_the_target_at_the_address_of_its_node(answer):
+    agents = workload("node-exporter", "prom/node-exporter:v1.8.0", "c", kind="DaemonSet", port=9100)
+    agents[0]["spec"]["template"]["spec"]["hostNetwork"] = True
+    keep = {"source_labels": ["__meta_kubernetes_pod_label_app"], "regex": "node-exporter", "action": "keep"}
+    job = {"job_name": "hosts", "kubernetes_sd_configs": [{"role": "pod"}], "relabel_configs": [keep]}
+    objects = configured(cluster([rule("up == 0", "2m")], PAGER), "prometheus", scrape_configs=[job]) + agents
+    named(objects, "Node", "c")["status"]["addresses"] = [{"type": "InternalIP", "address": "192.0.2.7"}]
+    assert only(answer(objects, stop("c")).alerts)["subject"] == "192.0.2.7:9100"
+
+
+@pytest.mark.parametrize(
+    ("action", "has_volume", "waits_s"),
+    [("pod-kill", False, 1200), ("pod-kill", True, 600), ("container-kill", False, 600)],
+)
+def test_a_prometheus_that_keeps_its_data_waits_the_grace_period_for_the_rest_of_for(
+    answer, action, has_volume, waits_s
+):
+    objects = cluster([rule(NOT_READY, "20m")], PAGER)
+    if has_volume:
+        pod = named(objects, "Deployment", "prometheus")["spec"]["template"]["spec"]
+        pod["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+        pod["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/prometheus"}]
+        spec = {
+            "accessModes": ["ReadWriteOnce"],
+            "storageClassName": "disk",
+            "resources": {"requests": {"storage": "1Gi"}},
+        }
+        claim = plain("v1", "PersistentVolumeClaim", "data", spec=spec)
+        claim["metadata"]["namespace"] = "monitoring"
+        objects += [claim, DISK]
+    restart = {"kind": "PodChaos", "action": action, "selector": {"workloads": ["monitoring/prometheus"]}, "at": "25m"}
+    assert 0 < only(answer(objects, stop("c"), restart).alerts)["fires_after_s"] - 900 - waits_s < 90
+
+
+@pytest.mark.parametrize(
+    ("metric", "tracks", "stays_s"),
+    [("container_last_seen", False, 270), ("container_last_seen", True, 0), ("container_spec_cpu_period", False, 0)],
+)
+def test_only_untracked_samples_with_timestamps_outlast_their_container(answer, metric, tracks, stays_s):
+    job = {"job_name": "cadvisor", "metrics_path": "/metrics/cadvisor", "kubernetes_sd_configs": [{"role": "node"}]}
+    objects = cluster([rule(f'absent({metric}{{container="cart"}})')], PAGER)
+    objects = configured(objects, "prometheus", scrape_configs=[job | {"track_timestamps_staleness": tracks}])
+    assert stays_s <= only(answer(objects, scale("cart")).alerts)["fires_after_s"] <= stays_s + 100
