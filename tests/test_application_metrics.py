@@ -119,6 +119,9 @@ def test_the_durations_are_those_of_the_played_requests(storm):
         ('http_requests_total{status="429"}', False),
         ("http_request_duration_seconds_bucket", False),
         ("pg_database_size_bytes", True),
+        ("database_query_duration_seconds_sum", False),
+        ("fabric_chaincode_execution_duration_seconds_bucket", False),
+        ("ledger_block_processing_time_bucket", True),
         ('pg_stat_activity_count{state="idle"}', False),
     ],
 )
@@ -131,6 +134,22 @@ def test_a_rule_is_not_judged_that_asks_for_what_is_not_simulated_of_a_metric(ca
 def test_postgresql_grows_and_commits_as_the_model_says(calm):
     assert values(calm, 'rate(pg_stat_database_xact_commit{database="postgres"}[5m])', 30) == pytest.approx([184])
     assert values(calm, 'deriv(pg_database_size_bytes{database="postgres"}[5m]) * 86400', 30) == pytest.approx([950e6])
+
+
+@pytest.mark.slow
+def test_peers_endorse_each_transaction_as_often_as_the_policy_needs(calm):
+    [committed] = values(calm, "max(rate(ledger_transaction_count[5m]))", 30)
+    needed = calm.run.case.model.ledgers[0].endorsements
+    assert values(calm, "sum(rate(endorser_proposals_received[5m]))", 30) == pytest.approx([needed * committed])
+
+
+@pytest.mark.slow
+def test_a_slow_disk_adds_to_each_synchronous_write_of_a_block(tmp_path):
+    slow = {"kind": "IOChaos", "action": "disk-slow", "selector": {"pods": {"fabric": ["peer0-org1-0"]}}}
+    replica = replica_of(documented_run(tmp_path, slow | {"parameters": {"latency": "100ms"}}, horizon="30m"))
+    mean = "max(rate(ledger_block_processing_time_sum[5m]) / rate(ledger_block_processing_time_count[5m]))"
+    before_s, after_s = values(replica, mean, 9, 25)
+    assert after_s - before_s == pytest.approx(0.5, abs=0.01)
 
 
 @pytest.mark.parametrize(

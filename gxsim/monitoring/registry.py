@@ -15,6 +15,7 @@ from gxsim.monitoring.exporters.ledgers import LEDGER_EXPORTERS
 from gxsim.monitoring.exporters.node_exporter import NODE
 from gxsim.monitoring.exporters.prometheus import PROMETHEUS_SERVER
 from gxsim.monitoring.exporters.prometheus_operator import CONFIG_RELOADER, OPERATOR
+from gxsim.monitoring.exporters.queries import QUERIES
 from gxsim.monitoring.exporters.requests import REQUESTS
 
 EXPORTERS: tuple[Exporter, ...] = (
@@ -38,4 +39,5 @@ EXPORTERS: tuple[Exporter, ...] = (
     *DATABASE_EXPORTERS,
     *LEDGER_EXPORTERS,
     REQUESTS,
+    QUERIES,
 )

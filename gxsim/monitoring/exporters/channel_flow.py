@@ -32,8 +32,14 @@ WAITS_FROM = 0.5  # with so much of the fluid in a queue, a transaction is there
 
 
 class Flow(NamedTuple):
-    """The *blocks* that are ordered per second, each peer's blocks and transactions per second, and what waits."""
+    """The *blocks* that are ordered per second, each peer's blocks and transactions per second, and what waits.
 
+    So many commands are *submitted* to the *channel* per second, and a block has *block_size* of them.
+    """
+
+    channel: Channel
+    submitted: Signal
+    block_size: Signal
     blocks: Signal
     peer_blocks: list[Signal]
     peer_transactions: list[Signal]
@@ -73,6 +79,9 @@ def _fluid_flow(run: Run, channel: Channel) -> Flow:
     projects = all_of(within(channel.projector), within(channel.up[ledger.event_peer]), within(channel.reach("event")))
     projected = queue(committed[ledger.event_peer], projects.scaled(1 / max(ledger.costs.project_s, 1 / AT_ONCE)))
     return Flow(
+        channel=channel,
+        submitted=outbox.served,
+        block_size=sizes,
         blocks=blocks,
         peer_blocks=[queue(blocks, combined(np.divide, most, sizes)).served for most in commits.values()],
         peer_transactions=list(committed.values()),
@@ -157,7 +166,8 @@ def _played_flow(series: LedgerSeries, fluid: Flow) -> Flow:
     def rate(counts: np.ndarray, before: Signal) -> Signal:
         return steps(begins_s, counts / np.diff(series.time_s, prepend=0.0), float(before.values[0]))
 
-    return Flow(
+    return fluid._replace(
+        submitted=rate(series.created - np.diff(series.outbox, prepend=0), fluid.submitted),
         blocks=rate(series.blocks, fluid.blocks),
         peer_blocks=[rate(counts, fluid.blocks) for counts in series.peer_blocks],
         peer_transactions=[

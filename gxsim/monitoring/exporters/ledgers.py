@@ -14,14 +14,18 @@ import numpy as np
 from gxsim.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
 from gxsim.model.ledger import Ledger
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
+from gxsim.monitoring.exporters.durations import Observed, histogram
+from gxsim.monitoring.exporters.played_calls import BOUNDS_S
 from gxsim.monitoring.exporters.requests import is_application
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.signals import NEVER, Signal, combined, constant, counter, steps
+from gxsim.monitoring.signals import NEVER, Signal, combined, constant, counter, steps, total
 
 if TYPE_CHECKING:
     from gxsim.monitoring.exporters.channel_flow import Flow
+    from gxsim.monitoring.exporters.peer_work import PeerWork
 
 PEER, ORDERER, SUBMITTER, PROJECTOR = "peer", "orderer", "submitter", "projector"
+COMMIT_BOUNDS_S = (0.005, 0.01, 0.015, 0.05, 0.1, 1, 10)  # blockProcessingTimeOpts in core/ledger/kvledger/metrics.go
 
 
 class Part(NamedTuple):
@@ -40,6 +44,16 @@ def _named_flow(run: Run, name: str) -> Flow:
 
 def _flow(run: Run, part: Part) -> Flow:
     return run.once(_named_flow, part.ledger.name)
+
+
+def _named_work(run: Run, name: str) -> list[PeerWork]:
+    from gxsim.monitoring.exporters.peer_work import work_of_peers  # start-up time: most clusters have no channel
+
+    return work_of_peers(run.once(_named_flow, name))
+
+
+def _work(run: Run, part: Part) -> PeerWork:
+    return run.once(_named_work, part.ledger.name)[part.peer]
 
 
 def _parts(run: Run) -> dict[tuple[str, int], list[Part]]:
@@ -103,6 +117,28 @@ def _last_block(run: Run, part: Part) -> Signal:
     return counter(_flow(run, part).blocks)
 
 
+def _proposals(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    """Those of all its channels."""
+    rates = (_work(run, part).proposals for part in run.once(_parts)[PEER, endpoint.pod])
+    yield Exposed({}, counter(total(rates), run.starts_s(endpoint.pod)))
+
+
+def _executions(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    for part in run.once(_parts)[PEER, endpoint.pod]:
+        duration_s = constant(_flow(run, part).channel.endorsement_s)
+        yield Observed({"channel": part.ledger.name}, _work(run, part).proposals, duration_s, run.starts_s(part.pod))
+
+
+def _commits(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    for part in run.once(_parts)[PEER, endpoint.pod]:
+        blocks = _flow(run, part).peer_blocks[part.peer]
+        yield Observed({"channel": part.ledger.name}, blocks, _work(run, part).commit_s, run.starts_s(part.pod))
+
+
+def _serves(role: str) -> Callable[[Run, Endpoint], bool]:
+    return lambda run, endpoint: (role, endpoint.pod) in run.once(_parts) and is_application(run, endpoint)
+
+
 def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_simulated: dict[str, str]) -> Exporter:
     def metric(value: Callable[[Run, Part], Signal]) -> Metric:
         def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
@@ -118,7 +154,7 @@ def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_s
     )
     return Exporter(
         name=f"Fabric {role}" if role in (PEER, ORDERER) else role,
-        serves=lambda run, endpoint: (role, endpoint.pod) in run.once(_parts) and is_application(run, endpoint),
+        serves=_serves(role),
         metrics={name: metric(value) for name, value in values.items()},
         not_simulated=not_simulated,
         in_part={"ledger_transaction_count": "it has no label but channel"},
@@ -134,11 +170,32 @@ LEDGER_EXPORTERS = (
             "ledger_blockchain_height": _peer_height,
             "ledger_transaction_count": _peer_transactions,
         },
-        {
-            "*gossip_*": "the messages of gossip",
-            "*chaincode_*": "single executions of chaincode",
-            "endorser_*": "the proposals that each peer endorses",
-            "ledger_*_time*": "the time that each block takes at a peer",
+        {"*gossip_*": "the messages of gossip"},
+    ),
+    Exporter(
+        name="Fabric endorser and committer",
+        serves=_serves(PEER),
+        metrics={
+            "endorser_proposals_received": _proposals,
+            **histogram("fabric_chaincode_execution_duration_seconds", BOUNDS_S[:-1], _executions),
+            **histogram("ledger_block_processing_time", COMMIT_BOUNDS_S, _commits),
+        },
+        not_simulated={
+            "fabric_chaincode_*": "executions of chaincode that take longer than at an idle peer",
+            "chaincode_*": "single executions of chaincode",
+            "endorser_*_failures": "proposals that fail",
+            "endorser_successful_proposals": "proposals that fail",
+            "endorser_proposal_duration*": "the time that each proposal waits at a peer",
+            "ledger_*_commit_time*": "the parts of a commit at a peer",
+        },
+        assumptions={
+            **dict.fromkeys(
+                ("endorser_*", "fabric_chaincode_*"),
+                "each command that leaves the outbox is proposed once to as many organisations as the policy needs, "
+                "whose peers share that by their CPUs; queries are left out",
+            ),
+            "ledger_block_*": "all blocks of a moment take the same time, by the Model's costs and the peer's disk "
+            "and database; the wait for a CPU is left out",
         },
     ),
     _exporter(

@@ -41,12 +41,17 @@ def durations_at(run: Run, step: str, pod: int) -> Durations | None:
     """The share of *pod* in the answered requests that enter the cluster at *step*; None where none was played."""
     if (traffic := run.traffic) is None or (counts := run.once(_durations, step)) is None:
         return None
-    share = _visits(traffic, step, pod) / _visits(traffic, step).clip(min=1)
+    share = share_of(traffic, step, pod)
     *buckets, sum_s = (steps(traffic.slots.edges_s[:-1], row * share / traffic.slots.lengths_s) for row in counts)
     return Durations(buckets, sum_s)
 
 
-def _by_slot(traffic: Traffic, counts: NDArray) -> NDArray:
+def share_of(traffic: Traffic, step: str, pod: int) -> NDArray:
+    """(slots,) the share of *pod* in the visits of *step*."""
+    return _visits(traffic, step, pod) / _visits(traffic, step).clip(min=1)
+
+
+def by_slot(traffic: Traffic, counts: NDArray) -> NDArray:
     """(slots,) the sums of *counts* (..., keys) over all else."""
     return counts.reshape(-1, len(traffic.slots.lengths_s)).sum(axis=0)
 
@@ -56,7 +61,7 @@ def _visits(traffic: Traffic, step: str, pod: int | None = None) -> NDArray:
     visits = np.zeros(len(traffic.slots.lengths_s))
     for stop, sums in zip(traffic.plan.stops, traffic.tally.replicas, strict=True):
         if stop.name == step:
-            visits += _by_slot(
+            visits += by_slot(
                 traffic, sums[VISITS] if pod is None else sums[VISITS, stop.endpoints.replicas.pod == pod]
             )
     return visits
@@ -71,9 +76,9 @@ def _failing_share(run: Run, step: str) -> NDArray:
     for number, route in enumerate(traffic.plan.routes):
         if not (positions := [at for at, name in enumerate(route.path.steps) if name == step]):
             continue
-        visits = _by_slot(traffic, traffic.tally.steps[number][np.array(route.steps) == step, VISITS])
+        visits = by_slot(traffic, traffic.tally.steps[number][np.array(route.steps) == step, VISITS])
         if _decides(run, route.path, positions):
-            failed += (visits - _by_slot(traffic, traffic.tally.outcomes[number, ANSWERED])).clip(min=0)
+            failed += (visits - by_slot(traffic, traffic.tally.outcomes[number, ANSWERED])).clip(min=0)
         else:
             failed += visits * np.mean([1 - succeeding(run, route.path, at).at(middles_s) for at in positions], axis=0)
     return (failed / _visits(traffic, step).clip(min=1)).clip(max=1.0)
@@ -101,5 +106,5 @@ def _durations(run: Run, step: str) -> NDArray | None:
     if not traffic.tally.sent[routes].any():
         return None
     ends = np.searchsorted((edges_s()[:-1] + edges_s()[1:]) / 2, BOUNDS_S)
-    buckets = [sum(_by_slot(traffic, traffic.tally.histograms[n, :, :end].sum(axis=1)) for n in routes) for end in ends]
-    return np.array([*buckets, _by_slot(traffic, traffic.tally.latency_s[routes])])
+    buckets = [sum(by_slot(traffic, traffic.tally.histograms[n, :, :end].sum(axis=1)) for n in routes) for end in ends]
+    return np.array([*buckets, by_slot(traffic, traffic.tally.latency_s[routes])])

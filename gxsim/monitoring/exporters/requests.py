@@ -63,7 +63,6 @@ REQUESTS = Exporter(
         f"{DURATION}_sum": _of_durations(lambda one: [({}, one.sum_s)]),
         f"{DURATION}_count": _of_durations(lambda one: [({}, one.buckets[-1])]),
     },
-    not_simulated={"database_query_duration_seconds*": "the duration of each query"},
     in_part={
         "http_requests_total": "it has the labels service and status, which is 200 or 500",
         f"{DURATION}_*": "it needs `dataPlane: [traffic]`, and has the label service for each path's first Service",

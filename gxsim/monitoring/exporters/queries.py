@@ -1,0 +1,73 @@
+"""How long the played calls of databases take, at the pods that make them."""
+
+from collections.abc import Iterator
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.dependencies.graph import service_vertex
+from gxsim.model.paths import USER
+from gxsim.monitoring.addresses import template_of
+from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
+from gxsim.monitoring.exporters.databases import DATABASES
+from gxsim.monitoring.exporters.played_calls import by_slot, share_of
+from gxsim.monitoring.exporters.requests import REQUESTS, steps_of_pods
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.signals import counter, steps
+from gxsim.traffic.routes import Route
+from gxsim.traffic.tally import SERVICE, TRAVEL, VISITS, WAIT
+
+DURATION = "database_query_duration_seconds"
+
+
+def _is_database(run: Run, step: str) -> bool:
+    """Whether the pods of *step* are a database other than a cache."""
+    pods = run.health.own.pods(service_vertex(step))[:1] if "/" in step else []
+    return any(one.runs_in(template_of(run, pod)) for pod in pods for one in DATABASES if one.prefix != "redis")
+
+
+def _caller(route: Route, position: int) -> str:
+    """The step that makes the call at *position*, directly or by its pool; empty for a user."""
+    position = route.callers[position]
+    while position != USER and route.steps[position] not in route.path.steps:
+        position = route.callers[position]
+    return "" if position == USER else route.steps[position]
+
+
+def _queries(run: Run, step: str) -> list[NDArray]:
+    """The sums of the tally, (4, keys), of each call of a database by *step*."""
+    assert run.traffic is not None
+    return [
+        sums[position]
+        for route, sums in zip(run.traffic.plan.routes, run.traffic.tally.steps, strict=True)
+        for position, called in enumerate(route.steps)
+        if _caller(route, position) == step and called in route.path.steps and run.once(_is_database, called)
+    ]
+
+
+def _summed(*rows: int) -> Metric:
+    """The counter of these *rows* of the tally."""
+
+    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+        if (traffic := run.traffic) is None:
+            return
+        for step in run.once(steps_of_pods)[endpoint.pod]:
+            if queries := run.once(_queries, step):
+                amounts = by_slot(traffic, np.array(queries)[:, rows]) * share_of(traffic, step, endpoint.pod)
+                rate = steps(traffic.slots.edges_s[:-1], amounts / traffic.slots.lengths_s)
+                yield Exposed({"service": service_vertex(step).name}, counter(rate, run.starts_s(endpoint.pod)))
+
+    return metric
+
+
+QUERIES = Exporter(
+    name="database client",
+    serves=REQUESTS.serves,
+    metrics={f"{DURATION}_sum": _summed(TRAVEL, WAIT, SERVICE), f"{DURATION}_count": _summed(VISITS)},
+    not_simulated=dict.fromkeys((DURATION, f"{DURATION}_bucket"), "quantiles of the durations of queries"),
+    in_part={f"{DURATION}_*": "it needs `dataPlane: [traffic]`, and has no label but service"},
+    assumptions={
+        f"{DURATION}_*": "a query is a played call that a database serves, from when it has a connection until the "
+        "database has done it; the pods of a Service share its queries as they do its calls"
+    },
+)
