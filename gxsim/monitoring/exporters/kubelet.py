@@ -173,7 +173,7 @@ KUBELET_METRICS = Exporter(
     assumptions={
         **ASSUMED_BY_COMPONENTS,
         "up": "a kubelet refuses scrapes two minutes after the last API server stops; a real one may do so sooner",
-        "kubelet_evictions": "images lie on the node's disk, and of its thresholds that for inodes counts, else the "
+        "kubelet_evictions": "images are on the node's disk, and of its thresholds that for inodes counts, else the "
         "stricter one; a real kubelet names any that is met",
         "kubelet_volume_stats_[au]*_bytes": f"{ASSUMED_BYTES}; a volume on the disk of a node shows that whole disk",
         "kubelet_volume_stats_inodes*": ASSUMED_INODES,

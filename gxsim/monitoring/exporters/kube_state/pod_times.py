@@ -39,7 +39,7 @@ def container_start_time(pod: PodStatus) -> Signal:
 
 def _of_input_s(pod: PodStatus, field: str) -> float:
     """The time in *field* of the pod of the input on the clock of the run; -inf where it has none."""
-    return snapshot_s(pod.run, pod.of_input and getattr(pod.of_input, field))
+    return snapshot_s(pod.run, None if pod.of_input is None else getattr(pod.of_input, field))
 
 
 def _created_s(pod: PodStatus) -> float:
