@@ -17,6 +17,7 @@ from gxsim.model.alert_verdicts import (
     VERDICTS,
     WITHOUT_NEED,
 )
+from gxsim.model.expectation import OF_ALERTS
 from gxsim.plan.alerts import Alerting
 from gxsim.report.advice_text import AdviceList
 from gxsim.report.words import counted, duration, listed
@@ -46,7 +47,7 @@ def sentences(answer: Alerting) -> Iterator[str]:
         yield _of_one(answer, failures[0])
     if answer.kinds:
         yield _of_rules(answer)
-        if expected := len(answer.case.scenario.expect):
+        if expected := sum(one.measure in OF_ALERTS for one in answer.case.scenario.expect):
             yield f"Not judged: {counted(expected, 'expectation')} of the Scenario, whose faults are not played."
     if failed := [one for one in answer.verdicts if not one.holds]:
         texts = [f"{one.expectation.text} ({one.why_unknown or f'it is {one.observed_text}'})" for one in failed]
