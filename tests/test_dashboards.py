@@ -67,7 +67,7 @@ def test_a_pod_with_a_new_address_keeps_its_line_and_two_ports_of_a_pod_do_not_s
 
 
 def test_a_panel_without_series_is_named_with_what_it_needs(five: Result) -> None:
-    assert "no such series: Response time (p95). That needs <code>dataPlane: [traffic]</code>" in render(five)
+    assert "(p95 of answered requests). That needs <code>dataPlane: [traffic]</code>" in render(five)
 
 
 def test_no_line_has_a_value_while_prometheus_is_away(without_prometheus: Result) -> None:
@@ -76,6 +76,12 @@ def test_no_line_has_a_value_while_prometheus_is_away(without_prometheus: Result
     values = np.array([line.values for _, graphs in found.graphs for graph in graphs for line in graph.lines])
     assert np.isnan(values[:, (from_s <= found.times_s) & (found.times_s < to_s)]).all()
     assert not np.isnan(values[:, 0]).all()
+
+
+def test_the_first_scrapes_of_a_prometheus_that_is_back_are_no_gap(without_prometheus: Result) -> None:
+    found = dashboards(without_prometheus, np.arange(0.0, without_prometheus.timeline.horizon_s, 600))
+    (requests,) = (graph for _, graphs in found.graphs for graph in graphs if graph.panel.title == "Request rate")
+    assert {line.has_gaps for line in requests.lines} == {False}
 
 
 def test_a_ledger_has_six_dashboards_which_name_what_is_not_simulated(without_prometheus: Result) -> None:
@@ -120,7 +126,7 @@ def test_the_page_of_a_large_cluster_says_which_panels_have_a_part_of_it(
 ) -> None:
     monkeypatch.setattr(focus, "MOST_UNSTEADY_PODS", 1)
     section = dashboard_section(five)
-    assert "some nodes are 2 of its 5" in section.note
+    assert "some nodes has 2 of its 5" in section.note
     assert section.boards[-1].panels[0].title == "Requested CPU of nodes (some nodes)"
     assert "pods change or are not Ready: Pods that are not Running, " in section.boards[0].missing[0]
 

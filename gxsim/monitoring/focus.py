@@ -9,14 +9,14 @@ from gxsim.state import PHASE_RUNNING
 from gxsim.timeline import NODE_QUANTITIES, POD_QUANTITIES, Timeline
 
 MOST_NODES = 10  # with a fault, and as many others
-MOST_UNSTEADY_PODS = 3000  # each costs about 2 ms
+MOST_UNSTEADY_PODS = 1000  # the series of one that changes cost about 6 ms
 
 
 class Focus(NamedTuple):
-    """The rows of the *nodes* whose kubelet and node-exporter have series, and of the *pods* that have any.
+    """The rows of the *nodes* whose kubelet, kube-proxy and node-exporter are scraped, and of the *pods* with series.
 
     *pods* are those on *nodes*, and *with_unsteady_pods* each that changes or is not Running and Ready. The Endpoints
-    of a Service have series if it selects one of them. ``up`` and the series of all other objects are whole.
+    of a Service have series if it selects one of them. All other targets and objects have theirs.
     """
 
     nodes: frozenset[int]

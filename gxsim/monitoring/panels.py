@@ -59,7 +59,7 @@ def _quantile(share: float, histogram: str, by: str) -> str:
 def _response_time(percentile: int) -> Panel:
     query = _quantile(percentile / 100, "http_request_duration_seconds", "service")
     needs = "`dataPlane: [traffic]` and a job that scrapes the pods of the paths"
-    return Panel(f"Response time (p{percentile})", "seconds", query, "highest", needs=needs)
+    return Panel(f"Response time (p{percentile} of answered requests)", "seconds", query, "highest", needs=needs)
 
 
 _IDLE = _rate('node_cpu_seconds_total{mode="idle"}')
@@ -92,7 +92,7 @@ RESTARTS = Panel(
     is_harm=True,
     about="pods",
 )
-TARGETS = Panel("Targets that are down", "count", "sum by (job) (1 - up)", is_harm=True)
+TARGETS = Panel("Targets that are down", "count", "sum by (job) (1 - up)", is_harm=True, about="nodes")
 ETCD = Panel("Members of etcd that have a leader", "count", "sum(etcd_server_has_leader)")
 ENDPOINTS = Panel(
     "Ready endpoints",

@@ -57,6 +57,10 @@ class Run:
             self._computed[key] = function(self, *arguments)
         return self._computed[key]
 
+    def shows_node(self, node: int) -> bool:
+        """Whether the kubelet and its like on the node in that row are scraped; a negative row is no node."""
+        return self.focus is None or node < 0 or node in self.focus.nodes
+
     def shows_pod(self, pod: int) -> bool:
         """Whether the pod in that row has series."""
         return self.focus is None or pod in self.focus.pods

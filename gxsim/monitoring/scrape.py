@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gxsim.garbage import collector_paused
 from gxsim.model.labels import NAME, Labels, labels_text
-from gxsim.model.prometheus import KUBELET, NODE_EXPORTER, PROMETHEUS, Prometheus, ScrapeConfig
+from gxsim.model.prometheus import PROMETHEUS, Prometheus, ScrapeConfig
 from gxsim.monitoring import registry
 from gxsim.monitoring.exporter import NONE, Endpoint, Exporter
 from gxsim.monitoring.reachability import Route
@@ -155,15 +155,11 @@ class _Scraper:
                     parts[series.labels].append(series)
         return [merged(same) for same in parts.values()]
 
-    def _is_in_focus(self, page: _Page) -> bool:
-        focus, endpoint = self._run.focus, page.endpoint
-        return focus is None or endpoint.process not in (KUBELET, NODE_EXPORTER) or endpoint.node in focus.nodes
-
     def _read(self, source: _Source) -> Iterator[Series]:
         exporter, name, pages = source
         job, metric, version = pages[0].target.job, exporter.metrics[name], self._prometheus.version
         lacks_markers = exporter.has_timestamps(name) and job.honor_timestamps and not job.track_timestamps_staleness
-        for page in filter(self._is_in_focus, pages):
+        for page in pages:
             for exposed, signal in metric(self._run, page.endpoint):
                 labels = stored_labels(job, page.target.labels, name, tuple(exposed.items()), version)
                 scrapes = page.without_markers if lacks_markers else page.scrapes

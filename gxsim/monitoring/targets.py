@@ -9,10 +9,10 @@ import numpy as np
 
 from gxsim.model.labels import Labels, labels_of
 from gxsim.model.prometheus import KUBELET, ScrapeConfig
-from gxsim.monitoring.addresses import host_and_port, pod_ip, template_of
+from gxsim.monitoring.addresses import host_and_port, node_ip, pod_ip, template_of
 from gxsim.monitoring.discovery import ADDRESS, ROLES, Discovered, Pairs, discovered
 from gxsim.monitoring.exporter import NONE, Endpoint
-from gxsim.monitoring.processes import PORTS, endpoint_of, ports_of
+from gxsim.monitoring.processes import ON_ALL_NODES, PORTS, endpoint_of, endpoints_of, ports_of
 from gxsim.monitoring.reachability import (
     Destination,
     Route,
@@ -120,8 +120,27 @@ def _requests(run: Run, job: ScrapeConfig) -> Iterator[tuple[Request, Discovered
     for discovery in (one for one in job.discoveries if one.role in KNOWN_ROLES):
         for group in discovered(run, discovery):
             for origin in () if group.known and _drops_group(job, group.labels, group.known) else group.targets():
-                if not origin.listed.is_never and (request := _request(job, group.labels, origin.labels)):
+                if origin.listed.is_never or (run.focus and _is_out_of_focus(run, origin)):
+                    continue
+                if request := _request(job, group.labels, origin.labels):
                     yield request, origin, discovery.role == "static"
+
+
+def _is_out_of_focus(run: Run, origin: Discovered) -> bool:
+    """Whether *origin* is a process that every node has, on a node that is not in the Focus."""
+    if endpoint := origin.endpoint:
+        return endpoint.process in ON_ALL_NODES and not run.shows_node(endpoint.node)
+    pods, addresses = run.once(_out_of_focus)
+    if origin.pod != NONE:
+        return origin.pod in pods
+    host, port = host_and_port(dict(origin.labels)[ADDRESS])
+    return host in addresses and any(port in PORTS[process] for process in ON_ALL_NODES)
+
+
+def _out_of_focus(run: Run) -> tuple[set[int], set[str]]:
+    """The pods of those processes, and the addresses of their nodes."""
+    endpoints = [one for process in ON_ALL_NODES for one in endpoints_of(run, process) if not run.shows_node(one.node)]
+    return {one.pod for one in endpoints}, {node_ip(run, one.node) for one in endpoints}
 
 
 @lru_cache(maxsize=2**17)

@@ -102,10 +102,10 @@ def _section(result: Result) -> Section:
     )
     if found.focus:
         note += (
-            f" As the cluster is large, some nodes are {len(found.focus.nodes)} of its "
-            f"{len(result.timeline.state.nodes):,}: those with a fault and those on which most pods change. Some "
-            f"Services are those with a pod {'that changes or ' * found.focus.with_unsteady_pods}on these nodes. "
-            "The other panels are of the whole cluster."
+            f" As the cluster is large, a panel of some nodes has {len(found.focus.nodes)} of its "
+            f"{len(result.timeline.state.nodes):,}: some with a fault, and others on which most pods change. "
+            f"One of some Services has those with a pod {'that changes or ' * found.focus.with_unsteady_pods}on these "
+            "nodes. The other panels are of the whole cluster."
         )
     return Section(
         f"{note}{' Grey: Prometheus is away.' * bool(found.away_s)} {INSTEAD}.",

@@ -11,7 +11,7 @@ from gxsim.promql.series import Floats
 from gxsim.report.charts import BAND, bases, over_time, step_outline
 from gxsim.report.shapes import Area, Picture, Point, rectangle
 from gxsim.report.time_axis import Span
-from gxsim.report.words import percent
+from gxsim.report.words import latency, percent
 from gxsim.study.dashboards import Graph, Line
 from gxsim.study.result import Result
 from gxsim.units import human_bytes, human_duration
@@ -27,9 +27,9 @@ def _amount(value: float) -> str:
 WORDS: dict[Unit, Callable[[float], str]] = {
     "count": _amount,
     "height": _amount,
-    "share": lambda value: percent(100 * value),
+    "share": lambda value: percent(round(100 * value, 1)),
     "per second": lambda value: f"{_amount(value)}/s",
-    "seconds": lambda value: f"{_amount(1000 * value)} ms" if 0 < value < 1 else human_duration(value),
+    "seconds": lambda value: latency(value) if 0 < value < 10 else human_duration(value),
     "bytes": human_bytes,
     "bytes per day": lambda value: f"{'-' * (value < 0)}{human_bytes(abs(value))}/day",
     "yes or no": lambda value: "yes" if value else "no",

@@ -14,7 +14,7 @@ from gxsim.monitoring.exporter import Exporter
 from gxsim.monitoring.focus import Focus
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.sampling import merged
-from gxsim.monitoring.scrape import scraped
+from gxsim.monitoring.scrape import UP, scraped
 from gxsim.monitoring.scraped import Scraped
 from gxsim.promql.series import Series
 from gxsim.promql.store import Store
@@ -43,6 +43,8 @@ class Collected:
 
     def interval_s(self, metric: str) -> float:
         """The longest interval at which *metric* is scraped; 0 where no exporter has it."""
+        if metric == UP:
+            return max((job.interval_s for job in self.prometheus.jobs), default=0.0)
         return max((job.interval_s for job, exporter in self._scrapes if metric in exporter.metrics), default=0.0)
 
     @cached_property

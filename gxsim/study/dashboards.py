@@ -13,7 +13,7 @@ from gxsim.monitoring.focus import MOST_UNSTEADY_PODS, Focus, focus_of
 from gxsim.monitoring.panels import OF_A_LEDGER, OF_ANY_CLUSTER, RATE_INTERVAL, WITH_A_FOCUS, Dashboard, Panel
 from gxsim.observe.nodes import coverage_at_start
 from gxsim.promql.engine import Engine
-from gxsim.promql.series import Floats
+from gxsim.promql.series import Bools, Floats
 from gxsim.promql.syntax import parse, selectors
 from gxsim.promql.vectors import QueryError
 from gxsim.study.collected import Collected, collected
@@ -32,7 +32,7 @@ class Line(NamedTuple):
     """The *values* that the series with these *names* have in common; NaN where they have none.
 
     The line that *is_rest* has their sum, highest or lowest value, as its panel says. One that *has_gaps* lacks a
-    value at some time at which Prometheus runs.
+    value at some time at which Prometheus has run long enough for one.
     """
 
     names: list[str]
@@ -93,9 +93,14 @@ class _Reader:
             seen.store(), version=seen.prometheus.version, lookback_ms=round(seen.prometheus.lookback_s * 1000)
         )
         self._times_ms = np.array([seen.run.unix_ms(time_s) for time_s in times_s.tolist()])
-        self._is_away = np.zeros(len(times_s), bool)
-        for from_s, to_s in away_s:
-            self._is_away |= (from_s <= times_s) & (times_s < to_s)
+        self._times_s, self._away_s = times_s, away_s
+
+    def _is_away(self, longer_s: float = 0.0) -> Bools:
+        """(times,) whether Prometheus is away, or back for less than *longer_s*."""
+        is_away = np.zeros(len(self._times_s), bool)
+        for from_s, to_s in self._away_s:
+            is_away |= (from_s <= self._times_s) & (self._times_s < to_s + longer_s)
+        return is_away
 
     def graph(self, panel: Panel) -> Graph:
         interval_s = max(map(self._seen.interval_s, _metrics(panel)))
@@ -109,7 +114,7 @@ class _Reader:
             labels, values, present, _ = self._engine.evaluate(query, self._times_ms)
         except QueryError as error:
             return Graph(panel, query, why_not=f"its query fails: {error}")
-        values = np.where(present & np.isfinite(values) & ~self._is_away, values.round(DECIMALS) + 0.0, np.nan)
+        values = np.where(present & np.isfinite(values) & ~self._is_away(), values.round(DECIMALS) + 0.0, np.nan)
         rows = np.flatnonzero(~np.isnan(values).all(axis=1)).tolist()
         if focus and panel.about == "nodes":  # other nodes have the series of only some of their pods
             names = {"", *(self._seen.run.state.nodes[node].name for node in focus.nodes)}
@@ -119,7 +124,8 @@ class _Reader:
         if panel.if_zero and not np.nanmax(np.abs(values[rows])):
             return Graph(panel, query, why_not=panel.if_zero)
         lines = few_lines(*named_rows([labels[row] for row in rows], values[rows]), panel)
-        gaps = [bool(np.isnan(line.values[~self._is_away]).any()) for line in lines]
+        has_scraped = ~self._is_away(SCRAPES_PER_RATE * interval_s)
+        gaps = [bool(np.isnan(line.values[has_scraped]).any()) for line in lines]
         return Graph(panel, query, [line._replace(has_gaps=has) for line, has in zip(lines, gaps, strict=True)])
 
 
