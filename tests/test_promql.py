@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.model.labels import pattern_of
+from gxsim.promql.durations import duration_ms
 from gxsim.promql.engine import Engine
 from gxsim.promql.label_hash import xxh64
 from gxsim.promql.notation import series_of
@@ -129,6 +130,15 @@ def test_a_native_histogram_is_dropped_counted_or_refused():
 )
 def test_an_expression_gives_nothing_only_without_series_and_without_an_error(query, gives_nothing):
     assert Engine(store_of(a="1")).gives_nothing(parse(query)) == gives_nothing
+
+
+def test_a_duration_has_its_units_in_falling_order_and_at_most_292_years():
+    assert [duration_ms(text) for text in ("0", "1h30m", "1m1ms", "1w")] == [0, 5_400_000, 60_001, 604_800_000]
+    for text in ("", "5", "1.5h", "30m1h"):
+        with pytest.raises(ValueError, match=f"^{text}$"):
+            duration_ms(text)
+    with pytest.raises(OverflowError):
+        duration_ms("293y")
 
 
 def test_series_that_are_added_later_are_selected():

@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
-from tests.test_alerts import NOT_READY, PAGER, cluster, rule, stop
+from tests.test_alerts import NOT_READY, PAGER, cluster, config_map, rule, stop
 
 SHARED = Path(__file__).parent.parent.parent / "shared"
 MIXIN, CASES = SHARED / "truth/promql/mixin/tests", SHARED / "review/cases/alerts"
@@ -162,6 +162,39 @@ def test_a_scenario_without_a_prometheus_is_given_one(tmp_path):
     assert any(note.reason.startswith("the input has none") for note in answer.notes)
 
 
+def test_a_check_on_a_scenario_says_what_its_series_rest_on(tmp_path):
+    checks = """  promql_expr_test:
+  - {eval_time: 5m, expr: 'count(node_cpu_seconds_total) < 0'}
+  - {eval_time: 5m, expr: '{__name__=~"orders_.*"}'}
+"""
+    file = with_scenario(tmp_path, checks)
+    (tmp_path / "cluster.json").write_text(json.dumps([one for one in cluster([], PAGER) if one["kind"] == "Node"]))
+    notes = {(note.category, note.subject) for note in gxsim.rule_tests(file).notes}
+    assert {("assumed", "node_cpu_seconds_total"), ("unknown", '{__name__=~"orders_.*"}')} <= notes
+
+
+@pytest.mark.parametrize("version", [None, 2, 3])
+def test_the_version_that_is_asked_for_holds_in_a_scenario_and_is_not_called_assumed(tmp_path, version):
+    left_end = rule("count_over_time(vector(1)[5m:1m] @ 600) == 6")
+    file = with_scenario(tmp_path, SAMPLE("5m", "count(ALERTS) or vector(0)", "", 1))
+    nodes = [one for one in cluster([], PAGER) if one["kind"] == "Node"]
+    rules = config_map("rules", {"rules.yml": {"groups": [{"name": "own", "rules": [left_end]}]}})
+    (tmp_path / "cluster.json").write_text(json.dumps([*nodes, rules]))
+    alerts = gxsim.alerts(tmp_path / "scenario.json", prometheus_version=version)
+    tests = gxsim.rule_tests(file, prometheus_version=version)
+    assert bool(len(alerts.alerts)) == tests.passed == (version == 2)
+    for answer in (alerts, tests):
+        assert any(note.subject.startswith("version of") for note in answer.notes) == (version is None)
+
+
+def test_tests_and_a_scenario_in_place_of_each_other_are_refused_with_the_right_command(tmp_path):
+    file = with_scenario(tmp_path, ALERT("20m", "Own", ""))
+    with pytest.raises(gxsim.ScenarioError, match="these are tests of rules; run them with gxsim alerts --test"):
+        gxsim.alerts(file)
+    with pytest.raises(gxsim.ScenarioError, match=":1: expected tests, got a Scenario; name it under scenario"):
+        gxsim.rule_tests(tmp_path / "scenario.json")
+
+
 def test_a_check_after_the_horizon_of_its_scenario_is_refused(tmp_path):
     with pytest.raises(gxsim.ScenarioError, match="eval_time: expected at most 1h, the horizon of"):
         gxsim.rule_tests(with_scenario(tmp_path, ALERT("2h", "Own", "")))
@@ -177,6 +210,10 @@ def test_a_check_after_the_horizon_of_its_scenario_is_refused(tmp_path):
         (
             HEAD.replace("0+1x10 0x20", "'{{sum:1}}'"),
             "4: tests[0].input_series[0].values: gxsim does not evaluate native histograms",
+        ),
+        (
+            "tests: [{scenario: gx/node-los}]",
+            "1: tests[0].scenario: no such file or bundled scenario; did you mean 'gx/node-loss'?",
         ),
         (RULES, "1: expected rule_files and tests; rules belong in a file that rule_files names"),
     ],

@@ -38,6 +38,7 @@ from gxsim.loader.horizontal_autoscalers import autoscalers_of
 from gxsim.loader.horizontal_autoscalers import refusal as autoscaler_refusal
 from gxsim.loader.kept_fields import kept_fields
 from gxsim.loader.metrics import is_metrics, with_metrics
+from gxsim.loader.monitoring_files import is_rule_test
 from gxsim.loader.object_quotas import over_quota
 from gxsim.loader.objects import READ_ERRORS, READERS, WORKLOADS, cluster, node, service, workload
 from gxsim.loader.pod_fields import assumed_runtime_classes
@@ -430,6 +431,9 @@ def _is_object(document: Document, documents: Sequence[Document], flaws: Flaws) 
     version, kind = value.get("apiVersion"), value.get("kind")
     if document.file.endswith(KUSTOMIZATIONS) or str(version).startswith("kustomize.config.k8s.io/"):
         _check_kustomization(document, documents)
+        return False
+    if is_rule_test(value):
+        flaws.leave_out(document, (), "these are tests of rules; run them with gxsim alerts --test")
         return False
     for name in ("apiVersion", "kind"):
         if not isinstance(value.get(name), str):

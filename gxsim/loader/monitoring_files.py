@@ -35,6 +35,13 @@ def format_of(value: Any, *, is_meant: bool = False) -> str:
     return ALERTMANAGER if "route" in value and (is_meant or "receivers" in value) else ""
 
 
+def is_rule_test(value: Any) -> bool:
+    """Whether *value* is that of a file for ``promtool test rules``."""
+    tests = value.get("tests") if isinstance(value, dict) and "kind" not in value else None
+    checks = ("alert_rule_test", "promql_expr_test")
+    return isinstance(tests, list) and any(isinstance(one, dict) and one.keys() & checks for one in tests)
+
+
 def has_rules_outside_groups(value: Any) -> bool:
     """Whether *value* is a rule, a group, or a list of either, in place of the mapping with ``groups``."""
 

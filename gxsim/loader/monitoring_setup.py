@@ -46,8 +46,10 @@ from gxsim.units import counted, listed
 _RESOURCES = "prometheuses,prometheusrules,servicemonitors,podmonitors,probes,alertmanagers,alertmanagerconfigs"
 
 
-def monitoring_setup(case: Case, *, at_least_one: bool = False) -> MonitoringSetup:
+def monitoring_setup(case: Case, *, at_least_one: bool = False, version: int | None = None) -> MonitoringSetup:
     """Each Prometheus of *case*; none where the input has neither one nor any rule, unless *at_least_one*.
+
+    A *version* takes the place of that which the input gives or leaves unknown.
 
     Raises ScenarioError for what is wrong in a plain file or in the Model. What is wrong in an object of the cluster is
     left out with a note, as the operator or the program that reads it would refuse it.
@@ -65,6 +67,7 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False) -> MonitoringSet
         servers = [PrometheusServer(subject="the assumed Prometheus", prometheus=Prometheus())]
     main = max(servers, key=lambda server: (len(server.prometheus.jobs), len(server.prometheus.groups)), default=None)
     servers = [_completed(objects, stated, server, added, is_main=server is main) for server in servers]
+    servers = [_with_version(objects, server, version or stated.monitoring.prometheus_version) for server in servers]
     objects.notes += notes_on_unrendered(_groups_of(servers))
     _note_unused(objects, servers)
     prometheuses = _with_alertmanagers(objects, stated, servers, files[ALERTMANAGER])
@@ -214,12 +217,16 @@ def _completed(
     if not server.is_configured:
         server = _with_monitors(objects, server) if is_main else server
         server = server.with_fields(evaluation_interval_s=stated.evaluation_interval_s(INTERVAL_S))
-    version = stated.monitoring.prometheus_version or server.version
+    return _with_stock_jobs(objects, stated, server, added).with_groups(added)
+
+
+def _with_version(objects: MonitoringObjects, server: PrometheusServer, version: int | None) -> PrometheusServer:
+    """*server* with this *version*, else with its own, else with an assumed one."""
+    version = version or server.version
     if version is None:
         reason = "taken as 3; monitoring.prometheusVersion of a Model says otherwise"
         objects.note(ASSUMED, f"version of {server.subject}", reason, server.source)
-    server = _with_stock_jobs(objects, stated, server, added)
-    return server.with_groups(added).with_fields(version=version or Prometheus().version)
+    return server.with_fields(version=version or Prometheus().version)
 
 
 def _with_monitors(objects: MonitoringObjects, server: PrometheusServer) -> PrometheusServer:

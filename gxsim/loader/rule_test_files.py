@@ -82,6 +82,8 @@ def read_rule_tests(path: str | Path, notes: list[Note]) -> list[RuleTest]:
         raise ScenarioError(str(path), f"expected a file, got a folder; write {Path(path, '*.yaml')}")
     tests = []
     for file in map(Part.of, read_with_unique_keys(path)):
+        if file["kind"].value == "Scenario":
+            raise file.error("expected tests, got a Scenario; name it under scenario in a test, or leave out --test")
         if file["groups"] or file["kind"]:
             raise file.error("expected rule_files and tests; rules belong in a file that rule_files names")
         file.check_names(_OF_FILE)
@@ -151,8 +153,11 @@ def _scenario(part: Part) -> str:
     path = Path(part.document.file).parent / name
     if path.exists():
         return str(path)
-    if not Path(name).exists() and path_of(name) != name:
-        return name
+    try:
+        if not Path(name).exists() and path_of(name) != name:
+            return name
+    except ScenarioError as error:
+        raise part.error(error.problem) from None
     raise part.error(f"there is no file {path}{nearest_file(path)}")
 
 

@@ -1,7 +1,6 @@
 """Runs of one start under its monitoring, each held against the same time without faults."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
@@ -30,12 +29,9 @@ class AlertRuns:
     """
 
     def __init__(self, start: Start, horizon_s: float, version: int | None = None):
-        self.start, self.horizon_s, self.setup = start, horizon_s, monitoring_setup(start.case)
         if version not in (None, 2, 3):
             raise ScenarioError(Argument("prometheus_version", str(version)), "expected 2 or 3")
-        if version is not None:
-            prometheuses = tuple(replace(one, version=version) for one in self.setup.prometheuses)
-            self.setup = replace(self.setup, prometheuses=prometheuses)
+        self.start, self.horizon_s, self.setup = start, horizon_s, monitoring_setup(start.case, version=version)
         if not alerting_rules(self.setup):
             error = ScenarioError("the input", NO_RULES)
             for line in _why_no_rules(self.setup):

@@ -11,9 +11,10 @@ from gxsim.loader.rule_test_files import EVALUATION_INTERVAL_MS, Alert, RuleTest
 from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import Labels
 from gxsim.model.notes import Note
-from gxsim.model.prometheus import MonitoringSetup, Prometheus
+from gxsim.model.prometheus import Prometheus
+from gxsim.monitoring import watch
 from gxsim.monitoring.activation import Activation, Evaluated
-from gxsim.monitoring.rules import evaluate_groups, evaluate_run
+from gxsim.monitoring.rules import evaluate_groups
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.scrape import scraped
 from gxsim.promql.engine import Engine
@@ -29,7 +30,10 @@ from gxsim.study.play import Start
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Replica:
-    """A *prometheus* that has *evaluated* its rules into *store*; it runs during *lives_s* from *start_ms* on."""
+    """A *prometheus* that has *evaluated* its rules into *store*; it runs during *lives_s* from *start_ms* on.
+
+    *simulated* is the replica of a scenario that it stands for; None with typed series.
+    """
 
     prometheus: Prometheus
     store: Store
@@ -37,6 +41,7 @@ class Replica:
     start_ms: int
     lives_s: tuple[tuple[float, float], ...] = ((0.0, math.inf),)
     notes: tuple[Note, ...] = ()
+    simulated: watch.Replica | None = None
 
     def runs_at(self, time_ms: int) -> bool:
         """Whether it runs *time_ms* after the start."""
@@ -148,35 +153,31 @@ class Scenarios:
     """The scenarios that tests name; each is played once."""
 
     def __init__(self) -> None:
-        self._runs: dict[str, Run] = {}
-        self._setups: dict[str, MonitoringSetup] = {}
-        self._notes: dict[str, tuple[Note, ...]] = {}
+        self._played: dict[str, tuple[Start, Run]] = {}
 
     @property
     def inputs(self) -> list[str]:
         """The files that were read."""
-        return [file for run in self._runs.values() for file in run.case.file_names]
+        return [file for _, run in self._played.values() for file in run.case.file_names]
 
     def replicas(self, test: RuleTest, version: int | None) -> list[Replica]:
         """The replicas of the first Prometheus in the scenario of *test*; raises ScenarioError."""
-        if test.scenario not in self._runs:
+        if test.scenario not in self._played:
             case = case_of(test.scenario)
             case.check_names(*case.scenario.data_plane)
             with case.located():
                 start = Start(case)
-                self._runs[test.scenario] = monitored_run(start)
-            self._setups[test.scenario] = setup = monitoring_setup(case, at_least_one=True)
-            self._notes[test.scenario] = (*monitored_beginning(start, setup).notes, *setup.notes)
-        run = self._runs[test.scenario]
+                self._played[test.scenario] = start, monitored_run(start)
+        start, run = self._played[test.scenario]
         horizon_s = run.case.scenario.horizon_s
         for check in test.checks:
             if check.time_ms > horizon_s * 1000:
                 problem = f"expected at most {duration_text(round(horizon_s * 1000))}, the horizon of {test.scenario}"
                 raise ScenarioError(f"{check.source}: eval_time", problem)
-        own = self._setups[test.scenario].prometheuses[0]
+        setup = monitoring_setup(run.case, at_least_one=True, version=version)
+        own, notes = setup.prometheuses[0], (*monitored_beginning(start, setup).notes, *setup.notes)
         prometheus = replace(
             own,
-            version=version or own.version,
             groups=own.groups if test.groups is None else test.groups,
             evaluation_interval_s=test.interval_ms / 1000 if test.interval_ms else own.evaluation_interval_s,
             external_labels={**own.external_labels, **test.external_labels},
@@ -184,13 +185,14 @@ class Scenarios:
         return [
             Replica(
                 prometheus=prometheus,
-                store=replica.store,
-                evaluated=evaluate_run(run, replica),
+                store=replica.scraped.store,
+                evaluated=replica.evaluated,
                 start_ms=run.unix_ms(0.0),
-                lives_s=replica.lives_s,
-                notes=(*self._notes[test.scenario], *replica.notes),
+                lives_s=replica.scraped.lives_s,
+                notes=(*notes, *replica.scraped.notes),
+                simulated=replica,
             )
-            for replica in scraped(run, prometheus)
+            for replica in (watch.Replica(run, series) for series in scraped(run, prometheus))
         ]
 
 

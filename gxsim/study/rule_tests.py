@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -12,7 +13,8 @@ from gxsim.loader.inputs import items_of
 from gxsim.loader.rule_test_files import Alert, AlertCheck, ExpressionCheck, RuleTest, Sample, read_rule_tests
 from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import NAME, labels_text
-from gxsim.model.notes import NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
+from gxsim.model.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
+from gxsim.monitoring.known_metrics import assumptions_of, why_unknown
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.promql.go_format import sprint
@@ -188,10 +190,26 @@ def _notes(test: RuleTest, replica: Replica) -> Iterator[Note]:
         if isinstance(check, AlertCheck) and check.subject not in alerts:
             reason = f"no rule has this name; {unknown_name(check.subject, alerts)}"
             yield Note(category=NO_EFFECT, subject=f"alert {check.subject}", reason=reason, source=check.source)
-        for name in _needs(check, replica)[1] if test.scenario else ():
-            if not replica.store.named(name):
-                reason = f"{test.scenario} gives no series of this name"
-                yield Note(category=UNKNOWN, subject=name, reason=reason, source=check.source)
+        yield from _notes_on_series(check, test, replica)
+
+
+def _notes_on_series(check: Check, test: RuleTest, replica: Replica) -> Iterator[Note]:
+    """What is unknown or assumed in the simulated series that *check* reads; nothing for typed ones."""
+    if not (simulated := replica.simulated):
+        return
+    note = partial(Note, source=check.source)
+    absent = [name for name in _needs(check, replica)[1] if not replica.store.named(name)]
+    for name in absent:
+        yield note(category=UNKNOWN, subject=name, reason=f"{test.scenario} gives no series of this name", first=True)
+    if isinstance(check, AlertCheck):
+        rules = [rule for rule in simulated.groups if rule.is_alert and rule.name == check.subject]
+    else:
+        rules = [Rule(name=check.subject, expr=check.subject, is_alert=False)]
+    for rule in rules:
+        if not absent and (reason := why_unknown(simulated, rule)):
+            yield note(category=UNKNOWN, subject=check.subject, reason=reason, first=True)
+        for metric, reason in assumptions_of(simulated, rule):
+            yield note(category=ASSUMED, subject=metric, reason=reason)
 
 
 def _needs(check: Check, replica: Replica) -> tuple[set[Rule], list[str]]:
