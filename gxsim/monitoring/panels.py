@@ -58,14 +58,14 @@ def _quantile(share: float, histogram: str, by: str) -> str:
 
 def _response_time(percentile: int) -> Panel:
     query = _quantile(percentile / 100, "http_request_duration_seconds", "service")
-    needs = "`dataPlane: [traffic]` and a job that scrapes the pods of the paths"
-    return Panel(f"Response time (p{percentile} of answered requests)", "seconds", query, "highest", needs=needs)
+    return Panel(f"Response time (p{percentile} of answered requests)", "seconds", query, "highest", needs=_PLAYED)
 
 
 _IDLE = _rate('node_cpu_seconds_total{mode="idle"}')
 _REQUESTS, _FAILED = _rate("http_requests_total"), _rate('http_requests_total{status=~"5.."}')
 _HITS, _MISSES = _rate("redis_keyspace_hits_total"), _rate("redis_keyspace_misses_total")
 _PATHS = "paths in the Model and a job that scrapes their pods"
+_PLAYED = "`dataPlane: [traffic]` and a job that scrapes the applications of the paths"
 _NO_CONTENTS = "the input does not say what disks hold"
 
 NODES = Panel(
@@ -133,6 +133,14 @@ CONNECTIONS = Panel(
 )
 COMMITS = Panel("Transaction count", "per second", f"sum by (pod, instance) ({_rate('pg_stat_database_xact_commit')})")
 DATABASE_SIZE = Panel("Database size", "bytes", "sum by (pod, instance) (pg_database_size_bytes)")
+QUERY_TIME = Panel(
+    "Query latency (mean)",
+    "seconds",
+    f"sum by (service) ({_rate('database_query_duration_seconds_sum')}) "
+    f"/ sum by (service) ({_rate('database_query_duration_seconds_count')})",
+    "highest",
+    needs=f"{_PLAYED} which call a database directly",
+)
 CACHE_HITS = Panel(
     "Cache hit rate",
     "share",
@@ -230,6 +238,13 @@ LEADER = Panel(
     "Orderer is the leader", "yes or no", "max by (channel, pod, instance) (fabric_orderer_consensus_state)", "highest"
 )
 THROUGHPUT = Panel("Transaction throughput", "per second", f"max by (channel) ({_rate('ledger_transaction_count')})")
+CHAINCODE = Panel(
+    "Chaincode execution time (mean, as at an idle peer)",
+    "seconds",
+    f"sum by (channel) ({_rate('fabric_chaincode_execution_duration_seconds_sum')}) "
+    f"/ sum by (channel) ({_rate('fabric_chaincode_execution_duration_seconds_count')})",
+    "highest",
+)
 BLOCK_TIME = Panel(
     "Average block time", "seconds", f"1 / (max by (channel) ({_rate('fabric_ledger_height')}) > 0)", "highest"
 )
@@ -238,7 +253,7 @@ WITH_A_FOCUS = {PHASES: NOT_RUNNING}  # what takes the place of a panel that nee
 OF_ANY_CLUSTER = (
     Dashboard("Cluster", (NODES, PHASES, NOT_READY, RESTARTS, TARGETS, ETCD)),
     Dashboard("Services", (ENDPOINTS, UNAVAILABLE, REQUESTS, ERRORS, P95)),
-    Dashboard("Databases", (DATABASES, CONNECTIONS, CACHE_HITS, STATEFUL_SETS, VOLUMES)),
+    Dashboard("Databases", (DATABASES, CONNECTIONS, QUERY_TIME, CACHE_HITS, STATEFUL_SETS, VOLUMES)),
     Dashboard("Queues and lag", (UNSCHEDULED, JOBS)),
     Dashboard("Capacity", (CPU_REQUESTS, MEMORY_REQUESTS, CPU, MEMORY, DISKS, AUTOSCALERS)),
 )
@@ -248,16 +263,16 @@ _NETWORK = "the traffic of nodes in bytes"
 OF_A_LEDGER = (
     Dashboard(
         "Blockchain overview",
-        (HEIGHT, LEADER, THROUGHPUT, BLOCK_TIME),
-        {"Peer gossip messages": "the messages of gossip", "Chaincode execution time": "single executions"},
+        (HEIGHT, LEADER, THROUGHPUT, BLOCK_TIME, CHAINCODE),
+        {"Peer gossip messages": "the messages of gossip"},
     ),
     Dashboard(
         "Cluster health", (NODES, PHASES, CPU, POD_CPU, MEMORY, DISKS, VOLUMES, TARGETS), {"Network I/O": _NETWORK}
     ),
     Dashboard(
         "Database performance",
-        (DATABASES, CONNECTIONS, COMMITS, DATABASE_SIZE, CACHE_HITS, STATEFUL_SETS),
-        {"Query latency": "single queries"},
+        (DATABASES, CONNECTIONS, QUERY_TIME, COMMITS, DATABASE_SIZE, CACHE_HITS, STATEFUL_SETS),
+        {"Quantiles of the query latency": "single queries"},
     ),
     Dashboard(
         "CQRS health",
