@@ -150,7 +150,7 @@ def test_a_scenario_gives_the_series_the_rules_and_its_notes(tmp_path):
 
 def test_rule_files_take_the_place_of_the_rules_of_a_scenario(tmp_path):
     answer = gxsim.rule_tests(with_scenario(tmp_path, ALERT("20m", "Long", ""), "rule_files: [rules.yaml]\n"))
-    assert answer.passed
+    assert (answer.passed, answer.checks.columns["got"][0]) == (False, "unknown")
     assert f"{tmp_path}/scenario.json gives no series of this name" in [note.reason for note in answer.notes]
 
 

@@ -14,6 +14,7 @@ from gxsim.loader.rule_test_files import Alert, AlertCheck, ExpressionCheck, Rul
 from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import NAME, labels_text
 from gxsim.model.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
+from gxsim.monitoring import watch
 from gxsim.monitoring.known_metrics import assumptions_of, why_unknown
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
@@ -97,7 +98,7 @@ def _rows(test: RuleTest, version: int | None, scenarios: Scenarios, notes: list
 
     replicas = replicas_of(version)
     notes += _notes(test, replicas[0])
-    outcomes = [_outcome(check, test, replicas) for check in test.checks]
+    outcomes = [_if_known(_outcome(check, test, replicas), check, replicas[0]) for check in test.checks]
     version = replicas[0].prometheus.version
     others = [] if all(outcome.passed for outcome in outcomes) else replicas_of(OTHER_VERSION[version])
     for check, outcome in zip(test.checks, outcomes, strict=True):
@@ -117,9 +118,24 @@ def _rows(test: RuleTest, version: int | None, scenarios: Scenarios, notes: list
         }
 
 
+def _if_known(outcome: _Outcome, check: Check, replica: Replica) -> _Outcome:
+    """*outcome*; that nothing is found where nothing is simulated does not hold."""
+    if check.expected or not outcome.passed or not (simulated := replica.simulated):
+        return outcome
+    reason = next(filter(None, (why_unknown(simulated, rule) for rule in _rules_of(check, simulated))), "")
+    return _Outcome(False, "unknown", f"It reads what is {reason}.") if reason else outcome
+
+
+def _rules_of(check: Check, simulated: watch.Replica) -> list[Rule]:
+    """The rules of the alert that *check* names, or its expression as a rule."""
+    if isinstance(check, AlertCheck):
+        return [rule for rule in simulated.groups if rule.is_alert and rule.name == check.subject]
+    return [Rule(name=check.subject, expr=check.subject, is_alert=False)]
+
+
 def _holds(check: Check, test: RuleTest, replicas: Sequence[Replica]) -> bool:
     try:
-        return _outcome(check, test, replicas).passed
+        return _if_known(_outcome(check, test, replicas), check, replicas[0]).passed
     except ScenarioError:
         return False
 
@@ -201,11 +217,7 @@ def _notes_on_series(check: Check, test: RuleTest, replica: Replica) -> Iterator
     absent = [name for name in _needs(check, replica)[1] if not replica.store.named(name)]
     for name in absent:
         yield note(category=UNKNOWN, subject=name, reason=f"{test.scenario} gives no series of this name", first=True)
-    if isinstance(check, AlertCheck):
-        rules = [rule for rule in simulated.groups if rule.is_alert and rule.name == check.subject]
-    else:
-        rules = [Rule(name=check.subject, expr=check.subject, is_alert=False)]
-    for rule in rules:
+    for rule in _rules_of(check, simulated):
         if not absent and (reason := why_unknown(simulated, rule)):
             yield note(category=UNKNOWN, subject=check.subject, reason=reason, first=True)
         for metric, reason in assumptions_of(simulated, rule):
