@@ -110,3 +110,73 @@ def test_only_untracked_samples_with_timestamps_outlast_their_container(answer, 
     objects = cluster([rule(f'absent({metric}{{container="cart"}})')], PAGER)
     objects = configured(objects, "prometheus", scrape_configs=[job | {"track_timestamps_staleness": tracks}])
     assert stays_s <= only(answer(objects, scale("cart")).alerts)["fires_after_s"] <= stays_s + 100
+
+
+@pytest.mark.parametrize(
+    ("selector", "pods"),
+    [
+        ({"label": "app=cart"}, ["cart"]),
+        ({"label": "app in (cart, search),app!=cart"}, ["search"]),
+        ({"label": "app,!tier", "field": "metadata.name=db-0"}, ["db"]),
+    ],
+)
+def test_the_selectors_of_a_discovery_choose_its_targets(answer, selector, pods):
+    by_app = {"source_labels": ["__meta_kubernetes_pod_label_app"], "target_label": "app"}
+    discovery = {"role": "pod", "selectors": [{"role": "pod", **selector}]}
+    job = {"job_name": "pods", "kubernetes_sd_configs": [discovery], "relabel_configs": [by_app]}
+    objects = configured(
+        cluster([rule("up == 0", labels={"job_name": "{{ $labels.app }}"})], PAGER), "prometheus", scrape_configs=[job]
+    )
+    assert [row["subject"] for row in answer(objects, stop("c")).alerts.rows()] == pods
+
+
+@pytest.mark.parametrize(("limit", "verdict"), [(5, "without need"), (50_000, "never")])
+def test_a_target_with_more_samples_than_its_limit_is_down(answer, limit, verdict):
+    job = {"job_name": "a", "sample_limit": limit, "static_configs": [{"targets": ["kube-state-metrics:8080"]}]}
+    objects = configured(cluster([rule("up == 0")], PAGER), "prometheus", scrape_configs=[job])
+    assert only(answer(objects).alert_rules)["verdict"] == verdict
+
+
+def test_a_rule_on_a_job_whose_targets_are_unknown_is_not_judged(answer):
+    job = {"job_name": "a", "file_sd_configs": [{"files": ["a.json"]}]}
+    objects = configured(cluster([rule('up{job="a"} == 0')], PAGER), "prometheus", scrape_configs=[job])
+    assert only(answer(objects, stop("c")).alert_rules)["why"].endswith("file_sd_configs of job a")
+
+
+def of_operator(kind, name, namespace, **spec):
+    metadata = {"name": name, "namespace": namespace}
+    return {"apiVersion": "monitoring.coreos.com/v1", "kind": kind, "metadata": metadata, "spec": spec}
+
+
+def operated(**more):
+    """The shop under the operator, with the same rule in two namespaces and no Secret of Alertmanager."""
+    selectors = {f"{kind}{of}Selector": {} for kind in ("rule", "podMonitor") for of in ("", "Namespace")}
+    alerting = {"alertmanagers": [{"name": "alertmanager-operated", "port": "web"}]}
+    route = {
+        "route": {"receiver": "chat"},
+        "receivers": [{"name": "chat", "webhookConfigs": [{"url": "http://a.b.c"}]}],
+    }
+    return [
+        *(one for one in cluster([], PAGER) if one["metadata"].get("namespace") != "monitoring"),
+        of_operator("Prometheus", "k8s", "monitoring", alerting=alerting, **selectors, **more),
+        of_operator("Alertmanager", "main", "monitoring", alertmanagerConfigSelector={}),
+        of_operator("AlertmanagerConfig", "own", "monitoring", **route),
+        of_operator("PodMonitor", "cart", "shop", selector={}, podMetricsEndpoints=[{"port": "http"}]),
+        *(
+            of_operator("PrometheusRule", "own", name, groups=[{"name": name, "rules": [rule("up == 0", name=name)]}])
+            for name in ("shop", "monitoring")
+        ),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("excluded", "alerts"),
+    [([], {"shop"}), ([{"resource": "prometheusrules", "namespace": "monitoring"}], {"shop", "monitoring"})],
+)
+def test_an_enforced_label_keeps_a_rule_to_its_namespace(answer, excluded, alerts):
+    objects = operated(enforcedNamespaceLabel="namespace", excludedFromEnforcement=excluded)
+    assert set(answer(objects, fail("cart")).alerts.columns["alert"]) == alerts
+
+
+def test_without_the_secret_of_alertmanager_it_is_unknown_who_gets_what_no_config_takes(answer):
+    assert only(answer(operated(), fail("cart")).alert_failures)["is_unknown"]

@@ -149,7 +149,7 @@ def test_the_params_of_a_probe_are_labels_for_relabeling(file_with):
         (
             [
                 of_operator("Prometheus", "scrapeConfigSelector: {}"),
-                of_operator("ScrapeConfig", "kubernetesSDConfigs: [{role: Pod, selectors: [{role: Pod, label: a=b}]}]"),
+                of_operator("ScrapeConfig", "kubernetesSDConfigs: [{role: Pod, selectors: [{role: Node}]}]"),
             ],
             "selectors of ScrapeConfig monitoring/own",
         ),

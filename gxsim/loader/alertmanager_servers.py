@@ -129,7 +129,7 @@ class _Reader:
                 self.objects.note(NO_EFFECT, file.subject, f"{self.given.file} is taken in its place", file.source)
             return _with_parts(self.given, parts)
         if file is None:
-            return routing_of(merged(default_configuration(), parts), "") if parts else None
+            return replace(routing_of(merged(default_configuration(), parts), ""), lacks_root=True) if parts else None
         with self.objects.refusals_noted(file.subject, _REFUSED):
             return _with_parts(file.document, () if _is_generated(file) else parts)
         return None

@@ -8,7 +8,9 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gxsim.api.context import name_of, namespace_of
+from gxsim.loader.discovery_selectors import selecting
 from gxsim.loader.documents import Document, subject_of
+from gxsim.loader.enforced_namespaces import enforced_job
 from gxsim.loader.monitoring_objects import MonitoringObjects
 from gxsim.loader.operator_pods import LackingPod, lacking_pods
 from gxsim.loader.operator_selection import REJECTED, labels_in, selector_of
@@ -17,6 +19,7 @@ from gxsim.loader.prometheus_configuration import (
     NO_LIMIT,
     NO_TARGETS,
     ROLES,
+    SOME_SAMPLES,
     ScrapeDefaults,
     not_followed,
     notes_on_discovery,
@@ -36,7 +39,7 @@ from gxsim.loader.relabelings import (
 )
 from gxsim.loader.stock_jobs import FIRES_WITHOUT_TARGETS, JOB_OF, NODE_NAME, namespace_of_process, why_hidden
 from gxsim.model.cluster import Service
-from gxsim.model.notes import ASSUMED, NO_EFFECT
+from gxsim.model.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.pod import PodTemplate
 from gxsim.model.prometheus import API_SERVER, KUBELET, Discovery, Relabeling, ScrapeConfig
 from gxsim.model.selectors import LabelSelector
@@ -81,8 +84,10 @@ class MonitorReader:
         with self.objects.refusals_noted(subject_of(monitor), REJECTED):
             spec = Part.of(monitor)["spec"]
             for name in (name for name in spec.names() if name.endswith("Limit") and spec[name].value):
-                self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", NO_LIMIT))
-            return list(readers[MONITORS.index(monitor.kind)](monitor, spec))
+                why = SOME_SAMPLES if name == "sampleLimit" else NO_LIMIT
+                self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", why))
+            jobs = readers[MONITORS.index(monitor.kind)](monitor, spec)
+            return [enforced_job(job, monitor, self.prometheus) for job in jobs]
         return []
 
     def _of_service_monitor(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
@@ -178,17 +183,20 @@ class MonitorReader:
         )
 
     def _of_scrape_config(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
-        discoveries = list(map(static_targets, spec["staticConfigs"].entries()))
+        discoveries, notes = list(map(static_targets, spec["staticConfigs"].entries())), list[Note]()
         for entry in spec["kubernetesSDConfigs"].entries():
             own = (self.defaults.namespace,) if entry["namespaces"]["ownNamespace"].flag() else ()
             namespaces = (*entry["namespaces"]["names"].texts(), *own)
-            with_node = entry["attachMetadata"]["node"].flag()
-            discoveries.append(Discovery(role=entry["role"].choice(ROLES), namespaces=namespaces, with_node=with_node))
-            self.objects.notes += notes_on_discovery(entry, subject_of(monitor))
+            role, with_node = entry["role"].choice(ROLES), entry["attachMetadata"]["node"].flag()
+            discovery = Discovery(role=role, namespaces=namespaces, with_node=with_node, selectors=selecting(entry))
+            discoveries.append(discovery)
+            notes += notes_on_discovery(entry, subject_of(monitor))
         for name in spec.names():
             if name.endswith("SDConfigs") and name != "kubernetesSDConfigs":
-                self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", NO_TARGETS))
+                notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", NO_TARGETS))
+        self.objects.notes += notes
         job = self._job(monitor, spec, _job_label(spec), spec["relabelings"], interval="scrapeInterval")
+        job = replace(job, unfollowed=notes[0].subject if notes else "")
         yield replace(job, discoveries=tuple(discoveries), metrics_path=spec["metricsPath"].text(job.metrics_path))
 
     def _job(
@@ -212,8 +220,14 @@ class MonitorReader:
             track_timestamps_staleness=part["trackTimestampsStaleness"].flag(),
             relabelings=(*first, *_relabelings(*(one["relabelings"] for one in classes), own)),
             metric_relabelings=_relabelings(*(one["metricRelabelings"] for one in (*classes, part))),
+            sample_limit=self._sample_limit(Part.of(monitor)["spec"]),
             source=part.source,
         )
+
+    def _sample_limit(self, spec: Part) -> int:
+        """That of the monitor with this *spec*, else that of its Prometheus, and at most the enforced one."""
+        own = spec["sampleLimit"].whole(0) or self.prometheus["sampleLimit"].whole(0)
+        return min(filter(None, (own, self.prometheus["enforcedSampleLimit"].whole(0))), default=0)
 
     def _scrape_classes(self, name: Part) -> list[Part]:
         """The scrape class with this *name*, or else the default one, if there is one."""

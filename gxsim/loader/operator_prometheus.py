@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from gxsim.api.context import name_of, namespace_of
 from gxsim.loader.documents import Document, subject_of
+from gxsim.loader.enforced_namespaces import enforced_group
 from gxsim.loader.monitoring_files import PROMETHEUS, RULES
 from gxsim.loader.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.loader.monitoring_programs import Program
@@ -15,7 +16,9 @@ from gxsim.loader.operator_monitors import MONITORS, MonitorReader, endpoints_ro
 from gxsim.loader.operator_selection import REJECTED, selected
 from gxsim.loader.parts import Part
 from gxsim.loader.prometheus_configuration import (
+    NO_LIMIT,
     NO_OWN_RELABELING,
+    SOME_SAMPLES,
     Configuration,
     ScrapeDefaults,
     alertmanagers_of,
@@ -34,9 +37,9 @@ from gxsim.model.prometheus import Discovery, Prometheus, ScrapeConfig
 
 INTERVAL_S = 30.0  # the default of scrapeInterval and evaluationInterval
 _NOT_FOLLOWED = {
-    "enforcedNamespaceLabel": "the label is added to no series, expression or alert",
-    "enforcedSampleLimit": "no scrape fails for this limit",
-    "enforcedTargetLimit": "no scrape fails for this limit",
+    "sampleLimit": SOME_SAMPLES,
+    "enforcedSampleLimit": SOME_SAMPLES,
+    "enforcedTargetLimit": NO_LIMIT,
     "remoteRead": "rules see no series of other servers",
 }
 
@@ -158,10 +161,11 @@ def _groups(objects: MonitoringObjects, owner: Document) -> list[RuleGroup]:
         if file.namespace == namespace and name_of(file.holder.value).startswith(prefix)
     ]
     objects.used.update(written)
-    offset_s = Part.of(owner)["spec"]["ruleQueryOffset"].duration_s()
+    spec = Part.of(owner)["spec"]
+    offset_s = spec["ruleQueryOffset"].duration_s()
     rules = selected(objects, owner, PROMETHEUS_RULE)
     is_listed = any(rule.is_live for rule in rules)
-    groups = groups_of(objects, rules, offset_s)
+    groups = [enforced_group(group, one, spec) for one in rules for group in groups_of(objects, [one], offset_s)]
     names = {group.name for group in groups}
     earlier = [] if is_listed else stored_groups(objects, written, offset_s)
     return [*(group for group in earlier if group.name not in names), *groups]

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from gxsim.loader.discovery_selectors import is_followed, selecting
 from gxsim.loader.monitoring_files import OF_PROMETHEUS
 from gxsim.loader.parts import Part
 from gxsim.loader.relabelings import relabelings_of
@@ -13,6 +14,7 @@ from gxsim.units import human_duration
 ROLES = ("node", "pod", "service", "endpoints", "endpointslice", "ingress")
 NO_TARGETS = "the targets that it finds are unknown, and are not scraped"
 NO_LIMIT = "no scrape fails for this limit"
+SOME_SAMPLES = "only simulated samples count for this limit; a real target has more"
 NO_OWN_RELABELING = "those of a single Alertmanager are not applied"
 _KUBERNETES, _DISCOVERY = "kubernetes_sd_configs", "_sd_configs"
 # The fields of GlobalConfig and ScrapeConfig in prometheus config/config.go, and of HTTPClientConfig in
@@ -36,6 +38,7 @@ class ScrapeDefaults:
     interval_s: float = 60.0
     timeout_s: float = 10.0
     namespace: str = "default"
+    sample_limit: int = 0
 
     def times_s(self, interval: Part, timeout: Part) -> tuple[float, float]:
         """Interval and timeout of a job with these fields; raises ScenarioError where the timeout is longer."""
@@ -69,7 +72,9 @@ def configuration_of(part: Part, namespace: str = "default") -> Configuration:
     common.check_names(_OF_GLOBAL)
     alerting.check_names(("alertmanagers", "alert_relabel_configs"))
     interval_s, timeout_s = ScrapeDefaults().times_s(common["scrape_interval"], common["scrape_timeout"])
-    defaults = ScrapeDefaults(interval_s=interval_s, timeout_s=timeout_s, namespace=namespace)
+    defaults = ScrapeDefaults(
+        interval_s=interval_s, timeout_s=timeout_s, namespace=namespace, sample_limit=common["sample_limit"].whole(0)
+    )
     notes = [*notes_on_jobs(part["scrape_configs"]), *_notes_on_fields(common, "global")]
     if part["scrape_config_files"].entries():
         notes.append(not_followed(part["scrape_config_files"], "scrape_config_files", NO_TARGETS))
@@ -137,6 +142,8 @@ def _job(part: Part, defaults: ScrapeDefaults) -> ScrapeConfig:
         track_timestamps_staleness=part["track_timestamps_staleness"].flag(),
         relabelings=relabelings_of(part["relabel_configs"]),
         metric_relabelings=relabelings_of(part["metric_relabel_configs"]),
+        sample_limit=part["sample_limit"].whole(0) or defaults.sample_limit,
+        unfollowed=next((note.subject for note in _notes_on_targets(part, f"job {part['job_name'].text()}")), ""),
         source=part.source,
     )
 
@@ -151,6 +158,7 @@ def _discoveries(part: Part, namespace: str) -> Iterator[Discovery]:
             role=entry["role"].choice(ROLES),
             namespaces=(*entry["namespaces"]["names"].texts(), *own),
             with_node=entry["attach_metadata"]["node"].flag(),
+            selectors=selecting(entry),
         )
 
 
@@ -176,8 +184,9 @@ def notes_on_alertmanagers(part: Part) -> Iterator[Note]:
 
 def notes_on_discovery(part: Part, subject: str) -> Iterator[Note]:
     """What is not followed of one of ``kubernetes_sd_configs``, or of ``kubernetesSDConfigs`` of the operator."""
-    if part["selectors"].entries():
-        yield not_followed(part["selectors"], f"selectors of {subject}", "all objects of the role are found")
+    for selector in part["selectors"].entries():
+        if not is_followed(selector, part["role"].text()):
+            yield not_followed(selector, f"selectors of {subject}", "one on another role or field selects all")
     for name in ("api_server", "apiServer", "kubeconfig_file"):
         if part[name].value:
             yield not_followed(part[name], f"{name} of {subject}", "the objects of this cluster are found")
@@ -187,10 +196,14 @@ def notes_on_discovery(part: Part, subject: str) -> Iterator[Note]:
 
 
 def _notes_on_fields(part: Part, subject: str) -> Iterator[Note]:
+    yield from _notes_on_targets(part, subject)
+    for name in (name for name in _LIMITS.split() if part[name].value):
+        yield not_followed(part[name], f"{name} of {subject}", SOME_SAMPLES if name == "sample_limit" else NO_LIMIT)
+
+
+def _notes_on_targets(part: Part, subject: str) -> Iterator[Note]:
     for name in part.names():
         if name.endswith(_DISCOVERY) and name != _KUBERNETES:
             yield not_followed(part[name], f"{name} of {subject}", NO_TARGETS)
-        elif name in _LIMITS.split() and part[name].value:
-            yield not_followed(part[name], f"{name} of {subject}", NO_LIMIT)
     for entry in part[_KUBERNETES].entries():
         yield from notes_on_discovery(entry, subject)

@@ -97,7 +97,7 @@ class Routing:
     """Routes, receivers, inhibition rules and time intervals; *source* is the ``file:line`` of the configuration.
 
     *receivers* has the integrations of each by its name; one without any notifies no one. *notes* name what the
-    configuration has that is without effect.
+    configuration has that is without effect. One that *lacks_root* has only the routes of AlertmanagerConfigs.
     """
 
     route: Route
@@ -106,3 +106,4 @@ class Routing:
     time_intervals: Mapping[str, tuple[TimeInterval, ...]] = field(default_factory=dict)
     notes: tuple[Note, ...] = ()
     source: str = ""
+    lacks_root: bool = False

@@ -52,6 +52,7 @@ class Discovery:
     Its targets are where that process runs, with ``__address__``, ``__meta_kubernetes_node_name`` and *labels*;
     with *targets* they are pods of these names, which always run. *with_node* is ``attach_metadata.node``.
     Pods that are discovered *as_endpoints* are dropped once they terminate, as the Endpoints of a Service drop them.
+    It lists only the targets that its *selectors* keep.
     """
 
     role: str
@@ -61,11 +62,15 @@ class Discovery:
     process: str = ""
     with_node: bool = False
     as_endpoints: bool = False
+    selectors: tuple[Relabeling, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class ScrapeConfig:
-    """One of ``scrape_configs``, or of ``alerting.alertmanagers``."""
+    """One of ``scrape_configs``, or of ``alerting.alertmanagers``; a *sample_limit* of 0 is none.
+
+    *unfollowed* names a setting by which it has other targets than gxsim finds.
+    """
 
     job_name: str
     discoveries: tuple[Discovery, ...]
@@ -79,6 +84,8 @@ class ScrapeConfig:
     track_timestamps_staleness: bool = False
     relabelings: tuple[Relabeling, ...] = ()
     metric_relabelings: tuple[Relabeling, ...] = ()
+    sample_limit: int = 0
+    unfollowed: str = ""
     source: str = ""
 
 

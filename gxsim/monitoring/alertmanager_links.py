@@ -81,7 +81,7 @@ def why_away(run: Run, alertmanager: Alertmanager, time_s: float) -> str:
 
 def state_of(run: Run, pod: int, time_s: float) -> str:
     """What keeps alerts from the Alertmanager in row *pod* at *time_s*, such as "is on the lost node node-b"."""
-    node = int(run.state.pod_node[pod])
+    node = int(run.column("pod_node", pod).at(time_s))
     if node == NONE:
         return "is Pending"
     name = run.state.nodes[node].name

@@ -77,6 +77,8 @@ def why_unknown(replica: Replica, rule: Rule) -> str:
 
 def _why_unknown(replica: Replica, selector: Selector) -> str:
     name, store = selector.name, replica.scraped.store
+    if setting := _unfollowed(replica, selector):
+        return f"not simulated: the targets by {setting}"
     if name in OF_PROMETHEUS:
         return ""
     if not name:
@@ -96,6 +98,13 @@ def _why_unknown(replica: Replica, selector: Selector) -> str:
     if name.startswith(OF_ANY_PROGRAM) and (others := [one for one in targets if not _exposes(one, name)]):
         return f"not simulated: {name} of the job {dict(others[0].labels).get('job', others[0].job.job_name)}"
     return ""
+
+
+def _unfollowed(replica: Replica, selector: Selector) -> str:
+    """A setting by which a job that *selector* names has targets that gxsim does not know."""
+    jobs = (job for job in replica.scraped.prometheus.jobs if job.unfollowed)
+    named = [matcher for matcher in selector.matchers if matcher.name == "job"]
+    return next((job.unfollowed for job in jobs if named and all(one.matches(job.job_name) for one in named)), "")
 
 
 def _if_misspelt(replica: Replica, name: str) -> str:

@@ -194,6 +194,9 @@ class _Cluster:
 
     def _at_route(self, episode: _Episode, route: Route) -> Iterator[Delivery]:
         nothing, labels = Delivery(receiver=route.receiver, notified_ms=None), episode.labels
+        if self._routing.lacks_root and route is self._routing.route:
+            yield _unrouted(self._run, self._alertmanager, episode)
+            return
         if not self._routing.receivers[route.receiver]:
             yield replace(nothing, why_not=f"receiver {route.receiver} has no integration")
             return

@@ -1,8 +1,10 @@
 """From a run and a Prometheus to its series, which are made when an expression first names them."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property, lru_cache
+from itertools import islice
 from typing import NamedTuple
 
 from gxsim.garbage import collector_paused
@@ -18,7 +20,7 @@ from gxsim.monitoring.sample_labels import stored_labels
 from gxsim.monitoring.sampling import Grid, Scrapes, merged, windows_of
 from gxsim.monitoring.scrape_notes import Doubt, notes_on_doubled, notes_on_scrapes
 from gxsim.monitoring.scraped import Scraped, Target
-from gxsim.monitoring.signals import Signal, all_of, any_of, within
+from gxsim.monitoring.signals import NEVER, Signal, all_of, any_of, within
 from gxsim.monitoring.targets import Listing, as_seen_by, destination_of, interval_s, listings
 from gxsim.promql.series import Series
 from gxsim.promql.store import Store
@@ -129,8 +131,26 @@ class _Scraper:
                 if endpoint.process == PROMETHEUS and (endpoint.pod == NONE or endpoint.pod in self._own_pods):
                     endpoint = endpoint._replace(prometheus=self._prometheus)
                 exporters = [exporter for exporter in registry.EXPORTERS if exporter.serves(run, endpoint)]
-                answers = (exporter.answers(run, endpoint) for exporter in exporters if exporter.answers)
+                answers = [exporter.answers(run, endpoint) for exporter in exporters if exporter.answers]
+                if job.sample_limit and self._exceeds_limit(job, listing, endpoint, exporters):
+                    reason = f"it has more samples than its limit of {job.sample_limit}, so that each scrape fails"
+                    self._doubts.append(Doubt(job, listing.request.address, reason))
+                    answers.append(NEVER)
                 yield Route(endpoint, all_of(answered, alive, listed, *answers)), exporters
+
+    def _exceeds_limit(
+        self, job: ScrapeConfig, listing: Listing, endpoint: Endpoint, exporters: Iterable[Exporter]
+    ) -> bool:
+        """Whether more simulated samples than ``sample_limit`` are left after relabeling, when it is first listed."""
+        first_s, version = max(listing.listed.intervals()[0][0], 0.0), self._prometheus.version
+        samples = (
+            stored_labels(job, listing.request.labels, name, tuple(exposed.items()), version)
+            for exporter in exporters
+            for name, metric in exporter.metrics.items()
+            for exposed, signal in metric(self._run, endpoint)
+            if not math.isnan(signal.at(first_s))
+        )
+        return any(islice(filter(None, samples), job.sample_limit, None))
 
     def _sources_by_name(self) -> dict[str, list[_Source]]:
         """The sources of each name that is stored; one whose name depends on labels is read at once to know it."""

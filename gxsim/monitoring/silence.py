@@ -193,6 +193,9 @@ class _Look:
     def _why_no_result(self, part: Binary) -> Silence:
         if part.operator == "unless":
             return Silence(NO_MATCH, f"unless {_short(part.right)} removes all that it finds")
+        is_filter = part.operator in (*COMPARISONS, "and")
+        if not is_filter and self._evaluate(part, with_beginning=True).present.any():
+            return _ends(part)
         left, right = self._evaluate(part.left), self._evaluate(part.right)
         if part.operator in COMPARISONS and (left.is_scalar or right.is_scalar):
             if left.is_scalar:

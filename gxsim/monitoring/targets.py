@@ -122,6 +122,8 @@ def _requests(run: Run, job: ScrapeConfig) -> Iterator[tuple[Request, Discovered
             for origin in () if group.known and _drops_group(job, group.labels, group.known) else group.targets():
                 if origin.listed.is_never or (run.focus and _is_out_of_focus(run, origin)):
                     continue
+                if discovery.selectors and not relabeled(dict((*group.labels, *origin.labels)), discovery.selectors):
+                    continue
                 if request := _request(job, group.labels, origin.labels):
                     yield request, origin, discovery.role == "static"
 

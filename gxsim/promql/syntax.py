@@ -3,8 +3,8 @@
 import json
 import math
 import re
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
 from functools import cache
 from typing import Any, Literal
 
@@ -166,6 +166,25 @@ def children(expression: Expression) -> tuple[Expression, ...]:
         case Binary():
             return expression.left, expression.right
     return ()
+
+
+def with_selectors(expression: Expression, change: Callable[[Selector], Selector]) -> Expression:
+    """*expression* with what *change* makes of each of its selectors."""
+    inner = [with_selectors(child, change) for child in children(expression) if not isinstance(expression, Range)]
+    match expression:
+        case Selector():
+            return change(expression)
+        case Range():
+            return replace(expression, selector=change(expression.selector))
+        case Aggregation(parameter=parameter) if parameter is not None:
+            return replace(expression, parameter=inner[0], expression=inner[1])
+        case Subquery() | Aggregation() | Unary():
+            return replace(expression, expression=inner[0])
+        case Call():
+            return replace(expression, arguments=tuple(inner))
+        case Binary():
+            return replace(expression, left=inner[0], right=inner[1])
+    return expression
 
 
 def walk(expression: Expression) -> Iterator[Expression]:
