@@ -1,0 +1,1 @@
+"""Network policies and permissions, worked out from the objects alone."""
