@@ -52,6 +52,7 @@ from gxsim.loader.service_lb import follow_services, service_lb
 from gxsim.model.cluster import REPLACING_PODS, Cluster, Workload
 from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note
 from gxsim.model.origin import UNKNOWN_KIND, Origin
+from gxsim.model.rbac import RBAC_KINDS
 
 Object = dict[str, Any]
 Applied = dict[Identity, tuple[Document, Object]]
@@ -62,6 +63,7 @@ STAYS = "the live object stays as it is"
 # What defaults other objects: judged first, so that a broken one has no part in it.
 _CONTEXT_KINDS = ("StorageClass", "PriorityClass", "RuntimeClass", "IngressClass", "LimitRange")
 _RUNNING_KINDS = (*WORKLOADS, "Pod")
+_ACCESS_KINDS = frozenset({*RBAC_KINDS, ACCOUNT, "CustomResourceDefinition"})
 # Of annotations and labels: helm pkg/action/validate.go, argo-cd common/common.go, fluxcd.io/flux/components/kustomize.
 _TOOLS = ("meta.helm.sh/", "argocd.argoproj.io/", "kustomize.toolkit.fluxcd.io/", "helm.toolkit.fluxcd.io/")
 # The letters that an API server appends to a generateName (k8s.io/apimachinery/pkg/util/rand).
@@ -177,6 +179,7 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
         flags=flags,
         exported_kinds=exported,
         runtime_classes=runtime_classes,
+        access_objects=tuple((obj, document) for document, obj in objects if obj["kind"] in _ACCESS_KINDS),
         accounts=frozenset(key[2:] for key in stored if key[1] == ACCOUNT),
         whole_lists=whole_lists(objects),
         not_listed={kind: why for origin in origins for kind, why in origin.not_listed.items()},

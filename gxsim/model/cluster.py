@@ -12,6 +12,7 @@ from gxsim.model.measured import Measured
 from gxsim.model.node import Node, Taint
 from gxsim.model.notes import NOT_MODELLED, Note
 from gxsim.model.pod import ClaimTemplate, Container, OwnerReference, Pod, PodTemplate
+from gxsim.model.rbac import Written
 from gxsim.model.selectors import LabelSelector, NodeSelector
 from gxsim.model.webhook import Webhook
 
@@ -425,6 +426,8 @@ class Cluster:
     by node, and that evict. ``runtime_classes`` are the names of those of a snapshot, None where it lists none.
     ``configurations`` are its ConfigMaps and Secrets as written, ``accounts`` the namespaces and names of its
     ServiceAccounts. ``whole_lists`` are those of these kinds, each with a namespace, of which it has all objects.
+    ``access_objects`` are its roles, bindings, ServiceAccounts and CustomResourceDefinitions, which only questions
+    about permissions read.
     ``webhooks`` are those that refuse new pods while their Service, whose pods are in the input, does not answer.
     ``has_new_defaults`` says that a LimitRange or PriorityClass is newer than the templates, which lack its defaults.
     """
@@ -462,6 +465,7 @@ class Cluster:
     new_taints: Mapping[str, tuple[Taint, ...]] = field(default_factory=dict)
     runtime_classes: frozenset[str] | None = None
     configurations: Configurations = field(default_factory=dict, compare=False)
+    access_objects: tuple[Written, ...] = field(default=(), compare=False)
     accounts: frozenset[tuple[str, str]] = frozenset()
     whole_lists: frozenset[tuple[str, str]] = frozenset()
     webhooks: tuple[Webhook, ...] = ()
