@@ -33,6 +33,7 @@ from gxsim.recordings import (
     quota,
     raft_partitions,
     rate_limit,
+    rbac,
     scheduler,
 )
 from gxsim.recordings.record import Check, Family
@@ -44,6 +45,7 @@ FAMILIES: tuple[Family, ...] = (
     limit_range.FAMILY,
     defaulting.FAMILY,
     api_validation.FAMILY,
+    rbac.FAMILY,
     elections.FAMILY,
     raft_partitions.FAMILY,
     etcd_failover.FAMILY,
