@@ -9,6 +9,7 @@ from gxsim.model.control_plane import Flag
 from gxsim.model.denial import Denial
 from gxsim.model.job import COUNT, JobProgress, JobRules
 from gxsim.model.measured import Measured
+from gxsim.model.network_policy import NetworkPolicy
 from gxsim.model.node import Node, Taint
 from gxsim.model.notes import NOT_MODELLED, Note
 from gxsim.model.pod import ClaimTemplate, Container, OwnerReference, Pod, PodTemplate
@@ -446,6 +447,7 @@ class Cluster:
     disruption_budgets: tuple[PodDisruptionBudget, ...] = ()
     priority_classes: tuple[PriorityClass, ...] = ()
     autoscalers: tuple[Autoscaler, ...] = ()
+    network_policies: tuple[NetworkPolicy, ...] = ()
     quotas: tuple[Mapping[str, Any], ...] = ()
     limit_ranges: tuple[Mapping[str, Any], ...] = ()
     unmodelled: tuple[Unmodelled, ...] = ()
