@@ -64,7 +64,7 @@ class Policies:
             return ITSELF
         key = self._classes.of(source), self._classes.of(target), port, protocol
         if (verdict := self._verdicts.get(key)) is None:
-            verdict = self._verdicts[key] = verdict_of(*self._sides(source, target), PortSet.of(protocol, port))
+            verdict = self._verdicts[key] = verdict_of(*self.sides(source, target), PortSet.of(protocol, port))
         if not source.host_network or (verdict.allowed and verdict.is_certain):
             return verdict
         if not source.node or not target.node:
@@ -79,7 +79,7 @@ class Policies:
         """The ports of *target* that *source* can connect to for certain, and those that it may."""
         if not self or _is_same_pod(source, target) or (source.host_network and "" != source.node == target.node):
             return ALL_OPEN
-        egress, ingress = self._sides(source, target)
+        egress, ingress = self.sides(source, target)
         ports = egress.open_ports().within(ingress.open_ports())
         return (
             ports._replace(possible=ALL_PORTS) if source.host_network and not (source.node and target.node) else ports
@@ -137,7 +137,8 @@ class Policies:
             policies[policy.subject.namespace].append(policy)
         return dict(policies)
 
-    def _sides(self, source: End, target: End) -> tuple[Side, Side]:
+    def sides(self, source: End, target: End) -> tuple[Side, Side]:
+        """The egress of *source* to *target*, and the ingress of *target* from *source*."""
         caller, called = self._classes.of(source), self._classes.of(target)
         return (
             Side(EGRESS, self.selecting(source, EGRESS), called.match, called.named_ports),
