@@ -158,11 +158,10 @@ def test_an_autoscaler_keeps_its_replicas(tmp_path: Path) -> None:
 @BOTH
 def test_what_is_refused_or_has_no_part_is_said_first(tmp_path: Path, cluster: list[Object]) -> None:
     relabelled = json.loads(json.dumps(with_image("web:2")).replace('"app": "web"', '"app": "shop"'))
-    policy = api_object("networking.k8s.io/v1", "NetworkPolicy", spec={"podSelector": {}})
-    result = played(tmp_path, cluster, [relabelled, policy])
+    result = played(tmp_path, cluster, [relabelled, api_object("example.com/v1", "Widget")])
     assert ready_images(result) == ["web:1"] * 2
     first = [(note.category, note.subject) for note in result.notes if note.first]
-    assert first[:2] == [("left out", "Deployment shop/web"), ("not modelled", "NetworkPolicy shop/web")]
+    assert first[:2] == [("left out", "Deployment shop/web"), ("not modelled", "Widget shop/web")]
 
 
 def test_a_file_that_is_not_there_is_refused(tmp_path: Path) -> None:

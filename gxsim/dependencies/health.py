@@ -12,6 +12,7 @@ from gxsim.dependencies.endpoints import ServiceSeries, service_series
 from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, Dependency, Vertex
 from gxsim.dependencies.kept_connections import with_kept_connections
 from gxsim.dependencies.own_states import OwnStates, vertex_of_fault
+from gxsim.dependencies.refusals import Refusals
 from gxsim.dependencies.states import FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
 from gxsim.kernels.intervals import durations
 from gxsim.kernels.uptime import Windows, windows_of
@@ -40,6 +41,11 @@ class Health:
         """What follows from all dependencies."""
         states = States(self.graph, self.own, cuts=self._cuts, caps=caps_of_paths(self.own))
         return with_kept_connections(states, self.own, self.model)
+
+    @cached_property
+    def refusals(self) -> Refusals:
+        """What the network policies of the run refuse."""
+        return Refusals(self.timeline)
 
     @property
     def vertices(self) -> list[Vertex]:

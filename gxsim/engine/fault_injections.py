@@ -166,6 +166,8 @@ def _injection(state: ClusterState, fault: Fault, kind: FaultKind, path: str) ->
     problem = kind.check(state, fault, parameters, rows) if kind.check else None
     if problem is not None:
         raise ScenarioError(f"{path}.{problem[0]}", problem[1])
+    if kind.lasting and (fault.duration_s or fault.mttr_s or any(duration_s for _, duration_s in fault.trace)):
+        kind = kind.lasting(kind, state, parameters)
     if kind.remark:
         kind = replace(kind, begins=kind.begins + kind.remark(parameters))
     return Injection(fault, kind, parameters, rows)

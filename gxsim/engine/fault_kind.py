@@ -40,8 +40,9 @@ class FaultKind:
     """One kind of fault, by Chaos Mesh's ``kind`` and ``action``.
 
     ``begin`` and ``end`` act on the row of one target, or, with ``together``, on the rows of all; a kind without an
-    ``end`` happens once. ``by_operator``: a request to the API server, which has to answer;
-    ``only_deletes``: it begins without a put to etcd, unlike the deletion of a pod, which is graceful.
+    ``end`` happens once, unless ``lasting`` gives it one for a fault with a duration. ``by_operator``: a request to the
+    API server, which has to answer; ``only_deletes``: it begins without a put to etcd, unlike the deletion of a pod,
+    which is graceful.
 
     ``begins`` and ``ends`` are what reports say, nothing where that is empty: a plain phrase after the targets ``{t}``,
     with the ``{amount}`` of a degradation; ``remark`` adds to ``begins`` what the parameters say.
@@ -64,6 +65,7 @@ class FaultKind:
     check: Check | None = None
     begin: Action
     end: Action | None = None
+    lasting: "Callable[[FaultKind, ClusterState, Any], FaultKind] | None" = None
     together: bool = False
     without_targets: bool = False  # with ``together``: it begins and ends even where nothing is selected now
 

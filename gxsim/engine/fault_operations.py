@@ -24,7 +24,7 @@ from gxsim.model.fault import Effect, Fault
 from gxsim.model.fields import spec
 from gxsim.model.pod import PodTemplate
 from gxsim.state import NO_OWNER, READY, ClusterState, Event, Owner, roots
-from gxsim.state.applied_objects import store_objects
+from gxsim.state.applied_objects import LastingChanges, Replaced, replaced_by, restore, store_objects
 from gxsim.state.workloads import EarlierTemplates, Resize, Resized
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"  # defaultObjectRestarter in kubectl pkg/polymorphichelpers
@@ -182,6 +182,51 @@ def apply_manifests(context: FaultContext, _: int) -> None:
                 admission.create_pod(state, pod.name, template, now=context.now)
 
 
+def _for_a_while(kind: FaultKind, state: ClusterState, parameters: Apply) -> FaultKind:
+    """*kind* with an end, where its file has what can be taken back: network policies, or labels of a namespace."""
+    objects = state.cluster.later_manifests[parameters.file]
+    relabels = any(state.cluster.namespaces.get(name, own) != own for name, own in objects.namespaces.items())
+    if not (objects.network_policies or relabels):
+        return kind
+    ends = "the network policies and namespace labels that were applied are taken back"
+    return replace(kind, begin=_apply_for_a_while, end=_take_back, ends=ends)
+
+
+def _apply_for_a_while(context: FaultContext, row: int) -> None:
+    cluster = context.state.cluster
+    replaced = replaced_by(cluster.later_manifests[context.parameters.file], cluster)
+    context.state.records.take(LastingChanges).by_fault[context.fault.name] = replaced
+    apply_manifests(context, row)
+
+
+def _take_back(context: FaultContext, _: int) -> None:
+    restore(context.state, context.state.records.take(LastingChanges).by_fault.pop(context.fault.name))
+    context.components.admission.follow_policies(context.state, Cluster())
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeletePolicy:
+    name: str = spec(doc="The network policy: namespace/name, or the name of one of the whole cluster")
+
+    def remark(self) -> str:
+        return f" {self.name} is deleted"
+
+
+def delete_policy(context: FaultContext, _: int) -> None:
+    """kubectl delete of a network policy of any kind, if it is there."""
+    named = (policy for policy in context.state.cluster.network_policies if policy.key == context.parameters.name)
+    restore(context.state, Replaced(dict.fromkeys(policy.title for policy in named), {}))
+
+
+def _check_policy(
+    state: ClusterState, fault: Fault, policy: DeletePolicy, rows: Sequence[int]
+) -> tuple[str, str] | None:
+    clusters = (state.cluster, *state.cluster.later_manifests.values())
+    known = sorted({one.key for cluster in clusters for one in cluster.network_policies})
+    problem = f"there is no network policy {policy.name!r}; {unknown_name(policy.name, known)}"
+    return None if policy.name in known else ("parameters.name", problem)
+
+
 def apply_policies(components: Components, objects: Cluster) -> None:
     """Create or change the policies, Services and budgets of *objects*."""
     state = components.state
@@ -270,6 +315,20 @@ KINDS = (
         remark=Rollout.remark,
         check=_check_file,
         begin=apply_manifests,
+        lasting=_for_a_while,
+    ),
+    FaultKind(
+        kind="Operation",
+        action="delete-policy",
+        targets="the cluster",
+        effect=Effect.CHANGES_OBJECTS,
+        by_operator=True,
+        only_deletes=True,
+        begins="network policy",
+        parameters=DeletePolicy,
+        remark=DeletePolicy.remark,
+        check=_check_policy,
+        begin=delete_policy,
     ),
     FaultKind(
         kind="Operation",

@@ -316,6 +316,9 @@ def admitted_objects(
             b for b in cluster.disruption_budgets if ("PodDisruptionBudget", b.namespace, b.name) in keys
         ),
         autoscalers=tuple(a for a in cluster.autoscalers if (AUTOSCALER, a.target[1], a.name) in keys),
+        network_policies=tuple(
+            p for p in cluster.network_policies if p.source in sources or (p.kind, p.namespace, p.name) in keys
+        ),
     )
     return added, notes
 

@@ -18,6 +18,7 @@ from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.loader.objects import NAMED_ONLY, POLICIES, READ_ERRORS, WORKLOADS
 from gxsim.loader.precedence import as_manifest, identity_of, is_live
 from gxsim.model.cluster import CONFIGURING_KINDS, Cluster, Service
+from gxsim.model.network_policy import OF_PLUGIN
 from gxsim.model.notes import NOT_MODELLED, Note
 from gxsim.model.pod import UNCONFIGURED
 from gxsim.model.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
@@ -45,6 +46,7 @@ def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]
     present = {identity_of(document): document.value for document in case.objects}
     clusters, peers = [case.cluster], {peer for ledger in case.model.ledgers for peer in ledger.peers}
     for documents, objects in files.values():
+        followed = {policy.source for policy in objects.network_policies if policy.tier != OF_PLUGIN}
         for document in documents:
             key = identity_of(document)
             if key is None or not key[3] or leaves_as_it_is(document.value, present.get(key)):
@@ -52,7 +54,7 @@ def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]
             kind = key[1] if key[1] not in KINDS or kind_of(document.value) else ""  # empty: of another group
             if what := _unfollowed(document.value, kind, present.get(key), case.cluster):
                 raise _refusal(document.source, subject_of(document), what)
-            if kind == "NetworkPolicy" or kind not in (*FOLLOWED, *NAMED_ONLY, *POLICIES):
+            if kind not in (*FOLLOWED, *NAMED_ONLY, *POLICIES) and document.source not in followed:
                 subject, source = subject_of(document), document.source
                 reason = FIRST_WEBHOOKS if kind in WEBHOOK_KINDS else NO_PART
                 yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source, first=True)

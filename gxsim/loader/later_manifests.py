@@ -43,6 +43,7 @@ def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bo
     for name, documents in taken.items():
         start = _with_classes(case, documents, taken.values())
         later[name], admission = admitted_objects(start, documents, strict=strict, merged=True)
+        later[name] = _without_known_namespaces(later[name], documents, [case.cluster, *list(later.values())[:-1]])
         notes += [note for note in admission if note.category == LEFT_OUT]
     notes += check_changes(case, {name: (taken[name], later[name]) for name in taken})
     cluster = replace(case.cluster, later_manifests=later)
@@ -54,6 +55,13 @@ def _files(faults: Sequence[Fault]) -> Iterator[str]:
         yield from _files(fault.steps)
         if (fault.kind, fault.action) == APPLY and fault.parameters.get("file"):
             yield str(fault.parameters["file"])
+
+
+def _without_known_namespaces(objects: Cluster, documents: Sequence[Document], before: Sequence[Cluster]) -> Cluster:
+    """*objects* without the namespaces that are there *before* and that *documents* only use: their labels stay."""
+    described = {key[3] for key in map(identity_of, documents) if key and key[1] == "Namespace"}
+    kept = {name for cluster in before for name in cluster.namespaces} - described
+    return replace(objects, namespaces={name: own for name, own in objects.namespaces.items() if name not in kept})
 
 
 def _with_created(case: Case, earlier: Iterable[Sequence[Document]]) -> list[Document]:

@@ -1,16 +1,18 @@
 """Objects without columns that are applied in a run: policies, Services, budgets and autoscalers."""
 
 import math
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from operator import attrgetter
 from typing import TypeVar
 
 from gxsim.api.context import name_of, namespace_of
 from gxsim.model.cluster import Cluster, Service
+from gxsim.model.network_policy import NetworkPolicy
 from gxsim.state.cluster_state import ClusterState
 
 Stored = TypeVar("Stored")
+TITLE = attrgetter("title")  # tells a network policy from all others
 
 
 @dataclass(slots=True)
@@ -34,6 +36,36 @@ class AppliedObjects:
     has_defaults: bool = False
 
 
+@dataclass(frozen=True, slots=True)
+class Replaced:
+    """The network policies by title, None for one that was not there, and the labels of namespaces before a change."""
+
+    policies: Mapping[str, NetworkPolicy | None]
+    namespaces: Mapping[str, Mapping[str, str]]
+
+
+@dataclass(slots=True)
+class LastingChanges:
+    """What each fault that will be taken back has replaced; a record of the state."""
+
+    by_fault: dict[str, Replaced] = field(default_factory=dict)
+
+
+def replaced_by(objects: Cluster, cluster: Cluster) -> Replaced:
+    """What of *cluster* the network policies and namespaces of *objects* take the place of."""
+    present = {policy.title: policy for policy in cluster.network_policies}
+    namespaces = {name: cluster.namespaces[name] for name in objects.namespaces if name in cluster.namespaces}
+    return Replaced({policy.title: present.get(policy.title) for policy in objects.network_policies}, namespaces)
+
+
+def restore(state: ClusterState, replaced: Replaced) -> None:
+    """Let ``state.cluster`` have what was *replaced* again, and none of the policies that were not there."""
+    cluster = state.cluster
+    policies = {policy.title: policy for policy in cluster.network_policies} | dict(replaced.policies)
+    namespaces = {**cluster.namespaces, **replaced.namespaces}
+    state.cluster = replace(cluster, network_policies=tuple(filter(None, policies.values())), namespaces=namespaces)
+
+
 def store_objects(state: ClusterState, objects: Cluster) -> None:
     """Let ``state.cluster`` have those of *objects* that have no columns, in place of any of the same name."""
     cluster, record = state.cluster, state.records.take(AppliedObjects)
@@ -50,6 +82,7 @@ def store_objects(state: ClusterState, objects: Cluster) -> None:
         services=_merged(cluster.services, objects.services, key),
         disruption_budgets=_merged(cluster.disruption_budgets, objects.disruption_budgets, key),
         autoscalers=_merged(cluster.autoscalers, objects.autoscalers, lambda a: (a.target[1], a.name)),
+        network_policies=_merged(cluster.network_policies, objects.network_policies, TITLE),
         priority_classes=_merged(cluster.priority_classes, objects.priority_classes, attrgetter("name")),
         limit_ranges=_merged(cluster.limit_ranges, objects.limit_ranges, lambda o: (namespace_of(o), name_of(o))),
         quotas=_merged(cluster.quotas, objects.quotas, lambda o: (namespace_of(o), name_of(o))),

@@ -1,0 +1,170 @@
+"""Which connections between the pods and nodes of a run its network policies refuse, and when."""
+
+import math
+from bisect import bisect_right
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.model.cluster import WEB_PORTS, Cluster, Service, ServicePort
+from gxsim.model.pod import PodTemplate
+from gxsim.security.connections import Policies, Verdict, policies_of
+from gxsim.security.ends import End, end_of_node, end_of_pod, end_of_template, outside
+from gxsim.state import ClusterState
+from gxsim.state.degradation import OUTSIDE
+from gxsim.timeline import Timeline
+
+Port = tuple[int | None, str]  # the number at a pod, None where it is not known, and the protocol
+ANY_PORT: Port = (None, "TCP")
+
+
+class Refusal(NamedTuple):
+    """A connection is refused from *from_s* to *to_s*, which may be infinite; it only may be unless that is certain.
+
+    The *verdict* says which of the two it is, and why.
+    """
+
+    from_s: float
+    to_s: float
+    verdict: Verdict
+
+
+class Period(NamedTuple):
+    """The network policies and the labels of namespaces are those of *cluster* from *from_s* to *to_s*."""
+
+    from_s: float
+    to_s: float
+    cluster: Cluster
+    policies: Policies
+
+
+class EndsOfState:
+    """The pods and nodes of *state* as policies see them; each is worked out once for each node that it is on."""
+
+    def __init__(self, state: ClusterState):
+        self._state, self._known = state, dict[tuple[int, int], End]()
+
+    def __call__(self, pod: int, node: int = OUTSIDE) -> End:
+        """That of *pod*; with ``OUTSIDE`` that of a process of *node*, or without one of a host outside."""
+        state = self._state
+        key = pod, node if pod == OUTSIDE else int(state.pod_node[pod])
+        if key not in self._known:
+            if pod != OUTSIDE:
+                self._known[key] = end_of_pod(state, pod)
+            else:
+                self._known[key] = outside() if node == OUTSIDE else end_of_node(state.nodes[node])
+        return self._known[key]
+
+
+class Refusals:
+    """What the policies of the run of *timeline* refuse; falsy where nothing ever is.
+
+    ``periods`` follow each other from 0 on, and ``change_times_s`` are the times between them.
+    """
+
+    def __init__(self, timeline: Timeline):
+        changes = [(0.0, timeline.state.cluster)] if not timeline.objects.policies else []
+        for time_s, (cluster, _) in timeline.objects.policies:
+            if not changes or not have_same_policies(changes[-1][1], cluster):
+                changes.append((time_s if changes else 0.0, cluster))
+        ends_s = [*(time_s for time_s, _ in changes[1:]), math.inf]
+        self.periods = [
+            Period(from_s, to_s, cluster, policies_of(cluster))
+            for (from_s, cluster), to_s in zip(changes, ends_s, strict=True)
+            if from_s < to_s
+        ]
+        self.change_times_s = np.array([period.from_s for period in self.periods[1:]])
+        self.end_of = EndsOfState(timeline.state)
+
+    def __bool__(self) -> bool:
+        return any(period.policies for period in self.periods)
+
+    def at(self, time_s: float) -> Policies:
+        """The policies that hold at *time_s*."""
+        return self.periods[bisect_right(self.change_times_s, time_s)].policies
+
+    def between(
+        self,
+        caller_pod: int,
+        target_pod: int,
+        port: int | None,
+        protocol: str = "TCP",
+        *,
+        node: int = OUTSIDE,
+        to_node: int = OUTSIDE,
+    ) -> list[Refusal]:
+        """When a connection from one pod to *port* of another is refused, or may be; None is any port.
+
+        The pod ``OUTSIDE`` is a process of *node* or *to_node*, and without that a user or a host outside.
+        """
+        if not self:
+            return []
+        return self.between_ends(self.end_of(caller_pod, node), self.end_of(target_pod, to_node), port, protocol)
+
+    def between_ends(self, source: End, target: End, port: int | None, protocol: str = "TCP") -> list[Refusal]:
+        """The same for any two ends, such as a host with a known address."""
+        return self._refusals(lambda policies: policies.verdict(source, target, port, protocol))
+
+    def matrix(
+        self, callers: Sequence[int], targets: Sequence[int], port: int | None, protocol: str, time_s: float
+    ) -> NDArray[np.bool_]:
+        """(callers, targets) True where a connection between these pods is allowed at *time_s*."""
+        if not (policies := self.at(time_s)) or not len(callers) or not len(targets):
+            return np.ones((len(callers), len(targets)), bool)
+        sources, ends = ([self.end_of(int(pod)) for pod in pods] for pods in (callers, targets))
+        return policies.matrix(sources, ends, port, protocol)
+
+    def _refusals(self, ask: Callable[[Policies], Verdict]) -> list[Refusal]:
+        refusals = list[Refusal]()
+        for from_s, to_s, _, policies in self.periods:
+            if not policies or ((verdict := ask(policies)).allowed and verdict.is_certain):
+                continue
+            if refusals and (refusals[-1].to_s, refusals[-1].verdict) == (from_s, verdict):
+                from_s = refusals.pop().from_s
+            refusals.append(Refusal(from_s, to_s, verdict))
+        return refusals
+
+
+def have_same_policies(one: Cluster, other: Cluster) -> bool:
+    """Whether two clusters have the same network policies, and the same labels of namespaces for these to select."""
+    return one.network_policies == other.network_policies and (
+        not one.network_policies or one.namespaces == other.namespaces
+    )
+
+
+def port_of(cluster: Cluster, service: Service | str, template: PodTemplate, service_port: int = 0) -> Port:
+    """Where a call of *service* at *service_port* arrives at a pod of *template*; of several the likeliest.
+
+    *service* may be the key of one of *cluster*.
+    """
+    found = service if isinstance(service, Service) else next((s for s in cluster.services if s.key == service), None)
+    return ports_of(found, end_of_template(template), service_port)[0] if found else ANY_PORT
+
+
+def ports_of(service: Service, target: End, service_port: int = 0) -> list[Port]:
+    """The ports of *target* at which a call of *service* may arrive, the likeliest first; at least one.
+
+    Without a *service_port* they are those that any caller or route names, else those that are for users. No proxy
+    changes the port of a call of a headless Service or an ExternalName.
+    """
+    if service_port and (service.headless or service.external_name):
+        return [(service_port, next((one.protocol for one in _called(service, service_port)), "TCP"))]
+    ports = [(_number(port, target), port.protocol) for port in _called(service, service_port)]
+    return list(dict.fromkeys(port for port in ports if port[0] is not None)) or [ANY_PORT]
+
+
+def _called(service: Service, service_port: int) -> list[ServicePort]:
+    ports = service.ports
+    if (stated := [port for port in ports if port.port == service_port]) or (service_port and service.headless):
+        return stated[:1]
+    named = [port for port in ports if port.port in service.called_ports or port.name in service.called_ports]
+    for_users = [port for port in named or ports if port.is_for_users]
+    return sorted(for_users or named or ports, key=lambda port: port.port not in WEB_PORTS)
+
+
+def _number(port: ServicePort, target: End) -> int | None:
+    if isinstance(port.target_port, int):
+        return port.target_port
+    return next((number for *name, number in target.named_ports if name == [port.target_port, port.protocol]), None)
