@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from gxsim.plan.optimise import optimise
     from gxsim.plan.paths import paths
     from gxsim.plan.place import place
+    from gxsim.plan.reach import reach
     from gxsim.plan.run import run
     from gxsim.plan.size import size
     from gxsim.plan.survive import survive
@@ -85,6 +86,7 @@ __all__ = [
     "paths",
     "place",
     "quorum",
+    "reach",
     "rule_tests",
     "run",
     "scenarios",
@@ -124,6 +126,7 @@ _MODULES = {
     "paths": "plan.paths",
     "place": "plan.place",
     "quorum": "study.quorum",
+    "reach": "plan.reach",
     "rule_tests": "study.rule_tests",
     "run": "plan.run",
     "scenarios": "study.bundled",

@@ -35,6 +35,7 @@ from gxsim.cli.paths import paths
 from gxsim.cli.place import place
 from gxsim.cli.progress import shown_progress
 from gxsim.cli.quorum import quorum
+from gxsim.cli.reach import reach
 from gxsim.cli.run import run
 from gxsim.cli.scenarios import scenarios
 from gxsim.cli.size import size
@@ -160,6 +161,7 @@ COMMANDS: dict[str, Any] = {
     verb.__name__: verb
     for verb in (
         *(advise, alerts, bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
+        reach,
         *(optimise, paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )
 }

@@ -83,6 +83,9 @@ GROUPS = {
             ("gx/node-loss", "gx/node-loss --rate 300"),
         ),
         "graph": Entry("What does each workload need?", ("-f cluster.json", "-f cluster.json -o yaml > needs.yaml")),
+        "reach": Entry(
+            "Which pod may connect to which?", ("-f cluster.json --from web --to svc/cart --port 80", "-f apps -n shop")
+        ),
     },
     "Improvement and proof": {
         "advise": Entry(

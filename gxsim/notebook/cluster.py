@@ -356,6 +356,12 @@ class Cluster:
 
         return self._asked(graph, options)
 
+    def reach(self, source: str = "", target: str = "", port: int | str | None = None, **options: Any) -> Reply:
+        """Which pod may connect to which? With *source* and *target*: allowed or denied, and which policy decides."""
+        from gxsim.plan.reach import reach
+
+        return self._asked(reach, {"source": source, "target": target, "port": port, **options})
+
     def paths(self, **options: Any) -> Reply:
         """Which requests fail or are slow, and where is the bottleneck? ``rate=`` gives the requests a second."""
         from gxsim.plan.paths import paths

@@ -24,6 +24,7 @@ SHOWN_BY = {
     "PathsAnswer": "commands.paths:paths_answer",
     "Placed": "commands.place:place_answer",
     "QuorumAnswer": "commands.quorum:quorum_answer",
+    "Reach": "commands.reach:reach_answer",
     "Result": "terminal:run_answer",
     "Review": "commands.diff:diff_answer",
     "RuleTests": "commands.rule_tests:rule_tests_answer",

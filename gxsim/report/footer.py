@@ -188,6 +188,8 @@ def note_document(note: Note) -> dict[str, Any]:
 def _origins(beginning: Beginning) -> str:
     """Where the pods came from: ``18 pods: 18 where they run now.``"""
     pending = len(beginning.pending)
+    if beginning.without_nodes:
+        return f"{counted(beginning.without_nodes, 'pod')}; the input has no node, and this answer needs none."
     if not beginning.pods and len(beginning.refused):
         return "No pods: admission refuses them."
     if not beginning.pods and beginning.has_jobs:

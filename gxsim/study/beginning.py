@@ -103,6 +103,7 @@ class Beginning:
     one_run: OneRun | None = None
     has_jobs: bool = False
     namespaces: frozenset[str] = frozenset()
+    without_nodes: int = 0  # pods of an input that has no node, in an answer that needs none
 
     @property
     def pods(self) -> int:
