@@ -56,9 +56,15 @@ class EndpointSlice:
 def _endpoint(state: ClusterState, pod: int) -> int:
     """ready = Ready and not terminating; serving = Ready."""
     phase = state.pod_phase[pod]
-    if not state.pod_exists[pod] or phase > PHASE_RUNNING or phase == PHASE_PENDING:
+    if not state.pod_exists[pod] or phase > PHASE_RUNNING or (phase == PHASE_PENDING and not _has_ip(state, pod)):
         return NO_ENDPOINT
     ready = bool(state.pod_ready[pod])
     if state.pod_terminating[pod]:
         return ENDPOINT_SERVING if ready else ENDPOINT_TERMINATING
     return ENDPOINT_READY if ready else ENDPOINT_NOT_READY
+
+
+def _has_ip(state: ClusterState, pod: int) -> bool:
+    """Whether the input shows *pod* with an address, as a Pending one has while its init containers run."""
+    pods = state.cluster.pods
+    return pod < len(pods) and bool(pods[pod].ips) and not pods[pod].placed

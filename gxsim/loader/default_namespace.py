@@ -10,6 +10,7 @@ from gxsim.api.versions import in_current_version
 
 _NAMESPACE: ContextVar[str] = ContextVar("namespace", default="")
 _NEVER_APPLIED = ("gxsim/", ".config.k8s.io/")  # in the apiVersion of gxsim's own files, and those of other tools
+_OF_CLUSTER = ("Cluster", "CustomResource", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")  # kinds begin so
 
 
 @contextmanager
@@ -36,5 +37,5 @@ def in_namespace(value: Any, namespace: str) -> Any:
     if any(part in value["apiVersion"] for part in _NEVER_APPLIED):
         return value
     kind = kind_of(in_current_version(value))
-    is_namespaced = kind.namespaced if kind else not value["kind"].startswith(("Cluster", "CustomResource"))
+    is_namespaced = kind.namespaced if kind else not value["kind"].startswith(_OF_CLUSTER)
     return value | {"metadata": metadata | {"namespace": namespace}} if is_namespaced else value

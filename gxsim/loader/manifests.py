@@ -26,6 +26,7 @@ from gxsim.api.rules.services import taken_node_port_violations
 from gxsim.api.validation import violations
 from gxsim.api.versions import in_current_version
 from gxsim.api.violations import FORBIDDEN, UNDECODABLE, Violation
+from gxsim.errors import ScenarioError
 from gxsim.loader.bounds import check_size
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.existing import existing_objects
@@ -641,6 +642,8 @@ def _without_written(value: Any) -> Any:
 
 def _unreadable(obj: Object, error: Exception) -> Sequence[Violation]:
     """Why an object that was taken as it is could not be read."""
+    if isinstance(error, ScenarioError):
+        return [Violation(str(error.path), error.problem, UNDECODABLE)]
     try:
         problems = undecodable(obj) or violations(default_fields(obj))
     except READ_ERRORS:

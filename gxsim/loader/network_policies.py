@@ -1,20 +1,23 @@
 """Network policies as the API writes them into nouns.
 
-Sources: k8s.io/api networking/v1/types.go; apis/v1alpha1 and apis/v1alpha2 of kubernetes-sigs/network-policy-api.
+Source: k8s.io/api networking/v1/types.go.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from gxsim.api.context import namespace_of
 from gxsim.api.kinds import kind_of
-from gxsim.loader import kubernetes
-from gxsim.loader.kubernetes import fields_of
-from gxsim.loader.selectors import label_selector
+from gxsim.api.syntax import network
+from gxsim.loader import plugin_policies
+from gxsim.loader.selectors import selector_of
 from gxsim.model.network_policy import (
+    CLUSTER_KINDS,
     EGRESS,
+    GROUP,
     INGRESS,
     LAST_PORT,
+    PROTOCOLS,
     IPBlock,
     NetworkPolicy,
     Peers,
@@ -22,7 +25,6 @@ from gxsim.model.network_policy import (
     PolicyPort,
     PolicyRule,
 )
-from gxsim.model.selectors import LabelSelector
 
 Object = Mapping[str, Any]
 
@@ -31,10 +33,28 @@ PEERS = {INGRESS: "from", EGRESS: "to"}
 
 def is_network_policy(obj: Object) -> bool:
     """Whether ``network_policy`` reads *obj*."""
-    return obj["kind"] == "NetworkPolicy" and kind_of(obj) is not None
+    return obj["kind"].endswith("NetworkPolicy") and _reader(obj) is not None
 
 
 def network_policy(obj: Object, source: str = "") -> NetworkPolicy:
+    """A policy of any of the kinds that ``is_network_policy`` knows."""
+    read = _reader(obj)
+    assert read is not None
+    return read(obj, source)
+
+
+def _reader(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
+    group = str(obj.get("apiVersion")).rpartition("/")[0]
+    if group == GROUP and obj["kind"] in CLUSTER_KINDS:
+        from gxsim.loader.cluster_network_policies import cluster_network_policy  # start-up time: few inputs have one
+
+        return cluster_network_policy
+    if obj["kind"] in plugin_policies.KINDS.get(group, ()):
+        return plugin_policies.plugin_policy
+    return _namespaced_policy if kind_of(obj) else None
+
+
+def _namespaced_policy(obj: Object, source: str) -> NetworkPolicy:
     """A NetworkPolicy; rules of a direction that is not among its policyTypes do not count."""
     namespace, spec = namespace_of(obj), obj.get("spec") or {}
     types = spec.get("policyTypes") or ["Ingress", *(["Egress"] if spec.get(EGRESS) else [])]
@@ -49,11 +69,6 @@ def network_policy(obj: Object, source: str = "") -> NetworkPolicy:
     )
 
 
-def selector_of(written: Object | None) -> LabelSelector:
-    """A label selector; an absent one matches everything."""
-    return label_selector(fields_of(kubernetes.LabelSelector, written or {})) or LabelSelector()
-
-
 def _rules(spec: Object, side: str, namespace: str) -> tuple[PolicyRule, ...]:
     return tuple(
         _rule(rule or {}, f"{side}[{n}]", PEERS[side], namespace) for n, rule in enumerate(spec.get(side) or ())
@@ -65,10 +80,17 @@ def _rule(rule: Object, path: str, field: str, namespace: str) -> PolicyRule:
     blocks = [peer["ipBlock"] for peer in peers if peer.get("ipBlock")]
     selected = Peers(
         pods=tuple(_selection(peer, namespace) for peer in peers if not peer.get("ipBlock")),
-        blocks=tuple(IPBlock(block["cidr"], tuple(block.get("except") or ())) for block in blocks),
+        blocks=tuple(map(_block, blocks)),
     )
     ports = tuple(_port(port or {}) for port in rule.get("ports") or ())
     return PolicyRule(path=path, peers=selected if peers else None, ports=ports)
+
+
+def _block(written: Object) -> IPBlock:
+    block = IPBlock(written["cidr"], tuple(written.get("except") or ()))
+    if not all(map(network, (block.cidr, *block.excepted))):
+        raise ValueError(f"expected CIDRs such as 10.0.0.0/8 in the ipBlock {block.cidr}")
+    return block
 
 
 def _selection(peer: Object, namespace: str) -> PodSelection:
@@ -80,6 +102,8 @@ def _selection(peer: Object, namespace: str) -> PodSelection:
 
 def _port(written: Object) -> PolicyPort:
     protocol, port = written.get("protocol") or "TCP", written.get("port")
+    if protocol not in PROTOCOLS:
+        raise ValueError(f"expected one of the protocols {', '.join(PROTOCOLS)}, got {protocol!r}")
     if isinstance(port, str):
         return PolicyPort(protocol=protocol, name=port)
     return PolicyPort(protocol=protocol, first=int(port or 1), last=int(written.get("endPort") or port or LAST_PORT))

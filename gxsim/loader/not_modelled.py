@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gxsim.model.cluster import Unmodelled
+from gxsim.model.network_policy import EGRESS, INGRESS, OF_PLUGIN, NetworkPolicy
 from gxsim.model.notes import ABOUT_SERVICES
 
 Object = Mapping[str, Any]
@@ -11,6 +12,7 @@ Object = Mapping[str, Any]
 JOB_CONTROLLER = "kubernetes.io/job-controller"  # JobControllerName in k8s.io/api batch/v1/types.go
 NODE_PORTS = range(30_000, 32_768)  # DefaultServiceNodePortRange in kubernetes pkg/kubeapiserver/options/options.go
 NO_SOURCE = "whether the dataSource of its volume exists, without which it gets none"
+UNREAD_RULES = "its rules: the connections of the pods that it selects may be allowed or refused"
 IN_GRAPH = "in the dependency graph; only the requests of paths follow it"
 TOPOLOGY_MODES = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints")
 # EnforceLevelLabel in k8s.io/pod-security-admission api/constants.go, and the levels that refuse any pod.
@@ -25,13 +27,11 @@ DEVICES = "deviceclass.resource.k8s.io/"  # in the keys of devices; kubernetes p
 
 
 def unmodelled_parts(obj: Object, source: str) -> Iterator[Unmodelled]:
-    """What is not simulated of *obj*: a whole NetworkPolicy, or fields and labels of other kinds."""
+    """What is not simulated of *obj*: fields and labels."""
     kind, metadata, spec = obj["kind"], obj["metadata"], obj.get("spec") or {}
     namespace = metadata.get("namespace")
     name = f"{namespace}/{metadata['name']}" if namespace else metadata["name"]
-    if kind == "NetworkPolicy" and _restricts(spec):
-        yield Unmodelled(kind=kind, name=name, source=source, about=ABOUT_SERVICES)
-    elif kind == "Namespace" and (level := (metadata.get("labels") or {}).get(ENFORCE)) in ENFORCED_LEVELS:
+    if kind == "Namespace" and (level := (metadata.get("labels") or {}).get(ENFORCE)) in ENFORCED_LEVELS:
         reason = f"Pod Security {level}: the API server refuses new pods that do not meet it"
         yield Unmodelled(kind=kind, name=metadata["name"], source=source, reason=reason)
     elif kind == "ResourceQuota" and (keys := sorted(filter(_is_uncounted, spec.get("hard") or ()))):
@@ -61,10 +61,12 @@ def _is_uncounted(key: str) -> bool:
     return key == "configmaps" or DEVICES in key  # each namespace gets the ConfigMap kube-root-ca.crt
 
 
-def _restricts(policy: Object) -> bool:
-    """Whether the spec of a NetworkPolicy refuses any connection: a rule without a field allows all."""
-    directions = policy.get("policyTypes") or ("Ingress",)
-    return any({} not in (policy.get(direction.lower()) or ()) for direction in directions)
+def unmodelled_policy(policy: NetworkPolicy) -> Iterator[Unmodelled]:
+    """The network *policy*, if its rules are not followed."""
+    if policy.tier == OF_PLUGIN:
+        yield Unmodelled(kind=policy.kind, name=policy.key, source=policy.source, reason=UNREAD_RULES)
+    elif policy.restricts(INGRESS) or policy.restricts(EGRESS):
+        yield Unmodelled(kind=policy.kind, name=policy.key, source=policy.source, about=ABOUT_SERVICES)
 
 
 def has_topology_mode(annotations: Object) -> bool:

@@ -16,7 +16,7 @@ from gxsim.loader.endpoints import api_server_addresses, with_endpoints, written
 from gxsim.loader.jobs import job_progress, job_rules
 from gxsim.loader.kubernetes import fields_of
 from gxsim.loader.network_policies import is_network_policy, network_policy
-from gxsim.loader.not_modelled import has_topology_mode, unmodelled_parts
+from gxsim.loader.not_modelled import has_topology_mode, unmodelled_parts, unmodelled_policy
 from gxsim.loader.pod_fields import unmodelled_fields
 from gxsim.loader.pods import (
     WRITTEN,
@@ -470,7 +470,7 @@ def cluster(
                 endpoints.append(written_endpoints(obj))
             elif is_network_policy(obj):
                 fields["network_policies"].append(policy := network_policy(obj, source))
-                fields["unmodelled"] += unmodelled_parts(obj, source)
+                fields["unmodelled"] += unmodelled_policy(policy)
                 if policy.namespace:
                     used[policy.namespace] = {NAMESPACE_LABEL: policy.namespace}
             elif kind in READERS and (kind not in KINDS or kind_of(obj)):

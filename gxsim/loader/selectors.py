@@ -15,6 +15,11 @@ def label_selector(selector: kubernetes.LabelSelector | None) -> LabelSelector |
     return LabelSelector(labels.requirements + requirements(selector.match_expressions))
 
 
+def selector_of(written: Mapping[str, Any] | None) -> LabelSelector:
+    """The same of a plain object, where an absent selector matches everything."""
+    return label_selector(kubernetes.fields_of(kubernetes.LabelSelector, written or {})) or LabelSelector()
+
+
 def equal_labels(labels: Mapping[str, Any] | None) -> LabelSelector:
     """A selector for pods that carry all of *labels*, as a ReplicationController or Service writes it."""
     return LabelSelector(tuple(Requirement(key, "In", (str(value),)) for key, value in (labels or {}).items()))

@@ -53,11 +53,19 @@ def read_typed(cls: type[T], document: Document, value: Any, path: Path = ()) ->
     Raises ScenarioError (file, line, path) for an unknown or missing field and for a value of another type.
     """
     try:
+        return exactly_typed(cls, value, path)
+    except Misfit as misfit:
+        raise document.error(misfit.steps, misfit.problem) from None
+
+
+def exactly_typed(cls: type[T], value: Any, path: Path = ()) -> T:
+    """*value*, which stands at *path*, as a *cls*; raises Misfit, also for a field that this does not have."""
+    try:
         result = typed(cls, value)
         for stranger in _strangers(cls, value, ()):
             raise stranger
     except Misfit as misfit:
-        raise document.error((*path, *misfit.steps), misfit.problem) from None
+        raise Misfit((*path, *misfit.steps), misfit.problem) from None
     return result
 
 

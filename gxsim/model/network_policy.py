@@ -11,6 +11,8 @@ ACCEPT, DENY, PASS = "Accept", "Deny", "Pass"
 # In the order in which they are asked; Tier in kubernetes-sigs/network-policy-api apis/v1alpha2.
 ADMIN, NAMESPACED, BASELINE = "Admin", "NetworkPolicy", "Baseline"
 OF_PLUGIN = "plugin"  # in place of a tier: a kind of Cilium, Calico or the like, whose rules are not read
+GROUP = "policy.networking.k8s.io"
+CLUSTER_KINDS = ("ClusterNetworkPolicy", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")  # of that group
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,6 +89,12 @@ class NetworkPolicy:
     def title(self) -> str:
         """Such as ``NetworkPolicy shop/default-deny``."""
         return f"{self.kind} {self.key}"
+
+    @property
+    def selections(self) -> list[PodSelection]:
+        """Its subject, and the pods among the peers of its rules."""
+        rules = (*(self.ingress or ()), *(self.egress or ()))
+        return [self.subject, *(pods for rule in rules if rule.peers for pods in rule.peers.pods)]
 
     def rules(self, side: str) -> tuple[PolicyRule, ...] | None:
         """The rules for INGRESS or EGRESS; None where the policy is not about that side."""

@@ -17,6 +17,7 @@ from gxsim.recordings import (
     alertmanager,
     alerts,
     api_validation,
+    connectivity,
     databases,
     defaulting,
     elections,
@@ -29,6 +30,7 @@ from gxsim.recordings import (
     failures,
     limit_range,
     load_balancing,
+    network_policy,
     pools,
     quota,
     raft_partitions,
@@ -46,6 +48,8 @@ FAMILIES: tuple[Family, ...] = (
     defaulting.FAMILY,
     api_validation.FAMILY,
     rbac.FAMILY,
+    network_policy.FAMILY,
+    connectivity.FAMILY,
     elections.FAMILY,
     raft_partitions.FAMILY,
     etcd_failover.FAMILY,
@@ -247,14 +251,25 @@ def _files(paths: Iterable[Path | str]) -> Iterator[Path]:
     for path in map(Path, paths):
         if not path.exists():
             raise ScenarioError(str(path), "no such file or folder; name recordings (.json or .csv, also .gz)")
-        if path.is_file():
+        yield from [path] if path.is_file() else sorted(_recordings_in(path))
+
+
+def _recordings_in(folder: Path) -> Iterator[Path]:
+    """The files below *folder* that may be recordings, and the folders that are one each."""
+    if connectivity.is_case(folder):
+        yield folder
+        return
+    for path in folder.iterdir():
+        if path.is_dir() and not path.is_symlink():
+            yield from _recordings_in(path)
+        elif path.is_file() and path.name.lower().endswith(_SUFFIXES):
             yield path
-        else:
-            yield from sorted(p for p in path.rglob("*") if p.is_file() and p.name.lower().endswith(_SUFFIXES))
 
 
 def _read(path: Path) -> Any:
     """The parsed document: of JSON its value, of JSON lines and of CSV a list of rows; None for any other file."""
+    if path.is_dir():
+        return connectivity.Listed(path)
     if not path.name.lower().endswith(_SUFFIXES):
         return None
     suffixes = path.name.lower().split(".")

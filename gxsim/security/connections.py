@@ -11,14 +11,14 @@ from numpy.typing import NDArray
 
 from gxsim.model.cluster import Cluster
 from gxsim.model.network_policy import EGRESS, INGRESS, NetworkPolicy
-from gxsim.model.notes import Note
+from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.security.end_classes import EndClass, EndClasses, Population
 from gxsim.security.ends import End
-from gxsim.security.places import Places
+from gxsim.security.enforcement import enforcement_note, namespace_notes
 from gxsim.security.port_tables import port_table
 from gxsim.security.ranges import ALL_PORTS, IPV4, Addresses, PortSet
 from gxsim.security.tiers import ALL_OPEN, OpenPorts, Side
-from gxsim.security.verdicts import ITSELF, NO_POLICY, OWN_NODE, Verdict, unless_on_one_node, verdict_of
+from gxsim.security.verdicts import ITSELF, NO_POLICY, NOT_ENFORCED, OWN_NODE, Verdict, unless_on_one_node, verdict_of
 
 __all__ = ["OpenPorts", "Policies", "PortSet", "Verdict", "policies_of"]
 
@@ -35,7 +35,9 @@ class Policies:
 
     def __init__(self, cluster: Cluster):
         self._cluster = cluster
-        self.in_force = tuple(sorted(cluster.network_policies, key=lambda one: (one.priority, one.key, one.kind)))
+        self._enforcement = enforcement_note(cluster) if cluster.network_policies else None
+        enforced = () if self._enforcement and self._enforcement.category == NO_EFFECT else cluster.network_policies
+        self.in_force = tuple(sorted(enforced, key=lambda one: (one.priority, one.key, one.kind)))
         self._restricts = any(policy.restricts(side) for policy in self.in_force for side in (INGRESS, EGRESS))
         self._selecting: dict[tuple[EndClass, str], list[NetworkPolicy]] = {}
         self._verdicts: dict[tuple[EndClass, EndClass, int | None, str], Verdict] = {}
@@ -43,10 +45,11 @@ class Policies:
     def __bool__(self) -> bool:
         return self._restricts
 
-    @property
+    @cached_property
     def notes(self) -> tuple[Note, ...]:
         """What is assumed about the policies, and which of them have no effect."""
-        return ()
+        notes = (self._enforcement, *(namespace_notes(self._cluster) if self else ()))
+        return tuple(note for note in notes if note)
 
     @cached_property
     def depends_on_place(self) -> bool:
@@ -59,7 +62,7 @@ class Policies:
     def verdict(self, source: End, target: End, port: int | None, protocol: str = "TCP") -> Verdict:
         """Whether *source* may open a connection to this *port* of *target*, and why."""
         if not self:
-            return NO_POLICY
+            return NO_POLICY if self.in_force or not self._enforcement else NOT_ENFORCED
         if _is_same_pod(source, target):
             return ITSELF
         key = self._classes.of(source), self._classes.of(target), port, protocol
@@ -75,12 +78,13 @@ class Policies:
         """All ports of *target* that *source* may connect to."""
         return self.open_ports(source, target).possible
 
-    def open_ports(self, source: End, target: End) -> OpenPorts:
-        """The ports of *target* that *source* can connect to for certain, and those that it may."""
+    def open_ports(self, source: End, target: End, side: str = "") -> OpenPorts:
+        """The ports of *target* that *source* can connect to, and those that it may; or by one *side* alone."""
         if not self or _is_same_pod(source, target) or (source.host_network and "" != source.node == target.node):
             return ALL_OPEN
-        egress, ingress = self.sides(source, target)
-        ports = egress.open_ports().within(ingress.open_ports())
+        ports = ALL_OPEN
+        for one in self.sides(source, target):
+            ports = ports.within(one.open_ports()) if side in ("", one.name) else ports
         return (
             ports._replace(possible=ALL_PORTS) if source.host_network and not (source.node and target.node) else ports
         )
@@ -128,7 +132,7 @@ class Policies:
 
     @cached_property
     def _classes(self) -> EndClasses:
-        return EndClasses(self.in_force, self._cluster.namespaces, Places(self._cluster))
+        return EndClasses(self.in_force, self._cluster)
 
     @cached_property
     def _by_namespace(self) -> dict[str, list[NetworkPolicy]]:

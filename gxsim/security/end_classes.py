@@ -8,6 +8,7 @@ from functools import cached_property, lru_cache
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.model.cluster import Cluster
 from gxsim.model.network_policy import IPBlock, NetworkPolicy, Peers, PodSelection
 from gxsim.model.node import Node
 from gxsim.model.selectors import LabelSelector
@@ -29,24 +30,32 @@ class EndClass:
 
     namespace: str = ""
     namespace_labels: Mapping[str, str] = field(default_factory=dict)
+    is_namespace_known: bool = True  # else it may have other labels, too
     labels: Mapping[str, str] = field(default_factory=dict)
     named_ports: tuple[NamedPort, ...] = ()
     addresses: Addresses = Addresses()
     nodes: tuple[Mapping[str, str], ...] | None = None
 
     def is_in(self, selection: PodSelection) -> bool:
-        """Whether it is among the pods of *selection*."""
-        return self.is_in_namespaces(selection) and selection.pods.matches(self.labels)
+        """Whether it is among the pods of *selection*, or may be."""
+        return self.match_of_namespace(selection) != NO and selection.pods.matches(self.labels)
 
-    def is_in_namespaces(self, selection: PodSelection) -> bool:
-        """Whether it is a pod in one of the namespaces of *selection*."""
-        if selection.namespace:
-            return selection.namespace == self.namespace
-        return bool(self.namespace) and selection.namespaces.matches(self.namespace_labels)
+    def match_of_namespace(self, selection: PodSelection) -> int:
+        """Whether it is a pod in one of the namespaces of *selection*: NO, MAYBE or YES."""
+        if selection.namespace or not self.namespace:
+            return YES if self.namespace and selection.namespace == self.namespace else NO
+        if self.is_namespace_known:
+            return YES if selection.namespaces.matches(self.namespace_labels) else NO
+        requirements = selection.namespaces.requirements
+        by_name = LabelSelector(tuple(one for one in requirements if one.key == NAMESPACE_LABEL))
+        return NO if not by_name.matches(self.namespace_labels) else YES if by_name == selection.namespaces else MAYBE
 
     def match(self, peers: Peers | None) -> int:
         """Whether it is one of *peers*: NO, MAYBE or YES."""
-        return YES if peers is None or any(map(self.is_in, peers.pods)) else self.match_by_place(peers)
+        if peers is None:
+            return YES
+        by_pods = (self.match_of_namespace(pods) for pods in peers.pods if pods.pods.matches(self.labels))
+        return max(max(by_pods, default=NO), self.match_by_place(peers))
 
     def match_by_place(self, peers: Peers) -> int:
         """Whether its address, its node or its domain name is one of *peers*: NO, MAYBE or YES."""
@@ -77,11 +86,12 @@ def addresses_of(blocks: tuple[IPBlock, ...]) -> Addresses:
 class EndClasses:
     """The class of each End under *policies*: labels, ports and addresses count as far as a rule asks for them."""
 
-    def __init__(self, policies: Sequence[NetworkPolicy], namespaces: Mapping[str, Mapping[str, str]], places: Places):
+    def __init__(self, policies: Sequence[NetworkPolicy], cluster: Cluster):
         rules = [rule for policy in policies for rule in (*(policy.ingress or ()), *(policy.egress or ()))]
         peers = [rule.peers for rule in rules if rule.peers]
-        selections = [*(policy.subject for policy in policies), *(pods for peer in peers for pods in peer.pods)]
-        self._namespaces, self._places = namespaces, places
+        selections = [selection for policy in policies for selection in policy.selections]
+        self._namespaces, self._places = cluster.namespaces, Places(cluster)
+        self._lacks_namespaces = cluster.lacks("Namespace")
         self._keys = {requirement.key for selection in selections for requirement in selection.pods.requirements}
         self._port_names = {port.name for rule in rules for port in rule.ports}
         self._node_selectors = list(dict.fromkeys(selector for peer in peers for selector in peer.nodes))
@@ -110,9 +120,11 @@ class EndClasses:
         nodes = self._distinct(self._places.nodes_of(end)) if self._node_selectors or self._has_domains else None
         key = namespace, labels, ports, addresses, None if nodes is None else frozenset(nodes)
         if key not in self._classes:
+            stated = {**self._namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
             self._classes[key] = EndClass(
                 namespace=namespace,
-                namespace_labels={**self._namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace},
+                namespace_labels=stated,
+                is_namespace_known=len(stated) > 1 or not self._lacks_namespaces,
                 labels=dict(labels),
                 named_ports=ports,
                 addresses=addresses,
@@ -140,6 +152,7 @@ class Population:
             self._by_namespace[one.namespace].append(row)
             for label in one.labels.items():
                 self._by_label[label].append(row)
+        self._has_doubts = not all(one.is_namespace_known for one in rows)
         self._selected: dict[PodSelection, list[int]] = {}
         self._matches: dict[Peers | None, NDArray[np.int8]] = {None: np.full(len(rows), YES, np.int8)}
 
@@ -156,7 +169,9 @@ class Population:
             examples, place = self._places
             matches = np.array([example.match_by_place(peers) for example in examples], np.int8)[place]
             for selection in peers.pods:
-                matches[self.selected(selection)] = YES
+                rows = self.selected(selection)
+                match = [self.classes[row].match_of_namespace(selection) for row in rows] if self._has_doubts else YES
+                matches[rows] = np.maximum(matches[rows], match)
             self._matches[peers] = matches
         return self._matches[peers]
 
@@ -182,5 +197,5 @@ class Population:
             if requirement.operator == "In":
                 labels = ((requirement.key, value) for value in dict.fromkeys(requirement.values))
                 return [row for label in labels for row in self._by_label.get(label, ())]
-        namespaces = (rows for rows in self._by_namespace.values() if self.classes[rows[0]].is_in_namespaces(selection))
-        return [row for rows in namespaces for row in rows]
+        namespaces = self._by_namespace.values()
+        return [row for rows in namespaces if self.classes[rows[0]].match_of_namespace(selection) != NO for row in rows]

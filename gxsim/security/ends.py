@@ -6,6 +6,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from gxsim.api.syntax import is_address
+from gxsim.model.cluster import ServicePort
 from gxsim.model.node import Node
 from gxsim.model.pod import Pod, PodTemplate
 
@@ -40,6 +41,12 @@ class End:
     @property
     def is_outside(self) -> bool:
         return not self.namespace and not self.host_network
+
+    def port_of(self, port: ServicePort) -> int | None:
+        """The number at which a call of the *port* of a Service arrives here; None for a name that it lacks."""
+        if isinstance(port.target_port, int):
+            return port.target_port
+        return next((number for *key, number in self.named_ports if key == [port.target_port, port.protocol]), None)
 
 
 @lru_cache(maxsize=8192)

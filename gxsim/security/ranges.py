@@ -80,6 +80,8 @@ class PortSet(Ranges):
 
     def has(self, port: int | None, protocol: str = "TCP") -> bool:
         """Whether it has this *port*, or any port of the *protocol* for None."""
+        if port and protocol:
+            return bisect_right(self.edges, PROTOCOLS.index(protocol) * _PER_PROTOCOL + port) % 2 == 1
         return bool(self & PortSet.of(protocol, port))
 
     def ranges(self) -> list[tuple[str, int, int]]:

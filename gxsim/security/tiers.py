@@ -32,6 +32,10 @@ class OpenPorts(NamedTuple):
     certain: PortSet
     possible: PortSet
 
+    def allow(self, port: int | None, protocol: str = "TCP") -> bool | None:
+        """Whether this *port* is allowed; None where that is not certain."""
+        return True if self.certain.has(port, protocol) else None if self.possible.has(port, protocol) else False
+
     def within(self, other: "OpenPorts") -> "OpenPorts":
         """Those that *other* allows, too."""
         return OpenPorts(self.certain & other.certain, self.possible & other.possible)

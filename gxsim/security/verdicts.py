@@ -31,6 +31,7 @@ class Verdict:
 
 
 NO_POLICY = Verdict(allowed=True, why="no policy restricts it")
+NOT_ENFORCED = Verdict(allowed=True, why="the network plugin enforces no policy")
 ITSELF = Verdict(allowed=True, why="a pod always reaches itself")
 OWN_NODE = Verdict(allowed=True, why="a node always reaches its own pods")
 
@@ -121,8 +122,10 @@ def _doubt(side: Side, port: PortSet) -> Verdict:
 def _unknown(decision: Decision, side: Side) -> str:
     """What the input would have to say for the rule of *decision* to match or not."""
     peers = decision.rule.peers if decision.rule else None
-    what = "address" if peers is None or peers.blocks else "node" if peers.nodes else "domain name"
-    return f"the {what} of the {'source' if side.name == INGRESS else 'target'}, which is not known"
+    assert peers is not None
+    kinds = {"address": peers.blocks, "node": peers.nodes, "domain name": peers.domain_names}
+    what = [name for name, given in kinds.items() if given] or ["namespace labels"]
+    return f"the {' or '.join(what)} of the {'source' if side.name == INGRESS else 'target'}, which the input lacks"
 
 
 def _with_deciders(verdict: Verdict, decisions: Sequence[Decision]) -> Verdict:

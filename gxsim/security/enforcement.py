@@ -1,0 +1,84 @@
+"""Whether the network plugin of a cluster enforces network policies, and what else verdicts rest on."""
+
+from collections.abc import Iterator
+
+from gxsim.loader.flags import K3S_ARGUMENTS
+from gxsim.model.cluster import Cluster
+from gxsim.model.network_plugins import (
+    AWS_AGENT,
+    AWS_CNI,
+    AWS_ENABLED,
+    ENFORCING,
+    FLANNEL,
+    K3S_DISABLED,
+    K3S_OTHER_PLUGIN,
+    plugin_of,
+)
+from gxsim.model.network_policy import OF_PLUGIN
+from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, Note, unknown_without
+from gxsim.model.origin import CLUSTER_NAMESPACE
+from gxsim.model.webhook import NAMESPACE_LABEL
+from gxsim.units import listed
+
+SUBJECT = "network policies"
+
+
+def enforcement_note(cluster: Cluster) -> Note | None:
+    """That the policies of a snapshot are without effect, or only assumed to have one; None where they have one."""
+    if cluster.taken_unix_s is None:
+        return None
+    plugins = set(_plugins(cluster))
+    if not plugins.isdisjoint(ENFORCING) or AWS_AGENT in plugins:
+        return None
+    arguments = [node.annotations.get(K3S_ARGUMENTS, "") for node in cluster.nodes if "+k3s" in node.kubelet_version]
+    if arguments and not any(map(K3S_DISABLED.search, arguments)):
+        return None
+    if arguments:
+        why = "" if any(map(K3S_OTHER_PLUGIN.search, arguments)) else "K3s runs with --disable-network-policy"
+    else:
+        why = f"the Amazon VPC CNI runs without {AWS_ENABLED}" if AWS_CNI in plugins else ""
+    why = why or ("flannel enforces none" if FLANNEL in plugins else "")
+    if why and _shows_all_agents(cluster):
+        reason = f"{why}, and no other plugin runs that enforces them: every connection is allowed"
+        return Note(category=NO_EFFECT, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
+    doubt = f"{why}, and the input shows no plugin that does" if why else "the input shows no network plugin that does"
+    reason = f"the cluster is taken to enforce them; {doubt}"
+    return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
+
+
+def _plugins(cluster: Cluster) -> Iterator[str]:
+    """The network plugins that pods on the network of their node run; Amazon's agent only where it is switched on."""
+    for template in cluster.templates:
+        for container in (template.manifest.get("spec") or {}).get("containers") or () if template.host_network else ():
+            plugin = plugin_of(container.get("image") or "")
+            if plugin != AWS_AGENT or AWS_ENABLED in (container.get("args") or ()):
+                yield plugin
+
+
+def _shows_all_agents(cluster: Cluster) -> bool:
+    """Whether the input has the pods of all namespaces, and no policy of a plugin, which one would have to bring."""
+    if any(policy.tier == OF_PLUGIN for policy in cluster.network_policies) or cluster.exported_namespaces:
+        return False
+    namespaces = {pod.template.namespace for pod in cluster.pods}
+    return cluster.has_all_pods or (CLUSTER_NAMESPACE in namespaces and len(namespaces) > 1)
+
+
+def namespace_notes(cluster: Cluster) -> Iterator[Note]:
+    """A note on labels that the policies ask of namespaces, where the input may lack them."""
+    asked = {
+        requirement.key: policy
+        for policy in reversed(cluster.network_policies)
+        for selection in policy.selections
+        for requirement in selection.namespaces.requirements
+        if requirement.key != NAMESPACE_LABEL
+    }
+    if asked and cluster.lacks("Namespace"):
+        taken = f"which namespaces have the labels that they select ({listed(sorted(asked), 3)})"
+        yield unknown_without("Namespace", SUBJECT, taken)
+    elif "Namespace" not in cluster.exported_kinds:
+        for key in sorted(asked.keys() - {key for labels in cluster.namespaces.values() for key in labels}):
+            reason = f"no namespace has the label {key} that it selects, as no Namespace of the input has it"
+            policy = asked[key]
+            yield Note(
+                category=ASSUMED, subject=policy.title, reason=reason, source=policy.source, about=ABOUT_SERVICES
+            )
