@@ -57,7 +57,7 @@ def _conditions(members: Members, delays_s: Pairs, degradations: Sequence[Degrad
         delays_s=among(delays_s, node) + least_s,
         jitter_s=links.delay_s + links.jitter_s - least_s,
         loss=links.loss,
-        passes=links.passes,
+        passes=links.passes if members.passes is None else links.passes & members.passes[change],
         persist_s=profile_of(members.group).persist_s + write_delays(degradations, time_s, node, pod),
     )
 

@@ -25,6 +25,9 @@ class Members:
     placed or runs outside the cluster, ``pod`` the row of its pod, OUTSIDE for one that is or had none. Pods of a
     StatefulSet are members whether they have been made or not. A pod that has started without the log of its voter
     is neither up nor running (``lost_voters``).
+
+    ``passes``, (changes, members, members), is False where a network policy keeps the messages of the row from the
+    column; None: nowhere. Members that it leaves outside the largest part of the group are running, and not up.
     """
 
     group: ConsensusGroup
@@ -34,6 +37,7 @@ class Members:
     running: NDArray
     node: NDArray
     pod: NDArray
+    passes: NDArray | None = None
 
 
 def members(timeline: Timeline, group: ConsensusGroup) -> Members:

@@ -125,6 +125,13 @@ class ConsensusGroup:
         "fabric (ElectionTick)",
         gt=0,
     )
+    peer_port: int | None = spec(
+        None,
+        doc="TCP port on which member pods connect to each other, which network policies must allow; absent: that of "
+        "a known program, else the peer port of their headless Service",
+        ge=1,
+        le=65535,
+    )
     rejoins_empty: bool = spec(
         False, doc="Whether a member pod that starts without its data is added again, as by an operator or a script"
     )

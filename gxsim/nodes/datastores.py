@@ -26,6 +26,9 @@ class Quorum:
     environment variable, the first of *role*, that does not name the second. Members are the pods of a StatefulSet, or
     of all Deployments of a namespace that are called *deployments* and a suffix. With *needs_log*, a member that starts
     without its data cannot vote, unless its image is one of Bitnami's, whose script adds it again.
+
+    Members connect to each other on all *peer_ports*, the defaults of the program's documentation. With
+    *one_way_is_enough* two of them exchange messages as long as either may connect to the other.
     """
 
     effect: str
@@ -36,6 +39,8 @@ class Quorum:
     role: tuple[str, str] = ("", "")
     deployments: str = ""
     needs_log: bool = False
+    peer_ports: tuple[int, ...] = ()
+    one_way_is_enough: bool = False
 
     @property
     def stops_all(self) -> bool:
@@ -87,6 +92,7 @@ FULL_MYSQL = "MySQL Reference Manual, 'How MySQL Handles a Full Disk'"
 ZOOKEEPER = Quorum(
     effect="reads and writes fail",
     source="ZooKeeper Administrator's Guide: 'For the ZooKeeper service to be active, there must be a majority'",
+    peer_ports=(2888, 3888),  # to the leader, and for elections
 )
 
 DATASTORES = (
@@ -171,6 +177,8 @@ DATASTORES = (
             effect="reads and writes fail",
             source="etcd FAQ, 'What is failure tolerance?'; Bitnami's readiness probe, etcdctl endpoint health, fails",
             needs_log=True,
+            peer_ports=(2380,),
+            one_way_is_enough=True,  # by the other's stream, else by its own pipeline: pick in rafthttp/peer.go
         ),
     ),
     Datastore(
@@ -182,6 +190,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="reads and writes fail",
             source="Galera documentation, 'Weighted Quorum': nodes without quorum enter the non-primary state",
+            peer_ports=(4567,),
         ),
     ),
     Datastore(
@@ -201,6 +210,7 @@ DATASTORES = (
             effect="writes fail",
             source="MongoDB manual, 'Replica Set Elections': without a majority of votes the primary steps down",
             has_volume=True,  # routers (mongos) have none
+            peer_ports=(27017,),
         ),
     ),
     Datastore(
@@ -212,6 +222,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="quorum queues stop",
             source="RabbitMQ documentation, 'Quorum Queues': a queue is available while a majority of its members is",
+            peer_ports=(25672,),
         ),
     ),
     Datastore(
@@ -224,6 +235,7 @@ DATASTORES = (
             effect="writes fail",
             source="Elasticsearch reference, 'Quorum-based decision making', and 'Node settings': a node has all roles "
             "unless node.roles names some; labels of ECK and Bitnami",
+            peer_ports=(9300,),
             role=("node.roles", "master"),
             other_labels=(
                 ("elasticsearch.k8s.elastic.co/node-master", "false"),
@@ -267,13 +279,14 @@ DATASTORES = (
         quorum=Quorum(
             effect="reads and writes fail",
             source="Consul documentation, 'Consensus protocol': without a quorum no new logs can be committed",
+            peer_ports=(8300,),
         ),
     ),
     Datastore(
         name="Vault",
         images=("vault", "vault-enterprise", "openbao"),
         has_volume=True,  # other storage backends need none
-        quorum=Quorum(effect="reads and writes fail", source="Vault documentation, 'Integrated storage'"),
+        quorum=Quorum(effect="reads and writes fail", source="Vault documentation, 'Integrated storage'", peer_ports=(8201,)),
     ),
     Datastore(
         name="CockroachDB",
@@ -281,6 +294,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="reads and writes fail",
             source="CockroachDB documentation, 'Replication Layer': a range needs a majority of its replicas",
+            peer_ports=(26257,),
         ),
     ),
     Datastore(
@@ -290,6 +304,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="streams stop",
             source="NATS documentation, 'JetStream Clustering': a quorum is half the cluster size + 1",
+            peer_ports=(6222,),
         ),
     ),
     Datastore(
@@ -314,6 +329,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="no failover: writes fail if the master was lost",
             source="Redis documentation, 'High availability with Redis Sentinel': a majority authorises a failover",
+            peer_ports=(26379,),
         ),
     ),
 )
