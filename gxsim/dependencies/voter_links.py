@@ -1,0 +1,97 @@
+"""What network policies do to a consensus group or a datastore: members that may not connect do not vote together.
+
+Groups of nodes are not subject to policies. A connection that only may be refused counts as allowed.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cached_property
+from itertools import permutations
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.consensus.members import Members, member_pods, members
+from gxsim.consensus.peer_ports import Peering, peering_of
+from gxsim.dependencies.refusals import Refusal, Refusals
+from gxsim.model.model import ConsensusGroup
+from gxsim.state.degradation import OUTSIDE
+from gxsim.timeline import Timeline
+
+
+class VoterLinks:
+    """The connections among *pods*, all that a group has had in the run of *timeline*; *group* is the Model's."""
+
+    def __init__(
+        self, timeline: Timeline, refusals: Refusals, pods: Sequence[int], group: ConsensusGroup | None = None
+    ):
+        self.pods, self._timeline, self._refusals, self._group = pods, timeline, refusals, group
+        self._periods: dict[int, NDArray] = {}
+
+    @cached_property
+    def peering(self) -> Peering:
+        """How its members connect, by the first of them."""
+        state = self._timeline.state
+        return peering_of(state.templates[state.pod_template[self.pods[0]]], state.cluster.services, self._group)
+
+    @property
+    def ports(self) -> Sequence[int | None]:
+        """The ports that members need; None is any one."""
+        return self.peering.ports or (None,)
+
+    @property
+    def are_refused(self) -> bool:
+        """Whether a policy ever keeps one of them from another."""
+        periods = self._refusals.periods if self._refusals and len(self.pods) > 1 else ()
+        return any(not self._among_all(period.from_s).all() for period in periods)
+
+    def times_s(self, changes_s: NDArray) -> NDArray:
+        """*changes_s* with the times at which the policies change."""
+        return np.union1d(changes_s, self._refusals.change_times_s)
+
+    def passes(self, pods: NDArray, time_s: float) -> NDArray[np.bool_]:
+        """(pods, pods) whether messages of the row get to the column; those of ``OUTSIDE``, which is no pod, do."""
+        rows, is_none = np.searchsorted(self.pods, pods), pods == OUTSIDE
+        return np.asarray(self._among_all(time_s)[np.ix_(rows, rows)] | is_none | is_none[:, None])
+
+    def refusal(self, time_s: float) -> Refusal | None:
+        """One that keeps a member from another at *time_s*, of those that began last."""
+        runs = self._timeline.at("pod_running", time_s) > 0
+        pairs = [pair for pair in permutations(self.pods, 2) if runs[list(pair)].all()] if self.are_refused else []
+        apart = (pair for pair in pairs if not self.passes(np.array(pair), time_s)[0, 1])
+        found = (one for pair in apart for port in self.ports for one in self._refusals.between(*pair, port))
+        lasting = (one for one in found if one.from_s <= time_s < one.to_s and not one.verdict.allowed)
+        return max(lasting, key=lambda one: one.from_s, default=None)
+
+    def _among_all(self, time_s: float) -> NDArray[np.bool_]:
+        period = int(np.searchsorted(self._refusals.change_times_s, time_s, side="right"))
+        if period not in self._periods:
+            each = [self._refusals.matrix(self.pods, self.pods, port, "TCP", time_s) for port in self.ports]
+            connects = np.all(each, axis=0) | np.eye(len(self.pods), dtype=bool)
+            self._periods[period] = connects | connects.T if self.peering.one_way_is_enough else connects
+        return self._periods[period]
+
+
+def linked_members(timeline: Timeline, group: ConsensusGroup) -> Members:
+    """The ``members`` of *group*, with what network policies do to their messages."""
+    voters = members(timeline, group)
+    if not group.namespace or not (refusals := Refusals(timeline)):
+        return voters
+    links = VoterLinks(timeline, refusals, np.flatnonzero(member_pods(timeline.state, group)).tolist(), group)
+    if not links.are_refused:
+        return voters
+    times_s = links.times_s(voters.times_s)
+    change = np.searchsorted(voters.times_s, times_s, side="right") - 1
+    pod = voters.pod[change]
+    passes = np.array([links.passes(pods, time_s) for pods, time_s in zip(pod, times_s.tolist(), strict=True)])
+    up, running, node = largest_part(voters.up[change], passes), voters.running[change], voters.node[change]
+    return replace(voters, times_s=times_s, up=up, running=running, node=node, pod=pod, passes=passes)
+
+
+def largest_part(up: NDArray, passes: NDArray) -> NDArray[np.bool_]:
+    """(changes, members) those that are *up* and exchange messages with the member that has most of them.
+
+    A leader needs its followers, and these do not need each other. *passes* is (changes, members, members).
+    """
+    together = passes & passes.transpose(0, 2, 1) & up[:, :, None] & up[:, None, :]
+    return np.asarray(together[np.arange(len(up)), together.sum(axis=2).argmax(axis=1)])
