@@ -10,9 +10,10 @@ import simpy
 from gxsim.consensus.conditions import Conditions, conditions
 from gxsim.consensus.group import Group, Moment
 from gxsim.consensus.history import LeaderHistory, Record
-from gxsim.consensus.members import Members, members
+from gxsim.consensus.members import Members
 from gxsim.consensus.profiles import profile_of
 from gxsim.consensus.voter import NO_MEMBER
+from gxsim.dependencies.voter_links import linked_members
 from gxsim.kernels.pairs import Pairs
 from gxsim.kernels.quorum import has_quorum
 from gxsim.model.model import ConsensusGroup
@@ -94,7 +95,7 @@ def leader_histories(
     """Play every group through the run; one that matches nothing is left out."""
     histories = []
     for group in groups:
-        group_members = members(timeline, group)
+        group_members = linked_members(timeline, group)
         if group_members.names:
             meets = conditions(group_members, delays_s, timeline.degradations)
             rng = streams.take(f"consensus/{group.name}")

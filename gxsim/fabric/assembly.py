@@ -12,6 +12,7 @@ from gxsim.fabric.channel import Channel
 from gxsim.fabric.commands import writing_paths
 from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import leader_terms_of
+from gxsim.fabric.links import allowed_ways
 from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays, sent_to_old_leader
 from gxsim.fabric.resources import resource_histories
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either, windows_of
@@ -30,6 +31,12 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
     pods[PROJECTOR] = _pods(health.graph.workloads_named(ledger.projector), health)
     inside = {party: mask for party, mask in pods.items() if mask.any()}
     found = network_delays(ledger, history, inside, timeline, delays_s)
+    allowed = allowed_ways(ledger, health)
+
+    def if_allowed(way: str, windows: Windows) -> Windows:
+        return both(windows, allowed[way]) if way in allowed else windows
+
+    databases = {peer: _takes_writes(ledger.state_databases.get(peer, ""), health) for peer in ledger.peers}
     resources = resource_histories(health.model, timeline, ledger, delays_s)
     has_couchdb = ledger.state_databases or any(has.uses_couchdb for own in resources.values() for _, has in own)
     return Channel(
@@ -40,13 +47,13 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
         submitter=_workload_works(ledger.submitter, health),
         chaincode=health.works(service_vertex(ledger.chaincode)),
         peers={
-            peer: both(_takes_writes(peer, health), _takes_writes(ledger.state_databases.get(peer, ""), health))
+            peer: both(_takes_writes(peer, health), if_allowed(f"state/{peer}", databases[peer]))
             for peer in ledger.peers
         },
         vanished_s={peer: _vanished_s(pods[peer], timeline) for peer in ledger.peers},
-        projector=_workload_works(ledger.projector, health),
+        projector=if_allowed("event", _workload_works(ledger.projector, health)),
         delays=found.delays,
-        open=found.open,
+        open={way: if_allowed(way, windows) for way, windows in found.open.items()},
         resources=resources,
         sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
     )

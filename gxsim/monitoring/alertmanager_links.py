@@ -1,19 +1,21 @@
 """An Alertmanager in a run: when Prometheus reaches its pods, when these reach a receiver, and why not."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from gxsim.api.syntax import is_address
 from gxsim.model.alertmanager import Integration
-from gxsim.model.prometheus import Alertmanager
+from gxsim.model.prometheus import ALERTMANAGER, Alertmanager
 from gxsim.monitoring.addresses import template_of
 from gxsim.monitoring.exporter import NONE, Endpoint
+from gxsim.monitoring.policy_blocks import Block, blocks_to, blocks_to_api_server, blocks_to_dns, why_blocked
+from gxsim.monitoring.processes import PORTS
 from gxsim.monitoring.reachability import OUTSIDE, addressed, reaches, resolves, runs, service_at
 from gxsim.monitoring.replicas import pods_of
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.scraped import Scraped
-from gxsim.monitoring.signals import ALWAYS, Signal, all_of, any_of, constant
+from gxsim.monitoring.signals import Signal, all_of, any_of, constant
 from gxsim.monitoring.targets import as_seen_by, destination_of, listings
 from gxsim.units import listed
 
@@ -21,12 +23,17 @@ from gxsim.units import listed
 class Need(NamedTuple):
     """Something that a notification needs, which is there while *met* is 1; *lack* says of Alertmanager that it is not.
 
-    Its absence *is_unknown* where the input does not decide it.
+    Its absence *is_unknown* where the input does not decide it. *blocks* are what network policies refuse of it.
     """
 
     met: Signal
     lack: str
     is_unknown: bool = False
+    blocks: tuple[Block, ...] = ()
+
+    def lack_at(self, run: Run, time_s: float) -> str:
+        """*lack*, or what names the policy that is its cause at *time_s*."""
+        return why_blocked(run, self.blocks, time_s) or self.lack
 
 
 def links(run: Run, alertmanager: Alertmanager, scraped: Scraped) -> dict[int, Signal]:
@@ -41,7 +48,7 @@ def links(run: Run, alertmanager: Alertmanager, scraped: Scraped) -> dict[int, S
 def _links_from(run: Run, alertmanager: Alertmanager, sender: int) -> Iterator[tuple[int, Signal]]:
     pods = pods_of(run, alertmanager.workload) if alertmanager.workload else [NONE]
     if alertmanager.targets is None:
-        yield from ((pod, reaches(run, sender, Endpoint(pod=pod))) for pod in pods)
+        yield from ((pod, reaches(run, sender, _api_of(pod))) for pod in pods)
         return
     for listing in listings(run, alertmanager.targets):
         for endpoint, answered in destination_of(run, listing, sender).routes:
@@ -49,19 +56,37 @@ def _links_from(run: Run, alertmanager: Alertmanager, sender: int) -> Iterator[t
             yield from ((pod, all_of(posts, runs(run, pod))) for pod in pods if endpoint.pod in (pod, NONE))
 
 
+def blocks_of_posts(run: Run, alertmanager: Alertmanager, sender: int) -> Iterator[Block]:
+    """What network policies refuse of the posts of the Prometheus in row *sender*, or of its discovery for them."""
+    if alertmanager.targets is None:
+        for pod in pods_of(run, alertmanager.workload):
+            yield from blocks_to(run, sender, _api_of(pod))
+        return
+    for listing in listings(run, alertmanager.targets):
+        yield from destination_of(run, listing, sender).blocks
+        yield from () if listing.is_static else run.once(blocks_to_api_server, sender)
+
+
+def _api_of(pod: int) -> Endpoint:
+    return Endpoint(pod=pod, process=ALERTMANAGER, port=PORTS[ALERTMANAGER][0])
+
+
 def needs(run: Run, pod: int, integration: Integration) -> list[Need]:
     """What the Alertmanager in row *pod* needs to notify by *integration*, the most basic first."""
     host = integration.host
-    names = Need(ALWAYS if is_address(host) else resolves(run, pod), "gets no answer from the cluster's DNS")
+    lookups = Need(resolves(run, pod), "gets no answer from the cluster's DNS", blocks=run.once(blocks_to_dns, pod))
     destination = addressed(run, host, integration.port, from_pod=pod) if host else None
     if destination is None or destination.doubt == OUTSIDE:
-        return [Need(reaches(run, pod, Endpoint()), "is cut off from the outside"), names]
+        far = Endpoint(port=integration.port, host=host if is_address(host) else "")
+        leaves = Need(reaches(run, pod, far), "is cut off from the outside", blocks=blocks_to(run, pod, far))
+        return [leaves] if is_address(host) else [leaves, lookups]
     if destination.doubt and not destination.routes:
         lack = f"may not reach the address of its {integration.kind} integration: {destination.doubt}"
         return [Need(constant(0.0), lack, is_unknown=True)]
     service = service_at(run, host, "" if pod == NONE else template_of(run, pod).namespace)
     target = f"Service {service.key}" if service else "the address"
-    return [Need(destination.answered, f"gets no answer from {target} of its {integration.kind} integration")]
+    lack = f"gets no answer from {target} of its {integration.kind} integration"
+    return [Need(destination.answered, lack, blocks=destination.blocks)]
 
 
 def name_of(run: Run, pod: int) -> str:
@@ -69,8 +94,11 @@ def name_of(run: Run, pod: int) -> str:
     return "Alertmanager" + ("" if pod == NONE else f" {template_of(run, pod).namespace}/{run.state.pod_names[pod]}")
 
 
-def why_away(run: Run, alertmanager: Alertmanager, time_s: float) -> str:
-    """A clause that says why no pod of *alertmanager* gets the alerts of a Prometheus at *time_s*."""
+def why_away(run: Run, alertmanager: Alertmanager, time_s: float, senders: Iterable[int]) -> str:
+    """A clause that says why no pod of *alertmanager* gets the alerts of the pods *senders* at *time_s*."""
+    blocks = (block for sender in senders for block in blocks_of_posts(run, alertmanager, sender))
+    if why := why_blocked(run, blocks, time_s):
+        return f"Prometheus {why}"
     if (workload := alertmanager.workload) is None:
         return "Prometheus is cut off from Alertmanager"
     pods = [pod for pod in pods_of(run, workload) if run.column("pod_exists", pod).at(time_s)]

@@ -17,7 +17,8 @@ class Endpoint(NamedTuple):
 
     A pod that runs such a process, as the static pod of an API server does, has all four. A process with neither pod
     nor node runs outside the cluster. *image* is that of the container, *target* the parameter of a probe.
-    *prometheus* is set where a Prometheus scrapes itself or another of its replicas.
+    *prometheus* is set where a Prometheus scrapes itself or another of its replicas. *host* is set for what is known to be
+    outside the cluster: its address, or empty.
     """
 
     pod: int = NONE
@@ -29,6 +30,7 @@ class Endpoint(NamedTuple):
     path: str = "/metrics"
     target: str = ""
     prometheus: Prometheus | None = None
+    host: str | None = None
 
 
 class Exposed(NamedTuple):

@@ -105,9 +105,14 @@ def _joined(parts: Iterable[_Episode]) -> list[_Episode]:
 def _unrouted(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Delivery:
     """The delivery at an Alertmanager without a configuration; only that no post arrives can be known."""
     if alertmanager.workload and not any(_posts(run, alertmanager, episode)):
-        return Delivery(receiver="", notified_ms=None, why_not=why_away(run, alertmanager, run.time_s(episode.from_ms)))
+        return Delivery(receiver="", notified_ms=None, why_not=_why_away(run, alertmanager, episode))
     why_not = "the input lacks the configuration of Alertmanager"
     return Delivery(receiver="", notified_ms=None, why_not=why_not, is_unknown=True)
+
+
+def _why_away(run: Run, alertmanager: Alertmanager, episode: _Episode) -> str:
+    senders = dict.fromkeys(pod for scraped, _ in episode.activations for pod in scraped.pods)
+    return why_away(run, alertmanager, run.time_s(episode.from_ms), senders)
 
 
 def _posts(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Iterator[tuple[Life, Post]]:
@@ -213,7 +218,7 @@ class _Cluster:
             yield delivery
 
     def _why_away(self, episode: _Episode) -> str:
-        return why_away(self._run, self._alertmanager, self._run.time_s(episode.from_ms))
+        return _why_away(self._run, self._alertmanager, episode)
 
     def _explained(
         self, delivery: Delivery, episode: _Episode, delays: Sequence[Delay], *, route: Route, integration: Integration
@@ -226,7 +231,7 @@ class _Cluster:
             if delay.cause is Cause.UNREACHABLE:
                 pod = self._pods[delay.process]
                 lacking = min(self._run.once(needs, pod, integration), key=lambda need: self._is_met(need.met, delay))
-                reasons.append(f"{name_of(self._run, pod)} {lacking.lack}")
+                reasons.append(f"{name_of(self._run, pod)} {lacking.lack_at(self._run, self._run.time_s(delay.at_ms))}")
                 is_unknown |= lacking.is_unknown
             elif delay.cause is Cause.PROCESS_ENDED:
                 pod, time_s = self._pods[delay.process], self._run.time_s(delay.process.end_ms + 1)

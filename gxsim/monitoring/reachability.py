@@ -19,6 +19,7 @@ from gxsim.model.cluster import Service, ServicePort
 from gxsim.model.prometheus import API_SERVER, KUBE_PROXY, NODE_EXPORTER
 from gxsim.monitoring.addresses import node_ip, pod_ip, template_of
 from gxsim.monitoring.exporter import NONE, Endpoint
+from gxsim.monitoring.policy_blocks import Block, blocks_to, blocks_to_api_server, blocks_to_dns, unblocked
 from gxsim.monitoring.processes import ON_ALL_NODES, PORTS, endpoint_of, endpoints_of, nodes_of, ports_of
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.service_endpoints import documents_of, listed_pods, target_port
@@ -40,11 +41,13 @@ class Route(NamedTuple):
 class Destination(NamedTuple):
     """Where an address leads; at most one of the *routes* is answered at a time.
 
-    *doubt* is a clause that says what the input leaves open about the address, and what is taken instead.
+    *doubt* is a clause that says what the input leaves open about the address, and what is taken instead. *blocks* are
+    what network policies refuse on the way.
     """
 
     routes: tuple[Route, ...] = ()
     doubt: str = ""
+    blocks: tuple[Block, ...] = ()
 
     @property
     def answered(self) -> Signal:
@@ -58,7 +61,7 @@ def runs(run: Run, pod: int) -> Signal:
 
 
 def reaches(run: Run, pod: int, endpoint: Endpoint) -> Signal:
-    """1 while *pod* and *endpoint* both run and no partition is between them.
+    """1 while *pod* and *endpoint* both run, and neither a partition nor a network policy is between them.
 
     *pod* ``NONE`` is a caller that always runs, on the side of the control plane.
     """
@@ -66,11 +69,11 @@ def reaches(run: Run, pod: int, endpoint: Endpoint) -> Signal:
     if endpoint.pod != NONE and endpoint.node == NONE:
         endpoint = endpoint._replace(node=int(run.state.pod_node[endpoint.pod]))
     answers = runs(run, endpoint.pod) if endpoint.pod != NONE else _host_runs(run, endpoint.node)
-    return all_of(runs(run, pod), answers, _connected(run, caller, endpoint))
+    return all_of(runs(run, pod), answers, _connected(run, caller, endpoint), unblocked(blocks_to(run, pod, endpoint)))
 
 
 def reaches_api_server(run: Run, pod: int) -> Signal:
-    """1 while the API server answers, and no partition keeps *pod* from it."""
+    """1 while the API server answers, and no partition or network policy keeps *pod* from it."""
     return run.once(_reaches_api_server, pod)
 
 
@@ -81,7 +84,7 @@ def resolves(run: Run, pod: int) -> Signal:
 
 def route_to(run: Run, endpoint: Endpoint, *, from_pod: int) -> Destination:
     """The destination that is *endpoint* and no other."""
-    return Destination((Route(endpoint, reaches(run, from_pod, endpoint)),))
+    return Destination((Route(endpoint, reaches(run, from_pod, endpoint)),), blocks=blocks_to(run, from_pod, endpoint))
 
 
 def addressed(run: Run, host: str, port: int, *, from_pod: int) -> Destination:
@@ -104,7 +107,8 @@ def addressed(run: Run, host: str, port: int, *, from_pod: int) -> Destination:
         return _at_api_server(run, from_pod)
     if hosts.is_inside(host):
         return Destination(doubt="no Service of the input has this name, so it is taken as down")
-    return route_to(run, Endpoint(port=port), from_pod=from_pod)._replace(doubt=OUTSIDE)
+    far = Endpoint(port=port, host=host if is_address(host) else "")
+    return route_to(run, far, from_pod=from_pod)._replace(doubt=OUTSIDE)
 
 
 def service_at(run: Run, host: str, namespace: str) -> Service | None:
@@ -240,7 +244,9 @@ def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int)
     is_named = ALWAYS if is_address(host) else resolves(run, from_pod)
     numbers = {pod: target_port(template_of(run, pod), called) for pod in named_pods}
     choices = [(endpoint_of(run, pod, n), all_of(pods[pod], is_named)) for pod, n in numbers.items() if n]
-    return _kept(run, choices, from_pod)
+    destination = _kept(run, choices, from_pod)
+    lookups = () if is_address(host) else run.once(blocks_to_dns, from_pod)
+    return destination._replace(blocks=(*destination.blocks, *lookups))
 
 
 def _names_of(run: Run, pod: int) -> tuple[str, ...]:
@@ -253,9 +259,10 @@ def _kept(run: Run, choices: Sequence[tuple[Endpoint, Signal]], from_pod: int) -
     """The routes of a caller that stays with an endpoint while it answers, and then takes the first that is offered."""
     if not choices:
         return Destination()
+    blocks = tuple(block for endpoint, _ in choices for block in blocks_to(run, from_pod, endpoint))
     first = reaches(run, from_pod, choices[0][0])
     if all_of(first, choices[0][1]) is ALWAYS:
-        return Destination((Route(choices[0][0], ALWAYS),))
+        return Destination((Route(choices[0][0], ALWAYS),), blocks=blocks)
     reached = [reaches(run, from_pod, endpoint) for endpoint, _ in choices]
     offered = [signal for _, signal in choices]
     times_s = np.unique(np.concatenate([signal.times_s for signal in (*reached, *offered)]))
@@ -267,7 +274,7 @@ def _kept(run: Run, choices: Sequence[tuple[Endpoint, Signal]], from_pod: int) -
             current = int(options.argmax()) if options.any() else NONE
         chosen[moment] = current
     taken = sorted(set(chosen.tolist()) - {NONE}) or [0]
-    return Destination(tuple(Route(choices[one][0], steps(times_s, chosen == one)) for one in taken))
+    return Destination(tuple(Route(choices[one][0], steps(times_s, chosen == one)) for one in taken), blocks=blocks)
 
 
 def _runs(run: Run, pod: int) -> Signal:
@@ -309,7 +316,7 @@ def _reaches_api_server(run: Run, pod: int) -> Signal:
         return is_up
     caller = Endpoint(pod=pod, node=int(run.state.pod_node[pod]))
     links = (_connected(run, caller, server) for server in endpoints_of(run, API_SERVER))
-    return all_of(is_up, _with_control_plane(run, caller.node), any_of(*links))
+    return all_of(is_up, _with_control_plane(run, caller.node), any_of(*links), unblocked(blocks_to_api_server(run, pod)))
 
 
 def _resolves(run: Run, pod: int) -> Signal:
@@ -317,4 +324,4 @@ def _resolves(run: Run, pod: int) -> Signal:
     if pod == NONE or not asks_cluster_dns(template_of(run, pod)):
         return ALWAYS
     times_s, states = worst(run.health.states.of(DNS), cut_from_dns(run.health.partitions, pod))
-    return steps(times_s, states != FAILS)
+    return all_of(steps(times_s, states != FAILS), unblocked(run.once(blocks_to_dns, pod)))

@@ -51,9 +51,17 @@ def needed_replicas(run: Run, prometheus: Prometheus) -> list[Replica]:
         else:
             replicas.append([life])
     lasting = [replica for replica in replicas if replica[0][:2] == THROUGHOUT]
-    if lasting and not any(degradation.severs for degradation in run.timeline.degradations):
+    is_cut = any(degradation.severs for degradation in run.timeline.degradations)
+    if lasting and not is_cut and not _policies_tell_apart(run, prometheus.workload):
         return [tuple(lasting[0])]
     return [tuple(replica) for replica in replicas] or [()]
+
+
+def _policies_tell_apart(run: Run, workload: WorkloadName) -> bool:
+    """Whether network policies may refuse one pod of *workload* what they allow another, as by the name in a label."""
+    refusals = run.health.refusals
+    ends = [refusals.end_of(pod) for pod in pods_of(run, workload)] if refusals else []
+    return any(period.policies.population(ends).rows.any() for period in refusals.periods if period.policies)
 
 
 def _lives(run: Run, pod: int) -> list[Life]:

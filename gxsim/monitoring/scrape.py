@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, lru_cache
 from itertools import islice
 from typing import NamedTuple
@@ -12,7 +12,7 @@ from gxsim.model.labels import NAME, Labels, labels_text
 from gxsim.model.prometheus import PROMETHEUS, Prometheus, ScrapeConfig
 from gxsim.monitoring import registry
 from gxsim.monitoring.exporter import NONE, Endpoint, Exporter
-from gxsim.monitoring.reachability import Route
+from gxsim.monitoring.reachability import Destination, Route
 from gxsim.monitoring.relabel import name_after
 from gxsim.monitoring.replicas import Replica, needed_replicas, pods_of
 from gxsim.monitoring.run import Run
@@ -102,13 +102,15 @@ class _Scraper:
         listed = next(iter(seen.values()), listing.listed)
         if any(signal is not listed for signal in seen.values()):
             listed = any_of(*(all_of(seen[pod], alive) for pod, alive in self._alive.items()))
-        routes = list(self._routes(job, listing, listed))
+        destinations = {pod: destination_of(run, listing, pod) for pod in self._alive}
+        routes = list(self._routes(job, listing, listed, destinations))
         target = Target(
             job=job,
             labels=request.labels,
             listed=listed,
             up=any_of(*(route.answered for route, _ in routes)),
             exporters=tuple(dict.fromkeys(exporter for _, exporters in routes for exporter in exporters)),
+            blocks=tuple(block for destination in destinations.values() for block in destination.blocks),
         )
         interval_ms = max(round(interval_s(job, request) * 1000), 1)
         zero_ms = run.unix_ms(0.0)
@@ -120,11 +122,11 @@ class _Scraper:
                 self._pages[job, exporter].append(page)
         return target
 
-    def _routes(self, job: ScrapeConfig, listing: Listing, listed: Signal) -> Iterator[tuple[Route, list[Exporter]]]:
-        """Where and when scrapes of *listing* succeed, and what serves them there."""
+    def _routes(self, job: ScrapeConfig, listing: Listing, listed: Signal, destinations: Mapping[int, Destination]) -> Iterator[tuple[Route, list[Exporter]]]:
+        """Where and when scrapes of *listing* succeed, and what serves them there; *destinations* are by the scraping pod."""
         run = self._run
         for pod, alive in self._alive.items():
-            destination = destination_of(run, listing, pod)
+            destination = destinations[pod]
             if destination.doubt:
                 self._doubts.append(Doubt(job, listing.request.address, destination.doubt))
             for endpoint, answered in destination.routes:

@@ -35,7 +35,7 @@ def notes_on_scrapes(run: Run, prometheus: Prometheus, doubts: Iterable[Doubt]) 
             reason = f"discovery by {role} finds no targets"
             yield Note(category=NOT_MODELLED, subject=f"job {job.job_name}", reason=reason, source=job.source)
     if prometheus.jobs:
-        yield from _on_the_network(run)
+        yield from _on_the_network(run, prometheus)
 
 
 def notes_on_doubled(jobs: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
@@ -47,9 +47,10 @@ def notes_on_doubled(jobs: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
             yield Note(category=ASSUMED, subject=f"job {assumed.job_name}", reason=reason, source=own.source)
 
 
-def _on_the_network(run: Run) -> Iterator[Note]:
-    if any(part.kind == "NetworkPolicy" for part in run.state.cluster.unmodelled):
-        yield Note(category=ASSUMED, subject="scrapes", reason="NetworkPolicies are taken to allow them all")
+def _on_the_network(run: Run, prometheus: Prometheus) -> Iterator[Note]:
+    if run.health.refusals and prometheus.workload is None:
+        reason = "the input lacks the pods of Prometheus, so network policies are taken to allow them all"
+        yield Note(category=ASSUMED, subject="scrapes", reason=reason)
     slowed = (one.fault for one in run.timeline.degradations if one.action in LINK_ACTIONS and not one.severs)
     for fault in dict.fromkeys(slowed):
         reason = "scrapes over slow or lossy links are taken to succeed within their timeout"

@@ -6,6 +6,7 @@ from gxsim.model.labels import Labels
 from gxsim.model.notes import Note
 from gxsim.model.prometheus import Prometheus, ScrapeConfig
 from gxsim.monitoring.exporter import Exporter
+from gxsim.monitoring.policy_blocks import Block
 from gxsim.monitoring.signals import Signal
 from gxsim.promql.store import Store
 
@@ -15,7 +16,7 @@ class Target:
     """*labels* are those after relabeling. *listed* is 1 while discovery lists it, *up* while a scrape succeeds.
 
     A scrape needs the Prometheus to run, too. Without *exporters* gxsim does not know which metrics it has
-    besides ``up``.
+    besides ``up``. *blocks* are what network policies refuse of its scrapes.
     """
 
     job: ScrapeConfig
@@ -23,6 +24,7 @@ class Target:
     listed: Signal
     up: Signal
     exporters: tuple[Exporter, ...]
+    blocks: tuple[Block, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

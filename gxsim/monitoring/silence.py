@@ -23,6 +23,7 @@ from gxsim.model.alert_verdicts import (
 from gxsim.model.labels import NAME, Labels
 from gxsim.monitoring.activation import Activation
 from gxsim.monitoring.known_metrics import exporters_of, is_exposed, scraped_selectors, targets_of
+from gxsim.monitoring.policy_blocks import why_blocked
 from gxsim.monitoring.signals import any_of
 from gxsim.monitoring.watch import Replica
 from gxsim.promql.series import Bools, Ints
@@ -170,6 +171,8 @@ class _Look:
 
     def _why_no_series(self, selector: Selector) -> Silence:
         name, store = selector.name, self.replica.scraped.store
+        if name != "up" and (why := self._why_blocked(selector)):
+            return Silence(SERIES_ENDS, f"no series of {name}, as Prometheus {why}")
         if self._evaluate(selector, with_beginning=True).present.any():
             return _ends(selector)
         if name != "up" and self._is_unanswered(selector):
@@ -183,6 +186,13 @@ class _Look:
         if (exporters := exporters_of(name)) and not is_exposed(self.replica, name):
             return Silence(NO_SERIES, f"no series: Prometheus scrapes no {exporters[0].name}, which has {name}")
         return Silence(NO_SERIES, f"no series of {_short(selector)}")
+
+    def _why_blocked(self, selector: Selector) -> str:
+        """What a network policy refuses of the scrapes of *selector*, where none of its targets answers."""
+        run, targets = self.replica.run, [*targets_of(self.replica, selector)]
+        time_s = run.time_s(int(np.median(self._times_ms)))
+        why = why_blocked(run, (block for target in targets for block in target.blocks), time_s)
+        return why if why and not any(target.up.at(time_s) for target in targets) else ""
 
     def _is_unanswered(self, selector: Selector) -> bool:
         """Whether the targets that have the series of *selector* answer at some time, and mostly not at these."""

@@ -12,6 +12,7 @@ from gxsim.model.prometheus import KUBELET, ScrapeConfig
 from gxsim.monitoring.addresses import host_and_port, node_ip, pod_ip, template_of
 from gxsim.monitoring.discovery import ADDRESS, ROLES, Discovered, Pairs, discovered
 from gxsim.monitoring.exporter import NONE, Endpoint
+from gxsim.monitoring.policy_blocks import blocks_to, blocks_to_api_server
 from gxsim.monitoring.processes import ON_ALL_NODES, PORTS, endpoint_of, endpoints_of, ports_of
 from gxsim.monitoring.reachability import (
     Destination,
@@ -80,12 +81,13 @@ def destination_of(run: Run, listing: Listing, from_pod: int) -> Destination:
     request = listing.request
     host, port = host_and_port(request.address)
     if request.path.startswith("/api/v1/") and "/proxy/" in request.path and names_api_server(run, host):
-        return _through_api_server(run, request, from_pod)
+        return _through_api_server(run, request, from_pod)._replace(blocks=run.once(blocks_to_api_server, from_pod))
     own = dict(filter(None, (_at_origin(run, origin, request) for origin in listing.origins)))
     if own:
         routes = tuple(Route(endpoint, reaches(run, from_pod, endpoint)) for endpoint in own)
         doubt = next(filter(None, own.values()), "")
-        destination = Destination(() if doubt else routes, doubt)
+        blocks = tuple(block for endpoint in own for block in blocks_to(run, from_pod, endpoint))
+        destination = Destination(doubt=doubt) if doubt else Destination(routes, blocks=blocks)
     else:
         destination = addressed(run, host, port or _usual_port(request), from_pod=from_pod)
     return _asked(destination, request.path, request.probed, ALWAYS)
@@ -216,4 +218,4 @@ def _asked(destination: Destination, path: str, probed: str, is_passed: Signal) 
         Route(endpoint._replace(path=path, target=probed), all_of(answered, is_passed))
         for endpoint, answered in destination.routes
     )
-    return Destination(tuple(routes), destination.doubt)
+    return destination._replace(routes=tuple(routes))

@@ -5,7 +5,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.consensus.members import Members, members
+from gxsim.consensus.members import Members
+from gxsim.dependencies.voter_links import linked_members
 from gxsim.kernels.quorum import majority, tolerated_members, tolerated_nodes
 from gxsim.model.model import ConsensusGroup
 from gxsim.observe.table import Column, Table, TableSchema
@@ -40,7 +41,7 @@ class QuorumSeries:
 
     Voters are a fixed set: the pods (by name) that matching StatefulSets want and that match besides, or the nodes. A
     voter whose pod admission refused counts as down. Each member counts as up while its process runs and its node is
-    reachable; an election's own gap is not in here.
+    reachable, and network policies let it connect with the others; an election's own gap is not in here.
     """
 
     name: str
@@ -68,7 +69,7 @@ class QuorumSeries:
 def quorum_series(timeline: Timeline, groups: tuple[ConsensusGroup, ...]) -> list[QuorumSeries]:
     """The members of each of *groups* over the run; a group that matches nothing has no voters and is left out."""
     state = timeline.state
-    each = (members(timeline, group) for group in groups)
+    each = (linked_members(timeline, group) for group in groups)
     return [_series(group_members, len(state.nodes)) for group_members in each if group_members.names]
 
 

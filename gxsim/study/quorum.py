@@ -5,8 +5,9 @@ from dataclasses import dataclass, field, replace
 
 import numpy as np
 
-from gxsim.consensus.members import Members, members
+from gxsim.consensus.members import Members
 from gxsim.dependencies.graph import GROUP
+from gxsim.dependencies.voter_links import linked_members
 from gxsim.errors import ScenarioError
 from gxsim.kernels.pairs import ByGroups
 from gxsim.loader.case import Case
@@ -56,7 +57,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> Quor
     timeline = Timeline(state)
     timeline.record(0.0)
     timeline.close(0.0)
-    all_groups = [members(timeline, group) for group in case.model.consensus_groups]
+    all_groups = [linked_members(timeline, group) for group in case.model.consensus_groups]
     groups = [group for group in all_groups if group.names]
     if not groups:
         raise ScenarioError(

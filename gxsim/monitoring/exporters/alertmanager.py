@@ -8,6 +8,8 @@ from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import ALWAYS, Signal, all_of, total
 from gxsim.state import PHASE_RUNNING
 
+CLUSTER_PORT = 9094  # the default of --cluster.listen-address
+
 
 def _peers(run: Run, endpoint: Endpoint) -> dict[int, Signal]:
     """For each other pod of its StatefulSet, 1 while it is reached; pods of other workloads form no cluster."""
@@ -15,7 +17,7 @@ def _peers(run: Run, endpoint: Endpoint) -> dict[int, Signal]:
     if endpoint.pod == NONE or own.pod_workloads[endpoint.pod].kind != "StatefulSet":
         return {}
     others = (pod for pod in own.pods(own.pod_workloads[endpoint.pod]) if pod != endpoint.pod)
-    return {pod: reaches(run, endpoint.pod, Endpoint(pod=pod)) for pod in others}
+    return {pod: reaches(run, endpoint.pod, Endpoint(pod=pod, port=CLUSTER_PORT)) for pod in others}
 
 
 def _members(run: Run, endpoint: Endpoint) -> list[Exposed]:

@@ -129,7 +129,7 @@ def _destination(run: Run, endpoint: Endpoint, database: Database) -> Destinatio
     if workloads[0].kind == "StatefulSet":  # an exporter asks one server, as a rule the primary
         first = min(names[pod] for pod in pods)
         pods = [pod for pod in pods if names[pod] == first]
-    servers = (Endpoint(pod=pod) for pod in pods)
+    servers = (Endpoint(pod=pod, port=database.port) for pod in pods)
     return Destination(tuple(Route(server, reaches(run, endpoint.pod, server)) for server in servers))
 
 

@@ -1,0 +1,59 @@
+"""Which pods of a channel connect to which, on which port, and when network policies let them.
+
+With a gateway, clients connect only to the event peer, and that to endorsers and orderers. What is outside the cluster
+has no pods and no links. Gossip between peers is taken to pass.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from gxsim.consensus.peer_ports import ORDERER_PORT, declared_ports
+from gxsim.dependencies.graph import group_vertex, service_vertex
+from gxsim.dependencies.health import Health
+from gxsim.dependencies.pod_links import Link, allowed_windows
+from gxsim.dependencies.refusals import port_of
+from gxsim.kernels.uptime import ALWAYS, Windows, both
+from gxsim.model.ledger import GATEWAY, Ledger
+
+PEER_PORT, COUCHDB_PORT = 7051, 5984  # peer.listenAddress and couchDBAddress in Fabric's core.yaml
+
+
+def allowed_ways(ledger: Ledger, health: Health) -> dict[str, Windows]:
+    """When policies allow all links of each way that they ever close; the names are those of ``channel_links``."""
+    ways = dict[str, Windows]()
+    for way, link in channel_links(ledger, health) if health.refusals else ():
+        if (windows := allowed_windows(health.timeline, health.refusals, link)) is not ALWAYS:
+            ways[way] = both(ways.get(way, ALWAYS), windows)
+    return ways
+
+
+def channel_links(ledger: Ledger, health: Health) -> Iterator[tuple[str, Link]]:
+    """Each link with the way that needs it: those of ``Channel.open``, and ``state/PEER`` to the peer's CouchDB."""
+
+    def behind(*services: str) -> list[int]:
+        return [pod for service in services for pod in health.own.pods(service_vertex(service))]
+
+    def of_workload(name: str) -> list[int]:
+        return [pod for workload in health.graph.workloads_named(name) for pod in health.own.pods(workload)]
+
+    submitter, gateway = of_workload(ledger.submitter), behind(ledger.event_peer)
+    orderers, chaincode = health.own.pods(group_vertex(ledger.orderers)), behind(ledger.chaincode)
+    sender = gateway if ledger.broadcast == GATEWAY else submitter
+    wanted = [("submit", submitter, gateway, PEER_PORT)] if ledger.broadcast == GATEWAY else []
+    wanted += [("submit", sender, orderers, ORDERER_PORT), ("event", of_workload(ledger.projector), gateway, PEER_PORT)]
+    wanted += [(f"endorse/{name}", sender, behind(*peers), PEER_PORT) for name, peers in ledger.endorsers.items()]
+    wanted += [(f"deliver/{peer}", behind(peer), orderers, ORDERER_PORT) for peer in ledger.peers]
+    wanted += [(f"state/{peer}", behind(peer), behind(db), COUCHDB_PORT) for peer, db in ledger.state_databases.items()]
+    for way, callers, targets, usual in wanted:
+        if callers and targets:
+            yield way, Link(callers, targets, (_port(health, targets, usual), "TCP"))
+    state = health.timeline.state
+    for name, peers in ledger.endorsers.items() if chaincode else ():
+        port = port_of(state.cluster, ledger.chaincode, state.templates[state.pod_template[chaincode[0]]])
+        yield f"endorse/{name}", Link(behind(*peers), chaincode, port)
+
+
+def _port(health: Health, pods: Sequence[int], usual: int) -> int | None:
+    """The *usual* port, unless one of *pods* declares others only; then it is not known."""
+    state = health.timeline.state
+    declared = (declared_ports(state.templates[state.pod_template[pod]]) for pod in pods)
+    return usual if all(not ports or usual in ports for ports in declared) else None
