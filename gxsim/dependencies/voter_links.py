@@ -3,7 +3,7 @@
 Groups of nodes are not subject to policies. A connection that only may be refused counts as allowed.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import permutations
@@ -13,8 +13,11 @@ from numpy.typing import NDArray
 
 from gxsim.consensus.members import Members, member_pods, members
 from gxsim.consensus.peer_ports import Peering, peering_of
+from gxsim.dependencies.pod_links import Link, Refused, refused_on
 from gxsim.dependencies.refusals import Refusal, Refusals
 from gxsim.model.model import ConsensusGroup
+from gxsim.model.notes import ASSUMED, UNKNOWN, Note
+from gxsim.security.ranges import ALL_PORTS
 from gxsim.state.degradation import OUTSIDE
 from gxsim.timeline import Timeline
 
@@ -63,6 +66,25 @@ class VoterLinks:
         lasting = (one for one in found if one.from_s <= time_s < one.to_s and not one.verdict.allowed)
         return max(lasting, key=lambda one: one.from_s, default=None)
 
+    def refused(self) -> Iterator[Refused]:
+        """What policies refuse among the workloads of its members, or may."""
+        for port in self.ports if len(self.pods) > 1 else ():
+            yield from refused_on(self._timeline, self._refusals, Link(self.pods, self.pods, (port, "TCP")))
+
+    def notes(self, name: str) -> Iterator[Note]:
+        """What is taken for the peer port of the group *name*, where policies leave its members only some ports."""
+        if len(self.pods) < 2 or not self.peering.basis:
+            return
+        first, last = (self._refusals.end_of(pod) for pod in (self.pods[0], self.pods[-1]))
+        allowed = (period.policies.ports(first, last) for period in self._refusals.periods)
+        if any(ports and ports != ALL_PORTS for ports in allowed):
+            subject, ports = f"peer port of {name}", ", ".join(map(str, self.peering.ports))
+            if ports:
+                yield Note(category=ASSUMED, subject=subject, value=ports, reason=self.peering.basis)
+            else:
+                reason = "only a policy that refuses all ports counts; peerPort of a consensus group says which it is"
+                yield Note(category=UNKNOWN, subject=subject, reason=reason)
+
     def _among_all(self, time_s: float) -> NDArray[np.bool_]:
         period = int(np.searchsorted(self._refusals.change_times_s, time_s, side="right"))
         if period not in self._periods:
@@ -86,6 +108,16 @@ def linked_members(timeline: Timeline, group: ConsensusGroup) -> Members:
     passes = np.array([links.passes(pods, time_s) for pods, time_s in zip(pod, times_s.tolist(), strict=True)])
     up, running, node = largest_part(voters.up[change], passes), voters.running[change], voters.node[change]
     return replace(voters, times_s=times_s, up=up, running=running, node=node, pod=pod, passes=passes)
+
+
+def linked_count(links: VoterLinks, answering: tuple[NDArray, ...]) -> tuple[NDArray, NDArray]:
+    """Times, and how many pods of a datastore answer together; *answering* has their times, rows and +1 or -1."""
+    changes_s, rows, step = answering
+    times_s, pods = links.times_s(np.append(0.0, changes_s)), np.array(links.pods)
+    changes = np.zeros((len(times_s), len(pods)), np.int64)
+    np.add.at(changes, (np.searchsorted(times_s, changes_s), np.searchsorted(pods, rows)), step)
+    passes = np.array([links.passes(pods, time_s) for time_s in times_s.tolist()])
+    return times_s, largest_part(changes.cumsum(axis=0) > 0, passes).sum(axis=1)
 
 
 def largest_part(up: NDArray, passes: NDArray) -> NDArray[np.bool_]:

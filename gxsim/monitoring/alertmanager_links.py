@@ -19,6 +19,8 @@ from gxsim.monitoring.signals import Signal, all_of, any_of, constant
 from gxsim.monitoring.targets import as_seen_by, destination_of, listings
 from gxsim.units import listed
 
+HTTPS, ON_ANY_PORT = 443, ("webhook", "email")  # the other integrations call a public API
+
 
 class Need(NamedTuple):
     """Something that a notification needs, which is there while *met* is 1; *lack* says of Alertmanager that it is not.
@@ -77,7 +79,8 @@ def needs(run: Run, pod: int, integration: Integration) -> list[Need]:
     lookups = Need(resolves(run, pod), "gets no answer from the cluster's DNS", blocks=run.once(blocks_to_dns, pod))
     destination = addressed(run, host, integration.port, from_pod=pod) if host else None
     if destination is None or destination.doubt == OUTSIDE:
-        far = Endpoint(port=integration.port, host=host if is_address(host) else "")
+        port = integration.port or (0 if integration.kind in ON_ANY_PORT else HTTPS)
+        far = Endpoint(port=port, host=host if is_address(host) else "")
         leaves = Need(reaches(run, pod, far), "is cut off from the outside", blocks=blocks_to(run, pod, far))
         return [leaves] if is_address(host) else [leaves, lookups]
     if destination.doubt and not destination.routes:

@@ -13,6 +13,7 @@ from gxsim.model.expectation import OF_ALERTS
 from gxsim.model.limits import TIMES, at_most
 from gxsim.monitoring.alert_tables import alert_tables
 from gxsim.monitoring.outcomes import Outcome
+from gxsim.monitoring.run import Run
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.expectations import Verdict, judge
 from gxsim.observe.scope import scope_of
@@ -26,6 +27,7 @@ from gxsim.study.case import Input, case_of
 from gxsim.study.each_loss import for_each_loss
 from gxsim.study.monitored import monitored_beginning
 from gxsim.study.play import Start
+from gxsim.study.refused_connections import refused_in_monitoring
 
 MOST_PODS_IN_MATRIX = 1_000_000 * TIMES  # failures times the pods of the cluster
 
@@ -34,7 +36,8 @@ MOST_PODS_IN_MATRIX = 1_000_000 * TIMES  # failures times the pods of the cluste
 class Alerting(Answer):
     """The alerts of a scenario, or of the standard failures; ``kinds`` then has the kind of each by its name.
 
-    ``verdicts`` are those on the expectations ``fires`` and ``notified`` of the scenario.
+    ``verdicts`` are those on the expectations ``fires`` and ``notified`` of the scenario. ``refused_connections``
+    has the scrapes and notifications that network policies refuse; None without policies.
     """
 
     alerts: Table
@@ -45,6 +48,7 @@ class Alerting(Answer):
     beginning: Beginning
     case: Case = field(repr=False)
     horizon_s: float
+    refused_connections: Table | None = None
     verdicts: tuple[Verdict, ...] = ()
     kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
 
@@ -81,8 +85,8 @@ def alerts(
         if is_matrix:
             return _of_standard_failures(runs, namespace)
         with step(SIMULATE, "alerts"):
-            outcomes = runs.outcomes(runs.run(case.scenario.faults)) if case.scenario.faults else []
-            tables: dict[str, Any] = by_name(*alert_tables(runs.calm, outcomes))
+            run = runs.run(case.scenario.faults) if case.scenario.faults else runs.calm.watch.run
+            tables: dict[str, Any] = by_name(*alert_tables(runs.calm, runs.outcomes(run)), *_refused(runs, run))
         verdicts = judge(case.scenario.expect, tables, measures=OF_ALERTS)
     return Alerting(
         **tables,
@@ -103,7 +107,7 @@ def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
         )
         raise ScenarioError(Argument("namespace"), problem)
     outcomes = for_each_loss(partial(_outcome, runs), failures, "failures")
-    tables: dict[str, Any] = by_name(*alert_tables(runs.calm, outcomes, is_matrix=True))
+    tables: dict[str, Any] = by_name(*alert_tables(runs.calm, outcomes, is_matrix=True), *_refused(runs, runs.calm.watch.run))
     return Alerting(
         **tables,
         beginning=_beginning(runs),
@@ -111,6 +115,10 @@ def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
         horizon_s=runs.horizon_s,
         kinds={failure.name: failure.kind for failure in failures},
     )
+
+
+def _refused(runs: AlertRuns, run: Run) -> list[Table]:
+    return [refused_in_monitoring(run, runs.setup)] if run.health.refusals else []
 
 
 def _outcome(runs: AlertRuns, failure: StandardFailure) -> Outcome:

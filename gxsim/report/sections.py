@@ -20,6 +20,7 @@ from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.incident import unrecovered
 from gxsim.report.node_load import rank_nodes
 from gxsim.report.ranges import of_first_run, range_grid, span, uptime_grid
+from gxsim.report.refused_connections import refusals_grid
 from gxsim.report.returns import returns_grid
 from gxsim.report.scalings import scalings_grid
 from gxsim.report.story import is_away
@@ -380,6 +381,7 @@ FIRST_SECTIONS: tuple[Callable[[Result], Grid], ...] = (
     range_grid,
     _losses,
     degradations,
+    lambda result: refusals_grid(result.tables.get("refused_connections"), result.case.scenario.clock_s),
     lambda result: returns_grid(result.tables["returns"], result.case.scenario.clock_s),
     lambda result: scalings_grid(result.tables.get("scalings"), result.case.scenario.clock_s),
     _services,

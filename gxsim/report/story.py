@@ -63,6 +63,7 @@ from gxsim.report.question import (
     subjects,
 )
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
+from gxsim.report.refused_connections import refusal_sentences
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
@@ -337,6 +338,7 @@ def _findings(result: Result) -> Findings:
         *job_ranges(tables.get("ranges")),
     ]
     of_causes = [
+        *refusal_sentences(tables.get("refused_connections"), start_s),
         *_out_of_memory(result),
         *_refused_writes(result),
         *_slow_etcd(result),

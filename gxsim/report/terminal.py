@@ -68,6 +68,8 @@ def _is_lesser(grid: Grid, result: Result) -> bool:
             return result.passed
         case "quorum":
             return all(result.tables["quorum"].columns["quorum"])
+        case "refused_connections":
+            return not any(result.tables[grid.name].columns["is_certain"])
         case "volumes":
             return not any(result.tables["volumes"].columns["lost"])
         case "uptime":

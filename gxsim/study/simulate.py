@@ -146,6 +146,16 @@ def _with_alerts(start: Start, tables: RunTables, played: data_plane.Played) -> 
     return replace(played, tables=(*played.tables, *of_alerts), notes=(*played.notes, *runs.notes))
 
 
+def _with_refusals(tables: RunTables, played: data_plane.Played) -> data_plane.Played:
+    """*played* with the table ``refused_connections`` and its notes, where the run has network policies."""
+    if not tables.health.refusals:
+        return played
+    from gxsim.study.refused_connections import refused_connections  # start-up time: it reads the monitoring
+
+    table, notes = refused_connections(tables.case, tables.health)
+    return replace(played, tables=(*played.tables, table), notes=(*played.notes, *notes))
+
+
 def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, *, scope: Scope) -> Result:
     start = Start(case, seed)
     at_start = [node_loss_headroom(start.state, case.model, case.profile)]
@@ -155,6 +165,7 @@ def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, 
     scenario, future = case.scenario, _future(start, progress)
     run = RunTables(case, future.timeline)
     played = _with_alerts(start, run, data_plane.play(case, run.health, future.streams))
+    played = _with_refusals(run, played)
     evicts = any(event.reason == EVICTED for event in future.timeline.events)
     at_first = beginning(case, start.state).with_notes(notes_on_new_volumes(case.cluster, future.state))
     at_first = at_first.with_notes(notes_on_removed_members(future.state, case.model))

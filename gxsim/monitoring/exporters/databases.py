@@ -14,6 +14,7 @@ from gxsim.monitoring.exporter import NONE, Endpoint, Exporter, Exposed, Metric
 from gxsim.monitoring.exporters.played_calls import calls_at
 from gxsim.monitoring.exporters.programs import image_name, settings_of
 from gxsim.monitoring.exporters.requests import steps_of_pods
+from gxsim.monitoring.policy_blocks import Block, blocks_to
 from gxsim.monitoring.reachability import Destination, Route, addressed, reaches, route_to, service_at
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import (
@@ -42,6 +43,10 @@ class Database(NamedTuple):
     words: tuple[str, ...]
     port: int
     not_simulated: dict[str, str]
+
+    def is_exported_at(self, endpoint: Endpoint) -> bool:
+        """Whether *endpoint* is one of its exporters."""
+        return endpoint.pod != NONE and image_name(endpoint).endswith(self.images)
 
     def runs_in(self, template: PodTemplate) -> bool:
         """Whether a container of *template* is such a database, by its image."""
@@ -129,8 +134,15 @@ def _destination(run: Run, endpoint: Endpoint, database: Database) -> Destinatio
     if workloads[0].kind == "StatefulSet":  # an exporter asks one server, as a rule the primary
         first = min(names[pod] for pod in pods)
         pods = [pod for pod in pods if names[pod] == first]
-    servers = (Endpoint(pod=pod, port=database.port) for pod in pods)
-    return Destination(tuple(Route(server, reaches(run, endpoint.pod, server)) for server in servers))
+    servers = [Endpoint(pod=pod, port=database.port) for pod in pods]
+    blocks = tuple(block for server in servers for block in blocks_to(run, endpoint.pod, server))
+    return Destination(tuple(Route(server, reaches(run, endpoint.pod, server)) for server in servers), blocks=blocks)
+
+
+def blocks_of_exporter(run: Run, endpoint: Endpoint) -> Iterator[Block]:
+    """What network policies refuse between an exporter at *endpoint* and its database; nothing for other programs."""
+    for database in (one for one in DATABASES if one.is_exported_at(endpoint)):
+        yield from (_destination(run, endpoint, database) or Destination()).blocks
 
 
 def _is_up(database: Database) -> Metric:
@@ -255,7 +267,7 @@ def _exporter(database: Database) -> Exporter:
     own = {name: one for one in SOURCES for name in one.metrics if name.startswith(f"{database.prefix}_")}
     return Exporter(
         name=database.images[0],
-        serves=lambda _, endpoint: endpoint.pod != NONE and image_name(endpoint).endswith(database.images),
+        serves=lambda _, endpoint: database.is_exported_at(endpoint),
         metrics={up: _is_up(database), **{name: _of_server(database, one.metrics[name]) for name, one in own.items()}},
         not_simulated=database.not_simulated,
         in_part={

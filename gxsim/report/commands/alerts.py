@@ -13,6 +13,7 @@ from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.junit import Check
+from gxsim.report.refused_connections import refusal_lines, refusals_grid
 from gxsim.report.words import counted, duration, listed
 
 Choice = Callable[..., float | None]  # min or max
@@ -24,11 +25,12 @@ TONES: dict[str, Tone] = {FIRES: "good", WITHOUT_NEED: "bad", NEVER: "warn"}
 def alerts_answer(answer: Alerting, *, verbose: bool = False) -> Answer:
     """The matrix of the standard failures, or the alerts of a scenario; then the verdict on each rule."""
     first = _matrix_grid if answer.kinds else _alerts_grid
+    refused, clock_s = answer.refused_connections, answer.case.scenario.clock_s
     return Answer(
         sentences=[*sentences(answer)],
-        lines=[*lines(answer)],
+        lines=[*refusal_lines(refused, clock_s), *lines(answer)],
         grids=lambda: [
-            grid for grid in (first(answer, verbose=verbose), _rules_grid(answer, verbose=verbose)) if grid.rows
+            grid for grid in (first(answer, verbose=verbose), refusals_grid(refused, clock_s), _rules_grid(answer, verbose=verbose)) if grid.rows
         ],
         details=lambda: [
             _failures_grid(answer),

@@ -1,0 +1,53 @@
+"""The scrapes and notifications of a monitoring that network policies refuse in a run."""
+
+from collections.abc import Iterable, Iterator
+
+from gxsim.dependencies.pod_links import Refused, while_placed
+from gxsim.model.prometheus import KUBE_STATE_METRICS, MonitoringSetup, Prometheus
+from gxsim.monitoring.alertmanager_links import blocks_of_posts, needs
+from gxsim.monitoring.exporter import NONE
+from gxsim.monitoring.exporters.databases import blocks_of_exporter
+from gxsim.monitoring.policy_blocks import Block, blocks_to_api_server
+from gxsim.monitoring.replicas import pods_of
+from gxsim.monitoring.run import Run
+from gxsim.monitoring.targets import destination_of, listings
+from gxsim.state import workload_of
+
+
+def refused_scrapes(run: Run, setup: MonitoringSetup) -> Iterator[Refused]:
+    """Of each Prometheus to its targets and to what finds them, and of the exporters among these to what they read."""
+    return _by_workloads(run, (block for one in setup.prometheuses for block in _of_scrapes(run, one)))
+
+
+def refused_notifications(run: Run, setup: MonitoringSetup) -> Iterator[Refused]:
+    """Of each Prometheus to its Alertmanagers, and of these to their receivers."""
+    return _by_workloads(run, (block for one in setup.prometheuses for block in _of_notifications(run, one)))
+
+
+def _of_scrapes(run: Run, prometheus: Prometheus) -> Iterator[Block]:
+    for pod in pods_of(run, prometheus.workload):
+        for listing in (listing for job in prometheus.jobs for listing in listings(run, job)):
+            destination = destination_of(run, listing, pod)
+            yield from destination.blocks
+            yield from () if listing.is_static else run.once(blocks_to_api_server, pod)
+            for endpoint, _ in destination.routes:
+                yield from blocks_of_exporter(run, endpoint)
+                if endpoint.process == KUBE_STATE_METRICS:
+                    yield from run.once(blocks_to_api_server, endpoint.pod)
+
+
+def _of_notifications(run: Run, prometheus: Prometheus) -> Iterator[Block]:
+    for alertmanager in prometheus.alertmanagers:
+        for sender in pods_of(run, prometheus.workload):
+            yield from blocks_of_posts(run, alertmanager, sender)
+        receivers = alertmanager.routing.receivers.values() if alertmanager.routing else ()
+        for pod in pods_of(run, alertmanager.workload):
+            own = (need for receiver in receivers for one in receiver for need in run.once(needs, pod, one))
+            yield from (block for need in own for block in need.blocks)
+
+
+def _by_workloads(run: Run, blocks: Iterable[Block]) -> Iterator[Refused]:
+    for block in dict.fromkeys(blocks):
+        sides = ([pod] for pod in (block.caller, block.endpoint.pod) if pod != NONE)
+        for refusal in while_placed(run.timeline, [block.refusal], *sides):
+            yield Refused(workload_of(run.state, block.caller), block.target(run), block.port, refusal)

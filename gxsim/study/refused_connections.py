@@ -1,0 +1,47 @@
+"""What the network policies of a run refuse, gathered from all parts that make connections."""
+
+from collections.abc import Iterable, Iterator
+
+from gxsim.dependencies.health import Health
+from gxsim.dependencies.pod_links import Refused, refused_on
+from gxsim.errors import ScenarioError
+from gxsim.loader.case import Case
+from gxsim.loader.monitoring_setup import monitoring_setup
+from gxsim.model.notes import UNKNOWN, Note
+from gxsim.model.prometheus import MonitoringSetup
+from gxsim.monitoring.refused_requests import refused_notifications, refused_scrapes
+from gxsim.monitoring.run import Run
+from gxsim.observe.refused_connections import CONSENSUS, LEDGER, NOTIFICATION, SCRAPE, refusal_table
+from gxsim.observe.refused_needs import refused_needs
+from gxsim.observe.table import Table
+
+
+def refused_connections(case: Case, health: Health) -> tuple[Table, list[Note]]:
+    """The table ``refused_connections`` of the run of *health*, and notes on what it rests on or lacks."""
+    by_kind = dict[str, Iterable[Refused]](refused_needs(health))
+    by_kind[CONSENSUS] = (one for links in health.own.voter_links.values() for one in links.refused())
+    by_kind[LEDGER] = [*by_kind.get(LEDGER, ()), *_of_channels(health)]
+    notes = [note for group, links in health.own.voter_links.items() for note in links.notes(group.key)]
+    try:
+        by_kind |= _of_monitoring(Run(case=case, health=health, tables={}), monitoring_setup(case))
+    except ScenarioError:
+        reason = "the configuration of the monitoring has an error, which gxsim alerts names"
+        notes.append(Note(category=UNKNOWN, subject="scrapes and notifications that are refused", reason=reason))
+    return refusal_table(by_kind, health.timeline.horizon_s), notes
+
+
+def refused_in_monitoring(run: Run, setup: MonitoringSetup) -> Table:
+    """The same table with only the scrapes and notifications of *setup*."""
+    return refusal_table(_of_monitoring(run, setup), run.timeline.horizon_s)
+
+
+def _of_monitoring(run: Run, setup: MonitoringSetup) -> dict[str, Iterable[Refused]]:
+    return {SCRAPE: refused_scrapes(run, setup), NOTIFICATION: refused_notifications(run, setup)}
+
+
+def _of_channels(health: Health) -> Iterator[Refused]:
+    for ledger in health.model.ledgers:
+        from gxsim.fabric.links import channel_links  # start-up time: most clusters have no channel
+
+        for _, link in channel_links(ledger, health):
+            yield from refused_on(health.timeline, health.refusals, link)
