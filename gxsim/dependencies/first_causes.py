@@ -166,6 +166,8 @@ class FirstCauses:
             return self._of_node(vertex, since_s)
         if vertex.kind == GROUP and fails and self.own.without_leader(vertex).at(since_s):
             return self._of_elections(vertex, since_s)
+        if vertex.kind == GROUP and (links := self.own.voter_links.get(vertex)) and (why := links.why_apart(since_s)):
+            return _Next(f"{_WHAT[GROUP][fails]}: {why}")
         if vertex.kind == SLOW_DISK:
             slow = next(one for one in self.timeline.degradations if one.fault == vertex.name)
             return _Next(f"each write takes {human_duration(slow.amount)} longer")

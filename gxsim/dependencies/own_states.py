@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.consensus.leaderless import LEADERLESS
-from gxsim.consensus.members import Members, member_nodes, member_pods, members
+from gxsim.consensus.members import Members, member_nodes, member_pods
 from gxsim.dependencies.build import zone_of
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series
 from gxsim.dependencies.graph import (
@@ -27,8 +27,10 @@ from gxsim.dependencies.graph import (
     Vertex,
     group_vertex,
 )
+from gxsim.dependencies.refusals import Refusals
 from gxsim.dependencies.states import DEGRADED, FAILING, FAILS, WORKING, WORKS, Steps, on_one_grid, worst
 from gxsim.dependencies.stores import Store, member_count, stores, voting_groups
+from gxsim.dependencies.voter_links import VoterLinks, linked_count, linked_members
 from gxsim.dependencies.workloads import TO_AN_END, workloads_of_pods
 from gxsim.kernels.intervals import combine, count, steps
 from gxsim.kernels.quorum import majority
@@ -176,9 +178,16 @@ class OwnStates:
         """The datastores that need a majority and are known by their images."""
         return {group_vertex(store.name): store for store in stores(self.state)}
 
+    @cached_property
+    def voter_links(self) -> dict[Vertex, VoterLinks]:
+        """The connections within each consensus group and store of pods; none in a run without network policies."""
+        refusals = Refusals(self.timeline)
+        groups = [group for group in {**self.groups, **self.stores} if self.pods(group)] if refusals else []
+        return {one: VoterLinks(self.timeline, refusals, self.pods(one), self.groups.get(one)) for one in groups}
+
     def members(self, group: Vertex) -> Members:
         """The voters of a consensus group of the Model."""
-        return members(self.timeline, self.groups[group])
+        return linked_members(self.timeline, self.groups[group])
 
     def votes(self, group: Vertex) -> Votes:
         """The count by which a consensus group or store has its majority or not, in every answer."""
@@ -187,6 +196,8 @@ class OwnStates:
             return Votes(len(voters.names), voters.times_s, voters.up.sum(axis=1))
         series = ready_series(self.timeline, {group.key: self.pods(group)})
         times_s, up = (series[0].times_s, series[0].answering) if series else (np.zeros(1), np.zeros(1, np.int64))
+        if (links := self.voter_links.get(group)) and links.are_refused:
+            times_s, up = linked_count(links, self.answering_of(links.pods))
         return Votes(member_count(self.state, self.stores[group]), times_s, up)
 
     def _of_group(self, group: Vertex) -> Steps:

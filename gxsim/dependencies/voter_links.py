@@ -6,7 +6,6 @@ Groups of nodes are not subject to policies. A connection that only may be refus
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
-from itertools import permutations
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,7 +13,7 @@ from numpy.typing import NDArray
 from gxsim.consensus.members import Members, member_pods, members
 from gxsim.consensus.peer_ports import Peering, peering_of
 from gxsim.dependencies.pod_links import Link, Refused, refused_on
-from gxsim.dependencies.refusals import Refusal, Refusals
+from gxsim.dependencies.refusals import Refusals
 from gxsim.model.model import ConsensusGroup
 from gxsim.model.notes import ASSUMED, UNKNOWN, Note
 from gxsim.security.ranges import ALL_PORTS
@@ -57,14 +56,16 @@ class VoterLinks:
         rows, is_none = np.searchsorted(self.pods, pods), pods == OUTSIDE
         return np.asarray(self._among_all(time_s)[np.ix_(rows, rows)] | is_none | is_none[:, None])
 
-    def refusal(self, time_s: float) -> Refusal | None:
-        """One that keeps a member from another at *time_s*, of those that began last."""
-        runs = self._timeline.at("pod_running", time_s) > 0
-        pairs = [pair for pair in permutations(self.pods, 2) if runs[list(pair)].all()] if self.are_refused else []
-        apart = (pair for pair in pairs if not self.passes(np.array(pair), time_s)[0, 1])
-        found = (one for pair in apart for port in self.ports for one in self._refusals.between(*pair, port))
-        lasting = (one for one in found if one.from_s <= time_s < one.to_s and not one.verdict.allowed)
-        return max(lasting, key=lambda one: one.from_s, default=None)
+    def why_apart(self, time_s: float) -> str:
+        """A clause on one member that a policy keeps from another, where that begins at *time_s*; else empty."""
+        runs, names = self._timeline.at("pod_running", time_s) > 0, self._timeline.pod_names
+        for row, column in np.argwhere(~self._among_all(time_s)).tolist() if len(self.pods) > 1 else ():
+            caller, target = self.pods[row], self.pods[column]
+            for port in self.ports if runs[caller] and runs[target] else ():
+                for from_s, _, verdict in self._refusals.between(caller, target, port):
+                    if from_s == time_s and not verdict.allowed:
+                        return f"{names[caller]} may not connect to {names[target]}, as {verdict.why}"
+        return ""
 
     def refused(self) -> Iterator[Refused]:
         """What policies refuse among the workloads of its members, or may."""

@@ -17,8 +17,8 @@ class Endpoint(NamedTuple):
 
     A pod that runs such a process, as the static pod of an API server does, has all four. A process with neither pod
     nor node runs outside the cluster. *image* is that of the container, *target* the parameter of a probe.
-    *prometheus* is set where a Prometheus scrapes itself or another of its replicas. *host* is set for what is known to be
-    outside the cluster: its address, or empty.
+    *prometheus* is set where a Prometheus scrapes itself or another of its replicas.
+    *host* is set for what is known to be outside the cluster: its IP address, or empty.
     """
 
     pod: int = NONE

@@ -316,7 +316,9 @@ def _reaches_api_server(run: Run, pod: int) -> Signal:
         return is_up
     caller = Endpoint(pod=pod, node=int(run.state.pod_node[pod]))
     links = (_connected(run, caller, server) for server in endpoints_of(run, API_SERVER))
-    return all_of(is_up, _with_control_plane(run, caller.node), any_of(*links), unblocked(blocks_to_api_server(run, pod)))
+    return all_of(
+        is_up, _with_control_plane(run, caller.node), any_of(*links), unblocked(blocks_to_api_server(run, pod))
+    )
 
 
 def _resolves(run: Run, pod: int) -> Signal:

@@ -122,8 +122,10 @@ class _Scraper:
                 self._pages[job, exporter].append(page)
         return target
 
-    def _routes(self, job: ScrapeConfig, listing: Listing, listed: Signal, destinations: Mapping[int, Destination]) -> Iterator[tuple[Route, list[Exporter]]]:
-        """Where and when scrapes of *listing* succeed, and what serves them there; *destinations* are by the scraping pod."""
+    def _routes(
+        self, job: ScrapeConfig, listing: Listing, listed: Signal, destinations: Mapping[int, Destination]
+    ) -> Iterator[tuple[Route, list[Exporter]]]:
+        """Where and when scrapes of *listing* succeed, and what serves them; *destinations* are by scraper."""
         run = self._run
         for pod, alive in self._alive.items():
             destination = destinations[pod]

@@ -62,10 +62,24 @@ def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Sile
     try:
         look = _Look(replica, parse(rule.expr), times_ms, replica.run.unix_ms(from_s))
         if pending := _only_pending(replica, rule, from_s, to_s):
-            return _why_not_long_enough(look, rule, pending)
-        return look.why_empty(look.whole) or Silence(FOR_TOO_LONG, "it holds only between two evaluations", 1.0)
+            silence: Silence | None = _why_not_long_enough(look, rule, pending)
+        else:
+            silence = look.why_empty(look.whole)
     except QueryError as error:
         return Silence(ERROR, f"Prometheus cannot evaluate it: {error}")
+    if silence is None:
+        return Silence(FOR_TOO_LONG, "it holds only between two evaluations", 1.0)
+    refused = _refused_scrape(replica, rule, (from_s + to_s) / 2) if silence.cause == SERIES_ENDS else ""
+    return silence._replace(why=refused or silence.why)
+
+
+def _refused_scrape(replica: Replica, rule: Rule, time_s: float) -> str:
+    """That a network policy refuses a scrape at *time_s* whose series *rule* reads; empty where none does."""
+    for selector in (one for one in scraped_selectors(replica, rule) if one.name != "up"):
+        down = (target for target in targets_of(replica, selector) if target.blocks and not target.up.at(time_s))
+        if why := why_blocked(replica.run, (block for target in down for block in target.blocks), time_s):
+            return f"{selector.name} is not scraped, as Prometheus {why}"
+    return ""
 
 
 def waits_for_0(operator: str, bound: float) -> bool:
@@ -171,8 +185,6 @@ class _Look:
 
     def _why_no_series(self, selector: Selector) -> Silence:
         name, store = selector.name, self.replica.scraped.store
-        if name != "up" and (why := self._why_blocked(selector)):
-            return Silence(SERIES_ENDS, f"no series of {name}, as Prometheus {why}")
         if self._evaluate(selector, with_beginning=True).present.any():
             return _ends(selector)
         if name != "up" and self._is_unanswered(selector):
@@ -186,13 +198,6 @@ class _Look:
         if (exporters := exporters_of(name)) and not is_exposed(self.replica, name):
             return Silence(NO_SERIES, f"no series: Prometheus scrapes no {exporters[0].name}, which has {name}")
         return Silence(NO_SERIES, f"no series of {_short(selector)}")
-
-    def _why_blocked(self, selector: Selector) -> str:
-        """What a network policy refuses of the scrapes of *selector*, where none of its targets answers."""
-        run, targets = self.replica.run, [*targets_of(self.replica, selector)]
-        time_s = run.time_s(int(np.median(self._times_ms)))
-        why = why_blocked(run, (block for target in targets for block in target.blocks), time_s)
-        return why if why and not any(target.up.at(time_s) for target in targets) else ""
 
     def _is_unanswered(self, selector: Selector) -> bool:
         """Whether the targets that have the series of *selector* answer at some time, and mostly not at these."""

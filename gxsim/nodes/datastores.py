@@ -286,7 +286,9 @@ DATASTORES = (
         name="Vault",
         images=("vault", "vault-enterprise", "openbao"),
         has_volume=True,  # other storage backends need none
-        quorum=Quorum(effect="reads and writes fail", source="Vault documentation, 'Integrated storage'", peer_ports=(8201,)),
+        quorum=Quorum(
+            effect="reads and writes fail", source="Vault documentation, 'Integrated storage'", peer_ports=(8201,)
+        ),
     ),
     Datastore(
         name="CockroachDB",

@@ -27,7 +27,7 @@ from gxsim.study.case import Input, case_of
 from gxsim.study.each_loss import for_each_loss
 from gxsim.study.monitored import monitored_beginning
 from gxsim.study.play import Start
-from gxsim.study.refused_connections import refused_in_monitoring
+from gxsim.study.refused_connections import notes_on_doubts, refused_in_monitoring
 
 MOST_PODS_IN_MATRIX = 1_000_000 * TIMES  # failures times the pods of the cluster
 
@@ -90,7 +90,7 @@ def alerts(
         verdicts = judge(case.scenario.expect, tables, measures=OF_ALERTS)
     return Alerting(
         **tables,
-        beginning=_beginning(runs),
+        beginning=_beginning(runs, tables),
         case=case,
         horizon_s=runs.horizon_s,
         verdicts=verdicts,
@@ -107,10 +107,12 @@ def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
         )
         raise ScenarioError(Argument("namespace"), problem)
     outcomes = for_each_loss(partial(_outcome, runs), failures, "failures")
-    tables: dict[str, Any] = by_name(*alert_tables(runs.calm, outcomes, is_matrix=True), *_refused(runs, runs.calm.watch.run))
+    tables: dict[str, Any] = by_name(
+        *alert_tables(runs.calm, outcomes, is_matrix=True), *_refused(runs, runs.calm.watch.run)
+    )
     return Alerting(
         **tables,
-        beginning=_beginning(runs),
+        beginning=_beginning(runs, tables),
         case=start.case,
         horizon_s=runs.horizon_s,
         kinds={failure.name: failure.kind for failure in failures},
@@ -126,5 +128,6 @@ def _outcome(runs: AlertRuns, failure: StandardFailure) -> Outcome:
     return outcome._replace(failure=outcome.failure._replace(name=failure.name, subjects=frozenset()))
 
 
-def _beginning(runs: AlertRuns) -> Beginning:
-    return monitored_beginning(runs.start, runs.setup).with_notes(runs.notes)
+def _beginning(runs: AlertRuns, tables: Mapping[str, Table]) -> Beginning:
+    doubts = notes_on_doubts(tables["refused_connections"]) if "refused_connections" in tables else ()
+    return monitored_beginning(runs.start, runs.setup).with_notes([*runs.notes, *doubts])

@@ -2,10 +2,9 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from pathlib import PurePath
 from typing import Any
 
-from gxsim.observe.refused_connections import CONSENSUS, KINDS, REFUSED_CONNECTIONS
+from gxsim.observe.refused_connections import CONSENSUS, KINDS, NOTIFICATION, REFUSED_CONNECTIONS
 from gxsim.observe.table import Table
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
 from gxsim.report.words import counted, listed, time_of_day
@@ -27,33 +26,34 @@ def refusal_sentences(table: Table | None, start_s: float) -> Iterator[str]:
 
 
 def refusal_lines(table: Table | None, start_s: float) -> Iterator[str]:
-    """The first connections that are refused for certain, each with its reason."""
+    """The largest sets of connections that are refused for certain, each with its reason; notifications first."""
     certain = [own for own in _alike(table) if own[0]["is_certain"]]
+    certain.sort(key=lambda own: (own[0]["kind"] != NOTIFICATION, -len(own)))
     for own in certain[:MOST_LINES]:
         one = own[0]
-        targets = _names([each["target"] for each in own])
-        yield f"{one['source']} may not connect to {targets} {_span(own, start_s)}: {one['why']}."
+        callers, targets = (_names([each[side] for each in own]) for side in ("caller", "target"))
+        yield f"{callers} may not connect to {targets} {_span(own, start_s)}: {one['why']}."
 
 
 def refusals_grid(table: Table | None, start_s: float) -> Grid:
-    """Connections of one kind, port, time and reason are one row where the same sources have the same targets."""
+    """Connections of one kind, port, time and reason are one row where the same callers have the same targets."""
     rows = tuple(
         row(
             Cell(own[0]["kind"], "bad") if own[0]["is_certain"] else Cell(f"{own[0]['kind']}?", "warn"),
-            _names([one["source"] for one in own]),
+            _names([one["caller"] for one in own]),
             _names([one["target"] for one in own]),
             own[0]["port"],
             _span(own, start_s).removeprefix("from ") if own[0]["from_s"] else _span(own, start_s),
             _policy(own[0]),
-            _place(own[0]["policy_sources"]),
+            own[0]["source"],
         )
         for own in _alike(table)
     )
     columns = (
-        *headings(REFUSED_CONNECTIONS, "kind", "source", "target", "port"),
+        *headings(REFUSED_CONNECTIONS, "kind", "caller", "target", "port"),
         Heading("When"),
-        heading(REFUSED_CONNECTIONS["policies"]),
-        heading(REFUSED_CONNECTIONS["policy_sources"], 110),
+        heading(REFUSED_CONNECTIONS["policy"]),
+        heading(REFUSED_CONNECTIONS["source"], 110),
     )
     has_doubts = table is not None and not all(table.columns["is_certain"])
     note = "?: it may be refused, as the input does not decide it, and is taken to pass." * has_doubts
@@ -61,12 +61,12 @@ def refusals_grid(table: Table | None, start_s: float) -> Grid:
 
 
 def _alike(table: Table | None) -> list[list[Row]]:
-    by_source, alike = dict[tuple[Any, ...], list[Row]](), dict[tuple[Any, ...], list[Row]]()
+    by_caller, alike = dict[tuple[Any, ...], list[Row]](), dict[tuple[Any, ...], list[Row]]()
     for one in table.rows() if table else ():
-        key = (one[name] for name in ("kind", "port", "from_s", "to_s", "is_certain", "side", "policies", "source"))
-        by_source.setdefault(tuple(key), []).append(one)
-    for (kind, *shared, source), own in by_source.items():
-        targets = frozenset(one["target"] for one in own) | ({source} if kind == CONSENSUS else set())
+        key = (one[name] for name in ("kind", "port", "from_s", "to_s", "is_certain", "side", "policy", "caller"))
+        by_caller.setdefault(tuple(key), []).append(one)
+    for (kind, *shared, caller), own in by_caller.items():
+        targets = frozenset(one["target"] for one in own) | ({caller} if kind == CONSENSUS else set())
         alike.setdefault((kind, *shared, targets), []).extend(own)
     return list(alike.values())
 
@@ -88,11 +88,5 @@ def _span(rows: Sequence[Row], start_s: float) -> str:
 
 
 def _policy(one: Row) -> str:
-    """``egress: shop/default-deny and 2 more``."""
-    keys = [title.partition(" ")[2] for title in one["policies"]] or ["–"]
-    return f"{one['side']}: {keys[0]}" + f" and {len(keys) - 1} more" * bool(keys[1:])
-
-
-def _place(sources: Sequence[str]) -> str:
-    """The file of the first policy with its folder, and the line."""
-    return "/".join(PurePath(sources[0]).parts[-2:]) if sources else "–"
+    """``shop/default-deny (egress)``."""
+    return f"{one['policy'].partition(' ')[2]} ({one['side']})"

@@ -1,5 +1,6 @@
 """What the consensus groups of a case can survive, and how fast they are, before anything goes wrong."""
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -7,12 +8,15 @@ import numpy as np
 
 from gxsim.consensus.members import Members
 from gxsim.dependencies.graph import GROUP
+from gxsim.dependencies.health import Health
+from gxsim.dependencies.refusals import Refusals
 from gxsim.dependencies.voter_links import linked_members
 from gxsim.errors import ScenarioError
 from gxsim.kernels.pairs import ByGroups
 from gxsim.loader.case import Case
 from gxsim.model.model import Network
 from gxsim.observe.answer import Answer, by_name
+from gxsim.observe.refused_connections import CONSENSUS, refusal_table
 from gxsim.observe.scope import scope_of
 from gxsim.observe.table import Table
 from gxsim.rng import Streams
@@ -68,7 +72,13 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> Quor
     with case.located():
         failovers = failover_table(groups, delays_by_region(case.model.network, state.nodes), streams, trials=TRIALS)
         tables = by_name(*answers(case, state, groups, streams), failovers)
-    return QuorumAnswer(case=case, tables=scope.tables(tables), beginning=beginning(case, state))
+    at_first = beginning(case, state)
+    if Refusals(timeline):
+        own = Health(timeline, case.model).own.voter_links
+        refused = [one for links in own.values() for one in links.refused()]
+        tables |= by_name(refusal_table({CONSENSUS: refused}, math.inf, case.file_names))
+        at_first = at_first.with_notes(note for group, links in own.items() for note in links.notes(group.key))
+    return QuorumAnswer(case=case, tables=scope.tables(tables), beginning=at_first)
 
 
 def answers(case: Case, state: ClusterState, groups: Sequence[Members], streams: Streams) -> list[Table]:

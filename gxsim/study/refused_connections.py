@@ -12,13 +12,12 @@ from gxsim.model.prometheus import MonitoringSetup
 from gxsim.monitoring.refused_requests import refused_notifications, refused_scrapes
 from gxsim.monitoring.run import Run
 from gxsim.observe.refused_connections import CONSENSUS, LEDGER, NOTIFICATION, SCRAPE, refusal_table
-from gxsim.observe.refused_needs import refused_needs
 from gxsim.observe.table import Table
 
 
 def refused_connections(case: Case, health: Health) -> tuple[Table, list[Note]]:
     """The table ``refused_connections`` of the run of *health*, and notes on what it rests on or lacks."""
-    by_kind = dict[str, Iterable[Refused]](refused_needs(health))
+    by_kind = dict[str, Iterable[Refused]]()
     by_kind[CONSENSUS] = (one for links in health.own.voter_links.values() for one in links.refused())
     by_kind[LEDGER] = [*by_kind.get(LEDGER, ()), *_of_channels(health)]
     notes = [note for group, links in health.own.voter_links.items() for note in links.notes(group.key)]
@@ -27,12 +26,19 @@ def refused_connections(case: Case, health: Health) -> tuple[Table, list[Note]]:
     except ScenarioError:
         reason = "the configuration of the monitoring has an error, which gxsim alerts names"
         notes.append(Note(category=UNKNOWN, subject="scrapes and notifications that are refused", reason=reason))
-    return refusal_table(by_kind, health.timeline.horizon_s), notes
+    return refusal_table(by_kind, health.timeline.horizon_s, case.file_names), notes
 
 
 def refused_in_monitoring(run: Run, setup: MonitoringSetup) -> Table:
     """The same table with only the scrapes and notifications of *setup*."""
-    return refusal_table(_of_monitoring(run, setup), run.timeline.horizon_s)
+    return refusal_table(_of_monitoring(run, setup), run.timeline.horizon_s, run.case.file_names)
+
+
+def notes_on_doubts(table: Table) -> Iterator[Note]:
+    """A note on each connection of *table* that only may be refused."""
+    for row in (row for row in table.rows() if not row["is_certain"]):
+        subject = f"whether {row['caller']} may connect to {row['target']} on {row['port']}"
+        yield Note(category=UNKNOWN, subject=subject, reason=f"{row['why']}; it is taken to pass")
 
 
 def _of_monitoring(run: Run, setup: MonitoringSetup) -> dict[str, Iterable[Refused]]:

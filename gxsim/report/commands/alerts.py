@@ -26,11 +26,18 @@ def alerts_answer(answer: Alerting, *, verbose: bool = False) -> Answer:
     """The matrix of the standard failures, or the alerts of a scenario; then the verdict on each rule."""
     first = _matrix_grid if answer.kinds else _alerts_grid
     refused, clock_s = answer.refused_connections, answer.case.scenario.clock_s
+    is_certain = refused is not None and any(refused.columns["is_certain"])
     return Answer(
         sentences=[*sentences(answer)],
         lines=[*refusal_lines(refused, clock_s), *lines(answer)],
         grids=lambda: [
-            grid for grid in (first(answer, verbose=verbose), refusals_grid(refused, clock_s), _rules_grid(answer, verbose=verbose)) if grid.rows
+            grid
+            for grid in (
+                first(answer, verbose=verbose),
+                refusals_grid(refused if is_certain else None, clock_s),
+                _rules_grid(answer, verbose=verbose),
+            )
+            if grid.rows
         ],
         details=lambda: [
             _failures_grid(answer),

@@ -12,6 +12,7 @@ from gxsim.report.quorum import (
     round_trip_grid,
     subsets_grid,
 )
+from gxsim.report.refused_connections import refusal_lines
 from gxsim.study.quorum import QuorumAnswer
 
 
@@ -22,6 +23,7 @@ def quorum_answer(answer: QuorumAnswer, *, members: bool = False, verbose: bool 
     groups = groups_grid(tables)
     return Answer(
         sentences=quorum_sentences(tables),
+        lines=[*refusal_lines(tables.get("refused_connections"), 0.0)],
         grids=lambda: [groups if verbose else replace(groups, note=""), *(grid for grid in asked_for if grid.rows)],
         details=lambda: [subsets_grid(tables, "nodes"), failover_grid(tables), round_trip_grid(tables)],
         closing=() if verbose else groups_caveats(tables),
