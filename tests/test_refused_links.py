@@ -73,7 +73,8 @@ def test_members_that_may_not_connect_on_their_peer_port_lose_quorum_and_leader(
     assert history.leader[np.searchsorted(history.times_s, 600.0) - 1] == -1
     assert history.writable[-1]
     assert refused(result, "consensus") == {("default/store", "default/store", "TCP 2380")}
-    assert "NetworkPolicy default/store-ingress" in str(gxsim.explain(tmp_path / "scenario.yaml", "svc/store").tables)
+    causes = gxsim.explain(tmp_path / "scenario.yaml", "svc/store").tables["causes"]
+    assert "as NetworkPolicy default/store-ingress admits no ingress" in str(causes.columns)
 
 
 @pytest.mark.parametrize(("allowed", "group", "lost"), [(2380, {}, False), (2380, {"peerPort": 7000}, True)])
@@ -163,8 +164,8 @@ def test_a_channel_stalls_while_a_link_that_it_uses_is_refused(tmp_path, broadca
     assert refused(result, "ledger") == (
         {(f"default/{link[0]}", f"default/{link[1]}", f"TCP {link[2]}")} if link else set()
     )
-    bins = result.tables["ledger_series"].rows()
-    assert (sum(row["committed"] for row in bins if 420 <= row["from_s"] < 780) == 0) == bool(link)
+    bins = result.tables["ledger"].rows()
+    assert (sum(row["committed"] for row in bins if 420 < row["time_s"] <= 780) == 0) == bool(link)
 
 
 # ---- scrapes and notifications --------------------------------------------------------------------------------------
@@ -196,14 +197,16 @@ def alerts_under(folder: Path, *policies: Object) -> Any:
 def test_a_refused_scrape_gives_up_0_until_the_policy_is_taken_back(tmp_path):
     answer = alerts_under(tmp_path, policy("web", "ingress", on(80)))
     [alert] = answer.alerts.rows()
-    assert 60 <= alert["fires_after_s"] <= 90 and 600 <= alert["ends_after_s"] <= 630
+    assert 60 <= alert["fires_after_s"] <= 90
+    assert 600 <= alert["ends_after_s"] <= 630
     assert alert["notified_after_s"] < 150
     assert refused(answer, "scrape") == {("default/prometheus", "default/web", "TCP 8080")}
 
 
 def test_a_policy_that_allows_the_scrape_changes_nothing(tmp_path):
     answer = alerts_under(tmp_path, policy("web", "ingress", from_app("prometheus") | on(8080)))
-    assert not len(answer.alerts) and not len(answer.refused_connections)
+    assert not len(answer.alerts)
+    assert not len(answer.refused_connections)
 
 
 @pytest.mark.parametrize(

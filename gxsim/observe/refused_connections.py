@@ -37,10 +37,10 @@ REFUSED_CONNECTIONS = TableSchema(
 
 def refusal_table(by_kind: Mapping[str, Iterable[Refused]], horizon_s: float, file_names: Mapping[str, str]) -> Table:
     """One row for each kind, pair of workloads, port and time; a need that is of another kind, too, only as that."""
-    rows, told = list[dict[str, Any]](), set[tuple[str, str, Port]]()
+    rows, of_other_kinds = list[dict[str, Any]](), set[tuple[str, str, Port]]()
     for kind in (*(kind for kind in KINDS if kind != NEED), NEED):
-        own = [one for one in by_kind.get(kind, ()) if kind != NEED or one[:3] not in told]
-        told.update(one[:3] for one in own)
+        own = [one for one in by_kind.get(kind, ()) if kind != NEED or one[:3] not in of_other_kinds]
+        of_other_kinds.update(one[:3] for one in own)
         rows += (_row(kind, one, horizon_s, file_names) for one in _joined(own) if one.refusal.from_s < horizon_s)
     rows.sort(key=lambda row: (not row["is_certain"], KINDS.index(row["kind"]), row["from_s"]))
     return REFUSED_CONNECTIONS.table(rows)
