@@ -179,21 +179,6 @@ def test_how_a_service_chooses_pods_is_listed_where_it_is_not_simulated(
     assert notes == ([("Service shop/web", named, ABOUT_SERVICES)] if named else [])
 
 
-@pytest.mark.parametrize(
-    ("mode", "level", "named"),
-    [
-        ("enforce", "baseline", True),
-        ("enforce", "restricted", True),
-        ("enforce", "privileged", False),
-        ("warn", "restricted", False),
-    ],
-)
-def test_pod_security_that_refuses_pods_is_listed(mode: str, level: str, named: bool) -> None:
-    metadata = {"name": "shop", "labels": {f"pod-security.kubernetes.io/{mode}": level}}
-    parts = cluster([{"kind": "Namespace", "metadata": metadata}]).unmodelled
-    assert [(part.name, part.reason.partition(":")[0]) for part in parts] == [("shop", f"Pod Security {level}")] * named
-
-
 SOURCE_OF_DATA = {"dataSource": {"kind": "VolumeSnapshot", "name": "monday"}}
 
 

@@ -434,9 +434,3 @@ def test_a_quota_refuses_the_new_object_wherever_it_stands(diff, is_first):
 def test_a_quota_that_shrinks_takes_no_object_away(diff):
     old = QUOTA.replace('pods: "10"', 'services: "2"') + OTHER + "---\n" + WEB.replace(QUOTA, "")
     assert "Left out" not in diff(old.replace('services: "2"', 'services: "1"'), "-v", old=old).stdout
-
-
-def test_pod_security_that_is_turned_on_is_named_as_not_judged(diff):
-    old = WEB + "---\n{apiVersion: v1, kind: Namespace, metadata: {name: shop, labels: {}}}\n"
-    new = old.replace("labels: {}", "labels: {pod-security.kubernetes.io/enforce: restricted}")
-    assert "not judged: Namespace shop (Pod Security restricted)" in " ".join(diff(new, old=old).stdout.split())

@@ -1,4 +1,4 @@
-"""Count quotas for what controllers create, stated priority and overhead, held volumes, and Pod Security."""
+"""Count quotas for what controllers create, stated priority and overhead, and held volumes."""
 
 import json
 from pathlib import Path
@@ -103,14 +103,6 @@ def test_a_stated_priority_or_overhead_is_refused(tmp_path: Path, stated: dict, 
     placed = gxsim.place(file(tmp_path, kata, web(pod_spec(**stated)), bare))
     assert [why in row["why"] for row in placed.refused().rows()] == [True] * bool(why)
     assert len(list(placed.pods().rows())) == (0 if why else 3)
-
-
-@pytest.mark.parametrize(("level", "said"), [("baseline", True), ("privileged", False)])
-def test_whatif_says_first_that_pod_security_is_not_judged(tmp_path: Path, level: str, said: bool) -> None:
-    namespace = obj("v1", "Namespace", "default")
-    namespace["metadata"]["labels"] = {"pod-security.kubernetes.io/enforce": level}
-    notes = gxsim.whatif(file(tmp_path, namespace, web(pod_spec())), set=IMAGE).beginning.notes
-    assert any(note.first and "not judged" in note.reason for note in notes) == said
 
 
 def test_a_volume_of_an_assumed_class_is_attached_to_one_node_too(tmp_path: Path) -> None:

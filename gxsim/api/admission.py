@@ -10,9 +10,11 @@ from gxsim.api.decoding import undecodable
 from gxsim.api.defaulting import default
 from gxsim.api.kinds import kind_of
 from gxsim.api.mutation import refused_overhead, refused_priority
+from gxsim.api.pod_security import standard_of
 from gxsim.api.quota import Quota, Used
 from gxsim.api.validation import violations
 from gxsim.api.violations import Violation
+from gxsim.model.denial import Denial
 
 BAD_REQUEST, FORBIDDEN, INVALID = 400, 403, 422
 
@@ -40,7 +42,7 @@ def admit(
     """Return what becomes of a create request; *quotas* and *used* are those of its namespace.
 
     Decoding comes first, then defaults and the mutating plugins, then validation, then the plugins that only
-    judge: LimitRanger, ResourceQuota.
+    judge: LimitRanger, PodSecurity, ResourceQuota.
     """
     unread = undecodable(obj)
     if unread:
@@ -56,7 +58,7 @@ def admit(
     if problems:
         return Admission(stored=item, refusal=invalid_refusal(item, problems))
     ranges = context.limit_ranges_in(namespace_of(item))
-    denied = limit_range.refusal(item, ranges) or quota.refusal(quotas, used or {}, item)
+    denied = limit_range.refusal(item, ranges) or _insecure(item, context) or quota.refusal(quotas, used or {}, item)
     return Admission(stored=item, refusal=_forbidden(item, denied.problem) if denied else None)
 
 
@@ -77,6 +79,13 @@ def _forbidden(item: Mapping[str, Any], why: str) -> Refusal:
     kind = kind_of(item)
     plural = kind.qualified_plural if kind else str(item.get("kind"))
     return Refusal(status=FORBIDDEN, message=f'{plural} "{name_of(item)}" is forbidden: {why}')
+
+
+def _insecure(item: Mapping[str, Any], context: AdmissionContext) -> Denial | None:
+    """Return why the level that its namespace enforces keeps a Pod out."""
+    standard = standard_of(context.namespaces.get(namespace_of(item), {}))
+    found = standard.violations(item, context.server_minor) if item.get("kind") == "Pod" else ()
+    return standard.denial(found) if found else None
 
 
 def _unknown_class(item: Mapping[str, Any], context: AdmissionContext) -> str | None:

@@ -1,7 +1,7 @@
 """What an API server knows of the rest of the cluster when it admits one object."""
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.api.default_values import DEFAULT_NAMESPACE
@@ -26,6 +26,8 @@ class AdmissionContext:
     runtime_classes: tuple[Object, ...] = ()
     ingress_classes: tuple[Object, ...] = ()
     limit_ranges: tuple[Object, ...] = ()
+    namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # their labels
+    server_minor: int | None = None  # of its version; None: the newest
     # (namespace, name); None: not known, so none is missed.
     service_accounts: frozenset[tuple[str, str]] | None = None
     not_ready_toleration_s: int = 300

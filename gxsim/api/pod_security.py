@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from functools import cache
 
 from gxsim.api.pod_security_checks import BASELINE, CHECKS, RESTRICTED, Check, Fix, Object, Subject
+from gxsim.api.violations import Violations, invalid
+from gxsim.model.denial import POD_SECURITY, Denial
 
 # Labels, modes and levels: k8s.io/pod-security-admission api/constants.go.
 PREFIX = "pod-security.kubernetes.io/"
@@ -73,6 +75,11 @@ class Standard:
         """What the server says after ``violates`` or ``would violate``."""
         return f'PodSecurity "{self}": {", ".join(map(str, violations))}'
 
+    def denial(self, violations: Iterable[PodViolation], advice: str = "") -> Denial:
+        """The refusal of a pod for its *violations*."""
+        problem = f"violates {self.words(violations)}"
+        return Denial(problem=problem, rule=POD_SECURITY, rule_name=str(self), advice=advice)
+
 
 def violations_of(pod: Object, level: str, version: str = LATEST) -> list[PodViolation]:
     """How a Pod or a pod template violates *level* as it was in *version*, in the order of the server's message."""
@@ -92,6 +99,17 @@ def standard_of(labels: Mapping[str, str], mode: str = ENFORCE) -> Standard:
     if level not in LEVELS:
         level = RESTRICTED if level is not None and mode == ENFORCE else PRIVILEGED
     return Standard(level, version if version and VERSION.fullmatch(version) else LATEST)
+
+
+def label_violations(namespace: Object) -> Violations:
+    """Yield the labels for Pod Security for which a server refuses a Namespace."""
+    labels = (namespace.get("metadata") or {}).get("labels") or {}
+    for key in (f"{PREFIX}{mode}" for mode in MODES):
+        level, version = labels.get(key, PRIVILEGED), labels.get(f"{key}-version", LATEST)
+        if level not in LEVELS:
+            yield invalid(f"metadata.labels[{key}]", level, f"must be one of {', '.join(LEVELS)}")
+        if version != LATEST and not VERSION.fullmatch(str(version)):
+            yield invalid(f"metadata.labels[{key}-version]", version, 'must be "latest" or "v1.x"')
 
 
 def _minor(version: str) -> int:

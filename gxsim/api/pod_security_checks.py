@@ -60,6 +60,10 @@ class Fix:
         keys = (f"[{step}]" if isinstance(step, int) or not step.isalnum() else f".{step}" for step in self.steps)
         return "".join(keys).removeprefix(".")
 
+    def value_in(self, pod: Object) -> Any:
+        """What *pod* has in the field; None where it is not set."""
+        return _value(pod, self.steps)
+
     def __str__(self) -> str:
         return f"{self.path}: {self.advice}"
 
@@ -132,9 +136,11 @@ class Check:
     overrides: str = ""
 
 
-def _value(obj: Any, steps: Iterable[str]) -> Any:
+def _value(obj: Any, steps: Steps) -> Any:
     for step in steps:
-        obj = obj.get(step) if isinstance(obj, Mapping) else None
+        if obj is None:
+            break
+        obj = obj[step] if isinstance(step, int) else obj.get(step) if isinstance(obj, dict) else None
     return obj
 
 

@@ -5,6 +5,7 @@ from typing import Any
 
 from gxsim.api.context import AdmissionContext
 from gxsim.api.kinds import kind_of
+from gxsim.api.pod_security import label_violations
 from gxsim.api.rules.batch import cron_job_violations, job_violations
 from gxsim.api.rules.metadata import metadata_violations
 from gxsim.api.rules.network import ingress_violations, network_policy_violations
@@ -40,6 +41,7 @@ _RULES: dict[str, Callable[[Mapping[str, Any]], Violations]] = {
     "Ingress": ingress_violations,
     "Job": job_violations,
     "LimitRange": limit_range_violations,
+    "Namespace": label_violations,
     "NetworkPolicy": network_policy_violations,
     "PersistentVolume": volume_violations,
     "PersistentVolumeClaim": claim_violations,

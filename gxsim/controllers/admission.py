@@ -1,4 +1,4 @@
-"""Admission of pods and claims: what PriorityClasses, LimitRanges, webhooks and quotas let in, in the API's words."""
+"""Admission of pods and claims: what classes, LimitRanges, Pod Security, webhooks and quotas let in, and why not."""
 
 import math
 from collections import defaultdict
@@ -8,6 +8,7 @@ from typing import Any
 
 from gxsim.api import limit_range
 from gxsim.api.context import missing_priority_class, name_of, namespace_of
+from gxsim.api.pod_security_enforcement import enforced_in, pod_security_denial
 from gxsim.api.quota import (
     Quota,
     add_usage,
@@ -29,9 +30,9 @@ from gxsim.controllers.new_defaults import defaults_of, with_defaults
 from gxsim.controllers.refused_pods import RefusedTemplates, refused_template
 from gxsim.controllers.webhook_calls import failed_call
 from gxsim.model.cluster import Claim, Cluster
-from gxsim.model.denial import INVALID, LIMIT_RANGE, QUOTA_UNSTATED, WEBHOOK, Denial
+from gxsim.model.denial import INVALID, LIMIT_RANGE, POD_SECURITY, QUOTA_UNSTATED, WEBHOOK, Denial
 from gxsim.model.pod import PodTemplate
-from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Event
+from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Event, top_owner
 from gxsim.state.applied_objects import AppliedObjects
 from gxsim.state.control_plane import QuotaBounds
 
@@ -110,12 +111,14 @@ class Admission:
         self.runtime_classes, self._has_new_defaults = cluster.runtime_classes, cluster.has_new_defaults
         self.context = defaults_of(cluster)
         self._defaulted: dict[PodTemplate, PodTemplate] = {}
+        self._cluster, self._insecure = cluster, dict[tuple[PodTemplate, int], Denial | None]()
 
     def follow_policies(self, state: ClusterState, applied: Cluster) -> None:
-        """Let the quotas, LimitRanges and PriorityClasses of *applied* hold, which the cluster of *state* now has.
+        """Let the quotas, LimitRanges, classes and levels of *applied* hold, which the cluster of *state* now has.
 
         A controller of a snapshot that one of them refused is judged anew.
         """
+        relabelled = {n for n in applied.namespaces if enforced_in(self._cluster, n) != enforced_in(state.cluster, n)}
         self._read_policies(state.cluster)
         self._judgements.of_template = {}
         for quota in applied.quotas:
@@ -126,6 +129,7 @@ class Admission:
             owner: refused
             for owner, refused in self._refused.owners.items()
             if not (refused.namespace in limited and refused.denial.rule in (LIMIT_RANGE, INVALID, QUOTA_UNSTATED))
+            and not (refused.namespace in relabelled and refused.denial.rule == POD_SECURITY)
             and not any(f"PriorityClass with name {name} " in refused.denial.problem for name in classes)
         }
 
@@ -163,7 +167,7 @@ class Admission:
     ) -> int:
         """Create a pod and return its row; raises Refused when a quota is spent, a limit broken or a webhook away."""
         template = self._with_defaults(template, admitted(state, owner, template))
-        judgement = self._judge(template)
+        judgement = self._judge_new(state, template, owner)
         refused = refused_template(state, owner)
         if judgement.refusal is None and (unanswered := failed_call(state, template)):
             if refused is not None and refused.denial.rule == WEBHOOK:
@@ -185,7 +189,7 @@ class Admission:
 
     def check_pod(self, state: ClusterState, name: str, template: PodTemplate, *, now: float, owner: int) -> None:
         """Raise Refused where the policies of the input would keep a pod out now; nothing is created."""
-        judgement = self._judge(self._with_defaults(template, admitted(state, owner, template)))
+        judgement = self._judge_new(state, self._with_defaults(template, admitted(state, owner, template)), owner)
         self._admit(state, template.namespace, judgement, now, plural="pods", name=name)
 
     def create_ephemeral_claims(self, state: ClusterState, pod: int, now: float) -> None:
@@ -226,9 +230,9 @@ class Admission:
         """From when on time alone frees nothing of a quota."""
         return max(self._stuck_s.values(), default=-math.inf)
 
-    def refusal(self, template: PodTemplate) -> Denial | None:
+    def refusal(self, state: ClusterState, template: PodTemplate, owner: int = NO_OWNER) -> Denial | None:
         """Why no pod of *template* is ever let in, whatever is used of quotas; None if some are."""
-        return self._judge(template).refusal
+        return self._judge_new(state, template, owner).refusal
 
     def _with_defaults(self, made: PodTemplate, stored: PodTemplate) -> PodTemplate:
         if not (self._applied.has_defaults or self._has_new_defaults):
@@ -246,6 +250,18 @@ class Admission:
             denial = exceeded(self.quotas[namespace].values(), self.used[namespace], judgement.demands)
         if denial is not None:
             raise Refused(replace(denial, plural=plural, name=name))
+
+    def _judge_new(self, state: ClusterState, template: PodTemplate, owner: int) -> Judgement:
+        """The judgement of a new pod of *owner* with that of Pod Security, which of all plugins only quotas follow."""
+        judgement = self._judge(template)
+        is_refused = judgement.refusal is not None and judgement.refusal.rule != QUOTA_UNSTATED
+        if is_refused or template.namespace not in self._cluster.pod_security:
+            return judgement
+        if (template, owner) not in self._insecure:
+            key = None if owner == NO_OWNER else state.owners[top_owner(state, owner)].full_key
+            self._insecure[template, owner] = pod_security_denial(self._cluster, template, key)
+        denial = self._insecure[template, owner]
+        return replace(judgement, refusal=denial) if denial else judgement
 
     def _judge(self, template: PodTemplate) -> Judgement:
         judgements = self._judgements.of_template

@@ -30,11 +30,15 @@ PodSpec: nodeName:name containers:[Container] initContainers:[Container] readine
   priorityClassName:name preemptionPolicy volumes:[Volume] schedulingGates:[Named] terminationGracePeriodSeconds
   activeDeadlineSeconds restartPolicy schedulerName:name hostNetwork hostUsers os:OS resources:Resources
   overhead:amounts runtimeClassName:name resourceClaims:[Named] workloadRef:present schedulingGroup:present
-  securityContext:SecurityContext dnsPolicy
+  securityContext:SecurityContext dnsPolicy hostPID hostIPC
 Named: name:name
 OS: name
 ReadinessGate: conditionType:constant
-SecurityContext: sysctls:[Sysctl] seccompProfile:Profile appArmorProfile:Profile
+SecurityContext: sysctls:[Sysctl] seccompProfile:Profile appArmorProfile:Profile privileged procMount runAsNonRoot
+  runAsUser:user allowPrivilegeEscalation capabilities:Capabilities seLinuxOptions:SELinux windowsOptions:Windows
+Capabilities: add:[capability] drop:[capability]
+SELinux: type:se_linux_type user:name role:name
+Windows: hostProcess
 Sysctl: name:sysctl
 Profile: type
 Affinity: nodeAffinity:NodeAffinity podAffinity:PodAffinity podAntiAffinity:PodAffinity
@@ -55,8 +59,9 @@ Container: name:container image:image resources:Resources restartPolicy imagePul
 ContainerPort: name:name containerPort hostPort hostIP:address protocol
 VolumeMount: name:name mountPath:path
 Probe: initialDelaySeconds periodSeconds timeoutSeconds successThreshold failureThreshold terminationGracePeriodSeconds
-Lifecycle: preStop:Hook postStart:present
-Hook: sleep:Sleep exec:Exec httpGet:present tcpSocket:present
+  httpGet:probed_host tcpSocket:probed_host
+Lifecycle: preStop:Hook postStart:handler
+Hook: sleep:Sleep exec:Exec httpGet:handler tcpSocket:handler
 Sleep: seconds
 Exec: command:pause
 
@@ -64,7 +69,8 @@ Volume: name:name persistentVolumeClaim:ClaimSource hostPath:HostPath emptyDir:E
   configMap:Named secret:present projected:present downwardAPI:present csi:CSI nfs:present image:present
   gitRepo:present awsElasticBlockStore:Disk azureDisk:present azureFile:present cephfs:present cinder:present
   fc:present flexVolume:present gcePersistentDisk:Disk glusterfs:present iscsi:Disk rbd:Disk
-  vsphereVolume:present portworxVolume:present local:present
+  vsphereVolume:present portworxVolume:present local:present flocker:present quobyte:present
+  photonPersistentDisk:present scaleIO:present storageos:present
 Disk: volumeID:word pdName:word iqn:word monitors:[word] pool:pool image:word readOnly
 ClaimSource: claimName:name readOnly
 HostPath: path:path type

@@ -6,6 +6,8 @@ Answers depend on them. They stand in the tables of the parts that read them; wh
 import re
 
 from gxsim.api.kinds import KINDS
+from gxsim.api.pod_security import LATEST, LEVELS, MODES, NEWEST_MINOR, PREFIX
+from gxsim.api.pod_security_checks import DEFAULT_CAPABILITIES
 from gxsim.controllers.deletion_order import DELETION_COST
 from gxsim.controllers.names import CONTROLLER_LABELS
 from gxsim.dependencies.build import DNS_SERVICES
@@ -15,7 +17,7 @@ from gxsim.loader.autoscalers import LABELS as AUTOSCALER_LABELS
 from gxsim.loader.endpoints import LEADER, MANAGED_BY, MIRRORING, SERVICE_NAME, SKIP_MIRROR
 from gxsim.loader.flags import PROCESSES
 from gxsim.loader.ingresses import DEFAULT_CLASS
-from gxsim.loader.not_modelled import ENFORCE, ENFORCED_LEVELS, TOPOLOGY_MODES
+from gxsim.loader.not_modelled import TOPOLOGY_MODES
 from gxsim.loader.objects import NAMED_ONLY, READERS
 from gxsim.loader.servers import API_SERVER, CONTROLLERS, ETCD_PROGRAMS, ROLES
 from gxsim.loader.targets import HASHES, LABELS, SHORT_NAMES
@@ -56,6 +58,7 @@ _PLATFORMS = {  # as Go names them
     "os": "linux windows".split(),
     "arch": "amd64 arm64 arm 386 ppc64le s390x riscv64".split(),
 }
+_POLICY_VERSIONS = (LATEST, *(f"v1.{minor}" for minor in range(NEWEST_MINOR + 1)))  # any other counts as latest
 LABEL_VALUES = frozenset(  # a key and a value that say what a pod, a node, a namespace or an EndpointSlice is
     (
         *(
@@ -64,7 +67,8 @@ LABEL_VALUES = frozenset(  # a key and a value that say what a pod, a node, a na
             for key in _PLATFORMS
             for name in _PLATFORMS[key]
         ),
-        *((ENFORCE, level) for level in ENFORCED_LEVELS),
+        *((f"{PREFIX}{mode}", level) for mode in MODES for level in LEVELS),
+        *((f"{PREFIX}{mode}-version", version) for mode in MODES for version in _POLICY_VERSIONS),
         *((MANAGED_BY, name) for name in (MIRRORING, "endpointslice-controller.k8s.io")),
         *(pair for datastore in DATASTORES for pair in (*datastore.labels, *datastore.other_labels)),
         *(pair for quorum in _QUORUMS for pair in (*quorum.labels, *quorum.other_labels)),
@@ -119,6 +123,14 @@ CONTROLLER_IMAGES = {  # an end of an image's name by which each ingress control
     "kong": "kong",
 }
 ROLE_VARIABLES = dict(quorum.role for quorum in _QUORUMS if quorum.role[0])  # and the role of members that vote
+
+CAPABILITIES = DEFAULT_CAPABILITIES | frozenset(  # capabilities(7) of Linux
+    """
+    ALL AUDIT_CONTROL AUDIT_READ BLOCK_SUSPEND BPF CHECKPOINT_RESTORE DAC_READ_SEARCH IPC_LOCK IPC_OWNER LEASE
+    LINUX_IMMUTABLE MAC_ADMIN MAC_OVERRIDE NET_ADMIN NET_BROADCAST NET_RAW PERFMON SYSLOG SYS_ADMIN SYS_BOOT SYS_MODULE
+    SYS_NICE SYS_PACCT SYS_PTRACE SYS_RAWIO SYS_RESOURCE SYS_TIME SYS_TTY_CONFIG WAKE_ALARM
+    """.split()
+)
 
 # Distributions whose kubelets add their name to the version.
 VERSION = re.compile(r"v?\d+\.\d+\.\d+([+-](k3s|k0s|rke2r|gke|eks|aks)[\w.-]*)?")

@@ -61,6 +61,7 @@ def _lines(objects: Sequence[Any], origin: Origin) -> Iterator[bytes]:
         "namespace": origin.namespace,
         "kinds": origin.kinds,
         "notListed": origin.not_listed,
+        "format": origin.format,
     }
     head = msgspec.json.encode({"apiVersion": "v1", "kind": "List", "metadata": {FIELD: about}})
     yield head[:-1] + b',"items":[\n'

@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 
 from msgspec.json import decode, encode
 
+from gxsim.api import pod_security_checks as checks
 from gxsim.dependencies.entries import CLASS_FLAG, CONTROLLERS, product_of
 from gxsim.dependencies.references import ANSWER, START, TELEMETRY, Reference, Saved, guess_why
 from gxsim.export import public_words as public
@@ -273,7 +274,18 @@ ANNOTATIONS: Mapping[str, Action] = {
 
 
 def annotations(value: Any, context: Context) -> Any:
-    return {label: ANNOTATIONS[label](own, context) for label, own in value.items() if label in ANNOTATIONS} or None
+    kept = {label: ANNOTATIONS[label](own, context) for label, own in value.items() if label in ANNOTATIONS}
+    return kept | dict(_unconfined(value, context)) or None
+
+
+def _unconfined(value: Any, context: Context) -> Iterator[tuple[str, str]]:
+    """The annotations that turn AppArmor or seccomp off, which Pod Security refuses."""
+    for label in (label for label, own in value.items() if own == "unconfined"):
+        domain, slash, rest = label.partition("/")
+        if label == checks.SECCOMP_OF_POD:
+            yield label, "unconfined"
+        elif f"{domain}{slash}" in (checks.APP_ARMOR, checks.SECCOMP):
+            yield f"{domain}{slash}{container(rest, context)}", "unconfined"
 
 
 def ingress_annotations(value: Any, context: Context) -> Any:
@@ -404,7 +416,32 @@ def rule_word(value: Any, context: Context) -> Any:
 
 
 def sysctl(value: Any, context: Context) -> Any:
-    return value if value in SAFE_SYSCTLS else name(value, context)
+    return value if value in SAFE_SYSCTLS or value in checks.SYSCTLS else name(value, context)
+
+
+def user(value: Any, context: Context) -> Any:
+    """The id of a user: whether it is root."""
+    return value and 1
+
+
+def capability(value: Any, context: Context) -> Any:
+    return value if value in public.CAPABILITIES else name(value, context)
+
+
+def se_linux_type(value: Any, context: Context) -> Any:
+    return value if value in checks.SELINUX_TYPES else name(value, context)
+
+
+def probed_host(value: Any, context: Context) -> Any:
+    """Of an httpGet or a tcpSocket: the host, if it names one."""
+    return {"host": address(value["host"], context)} if value.get("host") else None
+
+
+def handler(value: Any, context: Context) -> Any:
+    """A hook or its action: that there is one, and the host that it names."""
+    actions = {action: probed_host(value.get(action) or {}, context) for action in ("httpGet", "tcpSocket")}
+    hosts = {action: host for action, host in actions.items() if host}
+    return hosts or probed_host(value, context) or present(value, context)
 
 
 def active(value: Any, context: Context) -> Any:
@@ -419,6 +456,6 @@ ACTIONS: Mapping[str, Action] = {
         *(address, cluster_ip, network, constant, kind, container, image),
         *(path, driver, storage_class, parameters, key, labels, requirement, selector, annotations, amounts),
         *(variables, arguments, pool, pause, texts, refusal, rule_word, sysctl, active),
-        *(ingress_class, ingress_annotations, root),
+        *(ingress_class, ingress_annotations, root, user, capability, se_linux_type, probed_host, handler),
     )
 }

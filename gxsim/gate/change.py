@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.api.pod_security_enforcement import pod_security_denial
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.engine.fault_operations import RESTARTED_AT
 from gxsim.gate.edits import Edit, Edits, at_path
@@ -335,7 +336,7 @@ def _defects(template: PodTemplate, cluster: Cluster) -> tuple[object, ...]:
     """What is wrong with *template* in fields that only its manifest has; Secrets are seldom in a repository."""
     spec = template.manifest.get("spec") or {}
     lacking = {one for one in lacking_objects(cluster, template) if one.key or one.kind != "Secret"}
-    return why_never_ready(spec), idle_liveness_probes(spec), lacking
+    return why_never_ready(spec), idle_liveness_probes(spec), lacking, pod_security_denial(cluster, template) is None
 
 
 def _selected_labels(cluster: Cluster) -> set[str]:

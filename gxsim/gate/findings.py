@@ -30,6 +30,7 @@ RULES = {
     "budget": "A PodDisruptionBudget is gone or weaker",
     "pinned": "Selectors, taints, requests or a volume leave a workload's pods one zone, one node or none",
     "quota": "A quota or LimitRange refuses the pods of the next rollout, or the replacement of a lost pod",
+    "pod-security": "Pods violate the Pod Security level of their namespace or leave baseline, or a level is lowered",
     "strategy": "The next rollout may take more pods down at once, or gets stuck as no node takes one more",
     "priority": "Pods have a lower priority",
     "probe": "A probe is gone, or takes longer to notice a failure",

@@ -15,7 +15,7 @@ from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
 from gxsim.gate.workload_rules import Pair, new_jobs, pairs, rollout_bounds
 from gxsim.model.cluster import WITH_REPLICAS, PodDisruptionBudget
-from gxsim.model.denial import Denial
+from gxsim.model.denial import POD_SECURITY, Denial
 from gxsim.plan.refusals import who_refuses
 from gxsim.state import ClusterState
 from gxsim.units import listed
@@ -142,11 +142,11 @@ def _has_limits(side: Side, namespace: str) -> bool:
 
 
 def _denial(state: ClusterState, admission: Admission, owner: int) -> Denial | None:
-    """Why one more pod of *owner* would be refused."""
+    """Why one more pod of *owner* would be refused, unless by Pod Security, which has a rule of its own."""
     try:
         admission.check_pod(state, state.owners[owner].name, state.owners[owner].template, now=0.0, owner=owner)
     except Refused as refusal:
-        return refusal.denial
+        return None if refusal.denial.rule == POD_SECURITY else refusal.denial
     return None
 
 
@@ -158,7 +158,7 @@ def _denial_of_surge(state: ClusterState, owner: int, surge: int) -> Denial | No
         for number in range(surge):
             admission.create_pod(state, f"{maker.name}-surge-{number}", maker.template, now=0.0, owner=owner)
     except Refused as refusal:
-        return refusal.denial
+        return None if refusal.denial.rule == POD_SECURITY else refusal.denial
     return None
 
 

@@ -20,6 +20,7 @@ from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Finding, Key, findings
 from gxsim.gate.ignored_edits import duplicate_findings, notes_on_ignored
 from gxsim.gate.loss_rules import Losses, loss_findings
 from gxsim.gate.placement_rules import placement_findings
+from gxsim.gate.pod_security_rules import pod_security_findings
 from gxsim.gate.policy_rules import policy_findings
 from gxsim.gate.reference_rules import PRIORITY, References
 from gxsim.gate.removal_rules import removal_findings
@@ -194,7 +195,7 @@ def _findings(
 ) -> tuple[list[Finding], list[Note]]:
     """What the rules find: first in the objects, then by the losses and the rollout that these findings point to."""
     rules = (workload_findings, removal_findings, placement_findings, policy_findings, service_findings)
-    findings = [finding for rule in rules for finding in rule(change)]
+    findings = [finding for rule in (*rules, pod_security_findings) for finding in rule(change)]
     stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
     others = [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *costs]

@@ -33,7 +33,9 @@ def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[
         for key in one.workloads
     }
     yield from _refused(change)
-    yield from (one for one in _unready(change) if one.workloads[0][0] != "CronJob" or one.workloads[0] not in said)
+    insecure = {key for one in known if one.rule == "pod-security" and one.after == "refused" for key in one.workloads}
+    unready = (one for one in _unready(change) if one.workloads[0] not in insecure)
+    yield from (one for one in unready if one.workloads[0][0] != "CronJob" or one.workloads[0] not in said)
     for rule in (_interrupted, _lesser, _drains, _stopped, _other_schedulers, surge_findings):
         yield from rule(change)
 

@@ -21,6 +21,7 @@ from gxsim.loader.clusters import files_of_one_cluster
 from gxsim.loader.costs import warn_of_placement, warn_of_requests
 from gxsim.loader.csi_nodes import notes_on_missing_drivers
 from gxsim.loader.documents import STDIN, Document, dotted_path, read_one
+from gxsim.loader.existing import existing_objects
 from gxsim.loader.exported import notes_on_lacking_pods, partial_kinds
 from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.flaws import refuse_left_out
@@ -39,6 +40,7 @@ from gxsim.loader.outdated import without_outdated
 from gxsim.loader.own_kinds import located, named_in, read_kind
 from gxsim.loader.path_shares import notes_on_waiting_users, without_other_requests
 from gxsim.loader.pod_fields import unmodelled_disk_limits
+from gxsim.loader.pod_security import with_pod_security, without_refused_pods
 from gxsim.loader.precedence import as_manifest, identity_of, manifests_last
 from gxsim.loader.priorities import notes_on_priorities
 from gxsim.loader.references import (
@@ -223,6 +225,8 @@ def _case(
     question = Question(cluster=cluster, documents=documents, scenario=scenario if document else None)
     model, assumed = _model(inputs, description, question)
     cluster = with_routed_ports(without_gated_fields(cluster, model, documents), documents)
+    existing = {f"{namespace}/{name}" for _, kind, namespace, name in existing_objects() if kind == "Pod"}
+    cluster = without_refused_pods(with_pod_security(cluster, model, documents), existing)
     limits = unmodelled_disk_limits(cluster, model, scenario.faults)
     cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *limits))
     places = _chosen(inputs, "Placement", document, scenario.placement)
@@ -291,6 +295,7 @@ def admitted_objects(
     cluster = cluster_of(objects, strict=strict)
     cluster = replace(cluster, nodes=case.cluster.nodes, partial_kinds=case.cluster.partial_kinds)
     cluster, assumptions = _with_assumptions(without_gated_fields(cluster, case.model, objects), objects)
+    cluster = with_pod_security(cluster, case.model, objects)
     known = {(note.subject, note.reason) for note in case.notes}
     notes = tuple(note for note in (*cluster.notes, *assumptions) if (note.subject, note.reason) not in known)
     sources, keys = {manifest.source for manifest in manifests}, {key[1:] for key in new}
@@ -308,6 +313,7 @@ def admitted_objects(
         pods=tuple(pod for pod in cluster.pods if pod.source in sources),
         claims=tuple(claim for claim in cluster.claims if claim.source in sources or claim.key not in claims),
         storage_classes=tuple(added for added in cluster.storage_classes if added.name not in classes),
+        pod_security={name: shown for name, shown in cluster.pod_security.items() if name in namespaces},
         quotas=given("ResourceQuota", cluster.quotas),
         limit_ranges=given("LimitRange", cluster.limit_ranges),
         priority_classes=tuple(c for c in cluster.priority_classes if ("PriorityClass", "", c.name) in keys),

@@ -2,7 +2,7 @@
 
 import re
 
-from gxsim.model.denial import LIMIT_RANGE, QUOTA_EXCEEDED, QUOTA_UNSTATED, WEBHOOK, Denial
+from gxsim.model.denial import LIMIT_RANGE, POD_SECURITY, QUOTA_EXCEEDED, QUOTA_UNSTATED, WEBHOOK, Denial
 
 CONTROLLER = re.compile(r"Error creating: | failed error: ")  # what controllers write before the API server's words
 FORBIDDEN = re.compile(r'(?P<plural>\S+) "(?P<name>[^"]*)" is forbidden: (?P<problem>.*)', re.DOTALL)
@@ -11,6 +11,7 @@ FORBIDDEN = re.compile(r'(?P<plural>\S+) "(?P<name>[^"]*)" is forbidden: (?P<pro
 EXCEEDED = re.compile(r"exceeded quota: (?P<quota>[^,\s]+)(?:, requested: (?P<resources>\S+),)?")
 UNSTATED = re.compile(r"failed quota: (?P<quota>[^:]+): must specify (?P<resources>.+)")
 LIMITED = re.compile(r"usage per | max limit to request ratio per ")  # plugin/pkg/admission/limitranger/admission.go
+INSECURE = "violates PodSecurity "  # EvaluatePod in k8s.io/pod-security-admission admission/admission.go
 UNANSWERED = re.compile(r'failed calling webhook "(?P<webhook>[^"]+)"')  # k8s.io/apiserver pkg/util/webhook/error.go
 
 
@@ -30,6 +31,8 @@ def denial_of(message: str) -> Denial:
     elif unstated := UNSTATED.match(problem):
         rule, quota = QUOTA_UNSTATED, unstated["quota"]
         resources = tuple(part.partition(" ")[0] for part in unstated["resources"].split("; "))
+    elif problem.startswith(INSECURE):
+        rule = POD_SECURITY
     elif LIMITED.search(problem):
         rule = LIMIT_RANGE
     return Denial(problem=problem, rule=rule, rule_name=quota, resources=resources, plural=plural, name=name)

@@ -10,6 +10,7 @@ from gxsim.loader.documents import Document, read
 from gxsim.loader.flaws import refuse_left_out
 from gxsim.loader.later_changes import check_changes
 from gxsim.loader.own_kinds import named_in
+from gxsim.loader.pod_security import SUBJECT as POD_SECURITY
 from gxsim.loader.precedence import identity_of
 from gxsim.loader.updates import refused_updates
 from gxsim.model.cluster import Cluster
@@ -44,7 +45,7 @@ def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bo
         start = _with_classes(case, documents, taken.values())
         later[name], admission = admitted_objects(start, documents, strict=strict, merged=True)
         later[name] = _without_known_namespaces(later[name], documents, [case.cluster, *list(later.values())[:-1]])
-        notes += [note for note in admission if note.category == LEFT_OUT]
+        notes += [note for note in admission if note.category == LEFT_OUT or note.subject.startswith(POD_SECURITY)]
     notes += check_changes(case, {name: (taken[name], later[name]) for name in taken})
     cluster = replace(case.cluster, later_manifests=later)
     return replace(case, cluster=cluster, notes=(*case.notes, *notes), digests=digests, file_names=names)

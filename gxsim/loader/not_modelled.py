@@ -15,8 +15,6 @@ NO_SOURCE = "whether the dataSource of its volume exists, without which it gets 
 UNREAD_RULES = "its rules: the connections of the pods that it selects may be allowed or refused"
 IN_GRAPH = "in the dependency graph; only the requests of paths follow it"
 TOPOLOGY_MODES = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints")
-# EnforceLevelLabel in k8s.io/pod-security-admission api/constants.go, and the levels that refuse any pod.
-ENFORCE, ENFORCED_LEVELS = "pod-security.kubernetes.io/enforce", ("baseline", "restricted")
 # Resources whose number gxsim counts as controllers create them, and those that no controller of Kubernetes creates.
 COUNTED = frozenset(
     """pods persistentvolumeclaims replicasets.apps jobs.batch deployments.apps statefulsets.apps daemonsets.apps
@@ -27,14 +25,11 @@ DEVICES = "deviceclass.resource.k8s.io/"  # in the keys of devices; kubernetes p
 
 
 def unmodelled_parts(obj: Object, source: str) -> Iterator[Unmodelled]:
-    """What is not simulated of *obj*: fields and labels."""
+    """The fields of *obj* that are not simulated."""
     kind, metadata, spec = obj["kind"], obj["metadata"], obj.get("spec") or {}
     namespace = metadata.get("namespace")
     name = f"{namespace}/{metadata['name']}" if namespace else metadata["name"]
-    if kind == "Namespace" and (level := (metadata.get("labels") or {}).get(ENFORCE)) in ENFORCED_LEVELS:
-        reason = f"Pod Security {level}: the API server refuses new pods that do not meet it"
-        yield Unmodelled(kind=kind, name=metadata["name"], source=source, reason=reason)
-    elif kind == "ResourceQuota" and (keys := sorted(filter(_is_uncounted, spec.get("hard") or ()))):
+    if kind == "ResourceQuota" and (keys := sorted(filter(_is_uncounted, spec.get("hard") or ()))):
         reason = f"{', '.join(keys)}: what controllers create is neither counted nor refused"
         yield Unmodelled(kind=kind, name=name, source=source, reason=reason)
     elif kind == "Service":

@@ -465,7 +465,6 @@ def cluster(
             metadata = metadata if isinstance(metadata, dict) else {}
             if kind == "Namespace":
                 namespaces[metadata["name"]] = metadata.get("labels") or {}
-                fields["unmodelled"] += unmodelled_parts(obj, source)
             elif kind in ("Endpoints", "EndpointSlice"):
                 endpoints.append(written_endpoints(obj))
             elif is_network_policy(obj):

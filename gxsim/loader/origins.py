@@ -17,4 +17,5 @@ def origin_of(metadata: Any) -> Origin | None:
         **{name: str(written.get(name) or "") for name in _TEXTS},
         kinds=tuple(str(kind) for kind in kinds) if isinstance(kinds, list) else (),
         not_listed={str(kind): str(why) for kind, why in not_listed.items()} if isinstance(not_listed, dict) else {},
+        format=number if isinstance(number := written.get("format"), int) else 1,
     )

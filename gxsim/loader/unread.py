@@ -1,6 +1,7 @@
 """What gxsim does not read of a live object is not held: the records of servers and tools, and half of a pod's status.
 
-A spec is held whole, as manifests are applied to it and its templates are compared.
+A spec is held whole, as manifests are applied to it and its templates are compared. The managers of a
+Namespace tell since when it enforces a level of Pod Security.
 """
 
 from typing import Any, TypedDict
@@ -57,7 +58,7 @@ class _PodStatus(TypedDict, total=False):
 def drop_unread(obj: dict[str, Any]) -> None:
     """Remove from the live *obj* what nothing reads; its values have the types of their fields."""
     kind, metadata = obj["kind"], obj["metadata"]
-    if isinstance(managers := metadata.get("managedFields"), list):
+    if kind != "Namespace" and isinstance(managers := metadata.get("managedFields"), list):
         metadata["managedFields"] = [entry for entry in managers if isinstance(entry, dict) and is_of_applier(entry)]
     if kind == "Pod":
         if obj.get("apiVersion") == "v1" and obj.get("status"):

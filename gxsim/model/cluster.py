@@ -13,6 +13,7 @@ from gxsim.model.network_policy import NetworkPolicy
 from gxsim.model.node import Node, Taint
 from gxsim.model.notes import NOT_MODELLED, Note
 from gxsim.model.pod import ClaimTemplate, Container, OwnerReference, Pod, PodTemplate
+from gxsim.model.pod_security import NamespaceSecurity
 from gxsim.model.rbac import Written
 from gxsim.model.selectors import LabelSelector, NodeSelector
 from gxsim.model.webhook import Webhook
@@ -430,6 +431,7 @@ class Cluster:
     ``access_objects`` are its roles, bindings, ServiceAccounts and CustomResourceDefinitions, which only questions
     about permissions read.
     ``webhooks`` are those that refuse new pods while their Service, whose pods are in the input, does not answer.
+    ``pod_security`` is what the input shows of admission in each namespace that enforces a level.
     ``has_new_defaults`` says that a LimitRange or PriorityClass is newer than the templates, which lack its defaults.
     """
 
@@ -471,6 +473,7 @@ class Cluster:
     accounts: frozenset[tuple[str, str]] = frozenset()
     whole_lists: frozenset[tuple[str, str]] = frozenset()
     webhooks: tuple[Webhook, ...] = ()
+    pod_security: Mapping[str, NamespaceSecurity] = field(default_factory=dict)
     has_new_defaults: bool = False
 
     @property

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 QUOTA_EXCEEDED = "quota exceeded"  # a ResourceQuota has too little left
 QUOTA_UNSTATED = "quota unstated"  # a ResourceQuota bounds what a container does not state
 LIMIT_RANGE = "LimitRange"
+POD_SECURITY = "Pod Security"  # the level that the namespace enforces
 INVALID = "invalid"  # validation, after admission has changed the object
 WEBHOOK = "webhook"  # with failurePolicy Fail, and the call to it failed
 
@@ -13,15 +14,17 @@ WEBHOOK = "webhook"  # with failurePolicy Fail, and the call to it failed
 class Denial:
     """The decision of admission against the object *name* of the resource *plural* (``pods``).
 
-    ``rule`` is one of the constants above, empty for any other; ``rule_name`` the quota, LimitRange or webhook, empty
-    where it is not known; ``resources`` what a quota has too little of, or wants stated. ``problem`` says it in the
-    words of the API server, empty where a snapshot does not tell.
+    ``rule`` is one of the constants above, empty for any other; ``rule_name`` the quota, LimitRange, level or webhook,
+    empty where it is not known; ``resources`` what a quota has too little of, or wants stated. ``problem`` says it in
+    the words of the API server, empty where a snapshot does not tell. ``advice`` is the field at fault and what to
+    write there, where that is known.
     """
 
     problem: str
     rule: str = ""
     rule_name: str = ""
     resources: tuple[str, ...] = ()
+    advice: str = ""
     plural: str = ""
     name: str = ""
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 FIELD = "gxsim"
 CLUSTER_NAMESPACE = "kube-system"  # as old as the cluster: its uid stands for it
+WITH_SECURITY_CONTEXTS = 2  # the format since which an anonymised file keeps what Pod Security judges
 UNKNOWN_KIND = "the server does not know them"  # so that the cluster has none
 
 
@@ -17,7 +18,8 @@ class Origin:
     """Of a snapshot: ``time`` (RFC 3339, UTC), ``context`` of kubectl, and ``cluster``, the uid of kube-system.
 
     ``namespace`` is empty for all namespaces. ``kinds`` were listed, those without any object included; ``not_listed``
-    says for each other kind why it is missing. Texts are empty where nothing tells them.
+    says for each other kind why it is missing. Texts are empty where nothing tells them. ``format`` counts up when
+    gxsim begins to write what its readers must not take as absent from earlier files.
     """
 
     time: str = ""
@@ -26,3 +28,4 @@ class Origin:
     namespace: str = ""
     kinds: tuple[str, ...] = ()
     not_listed: Mapping[str, str] = field(default_factory=dict)
+    format: int = field(default=WITH_SECURITY_CONTEXTS, compare=False)

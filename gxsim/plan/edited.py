@@ -15,7 +15,6 @@ from gxsim.loader.manifests import cluster_of
 from gxsim.loader.metrics import is_metrics
 from gxsim.loader.missing_claims import with_missing_storage
 from gxsim.loader.node_shape import SOURCE
-from gxsim.loader.objects import WORKLOADS
 from gxsim.loader.pod_fields import assumed_runtime_classes
 from gxsim.loader.priorities import notes_on_priorities
 from gxsim.loader.required_objects import with_required_objects
@@ -110,17 +109,6 @@ def _balancers(edited: Container[Key], workloads: Iterable[Workload]) -> set[Key
 
 def _owner_key(workload: Workload) -> Key | None:
     return (workload.owner.kind, workload.namespace, workload.owner.name) if workload.owner else None
-
-
-def notes_on_pod_security(cluster: Cluster, before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:
-    """That Pod Security is not judged, for each namespace that enforces it and whose pods an edit concerns."""
-    edited = _edited(before, after)
-    touched = {namespace for kind, namespace, _ in edited if kind in (*WORKLOADS, "Pod")}
-    touched |= {name for kind, _, name in edited if kind == "Namespace"}
-    for part in cluster.unmodelled:
-        if part.kind == "Namespace" and part.name in touched:
-            reason = f"whether the change passes is not judged; {part.reason}"
-            yield replace(part.note, subject=f"Pod Security of Namespace {part.name}", reason=reason, first=True)
 
 
 def _notes_on_runtime_classes(before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:

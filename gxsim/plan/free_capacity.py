@@ -230,7 +230,7 @@ def rules_of(state: ClusterState, template: PodTemplate, profile: Profile = DEFA
     """What the scheduler says to a plain pod of each node, resources left aside; none where admission refuses it."""
     admission = Admission(state)
     admission.quotas.clear()  # which depend on what is used
-    if denial := admission.refusal(template):
+    if denial := admission.refusal(state, template):
         return Rules(codes=np.zeros(len(state.nodes), np.int64), reasons=((denial.problem,),), fixed=True)
     trial = trial_state(state)
     filters = tuple(name for name in filters_of(profile) if name != RESOURCES_FIT)

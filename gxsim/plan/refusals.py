@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from gxsim.loader.autoscalers import FARGATE_SCHEDULER, autoscaler_of
-from gxsim.model.denial import INVALID, LIMIT_RANGE, QUOTA_EXCEEDED, QUOTA_UNSTATED, WEBHOOK, Denial
+from gxsim.model.denial import INVALID, LIMIT_RANGE, POD_SECURITY, QUOTA_EXCEEDED, QUOTA_UNSTATED, WEBHOOK, Denial
 from gxsim.model.node import HOSTNAME
 from gxsim.scheduler import Framework, Profile
 from gxsim.scheduler.plugins.taint_toleration import TaintToleration, first_untolerated
@@ -37,6 +37,8 @@ def who_refuses(denial: Denial) -> str:
         return f"quota {denial.rule_name} refuses {objects} without {listed(denial.resources)}"
     if denial.rule == WEBHOOK:
         return f"webhook {denial.rule_name} does not answer, so {objects} are refused"
+    if denial.rule == POD_SECURITY and denial.advice:
+        return f"Pod Security {denial.rule_name} of the namespace refuses {objects}: {denial.advice}"
     if denial.rule == INVALID:
         return f"the API server refuses {objects} with the limits of a LimitRange: {denial.problem}"
     server = "a LimitRange" if denial.rule == LIMIT_RANGE else "the API server"

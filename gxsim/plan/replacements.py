@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.api.pod_security_enforcement import enforced_in
 from gxsim.controllers.admission import Admission
 from gxsim.controllers.admitted_pods import admitted
 from gxsim.controllers.new_defaults import with_defaults
@@ -48,7 +49,8 @@ def refused_replacements(state: ClusterState, *, but: Container[_Replacement] = 
     denials = {
         owner: denial
         for owner, new in _replacements(state).items()
-        if new not in but and (denial := admission.refusal(with_defaults(new.made, new.stored, admission.context)))
+        if new not in but
+        and (denial := admission.refusal(state, with_defaults(new.made, new.stored, admission.context), owner))
     }
     pods = np.flatnonzero(_running(state) & np.isin(state.pod_owner, list(denials)))
     return {pod: denials[int(state.pod_owner[pod])] for pod in pods.tolist()}
@@ -64,14 +66,15 @@ def newly_refused_replacements(old: ClusterState, new: ClusterState) -> Iterator
 
 
 def _has_policies(state: ClusterState) -> bool:
-    return bool(state.cluster.limit_ranges or state.cluster.quotas)
+    return bool(state.cluster.limit_ranges or state.cluster.quotas or state.cluster.pod_security)
 
 
 def _policies(state: ClusterState) -> tuple[object, ...]:
     """All that the refusal of a template depends on."""
     cluster, bounds = state.cluster, state.records.take(QuotaBounds).hard
     classes = [(priority_class.name, priority_class.manifest) for priority_class in cluster.priority_classes]
-    return cluster.limit_ranges, cluster.quotas, bounds, classes, cluster.runtime_classes
+    levels = {name: (enforced_in(cluster, name), shown) for name, shown in cluster.pod_security.items()}
+    return cluster.limit_ranges, cluster.quotas, bounds, classes, cluster.runtime_classes, levels
 
 
 def _running(state: ClusterState) -> NDArray[np.bool_]:

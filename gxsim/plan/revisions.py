@@ -12,13 +12,14 @@ from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.loader.manifests import GIVEN_TWICE
 from gxsim.loader.node_shape import EXAMPLE
+from gxsim.loader.pod_security import Before, with_pod_security, without_refused_pods
 from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.loader.servers import without_nodes
 from gxsim.loader.twin_nodes import by_name
 from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_updates, said_once
 from gxsim.model.cluster import Cluster
 from gxsim.model.notes import LEFT_OUT, Note
-from gxsim.plan.edited import Key, edited_cluster, notes_on_pod_security
+from gxsim.plan.edited import Key, edited_cluster
 from gxsim.plan.edits import Documents, Edit, edits, next_edit, nodes_as_documents
 from gxsim.plan.place import Placed, place_case
 from gxsim.plan.rolled_out import RolledOut
@@ -149,8 +150,10 @@ class Revision:
         refused_now = left_out_objects(before, after, cluster.notes) | refused_updates(before, after)
         refused, known = {**earlier.refused, **refused_now}, self.loaded.cluster.notes
         notes = said_once((note for note in cluster.notes if not _is_replacement(note, known)), refused)
-        cluster = replace(cluster, notes=(*notes, *notes_on_pod_security(cluster, self.origin.documents, after)))
+        cluster = replace(cluster, notes=tuple(notes))
         cluster = without_gated_fields(cluster, self.loaded.model, after)
+        cluster = with_pod_security(cluster, self.loaded.model, after, Before(self.loaded.cluster, self.loaded.objects))
+        cluster = without_refused_pods(cluster, {pod.key for pod in placed.state.cluster.pods})
         return rolled_out_from(placed, cluster, refused_now, start=lambda: earlier.start), refused
 
 

@@ -79,6 +79,7 @@ def store_objects(state: ClusterState, objects: Cluster) -> None:
     state.cluster = replace(
         cluster,
         namespaces={**cluster.namespaces, **objects.namespaces},
+        pod_security={**cluster.pod_security, **objects.pod_security},
         services=_merged(cluster.services, objects.services, key),
         disruption_budgets=_merged(cluster.disruption_budgets, objects.disruption_budgets, key),
         autoscalers=_merged(cluster.autoscalers, objects.autoscalers, lambda a: (a.target[1], a.name)),
