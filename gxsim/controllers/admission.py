@@ -8,6 +8,7 @@ from typing import Any
 
 from gxsim.api import limit_range
 from gxsim.api.context import missing_priority_class, name_of, namespace_of
+from gxsim.api.pod_security import Standard, standard_of
 from gxsim.api.pod_security_enforcement import enforced_in, pod_security_denial
 from gxsim.api.quota import (
     Quota,
@@ -111,14 +112,16 @@ class Admission:
         self.runtime_classes, self._has_new_defaults = cluster.runtime_classes, cluster.has_new_defaults
         self.context = defaults_of(cluster)
         self._defaulted: dict[PodTemplate, PodTemplate] = {}
-        self._cluster, self._insecure = cluster, dict[tuple[PodTemplate, int], Denial | None]()
+        self._namespaces = cluster.namespaces
+        self._insecure: dict[tuple[PodTemplate, int, Standard], Denial | None] = {}  # by template, owner and level
 
     def follow_policies(self, state: ClusterState, applied: Cluster) -> None:
         """Let the quotas, LimitRanges, classes and levels of *applied* hold, which the cluster of *state* now has.
 
         A controller of a snapshot that one of them refused is judged anew.
         """
-        relabelled = {n for n in applied.namespaces if enforced_in(self._cluster, n) != enforced_in(state.cluster, n)}
+        before = {name: standard_of(self._namespaces.get(name, {})) for name in applied.namespaces}
+        relabelled = {name for name, standard in before.items() if standard != enforced_in(state.cluster, name)}
         self._read_policies(state.cluster)
         self._judgements.of_template = {}
         for quota in applied.quotas:
@@ -255,12 +258,13 @@ class Admission:
         """The judgement of a new pod of *owner* with that of Pod Security, which of all plugins only quotas follow."""
         judgement = self._judge(template)
         is_refused = judgement.refusal is not None and judgement.refusal.rule != QUOTA_UNSTATED
-        if is_refused or template.namespace not in self._cluster.pod_security:
+        if is_refused or template.namespace not in state.cluster.pod_security:
             return judgement
-        if (template, owner) not in self._insecure:
+        question = template, owner, enforced_in(state.cluster, template.namespace)
+        if question not in self._insecure:
             key = None if owner == NO_OWNER else state.owners[top_owner(state, owner)].full_key
-            self._insecure[template, owner] = pod_security_denial(self._cluster, template, key)
-        denial = self._insecure[template, owner]
+            self._insecure[question] = pod_security_denial(state.cluster, template, key)
+        denial = self._insecure[question]
         return replace(judgement, refusal=denial) if denial else judgement
 
     def _judge(self, template: PodTemplate) -> Judgement:

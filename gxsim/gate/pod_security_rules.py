@@ -114,9 +114,9 @@ def _violating(change: Change, key: Key, mode: str, old: Judge, new: Judge) -> F
     path = template_path(key[0])
     details = _details(of_template or added, path)
     if is_enforced:
-        has_pods = old_key in old.templates and not of_template and key[0] != "CronJob"
-        fate = "a lost pod is not replaced" if has_pods and change.old.pods[old_key] else "new pods are refused"
-        finding = _finding(key, ERROR, ("admitted", "refused"), f"{fate} by Pod Security {standard} ({details})")
+        is_running = not of_template and key[0] != "CronJob" and change.old.pods.get(old_key)
+        pods = "the replacement of a lost pod" if is_running else "its new pods"
+        finding = _finding(key, ERROR, ("admitted", "refused"), f"Pod Security {standard} refuses {pods} ({details})")
     else:
         text = f"its pods violate Pod Security {standard.level} ({details}); {EFFECTS[mode]}"
         finding = _finding(key, WARNING, ("", listed([one.reason for one in added])), text)
