@@ -143,6 +143,11 @@ def test_a_bare_pod_of_a_manifest_is_left_out(tmp_path: Path) -> None:
     assert [note.subject for note in case.notes if note.category == "left out"] == ["Pod shop/p"]
 
 
+def test_a_namespace_with_an_unknown_level_is_left_out(tmp_path: Path) -> None:
+    case = gxsim.load(saved(tmp_path, [node("a"), namespace("strict"), web(spec())]))
+    assert [note.subject for note in case.notes if note.category == "left out"] == ["Namespace shop"]
+
+
 def test_a_running_pod_stays_and_its_replacement_is_refused_with_file_and_line(tmp_path: Path) -> None:
     path = saved(tmp_path, snapshot(namespace("baseline"), spec(PRIVILEGED)))
     assert refusals(path) == [f"{CONTEXT}.privileged in all.yaml:{line_with(path, 'privileged')} (remove it)"]
@@ -201,6 +206,13 @@ def test_a_label_that_is_applied_in_a_run_holds_for_the_next_pod(tmp_path: Path,
     cluster = [node("a"), namespace(), web(spec(PRIVILEGED))]
     state = played(tmp_path, cluster, *([namespace(level)] for level in levels), kill=KILL).state
     assert (state.pod_active & state.pod_ready).sum() == ready
+
+
+def test_a_label_among_the_manifests_beside_a_snapshot_keeps_lost_pods_away(tmp_path: Path) -> None:
+    cluster = saved(tmp_path, snapshot(namespace(), spec(PRIVILEGED)))
+    old, new = (saved(tmp_path, [namespace(level)], f"{level}.yaml") for level in ("privileged", "baseline"))
+    rows = gxsim.diff([cluster, old], [cluster, new]).refused_replacements.rows()
+    assert [row["workload"] for row in rows] == ["ReplicaSet shop/web"]
 
 
 # ---- diff -----------------------------------------------------------------------------------------------------------

@@ -103,7 +103,10 @@ def standard_of(labels: Mapping[str, str], mode: str = ENFORCE) -> Standard:
 
 def label_violations(namespace: Object) -> Violations:
     """Yield the labels for Pod Security for which a server refuses a Namespace."""
-    labels = (namespace.get("metadata") or {}).get("labels") or {}
+    metadata = namespace.get("metadata")
+    labels = metadata.get("labels") if isinstance(metadata, dict) else None
+    if not isinstance(labels, dict):
+        return
     for key in (f"{PREFIX}{mode}" for mode in MODES):
         level, version = labels.get(key, PRIVILEGED), labels.get(f"{key}-version", LATEST)
         if level not in LEVELS:

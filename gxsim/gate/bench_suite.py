@@ -242,7 +242,7 @@ def _without_nodes(case: Case, names: Sequence[str]) -> Case:
     before = after = [*case.objects, *nodes_as_documents(case.cluster.nodes)]
     for edit in edits({"remove_node": names}):
         after = edit.apply(after)
-    cluster = edited_cluster(case.cluster, before, after)
+    cluster = edited_cluster(case.cluster, before, after, model=case.model)
     if any(pod.node_name for pod in case.cluster.pods):
         return rolled_out_from(place_case(case), cluster).placed.case
     return replace(case, cluster=cluster, placement=None)

@@ -127,7 +127,8 @@ def _without_what_is_gone(
     documents = tuple(filter(None, (replaced.get(document, document) for document in case.objects)))
     edited = {_subject(key) for key, document in live.items() if document in replaced}
     notes = (*(note for note in case.notes if note.subject not in edited or note.first), *_notes_on_deleted(gone))
-    return replace(case, objects=documents, cluster=edited_cluster(case.cluster, case.objects, documents), notes=notes)
+    cluster = edited_cluster(case.cluster, case.objects, documents, model=case.model)
+    return replace(case, objects=documents, cluster=cluster, notes=notes)
 
 
 def _loses_fields(live: dict[str, Any], old: dict[str, Any], new: dict[str, Any]) -> bool:

@@ -22,6 +22,7 @@ from gxsim.api.defaulting import default, default_fields
 from gxsim.api.identity import Identity
 from gxsim.api.kinds import KINDS, kind_of, mistaken_kind
 from gxsim.api.merge import last_applied
+from gxsim.api.pod_security import label_violations
 from gxsim.api.rules.services import taken_node_port_violations
 from gxsim.api.validation import violations
 from gxsim.api.versions import in_current_version
@@ -531,6 +532,9 @@ def _stored(document: Document, obj: Object, context: AdmissionContext, flaws: F
 
     What a server returned was defaulted and admitted when it was created. It is taken as it is.
     """
+    if obj["kind"] == "Namespace" and not is_returned(obj) and (problems := list(label_violations(obj))):
+        flaws.refuse(document, problems)
+        return None
     if not _is_modelled(obj) or (is_returned(obj) and obj["kind"] not in WORKLOADS):
         return obj
     known = results_of("stored")

@@ -13,7 +13,7 @@ from gxsim.dependencies.graph import DNS
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.stated import PROBES
 from gxsim.dependencies.states import FAILS
-from gxsim.model.denial import WEBHOOK, Denial
+from gxsim.model.denial import POD_SECURITY, WEBHOOK, Denial
 from gxsim.observe.degradations import OVER_QUOTA, too_slow
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event, kind_of
 from gxsim.state.columns import NOT_CREATED
@@ -83,6 +83,9 @@ class Cause(NamedTuple):
     @property
     def remedy(self) -> str:
         """What helps."""
+        if self.denial and self.denial.rule == POD_SECURITY:
+            fields = f": {self.denial.advice}" if self.denial.advice else ""
+            return f"lower the Pod Security level of the namespace, or change the pod template{fields}"
         return REMEDIES.get(self.word, "")
 
 

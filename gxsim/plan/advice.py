@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.api.pod_security_enforcement import pod_security_denial
 from gxsim.controllers.named_node import allowed_nodes
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.health import Health
@@ -115,6 +116,11 @@ def advice(subjects: Sequence[Subject], trials: "Trials", *, most_trials: float)
         row, target = advice_row(subject, trials.before.lasting_s[subject]), trials.workload_of(subject)
         if target is None:
             yield row | {"caveat": _why_unchangeable(trials.before, subject)}
+            continue
+        workload = trials.workloads[target]
+        if denial := pod_security_denial(trials.before.state.cluster, workload.template, workload.full_key):
+            first = f"first let its template meet Pod Security {denial.rule_name}, or lower that level"
+            yield row | {"caveat": f"nothing tried, as no new pod of it is let in; {first}"}
             continue
         if len(trials.played) < most_trials:
             tried.add(target)

@@ -65,7 +65,8 @@ def patches_for(placed: Placed, pods: Movable, goal: str, places: Ints, *, confi
 
     revision = first.edited([Edit(name="patches", apply=patched)])
     if not is_running:
-        anew = place_case(replace(case, cluster=edited_cluster(case.cluster, first.documents, revision.documents)))
+        cluster = edited_cluster(case.cluster, first.documents, revision.documents, model=case.model)
+        anew = place_case(replace(case, cluster=cluster))
         return Patches(patches, _figure(anew.state, placed.state, pods, goal), confine=confine)
     gaps_s = tuple((row["service"], gap_s(row)) for row in revision.rolled_out.interrupted)
     is_stuck = any(row["stuck"] for row in revision.rolled_out.unready)

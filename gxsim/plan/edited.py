@@ -16,12 +16,14 @@ from gxsim.loader.metrics import is_metrics
 from gxsim.loader.missing_claims import with_missing_storage
 from gxsim.loader.node_shape import SOURCE
 from gxsim.loader.pod_fields import assumed_runtime_classes
+from gxsim.loader.pod_security import Before, with_pod_security, without_refused_pods
 from gxsim.loader.priorities import notes_on_priorities
 from gxsim.loader.required_objects import with_required_objects
 from gxsim.loader.service_lb import served_by
 from gxsim.loader.typed_nodes import notes_on_types, notes_on_zones
 from gxsim.model.autoscaler import Autoscaler
 from gxsim.model.cluster import Cluster, Workload
+from gxsim.model.model import Model
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.state.selection import shown_namespaces
 from gxsim.units import counted
@@ -30,13 +32,19 @@ Key = tuple[str, str, str]  # kind, namespace, name
 
 
 def edited_cluster(
-    present: Cluster, before: Sequence[Document], after: Sequence[Document], *, strict: bool = False
+    present: Cluster,
+    before: Sequence[Document],
+    after: Sequence[Document],
+    *,
+    model: Model,
+    strict: bool = False,
+    running: Before | None = None,
 ) -> Cluster:
     """The cluster of the documents *after* an edit of those *before*.
 
     They say what a snapshot and its manifests hold. What the manifests made of the snapshot until now, such as fewer
     pods, only *present* has: it holds for all that the edit does not concern. *strict* raises a ScenarioError for what
-    an API server refuses.
+    an API server refuses. *running* is the cluster as its pods were made, where *present* is edited already.
     """
     edited = _edited(before, after)
     cluster = _with_usage(present, before, after, strict=strict)
@@ -75,6 +83,8 @@ def edited_cluster(
             workloads[key] = replace(workloads[key], replicas=replicas)
     cluster = replace(cluster, workloads=tuple(workloads.values()))
     cluster, required = with_required_objects(cluster, edited, present.workloads)
+    cluster = with_pod_security(cluster, model, after, running or Before(present, before))
+    cluster = without_refused_pods(cluster, {pod.key for pod in present.pods})
     return replace(
         cluster,
         notes=(*cluster.notes, *notes, *required),

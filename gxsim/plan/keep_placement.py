@@ -174,7 +174,8 @@ def _changed_manifests(before: Placed, new: Case) -> Cluster:
     """The cluster of *before* with the manifests of *new* in place of its own; both stand beside one snapshot."""
     old_documents, documents = ([*side.objects, *nodes_as_documents(side.cluster.nodes)] for side in (before.case, new))
     old_documents = as_edit_of(documents, old_documents)  # the new ones stay, as their cluster is known
-    return without_gated_fields(edited_cluster(before.state.cluster, old_documents, documents), new.model, documents)
+    cluster = edited_cluster(before.state.cluster, old_documents, documents, model=new.model)
+    return without_gated_fields(cluster, new.model, documents)
 
 
 def _bound(cluster: Cluster) -> set[tuple[str, str, str]]:

@@ -12,7 +12,7 @@ from gxsim.loader.gated_fields import without_gated_fields
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.loader.manifests import GIVEN_TWICE
 from gxsim.loader.node_shape import EXAMPLE
-from gxsim.loader.pod_security import Before, with_pod_security, without_refused_pods
+from gxsim.loader.pod_security import Before
 from gxsim.loader.read_once import equal_parts_read_once
 from gxsim.loader.servers import without_nodes
 from gxsim.loader.twin_nodes import by_name
@@ -146,14 +146,13 @@ class Revision:
         earlier = self.earlier
         placed, before, after = earlier._going_on, earlier.documents, self.documents
         with equal_parts_read_once(dict(self.read)):
-            cluster = edited_cluster(placed.state.cluster, before, after, strict=self.strict)
+            model, running = self.loaded.model, Before(self.loaded.cluster, self.loaded.objects)
+            present = placed.state.cluster
+            cluster = edited_cluster(present, before, after, model=model, strict=self.strict, running=running)
         refused_now = left_out_objects(before, after, cluster.notes) | refused_updates(before, after)
         refused, known = {**earlier.refused, **refused_now}, self.loaded.cluster.notes
         notes = said_once((note for note in cluster.notes if not _is_replacement(note, known)), refused)
-        cluster = replace(cluster, notes=tuple(notes))
-        cluster = without_gated_fields(cluster, self.loaded.model, after)
-        cluster = with_pod_security(cluster, self.loaded.model, after, Before(self.loaded.cluster, self.loaded.objects))
-        cluster = without_refused_pods(cluster, {pod.key for pod in placed.state.cluster.pods})
+        cluster = without_gated_fields(replace(cluster, notes=tuple(notes)), model, after)
         return rolled_out_from(placed, cluster, refused_now, start=lambda: earlier.start), refused
 
 

@@ -395,7 +395,7 @@ def _changed(case: Case, changes: Mapping[str, Sequence[str]]) -> Case:
         return replace(changed_case(waiting, changes), profile=case.profile)
     first = Revision.first(case)
     documents = first.edited(edits(changes)).documents
-    cluster = edited_cluster(case.cluster, first.documents, documents)
+    cluster = edited_cluster(case.cluster, first.documents, documents, model=case.model)
     notes = tuple(dict.fromkeys((*case.notes, *cluster.notes)))
     return replace(case, cluster=cluster, objects=tuple(documents), notes=notes)
 

@@ -118,7 +118,8 @@ def rollout_sentence(review: Review) -> str:
     has_trouble = any(row["rule"] in OF_ROLLOUT for row in review.findings.rows()) or len(review.drain_obstacles)
     is_of_jobs = any(name.startswith("CronJob ") for name in review.unready_rollouts.columns["workload"])
     has_trouble = has_trouble or MADE_ANEW in review.findings.columns["after"]
-    has_trouble = has_trouble or any((row["rule"], row["after"]) == ("replicas", "0") for row in review.findings.rows())
+    stopping = (("replicas", "0"), ("pod-security", "refused"))
+    has_trouble = has_trouble or any((row["rule"], row["after"]) in stopping for row in review.findings.rows())
     if has_trouble or is_of_jobs or not review.rolled_out or not review.has_effect:
         return ""
     if len(review.unready_rollouts) or len(review.interrupted_services):
