@@ -11,6 +11,7 @@ from gxsim.controllers.admitted_pods import admitted
 from gxsim.gate.change import Change, Side
 from gxsim.gate.edits import at_path
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
+from gxsim.loader.objects import WORKLOADS
 from gxsim.loader.pod_security import Before, template_path, with_pod_security
 from gxsim.loader.releases import release_of
 from gxsim.model.cluster import Cluster
@@ -67,10 +68,13 @@ class Judge:
 
 def pod_security_findings(change: Change) -> Iterator[Finding]:
     """What the edits of namespaces and of templates mean for Pod Security."""
+    if not any(kind in ("Namespace", "Pod", *WORKLOADS) for kind, _, _ in change.edits):
+        return
     old, new = change.sides.old, change.sides.new
     after = with_pod_security(change.new.state.cluster, new.model, new.objects, Before(old.cluster, old.objects))
     judges = Judge(change.old, change.old.state.cluster), Judge(change.new, after)
-    relabelled = [name for kind, _, name in change.edits if kind == "Namespace" and _is_relabelled(name, *judges)]
+    namespaces = (key[2] for key in change.edits if key[0] == "Namespace" and key not in change.refused)
+    relabelled = [name for name in namespaces if _is_relabelled(name, *judges)]
     for namespace in relabelled:
         if not change.edits.removes(("Namespace", "", namespace)):
             yield from _lowered(change, namespace, *judges)
