@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.kernels.histogram import bin_of, bins_of
+from gxsim.loader.case import Case
 from gxsim.rng import Streams
 from gxsim.study.simulate import simulate
 from gxsim.traffic.arrivals import Source
@@ -99,13 +100,16 @@ WORLDS = {
 
 
 def played(folder: Path, world: dict, until_s: float):
-    case = small_world(folder, network=network("links"), **world)
+    return player(small_world(folder, network=network("links"), **world), until_s)
+
+
+def player(case: Case, until_s: float):
     timeline = simulate(case).timeline
     plan = plan_traffic(case.model, timeline)
     edges_s = slots(plan, until_s).edges_s
 
     def play(engine: type, cuts_s: tuple[float, ...] = (), **options: Any):
-        sources = [Source(plan, timeline, number, 0.0, Streams(1)) for number in range(2)]
+        sources = [Source(plan, timeline, number, 0.0, Streams(1)) for number in range(len(case.model.populations))]
         moving = engine(plan, sources, Streams(1), edges_s, keep_writes=True, **options)
         with moving if engine is Loop else np.errstate():
             for end_s in (*cuts_s, until_s):

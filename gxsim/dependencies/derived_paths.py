@@ -39,11 +39,12 @@ class Calls:
         below = sorted(nx.descendants(self.graph, entry.service), key=self.order.__getitem__)
         stated = nx.subgraph_view(self.graph, filter_edge=lambda *edge: self.graph.edges[edge]["certain"])
         certain = nx.descendants(stated, entry.service)
-        callers, waiting = {}, [entry.service]
+        callers, waiting, indirect = {}, [entry.service], list[str]()
         for step in below:
             # Only a step that still waits for an answer can call; it does so for those that have answered it.
             direct = [one for one in waiting if self.graph.has_edge(one, step)]
             caller = (direct or [one for one in waiting if nx.has_path(self.graph, one, step)])[-1]
+            indirect += [] if direct else [step]
             if caller != waiting[-1]:
                 callers[step] = caller
             waiting = [*waiting[: waiting.index(caller) + 1], step]
@@ -52,6 +53,7 @@ class Calls:
             steps=(*filter(None, [entry.proxy]), entry.service, *below),
             callers=callers,
             inferred=tuple(step for step in below if step not in certain),
+            indirect=tuple(indirect),
             share=0.0,
             source=f"the dependency graph ({entry.why})",
         )

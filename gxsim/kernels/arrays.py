@@ -14,6 +14,7 @@ Ints3 = Annotated[NDArray, np.int64, 3]
 Counts3 = Annotated[NDArray, np.int32, 3]
 Flags = Annotated[NDArray, np.bool_, 1]
 Flags2 = Annotated[NDArray, np.bool_, 2]
+Flags3 = Annotated[NDArray, np.bool_, 3]
 
 
 def count_up_to(ordered: NDArray, value: float) -> int:

@@ -83,6 +83,9 @@ class Path:
     inferred: tuple[str, ...] = spec(
         (), doc="Steps that are only inferred to be called: they are played, and requests that fail there may fail"
     )
+    indirect: tuple[str, ...] = spec(
+        (), doc="Steps whose caller stands for another that calls them: network policies are not asked about that call"
+    )
     connect_timeout_s: float = spec(60.0, doc="How long a caller waits for a dead endpoint; nginx's default", gt=0)
     answer_timeout_s: float = spec(60.0, doc="How long a caller waits for an answer of a pod that hangs", gt=0)
     retries: int = spec(0, doc="Further endpoints a caller tries, each picked anew; up to 10,000", ge=0)
@@ -111,9 +114,9 @@ class Path:
                 raise ValueError(f"repeats: {step!r} {problem}")
             if not 1 <= count <= MOST_VISITS:
                 raise ValueError(f"repeats: expected 1 to {MOST_VISITS:,} for {step!r}, got {count:,}")
-        for step in self.inferred:
-            if step not in self.steps[1:]:
-                raise ValueError(f"inferred: {step!r} is no step after the first; remove it here, too")
+        for name, steps in (("inferred", self.inferred), ("indirect", self.indirect)):
+            for step in (step for step in steps if step not in self.steps[1:]):
+                raise ValueError(f"{name}: {step!r} is no step after the first; remove it here, too")
         for parallel in self.parallel:
             if parallel.first_in(self.steps) is None:
                 problem = f"{', '.join(parallel.steps)} do not follow each other after the path's first step"

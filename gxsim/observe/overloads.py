@@ -65,7 +65,7 @@ class Overloads:
 
     def __init__(self, traffic: Traffic):
         self.traffic, slots, stops = traffic, traffic.slots, traffic.plan.stops
-        self.changes_s = np.unique(np.concatenate([stop.endpoints.times_s for stop in stops]))
+        self.changes_s = traffic.plan.changes_s
         edges_s = np.unique(np.concatenate([slots.edges_s, traffic.load.times_s, self.changes_s]))
         self.edges_s = edges_s[(edges_s >= 0) & (edges_s <= traffic.horizon_s)]
         self.lengths_s = np.diff(self.edges_s)

@@ -13,9 +13,12 @@ from gxsim.dependencies.paths import is_known_to_look_up
 from gxsim.kernels.uptime import within
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.traffic import tally
+from gxsim.traffic.capacity import call_trees
+from gxsim.traffic.denials import is_certain as is_denial_certain
 from gxsim.traffic.endpoints import HANGING, REFUSED, SILENT
 from gxsim.traffic.phases import AFTER, BEFORE
 from gxsim.traffic.pinning import stale_windows
+from gxsim.traffic.refused_paths import CALL, LOOKUP, refused_by_step
 from gxsim.traffic.routes import Route, Stop, is_external
 
 if TYPE_CHECKING:
@@ -130,6 +133,8 @@ class Failures:
             steps = [route.steps[one] for one in route.lookups] or route.path.steps
             is_certain = any(is_known_to_look_up(plan.model, route.path, one) for one in steps)
         from_s, to_s = self.span_s(self.counts[key])
+        if cause == tally.DENIED and step in route.denials:
+            is_certain = any(is_denial_certain(plan.model, route.path, name, one) for one in route.denials[step].listed)
         return {
             "path": route.path.name,
             "step": name,
@@ -159,13 +164,25 @@ class Failures:
 
     def _by_step(self, number: int, cause: int, counts: NDArray) -> Iterator[tuple[int, NDArray]]:
         """The steps at which the *counts* (slots,) of a route and *cause* arise, each with its part of them."""
-        weights = self._weights(self.traffic.plan.routes[number], cause)
+        is_denied = cause == tally.DENIED
+        weights = self._denied_shares(number) if is_denied else self._weights(self.traffic.plan.routes[number], cause)
         for shift in (-1, 1):  # requests are counted when they are sent, and fail a little later
             weights = np.where(weights.any(axis=0), weights, np.roll(weights, shift, axis=1))
         weights = np.where(weights.any(axis=0), weights, weights.sum(axis=1, keepdims=True))
         weights = np.vstack([~weights.any(axis=0), weights])
         parts = np.diff(np.rint(counts * weights.cumsum(axis=0) / weights.sum(axis=0)), axis=0, prepend=0)
         yield from ((step, part.astype(np.int64)) for step, part in enumerate(parts, UNKNOWN_STEP) if part.any())
+
+    def _denied_shares(self, number: int) -> NDArray:
+        """(steps, slots) the share of the requests of a route that network policies are to be expected to refuse."""
+        plan = self.traffic.plan
+        steps, changes_s = len(plan.routes[number].stops), plan.changes_s
+        if len(denials := plan.routes[number].denials) == 1:
+            return np.outer(np.isin(np.arange(steps), list(denials)), np.ones(len(self.times_s)))
+        epochs, of_slot = np.unique(np.searchsorted(changes_s, self.times_s[:, 0], side="right"), return_inverse=True)
+        trees = (call_trees(plan, time_s)(number) for time_s in changes_s[epochs - 1].tolist())
+        shares = np.array([refused_by_step(tree)[:, [CALL, LOOKUP]].sum(axis=1) for tree in trees]).T[:, of_slot]
+        return shares if shares.any() else np.outer(np.isin(np.arange(steps), list(denials)), np.ones(len(of_slot)))
 
     def _weights(self, route: Route, cause: int) -> NDArray:
         """(steps, slots) the share of requests that is to be expected to fail at each step for *cause*."""

@@ -13,6 +13,7 @@ from gxsim.kernels.histogram import quantile
 from gxsim.kernels.waiting import mean_wait
 from gxsim.model.paths import Station
 from gxsim.observe.caches import cache_table
+from gxsim.observe.denied_calls import denied_call_tables
 from gxsim.observe.growing_queues import GrowingQueue, growing_queue_table, growing_queues, in_endless_queues
 from gxsim.observe.overloads import Overloads
 from gxsim.observe.replica_sums import replica_sums, work_done_s
@@ -46,6 +47,7 @@ FAILURES = {  # causes, by the columns that count them
     "too_late": "too late",
     "needs_unmet": "error of a pod that lacks what it needs",
     "no_lookup": "name lookup failed",
+    "denied": "refused by a network policy",
 }
 PATH = Column("path", str, "Name of the request path; all: every path together", "Path")
 POPULATION = Column("population", str, "Name of the users in the model; all: all users together", "Users")
@@ -206,6 +208,7 @@ def tables_of(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = 
         *([growing_queue_table(traffic, queues)] if queues else []),
         *([overloaded] if len(overloaded) else []),
         *caller_tables(traffic, state),
+        *denied_call_tables(shown or traffic),
     ]
 
 

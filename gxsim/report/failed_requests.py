@@ -14,6 +14,7 @@ from gxsim.observe.request_failures import MANY, Failures
 from gxsim.observe.stopping_pods import NO_POD_AT_CALLER
 from gxsim.observe.traffic import FAILURES
 from gxsim.report.connections import refused_connections
+from gxsim.report.denied_calls import denial_clause, denial_sentences
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
 from gxsim.report.one_namespace import is_only_of_others
@@ -76,7 +77,7 @@ def _failures(answer: PathsAnswer, rows: Sequence[Row]) -> Iterator[str]:
         yield from _of_changes(answer, later, sent)
     if always:
         paths = listed(list(dict.fromkeys(row["path"] for row in always)), MOST)
-        yield f"{_how_many(always, sent)} from the start {_until(answer)}, at {paths}. Why: {_why(always)}."
+        yield f"{_how_many(always, sent)} from the start {_until(answer)}, at {paths}. Why: {_why(answer, always)}."
     if not rows:
         yield f"None of {sent:,} requests fails in {human_duration(answer.traffic.horizon_s)}."
 
@@ -91,6 +92,7 @@ def _speed(answer: PathsAnswer) -> list[str]:
 def _further_lines(answer: PathsAnswer, rows: Sequence[Row], speed: Sequence[str]) -> list[str]:
     """What to change, the sentences on *speed*, what is overloaded, and what the dependency graph adds."""
     lines = _changes(answer.tables["remedies"].rows(), sum(row["failed"] for row in rows))
+    lines += denial_sentences(answer.tables, {row["step"] for row in rows if row["cause"] in ("denied", "needs_unmet")})
     lines += [*_assumed_stop(answer, rows), *speed]
     clock_s = answer.case.scenario.clock_s
     lines += scaling_sentences(answer.tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, clock_s)}")
@@ -140,7 +142,7 @@ def _of_changes(answer: PathsAnswer, rows: Sequence[Row], sent: int) -> Iterator
     yield f"{_how_many(rows, sent)}, {when}{_after(answer)}."
     if lasts_s:
         yield f"In that time: {_affected(failures, by_route, failing)}."
-    yield f"Why: {_why(rows)}."
+    yield f"Why: {_why(answer, rows)}."
 
 
 def _until(answer: PathsAnswer) -> str:
@@ -215,7 +217,7 @@ def _shares(words: str, names: Sequence[str], failed: NDArray, sent: NDArray) ->
     return ", ".join([*parts[:MOST], *([f"a smaller part of {counted(rest, 'other')}"] if rest else [])])
 
 
-def _why(rows: Sequence[Row]) -> str:
+def _why(answer: PathsAnswer, rows: Sequence[Row]) -> str:
     """The causes of *rows*, the most frequent first, each with its Services and its number of requests."""
     steps = defaultdict[tuple[str, bool], Counter[str]](Counter)
     for row in rows:
@@ -225,18 +227,22 @@ def _why(rows: Sequence[Row]) -> str:
     named = [(key, own) for key, own in causes[:MOST] if own.total() >= LEAST_SHARE * total]
     certain = [cause for cause in causes if cause[0][1]]
     named += certain[:1] if not any(is_certain for (_, is_certain), _ in named) else []
-    parts = [_cause(cause, own, is_certain=is_certain) for (cause, is_certain), own in named]
+    parts = [_cause(answer, cause, own, is_certain=is_certain) for (cause, is_certain), own in named]
     rest = total - sum(own.total() for _, own in named)
     return "; ".join([*parts, *([f"other causes ({rest:,})"] if rest else [])])
 
 
-def _cause(cause: str, by_step: Counter[str], *, is_certain: bool) -> str:
+def _cause(answer: PathsAnswer, cause: str, by_step: Counter[str], *, is_certain: bool) -> str:
     names = [name for name, _ in by_step.most_common() if name]
     if cause == "full" and names and all(" > " in name for name in names):
         pools = [name.replace(" > ", " to ") for name in names]
         return f"calls get no connection in time from the pool of {listed(pools, 2)} ({by_step.total():,})"
     is_at_step = names and cause in AT_STEP
     text = AT_STEP[cause].format(listed(names, 2)) if is_at_step else ANYWHERE.get(cause) or FAILURES[cause]
+    if cause == "denied":
+        text = denial_clause(answer.tables, names) or text
+    elif cause == "needs_unmet" and (clause := denial_clause(answer.tables, names, of_needs=True)):
+        text += f": {clause}"
     doubt = ", if each call looks a name up" if cause == "no_lookup" else ", by inferred calls"
     return f"{text} ({by_step.total():,}{'' if is_certain else doubt})"
 

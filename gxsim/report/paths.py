@@ -19,6 +19,7 @@ from gxsim.observe.traffic import (
     is_endless,
 )
 from gxsim.report.connections import connections_grid
+from gxsim.report.denied_calls import denied_calls_grid
 from gxsim.report.grid import Cell, Grid, Heading, Tone, heading, row
 from gxsim.report.outside import requests_outside
 from gxsim.report.ranges import request_range_grids
@@ -89,6 +90,7 @@ def path_grids(
     return [
         *([connections_grid(tables["connections"])] if "connections" in tables else []),
         _with_rate(_users(tables["paths"]), populations),
+        *([denied_calls_grid(tables["denied_calls"])] if "denied_calls" in tables else []),
         _latency(tables["paths"]),
         _paths(tables["paths"]),
         _waterfall(tables["waterfall"], has_network=has_network),

@@ -414,12 +414,16 @@ def _request_sentences(tables: Tables, start_s: float) -> tuple[list[str], list[
     """What there is to say about the load of requests, and about their callers."""
     if "paths" not in tables:
         return [], []
-    from gxsim.report.extra_load import cold_caches, multiplied_calls  # start-up time: most runs follow no request
+    from gxsim.report.denied_calls import denial_sentences  # start-up time: most runs follow no request
+    from gxsim.report.extra_load import cold_caches, multiplied_calls
     from gxsim.report.saturation import capacity_sentences
     from gxsim.report.stopping_pods import caller_sentences
 
     warnings = capacity_sentences(tables, only_warnings=True, clock_s=start_s)
-    return [*cold_caches(tables), *multiplied_calls(tables), *warnings], caller_sentences(tables)
+    return [*cold_caches(tables), *multiplied_calls(tables), *warnings], [
+        *denial_sentences(tables),
+        *caller_sentences(tables),
+    ]
 
 
 def _without_rollouts(result: Result) -> tuple[Counter[str], Tables]:

@@ -3,9 +3,9 @@
 This is the bottleneck law of operational analysis (Denning and Buzen, 1978), with each pod as a device of its own.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from functools import cache
+from functools import cache, partial
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gxsim.kernels.upstream import IP_HASH
 from gxsim.traffic.dns import first_entries
 from gxsim.traffic.endpoints import Endpoints
+from gxsim.traffic.hops import Ends, outside
 from gxsim.traffic.routes import USER, Plan, Route, Stop, found_from, is_external
 from gxsim.traffic.spread import Spread, spreads_of
 
@@ -214,7 +215,7 @@ def _worst_losses(start: _Situation, servers: list[NDArray], work_s: list[NDArra
     work_by_route = [_work_s(start, number) for number in range(len(plan.routes))]
     concerned: dict[int, list[int]] = {}
     for number in range(len(plan.routes)):
-        for node in _CallTree(start, number).nodes().tolist():
+        for node in CallTree(start, number).nodes().tolist():
             concerned.setdefault(node, []).append(number)
     hosts = {node for stop in plan.stops for node in stop.endpoints.replicas.node[_listed(stop)].tolist()}
     whole = _saturation_rates(servers, work_s)
@@ -271,7 +272,7 @@ def _demand(situation: _Situation) -> tuple[list[NDArray], list[NDArray]]:
 
 def _work_s(situation: _Situation, route: int) -> list[NDArray]:
     """By step of *route*, (replicas,) seconds for which servers are taken, per request sent on any route."""
-    return [situation.shares[route] * each_s for _, each_s in _CallTree(situation, route).demand()]
+    return [situation.shares[route] * each_s for _, each_s in CallTree(situation, route).demand()]
 
 
 def demand_by_route(plan: Plan, measured: Measured, time_s: float) -> Iterator[tuple[int, int, NDArray, NDArray]]:
@@ -281,11 +282,17 @@ def demand_by_route(plan: Plan, measured: Measured, time_s: float) -> Iterator[t
 
 def _demand_by_route(situation: _Situation) -> Iterator[tuple[int, int, NDArray, NDArray]]:
     for number, route in enumerate(situation.plan.routes):
-        for stop, (visits, work_s) in zip(route.stops, _CallTree(situation, number).demand(), strict=True):
+        for stop, (visits, work_s) in zip(route.stops, CallTree(situation, number).demand(), strict=True):
             yield number, stop, visits, work_s
 
 
-class _CallTree:
+def call_trees(plan: Plan, time_s: float) -> Callable[[int], "CallTree"]:
+    """For the number of a route its mean course at *time_s*, by the model alone."""
+    rates = np.array([population.rate for population in plan.model.populations])
+    return partial(CallTree, _situation(plan, Measured(rates=rates), time_s))
+
+
+class CallTree:
     """The mean course of a request on one route, by step and replica.
 
     ``busy_s[step]`` (replicas,) is the time from the beginning of a visit to its answer, and ``goes_on[step]`` the
@@ -321,14 +328,19 @@ class _CallTree:
 
     def visits(self) -> list[NDArray]:
         """By step, (replicas,) visits per request on this route."""
-        rates = self.situation.measured.rates
-        senders = rates / rates.sum() if rates.any() else np.full(len(rates), 1 / len(rates))
-        by_node = np.ones(1) if self._is_alike_everywhere(0) else senders @ self._arrivals()
-        nodes = np.flatnonzero(by_node)
-        visits = [by_node[nodes] @ self._shares(0, nodes)]
+        nodes, shares = self.entry_nodes()
+        visits = [shares @ self._passing(0, (nodes, outside(nodes)))]
         for stop, calls in zip(self.stops[1:], self.calls[1:], strict=True):
             visits.append(sum((visits[caller] @ made for caller, made in calls), np.zeros(len(stop.capacities))))
         return visits
+
+    def entry_nodes(self) -> tuple[NDArray, NDArray]:
+        """The nodes at which users arrive, and the share of each; where it makes no difference, one stands for all."""
+        rates = self.situation.measured.rates
+        senders = rates / rates.sum() if rates.any() else np.full(len(rates), 1 / len(rates))
+        is_alike = self._is_alike_everywhere(0) and 0 not in self.route.denials
+        by_node = np.ones(1) if is_alike else senders @ self._arrivals()
+        return np.flatnonzero(by_node), by_node[by_node > 0]
 
     def _arrivals(self) -> NDArray:
         """(populations, nodes) which share of its requests each sends to each node; without an edge, evenly."""
@@ -375,7 +387,7 @@ class _CallTree:
         if stop.within and caller == self.route.callers[step]:
             made = np.diag(asking)
         else:
-            made = asking[:, None] * self._shares(step, nodes)
+            made = asking[:, None] * self._passing(step, (nodes, self.stops[caller].endpoints.replicas.pod))
             answer_s = answer_s + 2 * self.plan.node_s[np.ix_(nodes, stop.endpoints.replicas.node)]
         self.calls[step].append((caller, made))
         going_on, spent_s = made @ self.goes_on[step], (made * answer_s).sum(axis=1)
@@ -384,7 +396,15 @@ class _CallTree:
             return going_on + missed, spent_s + further_s
         return going_on, spent_s
 
-    def _shares(self, step: int, nodes: NDArray) -> NDArray:
+    def _passing(self, step: int, callers: Ends) -> NDArray:
+        """As ``shares``, without the calls that network policies refuse."""
+        shares, denials = self.shares(step, callers[0]), self.route.denials.get(step)
+        if denials is None:
+            return shares
+        calls, lookups = denials.at(callers, self.situation.time_s)
+        return shares * ~(calls | lookups[:, None])
+
+    def shares(self, step: int, nodes: NDArray) -> NDArray:
         """(callers, replicas) which share of its calls a caller on each of *nodes* sends to each replica of *step*."""
         if self._is_alike_everywhere(step):
             return np.tile(self._shares_from(step, 0), (len(nodes), 1))

@@ -4,6 +4,7 @@ A replica is one life of a pod (or of an edge's host): from when it begins to an
 it ends is lost with it, and the next life begins empty.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -24,6 +25,7 @@ from gxsim.traffic.partitions import Side, away, cut_off, node_changes_s, sides
 # Instead of a replica: the pod is gone from a node that lives; packets go nowhere; there is no endpoint; the pod hangs.
 REFUSED, SILENT, EMPTY, HANGING = -1, -2, -3, -4
 STALE = -5  # on a kept connection: packets go nowhere, and the caller waits for an answer, not for a connection
+FILTERED = -6  # a network policy drops the packets of this caller
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -131,6 +133,17 @@ def service_endpoints(
 
     inner, outer = (policy_of(service, external=external) if by_kube_proxy else ANYWHERE for external in (False, True))
     return replace(routed(inner), outside=None if outer == inner else routed(outer))
+
+
+def lives_of_pods(timeline: Timeline, pods: Sequence[int]) -> Replicas:
+    """The times in which each of *pods* runs, whether or not it is behind a Service."""
+    rows = np.array(pods, np.int64)
+    epochs = _epochs(timeline, rows)
+    running, node = (
+        np.array([timeline.at(name, t)[rows] for t in epochs.tolist()]) for name in ("pod_running", "pod_node")
+    )
+    names = tuple(timeline.pod_names[pod] for pod in pods)
+    return _replicas(epochs, (running > 0) & (node >= 0), node, rows, np.full(node.shape, REFUSED), names)[0]
 
 
 def stopped_templates(state: ClusterState, replicas: Replicas) -> tuple[PodTemplate, ...]:

@@ -7,6 +7,7 @@ gives the same queues. Where something on the way changes what came before it, `
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,7 +17,7 @@ from gxsim.kernels.keyed import salt_of, uniforms
 from gxsim.rng import Streams
 from gxsim.traffic.arrivals import Source
 from gxsim.traffic.batches import Batch, Join
-from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT, STALE
+from gxsim.traffic.endpoints import EMPTY, FILTERED, HANGING, REFUSED, SILENT, STALE
 from gxsim.traffic.entry import Entry
 from gxsim.traffic.hops import Ends, Hops, outside
 from gxsim.traffic.read_only import refused
@@ -26,6 +27,7 @@ from gxsim.traffic.tally import (
     ANSWERED,
     DEAD_NODE,
     DEAD_POD,
+    DENIED,
     EDGE_DOWN,
     HANGING_POD,
     LOST,
@@ -42,7 +44,14 @@ from gxsim.traffic.tally import (
 from gxsim.traffic.visits import serve
 from gxsim.traffic.ways import Ways
 
-OUTCOMES = {REFUSED: DEAD_POD, SILENT: DEAD_NODE, STALE: DEAD_NODE, EMPTY: NO_ENDPOINT, HANGING: HANGING_POD}
+OUTCOMES = {
+    REFUSED: DEAD_POD,
+    SILENT: DEAD_NODE,
+    STALE: DEAD_NODE,
+    EMPTY: NO_ENDPOINT,
+    HANGING: HANGING_POD,
+    FILTERED: DENIED,
+}
 
 
 class Flow:
@@ -126,13 +135,8 @@ class Flow:
             if down.any():
                 self.fail(batch, EDGE_DOWN, down, batch.at_s)
                 batch = batch.where(~down)
-        unresolved = self._unresolved(batch)
-        if unresolved is not None and unresolved.any():
-            self.fail(batch, NO_LOOKUP, unresolved, batch.at_s)
-            batch = batch.where(~unresolved)
-        caller = (batch.entry, outside(batch.entry))
-        if step > 0:
-            caller = self.ways.ends(route, route.callers[step], batch.trail)
+        batch = self._resolved(batch)
+        caller = self._caller(batch)
         replica, at_s = self._connect(stage, route, caller, batch)
         there = replica >= 0
         if not there.all():
@@ -153,6 +157,26 @@ class Flow:
         if len(replica):
             stage.now.inbox.append(replace(batch, at_s=at_s, replica=replica))
 
+    def _caller(self, batch: Batch) -> Ends:
+        """(requests,) node and pod that call ``batch.step``."""
+        route = self.plan.routes[batch.route]
+        if batch.step == 0:
+            return batch.entry, outside(batch.entry)
+        return self.ways.ends(route, route.callers[batch.step], batch.trail)
+
+    def _resolved(self, batch: Batch) -> Batch:
+        """The requests whose caller has the address of ``batch.step``; the others fail."""
+        route = self.plan.routes[batch.route]
+        if (denials := route.denials.get(batch.step)) and denials.lookups.any():
+            dropped = denials.of_lookups(self._caller(batch), batch.at_s)
+            self.fail(batch, DENIED, dropped, batch.at_s + route.lookup_timeout_s)
+            batch = batch.where(~dropped)
+        unresolved = self._unresolved(batch)
+        if unresolved is None or not unresolved.any():
+            return batch
+        self.fail(batch, NO_LOOKUP, unresolved, batch.at_s)
+        return batch.where(~unresolved)
+
     def _unresolved(self, batch: Batch) -> NDArray | None:
         """(requests,) whose caller has to look ``batch.step`` up and cannot; None where that never happens."""
         route, step = self.plan.routes[batch.route], batch.step
@@ -167,9 +191,10 @@ class Flow:
 
         A caller that finds a dead endpoint waits for its time-out, or is refused at once, and may try again.
         """
-        external = is_external(self.plan, route, batch.step)
-        at_s, replica = batch.at_s, self._reached(stage, caller, batch.at_s, batch.ident, 0, external)
-        waits_s = {SILENT: route.path.connect_timeout_s} | dict.fromkeys((HANGING, STALE), route.path.answer_timeout_s)
+        reached = partial(self._reached, route, batch.step)
+        at_s, replica = batch.at_s, reached(caller, batch.at_s, batch.ident, 0)
+        waits_s = dict.fromkeys((SILENT, FILTERED), route.path.connect_timeout_s)
+        waits_s |= dict.fromkeys((HANGING, STALE), route.path.answer_timeout_s)
         attempts = 0 if stage.stop.edge is not None else route.path.retries
         for number in range(attempts + 1):
             failed = np.flatnonzero(replica < 0)
@@ -181,16 +206,17 @@ class Flow:
                 at_s[failed] += np.where(replica[failed] == why, wait_s, 0.0)
             if number < attempts:
                 ends = (caller[0][failed], caller[1][failed])
-                replica[failed] = self._reached(stage, ends, at_s[failed], batch.ident[failed], number + 1, external)
+                replica[failed] = reached(ends, at_s[failed], batch.ident[failed], number + 1)
         return replica, at_s
 
-    def _reached(
-        self, stage: Stage, caller: Ends, at_s: NDArray, ident: NDArray, attempt: int, external: bool
-    ) -> NDArray:
+    def _reached(self, route: Route, step: int, caller: Ends, at_s: NDArray, ident: NDArray, attempt: int) -> NDArray:
         """What callers find at *at_s*, and whether the network lets them through to it."""
+        stage, external = self.stages[route.stops[step]], is_external(self.plan, route, step)
         replica = found_by(stage, caller[0], at_s, ident, attempt, external=external)
         if self.ways.hops and stage.stop.edge is None:
             replica[self.ways.severed(stage, caller, replica, at_s)] = SILENT
+        if denials := route.denials.get(step):
+            replica[denials.of_calls(caller, replica, at_s)] = FILTERED
         return replica
 
     def leave(self, batch: Batch, departures: NDArray, gone: dict[int, NDArray]) -> None:

@@ -10,22 +10,29 @@ from gxsim.dependencies.health import Health
 from gxsim.dependencies.kept_connections import unconnected
 from gxsim.dependencies.states import FAILS, WORKS, Steps
 from gxsim.kernels.uptime import Windows, both, either, windows_of, within
+from gxsim.traffic.denials import Denial
 from gxsim.traffic.endpoints import Replicas, service_endpoints
 from gxsim.traffic.needs_across_cuts import NeedsAcrossCuts
 from gxsim.traffic.read_only import changes_s
 
 
-def needs_met_of(health: Health, replicas: Replicas) -> Mapping[int, Windows]:
-    """When the pod of each replica has what it needs to answer, for those that lack it at some time."""
+def needs_met_of(health: Health, replicas: Replicas) -> tuple[Mapping[int, Windows], tuple[Denial, ...]]:
+    """When the pod of each replica has what it needs to answer, for those that lack it at some time.
+
+    Beside that, the calls for these needs that network policies refuse.
+    """
     pods, of_pods = replicas.pod.tolist(), health.own.pod_workloads
     workloads = dict.fromkeys(of_pods[pod] for pod in pods)
-    if any(cut.is_partial for cut in health.timeline.degradations):
+    denials = list[Denial]()
+    if health.refusals or any(cut.is_partial for cut in health.timeline.degradations):
         across = {workload: NeedsAcrossCuts(health, workload) for workload in workloads}
         met = [across[of_pods[pod]].windows(pod) for pod in pods]
+        denials = [denial for needs in across.values() for denial in needs.denied]
     else:
         of_workloads = {workload: health.needs_met(workload) for workload in workloads}
         met = [of_workloads[of_pods[pod]] for pod in pods]
-    return {replica: windows for replica, windows in enumerate(met) if not _always(windows)}
+    lacking = {replica: windows for replica, windows in enumerate(met) if not _always(windows)}
+    return lacking, tuple(denials if lacking else ())
 
 
 def lookups_of(health: Health) -> Mapping[int, Windows]:

@@ -1,7 +1,9 @@
-"""Whether each pod has what it needs while links are cut: it has what it reaches itself, on whichever side it is.
+"""Whether each pod has what it needs while links are cut, or policies refuse calls: it has what it reaches itself.
 
 The graph sees a partition from the side of the control plane, and workloads as a whole. Requests come to single pods.
 """
+
+from collections.abc import Iterator
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,14 +17,15 @@ from gxsim.kernels.quorum import majority
 from gxsim.kernels.uptime import Windows, windows_of
 from gxsim.model.needs import ANSWER, DEGRADES
 from gxsim.state.degradation import OUTSIDE, change_times
-from gxsim.traffic.endpoints import service_endpoints
+from gxsim.traffic.denials import Denial, Denials, Hop, denials_of
+from gxsim.traffic.endpoints import lives_of_pods, service_endpoints
 from gxsim.traffic.partitions import away, node_changes_s
 
 Mask = NDArray[np.bool_]  # (times,)
 
 
 class NeedsAcrossCuts:
-    """When the pods of *workload* have what they need to answer, in a run with partitions between some and others."""
+    """When the pods of *workload* have what they need to answer, in a run with partial partitions or policies."""
 
     def __init__(self, health: Health, workload: Vertex):
         self.health, self.own, self.timeline = health, health.own, health.timeline
@@ -30,9 +33,12 @@ class NeedsAcrossCuts:
         self.needs = _certain_needs(health, workload)
         services = (vertex for vertex in self.needs if vertex.kind == SERVICE and self.own.pods(vertex))
         self.endpoints = {s: service_endpoints(self.timeline, self.own.services[s.key]) for s in services}
+        self.denials = dict(self._denials()) if health.refusals else {}
         self.times_s = self._changes_s()
         self.away = away(self.timeline, self.times_s)
-        self.is_cut = np.any([cut.lasts(self.times_s) for cut in self.cuts], axis=0)
+        lasting = [cut.lasts(self.times_s) for cut in self.cuts]
+        lasting += [one.calls[one.epochs(self.times_s)].any(axis=(1, 2)) for one in self.denials.values()]
+        self.is_cut = np.any(lasting, axis=0)
         self.met = {pod: np.ones(len(self.times_s), bool) for vertex in self.needs for pod in self.own.pods(vertex)}
         while self._narrow():  # from all met downwards: a cycle of needs does not fail by itself
             pass
@@ -41,9 +47,30 @@ class NeedsAcrossCuts:
         """When *pod* has what it needs."""
         return windows_of(self.times_s, self.met[pod])
 
+    @property
+    def denied(self) -> list[Denial]:
+        """The calls for these needs that policies refuse."""
+        return [one for denials in self.denials.values() for one in denials.listed if not one.verdict.allowed]
+
+    def _denials(self) -> Iterator[tuple[tuple[Vertex, Vertex], Denials]]:
+        """What policies refuse, by the workload that calls and the Service that it needs."""
+        for workload in (vertex for vertex in self.needs if vertex in self.health.graph.workloads):
+            needs = (need for group in self.needs[workload] for need in group if need.is_certain)
+            called = dict.fromkeys(self.health.graph.called(need)[0] for need in needs if need.target.kind == SERVICE)
+            for service in (vertex for vertex in called if vertex in self.endpoints):
+                hop = Hop(
+                    caller=workload.key,
+                    callers=(lives_of_pods(self.timeline, self.own.pods(workload)),),
+                    service=self.own.services[service.key],
+                    replicas=self.endpoints[service].replicas,
+                )
+                if denials := denials_of(self.health, hop):
+                    yield (workload, service), denials
+
     def _changes_s(self) -> NDArray:
         states = self.health.unplayed
         times_s = [node_changes_s(self.timeline), change_times(self.cuts)]
+        times_s += [denials.times_s for denials in self.denials.values()]
         times_s += [endpoints.times_s for endpoints in self.endpoints.values()]
         times_s += [states.by_needs(vertex).times_s for vertex in self.needs]
         times_s += [states.of_target(d).times_s for groups in self.needs.values() for group in groups for d in group]
@@ -89,13 +116,21 @@ class NeedsAcrossCuts:
         view = self.endpoints[dependency.target].seen_from(int(self.own.state.pod_node[pod]))
         targets = view.target[np.searchsorted(view.times_s, self.times_s, side="right") - 1]
         named = [other for other in view.replicas.pod.tolist() if self.own.state.pod_names[other] in dependency.pods]
-        has = np.zeros(len(self.times_s), bool)
+        has, denied = np.zeros(len(self.times_s), bool), self._denied(pod, dependency.target)
         for replica, (other, node) in enumerate(
             zip(view.replicas.pod.tolist(), view.replicas.node.tolist(), strict=True)
         ):
             if other in named or not named:
-                has |= (targets == replica).any(axis=1) & self._reaches(pod, node, other) & self.met[other]
+                reaches = self._reaches(pod, node, other) & ~denied[:, replica]
+                has |= (targets == replica).any(axis=1) & reaches & self.met[other]
         return has
+
+    def _denied(self, pod: int, service: Vertex) -> Mask:
+        """(times, replicas) when policies keep *pod* from each replica of *service*."""
+        denials = self.denials.get((self.own.pod_workloads[pod], service))
+        if denials is None or pod not in denials.callers.pod:
+            return np.zeros((len(self.times_s), len(self.endpoints[service].replicas.pod)), bool)
+        return denials.calls[denials.epochs(self.times_s), np.argmax(denials.callers.pod == pod)]
 
     def _has_majority(self, pod: int, group: Vertex) -> Mask:
         """When *pod* reaches a majority of the members of *group* that run."""

@@ -55,7 +55,8 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     ``degraded`` is when everyone answers and a fault slows some link, processor or disk down; ``undetected`` when some
     step of a path has dead pods that are still listed, or to which connections are kept; ``outage`` when one has fewer
     that answer than at the start, refuses writes because its disk is full or lacks what it needs, when name lookups
-    fail, or when a node that DNS answers is down or drops requests; ``after`` when all is well again.
+    fail, when a network policy refuses more calls than at another time, or when a node that DNS answers is down or
+    drops requests; ``after`` when all is well again.
     """
     slow_s = change_times(plan.degradations)
     answers_s = (stop.endpoints.times_s for stop in plan.stops)
@@ -65,7 +66,9 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     checks_s = (spread.times_s for spread in spreads)
     turnover = _turnover(plan)
     stale = [window for number in range(len(plan.stops)) for window in stale_windows(plan, number)]
-    others_s = (*map(np.ravel, stale), *checks_s, *map(changes_s, lookups), *answers_s, *errors_s)
+    denials = [one for route in plan.routes for one in route.denials.values()]
+    denials_s = (one.times_s for one in denials)
+    others_s = (*map(np.ravel, stale), *denials_s, *checks_s, *map(changes_s, lookups), *answers_s, *errors_s)
     grid = np.unique(np.concatenate([[0.0], plan.down_s, slow_s, turnover.ravel(), *others_s]))
     grid = grid[(grid >= 0) & (grid < horizon_s)]
     undetected, missing = np.zeros(len(grid), bool), np.zeros(len(grid), bool)
@@ -98,6 +101,9 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     for windows in (windows for by_caller in lookups for windows in by_caller.values()):
         stoppers.append(_since_start(~within(grid, windows)))
         missing |= stoppers[-1]
+    policies = [one.epochs(grid) for one in denials]
+    for one in denials:
+        missing |= one.is_worse(grid)
     slow = np.zeros(len(grid), bool)
     for degradation in plan.degradations:
         slow |= degradation.lasts(grid)
@@ -105,7 +111,7 @@ def slots(plan: Plan, horizon_s: float) -> Slots:
     phase = np.select([undetected, missing, slow], [UNDETECTED, OUTAGE, DEGRADED], BEFORE)
     phase[~trouble & (np.cumsum(trouble) > 0)] = AFTER
     calm_turnover = within(grid, turnover) & ~trouble
-    rows = np.vstack([phase, calm_turnover, *(trouble & stopper for stopper in stoppers)])
+    rows = np.vstack([phase, calm_turnover, *policies, *(trouble & stopper for stopper in stoppers)])
     changes = np.flatnonzero(np.diff(rows, prepend=-1).any(axis=0))
     return _cut(np.append(grid[changes], horizon_s), phase[changes])
 

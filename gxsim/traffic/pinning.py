@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import pairwise
 
 import numpy as np
 from numpy.typing import NDArray
@@ -10,6 +11,7 @@ from numpy.typing import NDArray
 from gxsim.kernels.balancing import chain_pick
 from gxsim.kernels.intervals import runs
 from gxsim.rng import Streams
+from gxsim.traffic.denials import Denials, denied_by_node
 from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT, STALE, Endpoints, Replicas
 from gxsim.traffic.routes import USER, Plan, Route, is_external
 
@@ -44,6 +46,7 @@ class Keeping:
     in_turn: bool
     affinity: bool
     callers: tuple[Replicas, ...]
+    denials: tuple[Denials, ...] = ()  # of those calls that network policies refuse
 
 
 def pinned_at(plan: Plan, number: int, streams: Streams) -> dict[bool, Pinned]:
@@ -84,6 +87,7 @@ def keeping_of(plan: Plan, number: int) -> Keeping | None:
         in_turn=station.balancing == "roundRobin",
         affinity=stop.service.session_affinity == "ClientIP",
         callers=() if from_users else tuple(_callers(plan, route, step) for route, step in calls),
+        denials=tuple(route.denials[step] for route, step in calls if step in route.denials),
     )
 
 
@@ -131,7 +135,8 @@ def pinned_connections(endpoints: Endpoints, nodes: int, keeping: Keeping, rng: 
 
     A pod that ends or gets SIGTERM closes its connections, and callers open new ones at once. A pod that hangs or is
     out of reach closes none: they stay until the timeout, endpoint or not, and the new ones may lead to it again. A
-    pod that answers again by then keeps its connections. Pods that come later get none of the old ones.
+    pod that answers again by then keeps its connections. Pods that come later get none of the old ones. One that a
+    network policy keeps from a caller loses the connections of its node in the same way.
     """
     shape = (nodes, keeping.connections)
     views = [(side.nodes, view) for side, view in endpoints.views] or [(np.arange(nodes), endpoints)]
@@ -139,13 +144,20 @@ def pinned_connections(endpoints: Endpoints, nodes: int, keeping: Keeping, rng: 
     turns = rng.integers(1 << 30, size=(nodes, 1)) if keeping.in_turn else None
     owner, closes_s, is_opening = np.full(shape, NO_POD), np.full(shape, np.inf), np.zeros(shape, bool)
     times_s, rows = list[float](), list[NDArray]()
-    epochs_s = [*endpoints.times_s.tolist(), math.inf]
-    for epoch, time_s in enumerate(epochs_s[:-1]):
+    changes_s = np.unique(np.concatenate([endpoints.times_s, *(one.times_s for one in keeping.denials)]))
+    for time_s, end_s in pairwise([*changes_s.tolist(), math.inf]):
+        epoch = int(np.searchsorted(endpoints.times_s, time_s, side="right")) - 1
         behind, is_listed = np.full((nodes, endpoints.behind.shape[1] + 1), REFUSED), np.zeros(shape, bool)
         has_choice, reopenings = np.zeros((nodes, 1), bool), 0
         for own, view in views:
             behind[own, :-1], has_choice[own] = view.behind[epoch], (view.target[epoch] >= 0).any()
-        while time_s < epochs_s[epoch + 1]:
+        replica = behind.copy()
+        if keeping.denials:
+            denied = denied_by_node(keeping.denials, time_s)
+            behind[(replica >= 0) & np.take_along_axis(denied, replica.clip(min=0), axis=1)] = SILENT
+            for own, view in views:
+                has_choice[own, 0] = ~denied[own][:, view.target[epoch][view.target[epoch] >= 0]].all(axis=1)
+        while time_s < end_s:
             found, called_s = np.take_along_axis(behind, owner, axis=1), _called_from_s(keeping, nodes, time_s)
             is_dead = _is_dead(found)
             closes_s = np.where(is_dead, np.where(closes_s < np.inf, closes_s, time_s + keeping.answer_s), np.inf)
@@ -170,6 +182,9 @@ def pinned_connections(endpoints: Endpoints, nodes: int, keeping: Keeping, rng: 
             is_none = (found == REFUSED) | (is_new & is_dead & (~has_choice | (reopenings >= MOST_REOPENINGS)))
             owner[is_none], closes_s[is_none] = NO_POD, np.inf
             found = np.where(is_none, EMPTY, np.where((found == SILENT) & ~is_opening, STALE, found))
+            if keeping.denials:  # the call finds the pod, and what its own policies say
+                running = np.take_along_axis(replica, owner, axis=1)
+                found = np.where(running >= 0, running, found)
             if not rows or (found != rows[-1]).any():
                 times_s.append(time_s)
                 rows.append(found)

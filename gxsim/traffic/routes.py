@@ -3,6 +3,7 @@
 import dataclasses
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,6 +25,7 @@ from gxsim.state.degradation import Degradation
 from gxsim.timeline import Timeline
 from gxsim.traffic.call_order import calls_of
 from gxsim.traffic.delays import node_delays, user_delays
+from gxsim.traffic.denials import EACH_CALL, EACH_CONNECTION, Denial, Denials, Hop, denials_of
 from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints, stopped_templates
 from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of
 from gxsim.traffic.partitions import away, node_changes_s
@@ -32,6 +34,7 @@ from gxsim.traffic.processors import Cores, replica_cores
 from gxsim.traffic.read_only import room_of
 
 MOST_PINNED = 256  # chosen: connections of a node whose pods are kept track of; more would spread a little more evenly
+RESOLVER_TIMEOUT_S = 10.0  # two attempts of 5 s: resolv.conf(5)
 NOWHERE = -1  # column of a node that does not host the edge
 # LabelNodeExcludeBalancers in k8s.io/api core/v1; kubeadm puts it on the nodes of the control plane.
 NOT_BALANCED = "node.kubernetes.io/exclude-from-external-load-balancers"
@@ -58,6 +61,7 @@ class Stop:
     cores: tuple[Cores, ...] | None
     room: Mapping[int, Windows]
     needs_met: Mapping[int, Windows] = field(default_factory=dict)
+    denied_needs: tuple[Denial, ...] = ()  # the calls for those needs that network policies refuse
     within: bool = False
     service: Service | None = None
     delay_s: float = 0.0
@@ -142,7 +146,8 @@ class Route:
     """A path as positions: ``stops[i]`` of its i-th step, and the step that calls it (``USER`` for the first).
 
     ``steps`` are their names, pools of connections among them; ``groups`` are by their first step. Each call of
-    the steps in ``lookups`` begins with a name lookup.
+    the steps in ``lookups`` begins with a name lookup. ``denials`` are by step, of those whose calls or lookups network
+    policies refuse at some time.
     """
 
     path: Path
@@ -152,6 +157,12 @@ class Route:
     groups: Mapping[int, Group]
     lookups: frozenset[int]
     seeing_clients: frozenset[int] = frozenset()  # steps whose rate limit tells users apart by their own addresses
+    denials: Mapping[int, Denials] = field(default_factory=dict)
+
+    @property
+    def lookup_timeout_s(self) -> float:
+        """How long a caller waits for a name server that does not answer."""
+        return min(RESOLVER_TIMEOUT_S, self.path.connect_timeout_s)
 
     def back_to(self, step: int, caller: int) -> list[int]:
         """Steps whose answers pass on the way from *step* back to *caller*: *step* first, *caller* left out."""
@@ -193,11 +204,21 @@ class Plan:
         return [self.stops[number] for number in sorted({number for route in self.routes for number in route.stops})]
 
     @property
+    def changes_s(self) -> NDArray:
+        """When endpoints change, or what network policies refuse."""
+        times_s = [stop.endpoints.times_s for stop in self.stops]
+        times_s += [denials.times_s for route in self.routes for denials in route.denials.values()]
+        return np.unique(np.concatenate(times_s))
+
+    @property
     def feeds_back(self) -> bool:
         """Whether what happens at a step, or to a user, changes what happened before it on the way."""
         stations = (stop.station for stop in self.stops)
         at_stops = any(one.holds or one.upstream or one.retries or one.rate_limit for one in stations)
         at_stops = at_stops or any(route.path.rate_limits for route in self.routes)
+        at_stops = at_stops or any(
+            _stands_in(route, step, self.stops) for route in self.routes for step in route.denials
+        )
         at_users = any(population.retries or population.users for population in self.model.populations)
         return self.order is None or at_stops or at_users or any(stop.starts_empty.any() for stop in self.stops)
 
@@ -206,6 +227,11 @@ class Plan:
         if not self.down.any():
             return np.zeros(len(node), bool)
         return self.down[np.searchsorted(self.down_s, at_s, side="right") - 1, node]
+
+
+def _stands_in(route: Route, step: int, stops: Sequence[Stop]) -> bool:
+    """Whether the caller of *step* may be passed over, so that the pod before that makes the call."""
+    return step > 0 and stops[route.stops[route.callers[step]]].station.passed_over
 
 
 def is_external(plan: Plan, route: Route, step: int) -> bool:
@@ -236,6 +262,7 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
     index = {name: number for number, name in enumerate(known)}
     stops = tuple(known.values())
     routes = tuple(_route(health, path, way, index) for path, way in zip(paths, ways, strict=True))
+    routes = _with_denials(health, routes, stops) if health.refusals else routes
     down_s = node_changes_s(timeline)
     kept = {
         (number, step): (stops[route.stops[route.callers[step]]].endpoints.replicas, name)
@@ -292,6 +319,7 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         station = dataclasses.replace(station, connections=1)  # all that comes from one address goes to one pod
     station = _with_connections(station, endpoints)
     room = room_of(timeline, endpoints.replicas) if written else {}
+    needs_met, denied_needs = needs_met_of(health, endpoints.replicas)
     cores = None
     if station.cpu_bound:
         cores = replica_cores(
@@ -305,7 +333,8 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
         column=column,
         cores=cores,
         room=room,
-        needs_met=needs_met_of(health, endpoints.replicas),
+        needs_met=needs_met,
+        denied_needs=denied_needs,
         service=service,
         delay_s=delay_s,
         stopped=stopped_templates(state, endpoints.replicas),
@@ -369,7 +398,9 @@ def _pool(name: str, caller: Stop, called: Station) -> Stop:
         pool_timeout_s=called.pool_timeout_s,
         source="pool",
     )
-    return dataclasses.replace(caller, name=name, station=connections, cores=None, needs_met={}, within=True)
+    return dataclasses.replace(
+        caller, name=name, station=connections, cores=None, needs_met={}, denied_needs=(), within=True
+    )
 
 
 def _bounded_pools(model: Model, timeline: Timeline, known: Mapping[str, Stop]) -> dict[str, Stop]:
@@ -397,6 +428,40 @@ def _route(health: Health, path: Path, way: Sequence[Call], index: Mapping[str, 
             number for number, step in enumerate(steps) if step in path.steps and looks_up(model, path, step)
         ),
         seeing_clients=frozenset(number for number, call in enumerate(way) if _sees_clients(health, path, call)),
+    )
+
+
+def _with_denials(health: Health, routes: Sequence[Route], stops: Sequence[Stop]) -> tuple[Route, ...]:
+    """*routes* with what network policies refuse of their calls; a hop that several have is judged once."""
+
+    @cache
+    def of_hop(number: int, callers: tuple[int, ...], lookups: str) -> Denials | None:
+        stop, calling = stops[number], [stops[one] for one in callers]
+        if stop.within or stop.service is None:
+            return None
+        hop = Hop(
+            caller=calling[0].name.partition(" > ")[0] if calling else "",
+            callers=tuple(one.endpoints.replicas for one in calling),
+            service=stop.service,
+            replicas=stop.endpoints.replicas,
+            lookups=lookups,
+        )
+        return denials_of(health, hop)
+
+    def of_step(route: Route, step: int) -> Denials | None:
+        callers = [step]
+        while callers[-1] > 0 and (len(callers) == 1 or _stands_in(route, callers[-2], stops)):
+            callers.append(route.callers[callers[-1]])
+        if (name := route.steps[step]) in route.path.indirect:
+            return None
+        is_kept = name in route.path.steps and keeps_connections(health.model, route.path, name)
+        is_kept = is_kept and stops[route.stops[step]].station.upstream is None
+        lookups = EACH_CALL if step in route.lookups else EACH_CONNECTION if is_kept else ""
+        return of_hop(route.stops[step], tuple(route.stops[one] for one in callers[1:]), lookups)
+
+    return tuple(
+        dataclasses.replace(route, denials={n: own for n in range(len(route.stops)) if (own := of_step(route, n))})
+        for route in routes
     )
 
 

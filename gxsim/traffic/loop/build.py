@@ -18,12 +18,14 @@ from gxsim.rng import Streams
 from gxsim.state.degradation import LINK_ACTIONS, OUTSIDE, Degradation, Ends
 from gxsim.traffic import routes as planned
 from gxsim.traffic.arrivals import Source
+from gxsim.traffic.denials import Denials
 from gxsim.traffic.endpoints import Endpoints
 from gxsim.traffic.loop import structs
 from gxsim.traffic.loop.structs import (
     Agenda,
     Change,
     Event,
+    Filter,
     Limit,
     Link,
     Population,
@@ -47,6 +49,7 @@ from gxsim.traffic.tally import (
     CAUSES,
     DEAD_NODE,
     DEAD_POD,
+    DENIED,
     FULL,
     HANGING_POD,
     LOST,
@@ -65,7 +68,7 @@ NOT_PINNED = Pinned(times_s=NO_FLOATS, found=np.empty((0, 0, 0), np.int64))
 # What the words of proxy_next_upstream mean; limit_req and a full pod answer with 503.
 NEXT_ON = {
     nginx.ERROR: (DEAD_POD, LOST),
-    nginx.TIMEOUT: (DEAD_NODE, HANGING_POD, TIMED_OUT),
+    nginx.TIMEOUT: (DEAD_NODE, DENIED, HANGING_POD, TIMED_OUT),
     nginx.HTTP_500: (READ_ONLY, NEEDS_UNMET),
     nginx.HTTP_503: (FULL, RATE_LIMITED),
 }
@@ -316,6 +319,7 @@ def _route(plan: Plan, number: int, stages: Sequence[Stage], stops: Sequence[Sto
         retries=path.retries,
         connect_timeout_s=path.connect_timeout_s,
         answer_timeout_s=path.answer_timeout_s,
+        lookup_timeout_s=route.lookup_timeout_s,
         patience_s=path.patience_s or math.inf,
         writes=path.writes,
         number=number,
@@ -340,6 +344,7 @@ def _route(plan: Plan, number: int, stages: Sequence[Stage], stops: Sequence[Sto
                 sees_client=step in route.seeing_clients,
                 views=_views(plan, route, step, stages[route.stops[step]]),
                 resolves=_resolves(plan, number, step),
+                filter=_filter(route.denials[step]) if step in route.denials else None,
                 in_order=_in_order(stop, is_joined=group is not None),
                 sums=tally.steps[number][step],
             )
@@ -421,6 +426,13 @@ def _resolves(plan: Plan, number: int, step: int) -> list[Spans]:
     return [_spans(both(plan.dns_works.get(node, always), plan.dns_reached.get(pod, always))) for node, pod in ends]
 
 
+def _filter(denials: Denials) -> Filter:
+    calls, lookups = np.ascontiguousarray(denials.calls), np.ascontiguousarray(denials.lookups)
+    return Filter(
+        times_s=_floats(denials.times_s), nodes=denials.nodes, rows=_ints(denials.rows), calls=calls, lookups=lookups
+    )
+
+
 # ---- users and links -------------------------------------------------------------------------------------------------
 
 
@@ -430,7 +442,8 @@ def _population(plan: Plan, source: Source, first_address: int) -> Population:
     for edge in (edge for edge in edges if edge is not None and edge.rate_limit):
         rate = edge.rate_limit or 0.0
         limits[edge.name] = _limit(rate, burst=edge.burst, delay=edge.delay, shape=(nodes, users.clients))
-    failures = (retries.failures or FAILURES) if retries else ()
+    causes = [1 + FAILURES.index(name) for name in (retries.failures or FAILURES)] if retries else []
+    causes += [DENIED] if DEAD_NODE in causes else []  # users cannot tell the two apart
     tries = Tries(
         most=1 + (retries.attempts if retries else 0),
         for_s=math.inf,
@@ -438,7 +451,7 @@ def _population(plan: Plan, source: Source, first_address: int) -> Population:
         backoff_s=retries.backoff_s if retries else 0.0,
         factor=retries.factor if retries else 1.0,
         jitter=retries.jitter if retries else 0.0,
-        repeated=_among([1 + FAILURES.index(name) for name in failures]),
+        repeated=_among(causes),
         after_errors=True,
         repeats_writes=True,
     )

@@ -7,14 +7,14 @@ import math
 
 from gxsim.kernels.keyed import uniform
 from gxsim.kernels.upstream import NO_PEER, done
-from gxsim.traffic.endpoints import EMPTY, HANGING, REFUSED, SILENT, STALE
+from gxsim.traffic.endpoints import EMPTY, FILTERED, HANGING, REFUSED, SILENT, STALE
 from gxsim.traffic.loop.agenda import add, move, remove
 from gxsim.traffic.loop.caches import fill, is_hit
 from gxsim.traffic.loop.choice import found_by, holds_at
 from gxsim.traffic.loop.counts import count_write
 from gxsim.traffic.loop.draws import chance_of, ident_of_next_try, service_time_s
 from gxsim.traffic.loop.limits import held_back_by_all_s
-from gxsim.traffic.loop.links import back_s, there_s
+from gxsim.traffic.loop.links import back_s, is_lookup_denied, there_s
 from gxsim.traffic.loop.queues import enter, leave, release, stop_waiting
 from gxsim.traffic.loop.spare import give_back, take, take_like
 from gxsim.traffic.loop.structs import ARRIVE, BACK, DONE, ENTER, NOT_AWAITED, SEND, SERVED, Call, Step, Tries, World
@@ -23,6 +23,7 @@ from gxsim.traffic.tally import (
     ANSWERED,
     DEAD_NODE,
     DEAD_POD,
+    DENIED,
     HANGING_POD,
     LOST,
     NEEDS_UNMET,
@@ -34,9 +35,9 @@ from gxsim.traffic.tally import (
     TOO_LATE,
 )
 
-NEVER_SENT = (DEAD_POD, DEAD_NODE, NO_ENDPOINT, NO_LOOKUP)  # no pod can have acted on the request
+NEVER_SENT = (DEAD_POD, DEAD_NODE, DENIED, NO_ENDPOINT, NO_LOOKUP)  # no pod can have acted on the request
 # nginx holds these against a peer, whatever proxy_next_upstream says (ngx_http_upstream_module, max_fails).
-ALWAYS_COUNTED = (DEAD_POD, DEAD_NODE, HANGING_POD, LOST, TIMED_OUT)
+ALWAYS_COUNTED = (DEAD_POD, DEAD_NODE, DENIED, HANGING_POD, LOST, TIMED_OUT)
 
 
 def then(call: Call, kind: int, at_s: float) -> Call:
@@ -59,6 +60,8 @@ def send(world: World, call: Call, now_s: float) -> Call:
     if stop.is_pool:
         call.replica = stop.replicas[origin.number]
         return then(call, ARRIVE, now_s)
+    if is_lookup_denied(call, now_s):
+        return fail(call, DENIED, now_s + route.lookup_timeout_s)
     if len(step.resolves) and not holds_at(step.resolves[origin.number], now_s):
         return fail(call, NO_LOOKUP, now_s)
     is_upstream = len(stop.balancers) > 0
@@ -71,7 +74,7 @@ def send(world: World, call: Call, now_s: float) -> Call:
             break
         stop.unserved[call.key] += found != EMPTY
         stop.unlisted[call.key] += found == EMPTY and call.tried is None
-        if found == SILENT:
+        if found in (SILENT, FILTERED):
             now_s += route.connect_timeout_s
         elif found in (HANGING, STALE):
             now_s += tries.timeout_s if tries is not None and is_upstream else route.answer_timeout_s
@@ -92,6 +95,8 @@ def _cause_of(call: Call, found: int) -> int:
     """Why *call* fails that has *found* no replica; where an upstream has none left to try, why the last one did."""
     if found == EMPTY:
         return NO_ENDPOINT if call.tried is None else call.tried.cause
+    if found == FILTERED:
+        return DENIED
     return DEAD_POD if found == REFUSED else HANGING_POD if found == HANGING else DEAD_NODE
 
 
@@ -176,7 +181,7 @@ def time_out(world: World, call: Call, now_s: float) -> Call:
     heir.step, heir.parent, heir.parent_turn, heir.origin = call.step, call.parent, call.parent_turn, call.origin
     heir.first_sent_s, heir.tries, heir.tried, heir.worker = call.first_sent_s, call.tries, call.tried, call.worker
     heir.balancer, heir.peer, heir.fails_itself, heir.next_step = call.balancer, call.peer, True, call.step.number + 1
-    is_unreached = call.fails_itself and call.cause in (DEAD_NODE, HANGING_POD)
+    is_unreached = call.fails_itself and call.cause in (DEAD_NODE, DENIED, HANGING_POD)
     cause = TOO_LATE if call.step.number == USER else call.cause if is_unreached else TIMED_OUT
     call.parent_turn, call.peer = NOT_AWAITED, NO_PEER
     call.tried = None

@@ -3,9 +3,9 @@
 from gxsim.kernels.arrays import count_up_to
 from gxsim.kernels.keyed import uniform
 from gxsim.kernels.upstream import NO_PEER, Peers, choose, meet
-from gxsim.traffic.endpoints import EMPTY, SILENT
+from gxsim.traffic.endpoints import EMPTY, FILTERED, SILENT
 from gxsim.traffic.loop.draws import chance_of
-from gxsim.traffic.loop.links import is_severed
+from gxsim.traffic.loop.links import is_call_denied, is_severed
 from gxsim.traffic.loop.structs import Call, Spans, View, World
 
 
@@ -23,7 +23,7 @@ def found_by(world: World, call: Call, at_s: float, attempt: int) -> int:
     found = _chosen(call, view, epoch, at_s) if len(stop.balancers) else _picked(call, view, epoch, at_s, attempt)
     if found >= 0 and len(world.links) and is_severed(world, call.origin, stop.replicas[found], at_s):
         return SILENT
-    return found
+    return FILTERED if found >= 0 and is_call_denied(call, found, at_s) else found
 
 
 def _picked(call: Call, view: View, epoch: int, at_s: float, attempt: int) -> int:

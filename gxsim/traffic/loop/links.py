@@ -1,13 +1,14 @@
-"""One message on the network, by the rules that ``traffic.hops`` has for arrays of them."""
+"""One message on the network, by the rules that ``traffic.hops`` and ``traffic.denials`` have for arrays of them."""
 
 import math
 import sys
 
+from gxsim.kernels.arrays import count_up_to
 from gxsim.kernels.keyed import uniform
 from gxsim.kernels.retransmission import MAX_RTO_S, MIN_RTO_S, TRIES
-from gxsim.state.degradation import BANDWIDTH, DELAY, LINK_ACTIONS, LOSS
+from gxsim.state.degradation import BANDWIDTH, DELAY, LINK_ACTIONS, LOSS, OUTSIDE
 from gxsim.traffic.loop.draws import exponential
-from gxsim.traffic.loop.structs import Call, Link, Replica, World
+from gxsim.traffic.loop.structs import Call, Filter, Link, Replica, World
 
 DELAYS, LOSES, LIMITS = (LINK_ACTIONS.index(action) for action in (DELAY, LOSS, BANDWIDTH))
 TINY = sys.float_info.min
@@ -30,6 +31,22 @@ def is_severed(world: World, one: Replica, other: Replica, at_s: float) -> bool:
         if link.severs and (_meets(link, one, other, at_s) or _meets(link, other, one, at_s)):
             return True
     return False
+
+
+def is_call_denied(call: Call, replica: int, at_s: float) -> bool:
+    """Whether a network policy keeps the caller of *call* from *replica* at *at_s*."""
+    own = call.step.filter
+    return own is not None and own.calls[count_up_to(own.times_s, at_s) - 1, _row_of(own, call.origin), replica]
+
+
+def is_lookup_denied(call: Call, at_s: float) -> bool:
+    """Whether a network policy keeps the caller of *call* from the address that it needs at *at_s*."""
+    own = call.step.filter
+    return own is not None and own.lookups[count_up_to(own.times_s, at_s) - 1, _row_of(own, call.origin)]
+
+
+def _row_of(own: Filter, caller: Replica) -> int:
+    return own.rows[caller.node if caller.pod == OUTSIDE else own.nodes + caller.pod]
 
 
 def _arrival_s(world: World, call: Call, at_s: float, base_s: float, is_answer: bool) -> float:

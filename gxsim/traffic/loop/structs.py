@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, fields
 from typing import TypeVar
 
-from gxsim.kernels.arrays import Counts3, Flags, Flags2, Floats, Floats2, Floats3, Ints, Ints2, Ints3
+from gxsim.kernels.arrays import Counts3, Flags, Flags2, Flags3, Floats, Floats2, Floats3, Ints, Ints2, Ints3
 from gxsim.kernels.upstream import Balancer, Peers
 
 # What happens to a call, in this order: it leaves its caller, comes to a pod, has passed the pod's rate limit, has been
@@ -228,6 +228,17 @@ class View:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
+class Filter:
+    """What network policies drop of the calls of a step, as in ``Denials``; callers in pods come after ``nodes``."""
+
+    times_s: Floats
+    nodes: int
+    rows: Ints
+    calls: Flags3
+    lookups: Flags2
+
+
+@dataclass(slots=True, eq=False, kw_only=True)
 class Step:
     """The *number*-th step of a route; its *caller* is another number, as in ``Route``."""
 
@@ -244,6 +255,7 @@ class Step:
     sees_client: bool  # these know the user's own address
     views: list[View]  # by the caller's node
     resolves: list[Spans]  # by the caller's replica: when it can look the name up; none: always
+    filter: Filter | None
     in_order: int  # a bit for each kind of event that has to wait for its time, as it meets other calls
     sums: Floats2
 
@@ -257,6 +269,7 @@ class Route:
     retries: int
     connect_timeout_s: float
     answer_timeout_s: float
+    lookup_timeout_s: float
     patience_s: float
     writes: bool
     number: int

@@ -1,0 +1,17 @@
+"""What network policies make of the request paths of a Case: those of its Model, or those that ``paths`` derives."""
+
+from gxsim.loader.case import Case
+from gxsim.state import ClusterState
+from gxsim.study.request_model import with_requests
+from gxsim.study.start import started
+from gxsim.traffic.refused_paths import RefusedPath, refused_shares
+
+
+def refused_paths(case: Case, state: ClusterState | None = None) -> list[RefusedPath]:
+    """The share of the requests of each path of *case* that policies make fail in *state*; None: at the start.
+
+    Raises ScenarioError where *case* has no nodes, or neither paths nor Services with pods.
+    """
+    case = with_requests(case)
+    with case.located():
+        return refused_shares(started(case, case.placement)[0] if state is None else state, case.model)
