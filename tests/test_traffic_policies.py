@@ -69,6 +69,7 @@ TO_DNS = {
     "to": [{"namespaceSelector": {}, **pods(**{"k8s-app": "kube-dns"})}],
     "ports": [{"port": 53, "protocol": "UDP"}],
 }
+TO_NODE_CACHE = {"to": [{"ipBlock": {"cidr": "169.254.20.10/32"}}]}
 ONLY_WEB = policy({"app": "cart"}, rules=[{"from": [pods(app="web")]}])
 HALF_OF_CART = policy({"part": "cart-1"}, rules=[{"from": [pods(app="web")]}])
 NO_DNS = policy({"app": "checkout"}, "egress", [{"to": [pods(app="cart")]}])
@@ -138,6 +139,11 @@ PURCHASES: dict[str, tuple[Object, Object, float]] = {  # the policy, what else 
     "no DNS": (NO_DNS, {}, 1),
     "no DNS, which the input lacks": (NO_DNS, {"dns": ()}, 1),
     "no DNS for a pool": (NO_DNS, {"stations": [{"step": CART, "pool": 4}]}, 1),
+    "a cache of DNS on each node": (
+        policy({"app": "checkout"}, "egress", [TO_NODE_CACHE, {"to": [pods(app="cart")]}]),
+        {"dns": [*DNS, deployment("node-local-dns", "node-local-dns", 1, "kube-system")]},
+        0,
+    ),
     "DNS and cart": (policy({"app": "checkout"}, "egress", [TO_DNS, {"to": [pods(app="cart")]}]), {}, 0),
     "half of the called pods": (HALF_OF_CART, {}, 0.5),
     "half of the calling pods": (policy({"part": "checkout-1"}, "egress", [TO_DNS]), {"purchase": {"retries": 3}}, 0.5),
@@ -241,6 +247,19 @@ def test_what_depends_on_an_unknown_address_is_played_as_allowed_and_named(tmp_p
     assert any(
         line.startswith("Played as allowed: calls from users to shop/web may be") for line in first_lines(answer)
     )
+
+
+@pytest.mark.parametrize(("rules", "share", "doubts"), [([], 1, 0), ([{"from": [pods(app="proxy")]}], 0, 1)])
+def test_a_cluster_ip_refuses_users_only_if_it_admits_nothing(
+    tmp_path: Path, rules: list[Object], share: float, doubts: int
+) -> None:
+    case = shop(tmp_path, policy({"app": "checkout"}, rules=rules), purchase={"steps": [CHECKOUT, CART]})
+    purchase = refused_paths(case)[1]
+    assert (purchase.share, len(purchase.doubts)) == (share, doubts)
+
+
+def test_a_caller_that_stands_for_another_is_not_judged(tmp_path: Path) -> None:
+    assert refused_paths(shop(tmp_path, ONLY_WEB, purchase={"indirect": [CART]}))[1].share == 0
 
 
 def test_a_derived_path_may_fail_at_an_inferred_call(tmp_path: Path) -> None:

@@ -64,7 +64,7 @@ def paths(
 def _without_harm(answer: PathsAnswer) -> set[str]:
     """The Services and workloads that let no request of *answer* fail, and the groups of other namespaces."""
     failures, cluster = answer.tables["request_failures"].columns, answer.case.cluster
-    harmful = set(failures["step"])
+    harmful = {step for step, cause in zip(failures["step"], failures["cause"], strict=True) if cause != "denied"}
     if "no_lookup" in failures["cause"]:
         harmful |= {need.target.key for need in answer.health.graph.needs(DNS)}
     for row in answer.tables["health"].rows():

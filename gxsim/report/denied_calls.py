@@ -26,6 +26,15 @@ def denial_sentences(tables: Mapping[str, Table], named: Collection[str] = ()) -
     return [f"{text[0].upper()}{text[1:]}." for text in texts]
 
 
+def rule_sentences(tables: Mapping[str, Table], steps: Collection[str]) -> list[str]:
+    """What to change where requests fail at *steps* for a policy."""
+    calls = (one for one in _rows(tables) if one["played"] and one["step"] in steps)
+    wanted = dict.fromkeys(
+        f"{one['caller']} to {'DNS' if one['lookup'] else one['called']} on {one['port']}" for one in calls
+    )
+    return [f"Change (by rule, not tried): allow {listed(list(wanted), MOST)}; see gxsim reach."] if wanted else []
+
+
 def denied_calls_grid(table: Table) -> Grid:
     """Each call once, whatever its paths."""
     lines = dict.fromkeys(
@@ -43,6 +52,7 @@ def denied_calls_grid(table: Table) -> Grid:
     return Grid(
         name=DENIED_CALLS.name,
         title="Calls that network policies refuse",
+        note="Packets are dropped, and callers time out. A policy acts at once, also on open connections.",
         columns=tuple(heading(DENIED_CALLS[name]) for name in names),
         rows=tuple(row(*cells) for cells in lines),
     )

@@ -14,7 +14,7 @@ from gxsim.observe.request_failures import MANY, Failures
 from gxsim.observe.stopping_pods import NO_POD_AT_CALLER
 from gxsim.observe.traffic import FAILURES
 from gxsim.report.connections import refused_connections
-from gxsim.report.denied_calls import denial_clause, denial_sentences
+from gxsim.report.denied_calls import denial_clause, denial_sentences, rule_sentences
 from gxsim.report.extra_load import cold_caches, multiplied_calls
 from gxsim.report.failing import Row
 from gxsim.report.one_namespace import is_only_of_others
@@ -92,7 +92,8 @@ def _speed(answer: PathsAnswer) -> list[str]:
 def _further_lines(answer: PathsAnswer, rows: Sequence[Row], speed: Sequence[str]) -> list[str]:
     """What to change, the sentences on *speed*, what is overloaded, and what the dependency graph adds."""
     lines = _changes(answer.tables["remedies"].rows(), sum(row["failed"] for row in rows))
-    lines += denial_sentences(answer.tables, {row["step"] for row in rows if row["cause"] in ("denied", "needs_unmet")})
+    refusing = {row["step"] for row in rows if row["cause"] in ("denied", "needs_unmet")}
+    lines += [*rule_sentences(answer.tables, refusing), *denial_sentences(answer.tables, refusing)]
     lines += [*_assumed_stop(answer, rows), *speed]
     clock_s = answer.case.scenario.clock_s
     lines += scaling_sentences(answer.tables.get("scalings"), lambda time_s: f"at {time_of_day(time_s, clock_s)}")

@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.dependencies.build import asks_cluster_dns
+from gxsim.dependencies.entries import EXPOSED
 from gxsim.dependencies.graph import DNS, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.kept_connections import unconnected
@@ -27,13 +28,15 @@ from gxsim.state.degradation import OUTSIDE
 from gxsim.traffic.endpoints import Replicas, service_endpoints
 from gxsim.traffic.hops import Ends
 from gxsim.traffic.kube_proxy import LOCAL
+from gxsim.units import listed
 
 Mask = NDArray[np.bool_]
 EACH_CALL, EACH_CONNECTION = "each call", "each connection"  # what begins with a name lookup
 USERS = "users"
-EXPOSED = ("LoadBalancer", "NodePort")
 # The pods of the cluster's DNS where the input has none (cluster/addons/dns/coredns in kubernetes).
 USUAL_DNS = End(namespace="kube-system", labels=(("k8s-app", "kube-dns"),), named_ports=(("dns", "UDP", 53),))
+# The label of its pods, and the address that is recommended for it ("Using NodeLocal DNSCache in Kubernetes Clusters").
+NODE_CACHE, NODE_CACHE_ADDRESS = "node-local-dns", "169.254.20.10"
 DNS_PORT, LOOKUP_PROTOCOL = 53, "UDP"
 LOOKUP: Port = (DNS_PORT, LOOKUP_PROTOCOL)
 
@@ -136,9 +139,9 @@ class Denials:
 def denials_of(health: Health, hop: Hop) -> Denials | None:
     """What the policies of the run of *health* refuse of *hop*, or may; None where they never do."""
     judge = _Judge(health, hop)
-    calls, listed = judge.calls()
+    calls, denials = judge.calls()
     lookup_times_s, lookups, of_lookups = judge.lookups()
-    if not listed and not of_lookups:
+    if not denials and not of_lookups:
         return None
     times_s = np.union1d(judge.times_s, lookup_times_s)
     calls = calls[np.searchsorted(judge.times_s, times_s, side="right") - 1]
@@ -155,7 +158,7 @@ def denials_of(health: Health, hop: Hop) -> Denials | None:
         replicas=judge.replicas,
         nodes=nodes,
         rows=rows,
-        listed=_joined([*of_lookups, *listed]),
+        listed=_joined([*of_lookups, *denials]),
     )
 
 
@@ -182,6 +185,13 @@ def is_certain(model: Model, path: Path, step: str, denial: Denial) -> bool:
 def _has_no_rule(verdict: Verdict) -> bool:
     """Whether the policies that refuse have no rule for that side, so that it is all one who is at the other end."""
     return not any(policy.rules(verdict.side) for policy in verdict.policies)
+
+
+def _of_unknown_caller(verdict: Verdict) -> Verdict:
+    """In place of the *verdict* on a host outside, where policies admit only some and the input names no caller."""
+    titles = listed([policy.title for policy in verdict.policies], 2)
+    why = f"the input does not say through what they reach a cluster IP, and only some callers pass {titles}"
+    return replace(verdict, allowed=True, is_certain=False, why=why)
 
 
 def _keys(node: NDArray, pod: NDArray, nodes: int) -> NDArray:
@@ -231,13 +241,12 @@ class _Judge:
         """(periods, callers, replicas) the calls that are refused, and why."""
         targets = [self.refusals.end_of(pod) for pod in self.replicas.pod.tolist()]
         ports = [self._ports(target) for target in targets]
-        refused, listed = list[Mask](), list[Denial]()
+        refused, denials = list[Mask](), list[Denial]()
         for from_s, to_s, _, policies in self.refusals.periods:
             closed, doubted = _closed(policies, self._sources, targets, ports)
             if self.is_caller_unknown:
                 shut = [not any(one.rules(INGRESS) for one in policies.selecting(end, INGRESS)) for end in targets]
                 closed &= np.array(shut, bool)
-                doubted = closed
             refused.append(closed)
             begins_s = np.maximum.outer(self.callers.begin_s, self.replicas.begin_s).clip(min=from_s)
             ends_s = np.minimum.outer(self.callers.end_s, self.replicas.end_s).clip(max=to_s)
@@ -247,37 +256,50 @@ class _Judge:
                     own = pairs & (alike == kind)
                     row, column = np.argwhere(own)[0].tolist()
                     port, verdict = _verdict(policies, self._sources[row], targets[column], ports[column])
+                    if self.is_caller_unknown and not closed[row, column]:
+                        verdict = _of_unknown_caller(verdict)
                     span_s = float(begins_s[own].min()), float(ends_s[own].max())
-                    listed.append(self._denial(port, verdict, span_s, is_assumed=self.is_caller_unknown))
-        return np.array(refused), listed
+                    denials.append(self._denial(port, verdict, span_s, is_assumed=self.is_caller_unknown))
+        return np.array(refused), denials
 
     def lookups(self) -> tuple[NDArray, Mask, list[Denial]]:
-        """Times from 0 on; from each, (times, callers) who needs a lookup and reaches no pod of DNS; and why."""
+        """Times from 0 on; from each, (times, callers) who needs a lookup and reaches no name server; and why."""
         pods, state = self.callers.pod.tolist(), self.state
         asking = [p != OUTSIDE and asks_cluster_dns(state.templates[state.pod_template[p]]) for p in pods]
         if not self.hop.lookups or not any(asking):
             return self.times_s[:1], np.zeros((1, len(pods)), bool), []
-        servers, ports, lives = self._name_servers()
-        steps, listed = list[Steps](), list[Denial]()
+        times_s, cut, doubted = self._cut_from_dns()
+        played, denials = list[Steps](), list[Denial]()
+        for row, pod in enumerate(pods):
+            for own in (cut, doubted & ~cut):
+                steps = self._unresolved(pod, Steps.of(times_s, np.where(own[:, row] & asking[row], FAILS, WORKS)))
+                denials += self._lookup_denials(row, steps)
+                played += [steps] if own is cut else []
+        times_s = np.unique(np.concatenate([[0.0], *(one.times_s for one in played)]))
+        return times_s, np.array([one.at(times_s) == FAILS for one in played]).T, denials
+
+    def _cut_from_dns(self) -> tuple[NDArray, Mask, Mask]:
+        """Times from 0 on; from each, (times, callers) whom all name servers that answer refuse, and whom they may."""
+        servers, ports, lives = self._name_servers
         times_s = np.unique(np.concatenate([self.times_s, lives.begin_s, lives.end_s[np.isfinite(lives.end_s)]]))
-        closed = np.array([_closed(one.policies, self._sources, servers, ports)[0] for one in self.refusals.periods])
+        closed = np.array([_closed(one.policies, self._sources, servers, ports) for one in self.refusals.periods])
         there = np.array([lives.at(time_s) for time_s in times_s.tolist()])
         there[~there.any(axis=1)] = True
         period = np.searchsorted(self.times_s, times_s, side="right") - 1
-        cut = np.logical_and.reduce(closed[period] | ~there[:, None], axis=2)
-        for row, pod in enumerate(pods):
-            steps.append(self._unresolved(pod, Steps.of(times_s, np.where(cut[:, row] & asking[row], FAILS, WORKS))))
-            begins_s = steps[-1].times_s.clip(min=self.callers.begin_s[row])
-            ends_s = np.append(steps[-1].times_s[1:], np.inf).clip(max=self.callers.end_s[row])
-            for place in np.flatnonzero((steps[-1].states == FAILS) & (begins_s < ends_s)).tolist():
-                span_s = float(begins_s[place]), float(ends_s[place])
-                server = int(np.argmax(lives.at(span_s[0])))
-                port, verdict = _verdict(
-                    self.refusals.at(span_s[0]), self._sources[row], servers[server], ports[server]
-                )
-                listed.append(self._denial(port, verdict, span_s, is_assumed=servers == [USUAL_DNS], is_lookup=True))
-        times_s = np.unique(np.concatenate([[0.0], *(one.times_s for one in steps)]))
-        return times_s, np.array([one.at(times_s) == FAILS for one in steps]).T, listed
+        cut = np.logical_and.reduce(closed[period] | ~there[:, None, None], axis=3)
+        return times_s, cut[:, 0], cut[:, 1]
+
+    def _lookup_denials(self, row: int, steps: Steps) -> Iterator[Denial]:
+        """The verdict for each time in which the caller in *row* answers, and *steps* say that its lookups fail."""
+        servers, ports, lives = self._name_servers
+        begins_s = steps.times_s.clip(min=self.callers.begin_s[row])
+        ends_s = np.append(steps.times_s[1:], np.inf).clip(max=self.callers.end_s[row])
+        for place in np.flatnonzero((steps.states == FAILS) & (begins_s < ends_s)).tolist():
+            span_s = float(begins_s[place]), float(ends_s[place])
+            policies, there = self.refusals.at(span_s[0]), np.flatnonzero(lives.at(span_s[0])).tolist() or [0]
+            verdicts = (_verdict(policies, self._sources[row], servers[one], ports[one]) for one in there)
+            port, verdict = max(verdicts, key=lambda one: one[1].allowed)
+            yield self._denial(port, verdict, span_s, is_assumed=servers[0] is USUAL_DNS, is_lookup=True)
 
     def _unresolved(self, pod: int, dns: Steps) -> Steps:
         """It fails while *pod* needs a lookup that *dns* refuses; what is refused from 0 on has never been answered."""
@@ -287,16 +309,23 @@ class _Judge:
         times_s = np.union1d(dns.times_s, gaps.times_s)
         return Steps.of(times_s, np.maximum(gaps.at(times_s), np.minimum.accumulate(dns.at(times_s))))
 
+    @cached_property
     def _name_servers(self) -> tuple[list[End], list[list[Port]], Lives]:
-        """The pods that answer lookups, the ports at which they do, and when."""
+        """The pods that answer lookups, the ports at which they do, and when; after them the caches on nodes."""
+        servers, ports, spans_s = [USUAL_DNS], [[LOOKUP]], [(0.0, np.inf)]
         services = (self.health.own.services.get(need.target.key) for need in self.health.graph.needs(DNS))
         for service in filter(None, services):
             own = service_endpoints(self.health.timeline, service).replicas
-            if servers := [self.refusals.end_of(pod) for pod in own.pod.tolist()]:
+            if len(own.pod):
                 udp = replace(service, ports=tuple(port for port in service.ports if port.protocol == LOOKUP_PROTOCOL))
+                servers = [self.refusals.end_of(pod) for pod in own.pod.tolist()]
                 ports = [ports_of(udp, one, DNS_PORT) if udp.ports else [LOOKUP] for one in servers]
-                return servers, ports, Lives(node=own.node, pod=own.pod, begin_s=own.begin_s, end_s=own.end_s)
-        return [USUAL_DNS], [[LOOKUP]], _lives((), 1)
+                spans_s = list(zip(own.begin_s.tolist(), own.end_s.tolist(), strict=True))
+        if any(template.labels.get("k8s-app") == NODE_CACHE for template in self.state.templates):
+            servers, ports = [*servers, outside(NODE_CACHE_ADDRESS)], [*ports, [LOOKUP]]
+            spans_s.append((0.0, np.inf))
+        nowhere, (begin_s, end_s) = np.full(len(servers), OUTSIDE), np.array(spans_s).T
+        return servers, ports, Lives(node=nowhere, pod=nowhere, begin_s=begin_s, end_s=end_s)
 
     @cached_property
     def _sources(self) -> list[End]:
