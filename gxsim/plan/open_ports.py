@@ -17,15 +17,11 @@ from gxsim.model.cluster import Service, ServicePort
 from gxsim.model.network_policy import ADMIN, NAMESPACED
 from gxsim.plan.parties import Parties, Party
 from gxsim.security.connections import OpenPorts, Policies, PortSet
-from gxsim.security.ends import End, outside
+from gxsim.security.ends import USUAL_DNS, End, outside
 from gxsim.security.ranges import NO_PORTS
 
 CLOSED = OpenPorts(NO_PORTS, NO_PORTS)
 DNS_PORT = ServicePort(name="dns", port=53, target_port=53, protocol="UDP")
-# The labels that kubeadm, K3s and managed clusters give to the pods of CoreDNS.
-USUAL_DNS = End(
-    namespace="kube-system", labels=(("k8s-app", "kube-dns"),), named_ports=(("dns", "UDP", 53), ("dns-tcp", "TCP", 53))
-)
 Codes = NDArray[np.int32]
 
 

@@ -49,6 +49,12 @@ class End:
         return next((number for *key, number in self.named_ports if key == [port.target_port, port.protocol]), None)
 
 
+# The labels that kubeadm, K3s and managed clusters give to the pods of CoreDNS.
+USUAL_DNS = End(
+    namespace="kube-system", labels=(("k8s-app", "kube-dns"),), named_ports=(("dns", "UDP", 53), ("dns-tcp", "TCP", 53))
+)
+
+
 @lru_cache(maxsize=8192)
 def end_of_template(template: PodTemplate) -> End:
     """Any pod of *template*, wherever it runs."""

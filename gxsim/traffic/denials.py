@@ -23,7 +23,7 @@ from gxsim.model.model import Model
 from gxsim.model.network_policy import INGRESS
 from gxsim.model.paths import Path
 from gxsim.security.connections import Policies, Verdict
-from gxsim.security.ends import End, outside
+from gxsim.security.ends import USUAL_DNS, End, outside
 from gxsim.state.degradation import OUTSIDE
 from gxsim.traffic.endpoints import Replicas, service_endpoints
 from gxsim.traffic.hops import Ends
@@ -33,8 +33,6 @@ from gxsim.units import listed
 Mask = NDArray[np.bool_]
 EACH_CALL, EACH_CONNECTION = "each call", "each connection"  # what begins with a name lookup
 USERS = "users"
-# The pods of the cluster's DNS where the input has none (cluster/addons/dns/coredns in kubernetes).
-USUAL_DNS = End(namespace="kube-system", labels=(("k8s-app", "kube-dns"),), named_ports=(("dns", "UDP", 53),))
 # The label of its pods, and the address that is recommended for it ("Using NodeLocal DNSCache in Kubernetes Clusters").
 NODE_CACHE, NODE_CACHE_ADDRESS = "node-local-dns", "169.254.20.10"
 DNS_PORT, LOOKUP_PROTOCOL = 53, "UDP"
