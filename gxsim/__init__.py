@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from gxsim.plan.advise import advise
     from gxsim.plan.alerts import alerts
     from gxsim.plan.allocation import allocation
+    from gxsim.plan.can_i import can_i
     from gxsim.plan.compare import compare
     from gxsim.plan.drain import drain
     from gxsim.plan.explain import explain
@@ -69,6 +70,7 @@ __all__ = [
     "alerts",
     "allocation",
     "bench",
+    "can_i",
     "cluster",
     "compare",
     "diff",
@@ -109,6 +111,7 @@ _MODULES = {
     "advise": "plan.advise",
     "allocation": "plan.allocation",
     "bench": "gate.bench",
+    "can_i": "plan.can_i",
     "cluster": "notebook.cluster",
     "compare": "plan.compare",
     "diff": "gate.review",

@@ -55,6 +55,10 @@ RESOURCES = [
         validatingwebhookconfigurations - admissionregistration.k8s.io/v1 false ValidatingWebhookConfiguration
         runtimeclasses            -       node.k8s.io/v1                false  RuntimeClass
         poddisruptionbudgets      pdb     policy/v1                     true   PodDisruptionBudget
+        clusterrolebindings       -       rbac.authorization.k8s.io/v1  false  ClusterRoleBinding
+        clusterroles              -       rbac.authorization.k8s.io/v1  false  ClusterRole
+        rolebindings              -       rbac.authorization.k8s.io/v1  true   RoleBinding
+        roles                     -       rbac.authorization.k8s.io/v1  true   Role
         priorityclasses           pc      scheduling.k8s.io/v1          false  PriorityClass
         services                  ksvc    serving.knative.dev/v1        true   Service
         csidrivers                -       storage.k8s.io/v1             false  CSIDriver

@@ -12,8 +12,8 @@ from gxsim.model.export_command import EXPORT, EXPORTED_KINDS
 
 ROOT = Path(__file__).parent.parent
 INPUT = ROOT / "docs" / "input.md"
-# Rights are not simulated.
-WITHOUT_EFFECT = {"Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding", "ServiceAccount"}
+# Pods name their accounts.
+WITHOUT_EFFECT = {"ServiceAccount"}
 READ_BESIDE = {  # where a kind is read that is none of READERS
     "Namespace": "objects.cluster",
     "EndpointSlice": "endpoints",

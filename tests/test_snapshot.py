@@ -116,7 +116,7 @@ def test_the_command_writes_a_file_and_says_what_to_ask(serve: Serve) -> None:
     about = document["metadata"]["gxsim"]
     kube_system = next(obj for obj in OBJECTS if obj["metadata"]["name"] == "kube-system")
     assert done.stderr.splitlines() == [
-        f"Written: cluster.json, {len(document['items'])} objects of 21 kinds in context prod.",
+        f"Written: cluster.json, {len(document['items'])} objects of 23 kinds in context prod.",
         "Ask: gxsim lose srv1117946 -f cluster.json",
     ]
     assert len(lines) == len(document["items"]) + 2  # one object in each line
@@ -131,7 +131,7 @@ def test_standard_output_takes_the_snapshot_where_it_is_redirected(serve: Serve)
     with open("out.json", "wb") as file:
         done = subprocess.run(COMMAND, stdout=file, stderr=subprocess.PIPE, text=True, check=True)
     items = json.loads(Path("out.json").read_text())["items"]
-    assert done.stderr == f"Written: {len(items)} objects of 21 kinds in context prod.\n"
+    assert done.stderr == f"Written: {len(items)} objects of 23 kinds in context prod.\n"
 
 
 def test_the_line_of_kubectl_brings_the_same_kinds(serve: Serve) -> None:

@@ -19,6 +19,7 @@ import gxsim
 from gxsim.cli.advise import advise
 from gxsim.cli.alerts import alerts
 from gxsim.cli.bench import bench
+from gxsim.cli.can_i import can_i
 from gxsim.cli.diff import diff
 from gxsim.cli.drain import drain
 from gxsim.cli.explain import explain
@@ -158,9 +159,9 @@ app = typer.Typer(
     context_settings={"help_option_names": ["-h", "--help"]},
 )
 COMMANDS: dict[str, Any] = {
-    verb.__name__: verb
+    verb.__name__.replace("_", "-"): verb
     for verb in (
-        *(advise, alerts, bench, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
+        *(advise, alerts, bench, can_i, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
         reach,
         *(optimise, paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )
@@ -168,7 +169,7 @@ COMMANDS: dict[str, Any] = {
 for group, entries in GROUPS.items():
     for name, entry in entries.items():
         _refuse_empty_paths(COMMANDS[name])
-        app.command(cls=WithExamples, short_help=entry.question, rich_help_panel=group)(COMMANDS[name])
+        app.command(name, cls=WithExamples, short_help=entry.question, rich_help_panel=group)(COMMANDS[name])
 
 
 def _print_version(show: bool) -> None:

@@ -86,6 +86,10 @@ GROUPS = {
         "reach": Entry(
             "Which pod may connect to which?", ("-f cluster.json --from web --to svc/cart --port 80", "-f apps -n shop")
         ),
+        "can-i": Entry(
+            "May this account do that? Without --as: who may?",
+            ("get secrets -n shop --as deploy/web -f cluster.json", "create pods --subresource exec -f apps"),
+        ),
     },
     "Improvement and proof": {
         "advise": Entry(

@@ -9,6 +9,7 @@ from msgspec.json import decode, encode
 
 from gxsim.api.context import namespace_of
 from gxsim.errors import ScenarioError
+from gxsim.export.access_values import ACCESS_ACTIONS
 from gxsim.export.kept_fields import KINDS, structs
 from gxsim.export.replacement import Names, filled, replacements
 from gxsim.export.saved_needs import with_saved_needs
@@ -129,8 +130,8 @@ def _kept(value: Any, action: str, context: Context) -> Any:
         return name(value, context) if isinstance(value, str) and not CONSTANT.fullmatch(value) else value
     if action[0] == "[":
         return [_kept(own, action[1:-1], context) for own in value]
-    if action in ACTIONS:
-        return ACTIONS[action](value, context)
+    if act := ACTIONS.get(action) or ACCESS_ACTIONS.get(action):
+        return act(value, context)
     fields = structs()[action]
     kept = {key: _kept(own, fields[key], context) for key, own in value.items() if key in fields}
     return {key: own for key, own in kept.items() if own is not None}

@@ -3,7 +3,8 @@
 One line per struct of the API. After the colon stands what is done to a value; ``[T]`` is a list of such values.
 
 - nothing: a number, a truth value or a constant of the API, such as ``Running``, ``2Gi`` or a time, stays as it is
-- an action of ``values``, in lower case: the value is replaced, or only the part of it stays that gxsim understands
+- an action of ``values`` or ``access_values``, in lower case: the value is replaced, or only the part of it stays that
+  gxsim understands
 - another struct
 """
 
@@ -31,6 +32,7 @@ PodSpec: nodeName:name containers:[Container] initContainers:[Container] readine
   activeDeadlineSeconds restartPolicy schedulerName:name hostNetwork hostUsers os:OS resources:Resources
   overhead:amounts runtimeClassName:name resourceClaims:[Named] workloadRef:present schedulingGroup:present
   securityContext:SecurityContext dnsPolicy hostPID hostIPC
+  serviceAccountName:access_name serviceAccount:access_name automountServiceAccountToken
 Named: name:name
 OS: name
 ReadinessGate: conditionType:constant
@@ -175,6 +177,17 @@ RulePort: protocol port:name endPort
 Peer: podSelector:LabelSelector namespaceSelector:LabelSelector ipBlock:Block
 Block: cidr:network except:[network]
 
+ServiceAccount: metadata:AccessMeta automountServiceAccountToken
+AccessMeta: name:access_name namespace:name uid:uid creationTimestamp labels:labels
+Role: metadata:AccessMeta rules:[AccessRule]
+ClusterRole: metadata:AccessMeta rules:[AccessRule] aggregationRule:Aggregation
+AccessRule: verbs:[access_word] apiGroups:[access_word] resources:[access_word] resourceNames:[access_name]
+  nonResourceURLs:[access_word]
+Aggregation: clusterRoleSelectors:[LabelSelector]
+RoleBinding: metadata:AccessMeta roleRef:AccessReference subjects:[AccessReference]
+ClusterRoleBinding: metadata:AccessMeta roleRef:AccessReference subjects:[AccessReference]
+AccessReference: kind apiGroup:access_word name:access_name namespace:name
+
 PriorityClass: metadata:ObjectMeta value globalDefault preemptionPolicy
 RuntimeClass: metadata:ObjectMeta overhead:Overhead scheduling:Scheduling
 Overhead: podFixed:amounts
@@ -226,6 +239,7 @@ KINDS = frozenset(  # of the API that gxsim reads; other structs may have the na
     PersistentVolume StorageClass CSINode CSIDriver CSIStorageCapacity Service Endpoints EndpointSlice
     PodDisruptionBudget NetworkPolicy PriorityClass RuntimeClass ResourceQuota LimitRange HorizontalPodAutoscaler
     MutatingWebhookConfiguration ValidatingWebhookConfiguration Ingress IngressClass
+    ServiceAccount Role ClusterRole RoleBinding ClusterRoleBinding
     Namespace Lease Event ConfigMap NodeMetrics PodMetrics
     """.split()
 )

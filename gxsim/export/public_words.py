@@ -97,6 +97,7 @@ KEYS = frozenset(
         ),
         *("job-name", "batch.kubernetes.io/job-name", "batch.kubernetes.io/controller-uid", "controller-uid"),
         *("batch.kubernetes.io/job-completion-index", "pod-template-generation"),
+        *(f"rbac.authorization.k8s.io/aggregate-to-{role}" for role in ("admin", "edit", "view")),
         *("app", "app.kubernetes.io/name", "app.kubernetes.io/instance", "app.kubernetes.io/component"),
     )
 )

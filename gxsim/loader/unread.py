@@ -10,11 +10,8 @@ import msgspec
 
 from gxsim.api.merge import is_of_applier
 
-# What no part reads beyond the metadata. Schemas and earlier templates are among the largest objects of a cluster.
-_ONLY_NAMED = {
-    ("apiextensions.k8s.io", "CustomResourceDefinition"): ("spec",),
-    ("apps", "ControllerRevision"): ("data",),
-}
+# Schemas and earlier templates are among the largest objects of a cluster.
+_OF_DEFINITIONS = ("group", "names", "scope")  # all that is read of the spec of a CustomResourceDefinition
 _HELM_RELEASE = "helm.sh/release.v1"  # the type of the Secret with a packed chart (helm pkg/storage/driver/secrets.go)
 
 
@@ -65,6 +62,7 @@ def drop_unread(obj: dict[str, Any]) -> None:
             obj["status"] = msgspec.convert(obj["status"], _PodStatus)
     elif kind == "Secret" and obj.get("type") == _HELM_RELEASE:
         obj.pop("data", None)
-    else:
-        for name in _ONLY_NAMED.get((str(obj.get("apiVersion")).rpartition("/")[0], kind), ()):
-            obj.pop(name, None)
+    elif kind == "CustomResourceDefinition" and isinstance(spec := obj.get("spec"), dict):
+        obj["spec"] = {name: spec[name] for name in _OF_DEFINITIONS if name in spec}
+    elif kind == "ControllerRevision" and str(obj.get("apiVersion")).startswith("apps/"):
+        obj.pop("data", None)

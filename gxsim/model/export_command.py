@@ -5,6 +5,7 @@
 
 from dataclasses import dataclass
 
+from gxsim.model.rbac import RBAC_KINDS
 from gxsim.model.webhook import MUTATING, VALIDATING, WEBHOOK_KINDS
 
 NODE_LEASES = "kube-node-lease"  # the namespace in which each kubelet renews the Lease of its node
@@ -36,6 +37,7 @@ class ExportedKind:
 _CONTROLLER = "pods have no controller in the input, so that what replaces them is assumed"
 _VOLUMES = "which nodes reach a volume is assumed from other volumes or the name of the class, as the answer then says"
 _WEBHOOKS = "new pods are created even while a webhook with `failurePolicy: Fail` does not answer"
+_PERMISSIONS = "`can-i` answers `unknown` where nothing in the input allows a request"
 EXPORTED_KINDS = (
     ExportedKind(
         "Node", "nodes", "nothing can be answered; `--node-shape count=3,cpu=4,memory=16Gi` stands in for them"
@@ -114,6 +116,7 @@ EXPORTED_KINDS = (
     ),
     ExportedKind(MUTATING, "mutatingwebhookconfigurations", _WEBHOOKS),
     ExportedKind(VALIDATING, "validatingwebhookconfigurations", _WEBHOOKS),
+    *(ExportedKind(kind, f"{kind.lower()}s", _PERMISSIONS) for kind in RBAC_KINDS),
     ExportedKind(
         "Lease",
         "leases",
@@ -129,7 +132,7 @@ EXPORTED_KINDS = (
 )
 _WITHOUT_NAMESPACE = frozenset(
     {"Node", "Namespace", "PersistentVolume", "StorageClass", "CSINode", "CSIDriver", "PriorityClass", "RuntimeClass"}
-).union(WEBHOOK_KINDS, ["IngressClass"])
+).union(WEBHOOK_KINDS, ["IngressClass", "ClusterRole", "ClusterRoleBinding"])
 # Those whose objects are in the namespaces of the pods that they concern.
 BESIDE_PODS = frozenset(one.name for one in EXPORTED_KINDS if not one.namespace and one.name not in _WITHOUT_NAMESPACE)
 # What an answer needs next once it has the objects of a kind, so that one command brings it, too.

@@ -19,6 +19,8 @@ UNAUTHENTICATED = "system:unauthenticated"
 ANONYMOUS = "system:anonymous"
 ACCOUNTS = "system:serviceaccounts"
 ACCOUNT_PREFIX = "system:serviceaccount:"
+NODES = "system:nodes"
+NODE_PREFIX = "system:node:"
 
 Key = tuple[str, str, str]  # kind, namespace and name
 
@@ -102,12 +104,17 @@ class Rule:
             and (not self.resource_names or request.name in self.resource_names)
         )
 
+    @property
+    def targets(self) -> Sequence[str]:
+        """Its URLs, or its resources as in ``deployments.apps/scale``."""
+        groups = [f".{group}" if group else "" for group in self.api_groups]
+        parts = [resource.partition("/") for resource in self.resources]
+        return self.urls or [f"{name}{group}{slash}{part}" for group in groups for name, slash, part in parts]
+
     def __str__(self) -> str:
         """The rule as in ``get, list on deployments.apps named web``."""
-        groups = [f".{group}" if group else "" for group in self.api_groups]
-        targets = self.urls or [resource + group for group in groups for resource in self.resources]
         names = f" named {', '.join(self.resource_names)}" if self.resource_names else ""
-        return f"{', '.join(self.verbs)} on {', '.join(targets)}{names}"
+        return f"{', '.join(self.verbs)} on {', '.join(self.targets)}{names}"
 
 
 @dataclass(frozen=True, slots=True, order=True)

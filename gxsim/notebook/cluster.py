@@ -86,8 +86,8 @@ class Cluster:
     Changes, which return a new cluster: ``scale``, ``set``, ``apply``, ``grow``, ``add_nodes``, ``remove``. Each is
     rolled out before the next; pods that it does not concern stay where they are.
     Questions: ``place``, ``explain``, ``lose``, ``run``, ``headroom``, ``whatif``, ``survive``, ``drain``,
-    ``forecast``, ``size``, ``optimise``, ``advise``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``. They take
-    the keywords of the functions of the same names, and raise ScenarioError.
+    ``forecast``, ``size``, ``optimise``, ``advise``, ``diff``, ``graph``, ``paths``, ``quorum``, ``ledger``,
+    ``can_i``. They take the keywords of the functions of the same names, and raise ScenarioError.
     ``plot`` draws it, and ``explore`` gives widgets.
     """
 
@@ -361,6 +361,13 @@ class Cluster:
         from gxsim.plan.reach import reach
 
         return self._asked(reach, {"source": source, "target": target, "port": port, **options})
+
+    def can_i(self, verb: str = "", resource: str = "", **options: Any) -> Reply:
+        """May the account ``as_user=`` do that? Without one: who may?"""
+        from gxsim.plan.can_i import can_i
+
+        check_options(can_i, options)
+        return reply_to(can_i(self.case, verb, resource, **options))
 
     def paths(self, **options: Any) -> Reply:
         """Which requests fail or are slow, and where is the bottleneck? ``rate=`` gives the requests a second."""

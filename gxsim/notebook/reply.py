@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from gxsim.report.answer import Answer as Shown
     from gxsim.report.notebook import ShownFigure
 
-FACTS = ("passed", "fails", "is_outage", "is_safe")  # what the exit code of a command says
+FACTS = ("passed", "fails", "is_outage", "is_safe", "allowed")  # what the exit code of a command says
 
 
 class Reply:
@@ -93,6 +93,9 @@ class Reply:
 
     def _ipython_key_completions_(self) -> list[str]:
         return self.tables
+
+    def __bool__(self) -> bool:
+        return bool(self.answer)
 
     def __repr__(self) -> str:
         return " ".join(self._shown.sentences)

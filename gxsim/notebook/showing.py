@@ -11,6 +11,7 @@ from gxsim.units import counted, listed
 
 # By the name of its class; imported when it is needed, as most answers never meet the others.
 SHOWN_BY = {
+    "Access": "commands.can_i:can_i_answer",
     "Alerting": "commands.alerts:alerts_answer",
     "DrainPlan": "commands.drain:drain_answer",
     "Explained": "commands.explain:explain_answer",

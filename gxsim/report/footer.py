@@ -2,10 +2,12 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
+from pathlib import PurePath
 from typing import Any
 
+from gxsim.loader.case import Case
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.export_command import EXPORTED_KINDS, NEEDED_WITH
 from gxsim.model.notes import ASSUMED, CATEGORIES, LEFT_OUT, NO_EFFECT, NOT_MODELLED, PLACED_ANEW, UNKNOWN, Note
@@ -98,9 +100,15 @@ def input_lines(
     The arguments are those of ``missing_kinds``.
     """
     lines = missing_kinds(beginning, about=about, full=full, option=option, more_files=more_files)
+    return [*lines, *first_lines(beginning.notes, full=full, option=option)]
+
+
+def first_lines(notes: Sequence[Note], *, full: bool = False, option: str = "-v") -> list[str]:
+    """The lines on those of *notes* that are said first."""
+    lines = []
     for category in CATEGORIES:
-        notes = [note for note in beginning.notes if note.first and note.category == category]
-        lines += _lines(category, notes, full=full, option=option, most_characters=MOST_FIRST)
+        own = [note for note in notes if note.first and note.category == category]
+        lines += _lines(category, own, full=full, option=option, most_characters=MOST_FIRST)
     return lines
 
 
@@ -125,10 +133,21 @@ def missing_kinds(
     if not more_files:
         return [f"{text} gxsim snapshot saves all kinds."]
     missing = {kind for note in notes for kind in note.missing}
+    who = _who(beginning.not_listed, missing, is_limited=beginning.is_limited)
+    return [f"{text} {who} {_command(_with_needed(missing, beginning.incomplete), beginning.files)}"]
+
+
+def how_to_add(case: Case, missing: Collection[str]) -> str:
+    """The sentence with the command that brings the kinds that are *missing* in *case*."""
+    who = _who(case.cluster.not_listed, missing, is_limited=bool(case.cluster.exported_namespaces))
+    return f"{who} {_command(missing, [PurePath(name).name for name in case.digests])}"
+
+
+def _command(missing: Collection[str], files: Collection[str]) -> str:
     # With the Namespaces comes the uid by which the files of another cluster are refused.
-    listed_too = {"Namespace", *_with_needed(missing, beginning.incomplete)}
-    kinds, name = ",".join(kind.short for kind in EXPORTED_KINDS if kind.name in listed_too), _new_name(beginning.files)
-    return [f"{text} {_who(beginning, missing)} kubectl get {kinds} -A -o json > {name}, then -f {name}."]
+    kinds = ",".join(kind.short for kind in EXPORTED_KINDS if kind.name in {"Namespace", *missing})
+    name = _new_name(files)
+    return f"kubectl get {kinds} -A -o json > {name}, then -f {name}."
 
 
 def _with_needed(missing: Collection[str], incomplete: Collection[str]) -> list[str]:
@@ -145,12 +164,12 @@ def _new_name(files: Collection[str]) -> str:
     return next(name for name in names if name not in files)
 
 
-def _who(beginning: Beginning, missing: Collection[str]) -> str:
+def _who(not_listed: Mapping[str, str], missing: Collection[str], *, is_limited: bool) -> str:
     """Who can bring the kinds that are *missing*: not one who was refused them, or may read one namespace only."""
-    refused = next((why for kind, why in beginning.not_listed.items() if kind in missing), "")
+    refused = next((why for kind, why in not_listed.items() if kind in missing), "")
     if refused:
         return f"The snapshot says that {refused}; who may:"
-    if beginning.is_limited:
+    if is_limited:
         return "The snapshot is limited to a namespace; who may list all:"
     return "gxsim snapshot saves all kinds; without it:"
 

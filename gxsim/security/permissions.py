@@ -4,10 +4,11 @@ Source: kubernetes plugin/pkg/auth/authorizer/rbac/rbac.go and pkg/registry/rbac
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from functools import cache, cached_property
 
+from gxsim.loader.case import only_namespaces
 from gxsim.loader.rbac import BOOTSTRAP_VERSION, bootstrap_policy, roles_and_bindings
 from gxsim.model.cluster import RUNNING_KINDS, Cluster
 from gxsim.model.notes import ASSUMED, Note
@@ -76,7 +77,8 @@ class Permissions:
     def __init__(self, objects: Iterable[Role | Binding], cluster: Cluster, notes: Iterable[Note] = ()) -> None:
         objects = list(objects)
         self._cluster = cluster
-        self._is_snapshot = bool(cluster.exported_kinds & RUNNING_KINDS) or any(one.is_live for one in objects)
+        self.is_of_snapshot = bool(cluster.exported_kinds & RUNNING_KINDS) or any(one.is_live for one in objects)
+        self._only_namespaces = _only_namespaces(objects, cluster)
         self.notes = tuple(notes)
         roles = aggregated(one for one in objects if isinstance(one, Role))
         self.roles: Mapping[Key, Role] = {role.full_key: role for role in roles}
@@ -96,10 +98,10 @@ class Permissions:
 
     def missing_in(self, namespace: str | None) -> tuple[str, ...]:
         """The kinds that a snapshot lacks for requests in *namespace*; empty: for the whole cluster, None: anywhere."""
-        if not self._is_snapshot:
+        if not self.is_of_snapshot:
             return ()
         cluster = self._cluster
-        elsewhere = bool(cluster.exported_namespaces) and namespace not in cluster.exported_namespaces
+        elsewhere = bool(self._only_namespaces) and namespace not in self._only_namespaces
 
         def lacks(kind: str) -> bool:
             if kind.startswith("Cluster"):
@@ -150,9 +152,23 @@ class Permissions:
 
         With *in_any_namespace* the RoleBindings of all namespaces count, whichever the request names.
         """
+        return self._granting(request, lambda rules: _first_rule(rules, request), in_any_namespace)
+
+    def who_may_some(self, request: Request, *, in_any_namespace: bool = False) -> list[Grant]:
+        """The same for the bindings that allow *request* only for the objects that a rule names."""
+
+        def limited_rule(rules: tuple[Rule, ...]) -> Rule | None:
+            limited = (r for r in rules if r.resource_names and r.allows(replace(request, name=r.resource_names[0])))
+            return None if _first_rule(rules, request) else next(limited, None)
+
+        return self._granting(request, limited_rule, in_any_namespace)
+
+    def _granting(
+        self, request: Request, rule_among: Callable[[tuple[Rule, ...]], Rule | None], in_any_namespace: bool
+    ) -> list[Grant]:
         patterns = (_URLS,) if request.url else request.patterns
         keys = {key for pattern in patterns for key in self._by_resource.get(pattern, ())}
-        rules = {key: rule for key in keys if (rule := _first_rule(self.roles[key].rules, request))}
+        rules = {key: rule for key in keys if (rule := rule_among(self.roles[key].rules))}
         bindings = (self.bindings[row] for row in sorted(row for key in rules for row in self._by_role[key]))
         return [
             Grant(subject, binding, rules[binding.role_key])
@@ -180,9 +196,9 @@ class Permissions:
             if BUILT_IN in (grant.binding.source, self.roles[grant.binding.role_key].source)
         }
         if roles:
-            names = ", ".join(sorted(roles)[:3]) + (f" and {len(roles) - 3} more" if len(roles) > 3 else "")
-            reason = f"not in the input; as an API server of Kubernetes {BOOTSTRAP_VERSION} creates them"
-            yield Note(category=ASSUMED, subject=f"built-in roles and bindings ({names})", reason=reason)
+            subject = f"built-in role {min(roles)}" if len(roles) == 1 else f"{len(roles)} built-in roles"
+            reason = f"not in the input; with rules and bindings as in Kubernetes {BOOTSTRAP_VERSION}"
+            yield Note(category=ASSUMED, subject=subject, reason=reason)
 
     @cached_property
     def _by_resource(self) -> Mapping[str, set[Key]]:
@@ -213,6 +229,14 @@ def account_of(template: PodTemplate) -> Subject:
     return Subject(
         ACCOUNT, spec.get("serviceAccountName") or spec.get("serviceAccount") or "default", template.namespace
     )
+
+
+def _only_namespaces(objects: Iterable[Role | Binding], cluster: Cluster) -> Collection[str]:
+    """The namespaces whose Roles and RoleBindings a snapshot is limited to; empty where it has those of all."""
+    shown = {one.namespace for one in objects if one.is_live and one.namespace}
+    if namespaces := only_namespaces(cluster):
+        return namespaces if shown.issubset(namespaces) else ()
+    return shown if len(shown) == 1 and "Pod" not in cluster.exported_kinds and "kube-system" not in shown else ()
 
 
 def _holds_for(binding: Binding, request: Request) -> bool:
