@@ -70,7 +70,8 @@ def test_schemas_and_packed_charts_are_not_held(tmp_path):
     definition = live("CustomResourceDefinition", "apiextensions.k8s.io/v1", spec={"versions": []})
     release, password = (live("Secret", type=kind, data={"a": "Yg=="}) for kind in ("helm.sh/release.v1", "Opaque"))
     held = [document.value for document in read([saved(tmp_path, definition, release, password)])]
-    assert [{"spec", "data"} & obj.keys() for obj in held] == [set(), set(), {"data"}]
+    assert "versions" not in held[0]["spec"]
+    assert ["data" in obj for obj in held] == [False, False, True]
 
 
 def test_a_snapshot_of_an_export_has_its_pods_whole():

@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Files, Strict, Variables
+from gxsim.cli.output import Files, Shapes, Strict, Variables
 from gxsim.cli.view import View, with_view
 
 NO, UNKNOWN = 1, 2  # exit codes
@@ -30,6 +30,7 @@ def can_i(
     all_namespaces: Annotated[bool, typer.Option("--all-namespaces", "-A", help="In all namespaces.")] = False,
     subresource: Annotated[str | None, typer.Option(help="A part of the resource, such as log, exec or scale.")] = None,
     everything: Annotated[bool, typer.Option("--list", help="All that the subject of --as may.")] = False,
+    node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
     view: View,
@@ -57,6 +58,7 @@ def can_i(
         namespace=namespace,
         all_namespaces=all_namespaces,
         subresource=subresource,
+        node_shapes=node_shape or (),
         variables=variables_of(set_var),
         strict=strict,
     )

@@ -108,6 +108,7 @@ def can_i(
     namespace: str = "",
     all_namespaces: bool = False,
     subresource: str | None = None,
+    node_shapes: str | Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Access:
@@ -116,11 +117,11 @@ def can_i(
     *resource* is written as for ``kubectl auth can-i``: ``deploy``, ``secrets/db``, ``/metrics``. *as_user* is a user,
     an account (``sa/web``, ``shop/web``) or a workload, *as_groups* are groups beside those that it implies. The
     request of a user is made in *namespace*, else in ``default``, or in *all_namespaces* at once; lists are of all
-    unless one is named. *paths* need no nodes. Raises ScenarioError.
+    unless one is named. *paths* need no nodes; the last arguments are those of ``gxsim.load``. Raises ScenarioError.
     """
     groups = [str(name) for name in items_of(as_groups)]
     _check_arguments(verb, resource, has_subject=bool(as_user or groups), has_both=bool(namespace and all_namespaces))
-    case = case_of(paths, (), variables, strict=strict, rolls_out=False)
+    case = case_of(paths, node_shapes, variables, strict=strict, rolls_out=False)
     permissions, workloads = permissions_of(case.cluster), workloads_by_account(case.cluster)
     arguments = Arguments(case.cluster, permissions, workloads)
     members = [arguments.subject(as_user, namespace)] if as_user else []
