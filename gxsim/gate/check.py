@@ -1,0 +1,128 @@
+"""What is wrong with a cluster as it is: the function behind ``gxsim check``."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import NamedTuple
+
+from gxsim.garbage import collector_paused
+from gxsim.gate import access_rules, standard_rules
+from gxsim.gate.bench_suite import read_policy
+from gxsim.gate.exceptions import Exceptions
+from gxsim.gate.expectation_rules import with_exceptions
+from gxsim.gate.findings import ERROR, Finding, failing_severities, findings_table
+from gxsim.gate.inspection import Inspection
+from gxsim.model.names import namespace_in
+from gxsim.observe.answer import Answer
+from gxsim.observe.scope import unknown_namespace
+from gxsim.observe.table import Table
+from gxsim.errors import Argument, ScenarioError
+from gxsim.plan.place import place_case
+from gxsim.study.beginning import Beginning
+from gxsim.study.case import Input, case_of
+
+# In the order of their damage, in which findings of one severity are listed.
+RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
+    access_rules.open_grant_findings,
+    access_rules.escalation_findings,
+    access_rules.power_findings,
+    standard_rules.standard_findings,
+]
+NAMES = (access_rules.OPEN_GRANT, access_rules.ESCALATION, access_rules.POWER, standard_rules.RULE)  # of their findings
+
+
+class BestCut(NamedTuple):
+    """The one change, *advice* at *file* and *line*, after which so many *workloads* have no path to cluster-admin."""
+
+    advice: str
+    file: str
+    line: int | None
+    workloads: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Checked(Answer):
+    """The ``findings`` on a cluster, with their details; it ``fails`` if one has a severity that ``fail_on`` names.
+
+    ``workloads`` counts those of the user. ``unknown`` are sentences on what the input does not allow to judge.
+    """
+
+    findings: Table
+    escalation_paths: Table
+    powers: Table
+    pod_security: Table
+    exceptions: Table
+    best_cut: BestCut | None
+    workloads: int
+    unknown: tuple[str, ...]
+    fail_on: str
+    namespace: str
+    beginning: Beginning
+
+    @property
+    def fails(self) -> bool:
+        """Whether a finding is an error, or what else ``fail_on`` names."""
+        return not set(failing_severities(self.fail_on)).isdisjoint(self.findings.columns["severity"])
+
+
+@collector_paused()
+def check(
+    paths: Input,
+    *,
+    namespace: str = "",
+    node_shapes: str | Sequence[str] = (),
+    scheduler: str | Path | None = None,
+    variables: Mapping[str, str] | None = None,
+    strict: bool = False,
+    fail_on: str = "error",
+    suite: str | Path | None = None,
+) -> Checked:
+    """What is wrong in *paths*: too much power, paths from a pod to cluster-admin, violations of Pod Security.
+
+    The input needs no nodes. With a *namespace* the answer is about it and what belongs to none; paths lead through
+    all. *fail_on* is error, warning or never. *suite* is a BenchSuite with exceptions. The other arguments are as for
+    ``place``. Raises ScenarioError.
+    """
+    failing_severities(fail_on)
+    accepted = read_policy(suite).suite.exceptions if suite else ()
+    exceptions = Exceptions(accepted, Path(suite or "").parent)
+    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
+    if namespace and (problem := unknown_namespace(namespace, frozenset(case.cluster.namespaces))):
+        raise ScenarioError(Argument("namespace"), problem)
+
+    def is_asked(name: str) -> bool:
+        return not namespace or namespace_in(name) in ("", namespace)
+
+    inspection = Inspection(place_case(case), case.objects)
+    findings = [with_exceptions(finding, exceptions) for rule in RULES for finding in rule(inspection)]
+    findings = [finding for finding in findings if is_asked(finding.object)]
+    own = {group.workload for group in inspection.groups if not group.is_shipped and is_asked(group.name)}
+    return Checked(
+        findings=findings_table(findings, by_rule=False),
+        escalation_paths=access_rules.paths_table(inspection).where(lambda row: is_asked(row["workload"])),
+        powers=access_rules.powers_table(inspection).where(lambda row: is_asked(row["subject"])),
+        pod_security=standard_rules.violations_table(inspection).where(lambda row: is_asked(row["workload"])),
+        exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in NAMES)),
+        best_cut=_best_cut(inspection, findings),
+        workloads=len(own),
+        unknown=tuple(access_rules.unknown_access(inspection)),
+        fail_on=fail_on,
+        namespace=namespace,
+        beginning=_beginning(inspection).with_notes([*access_rules.access_notes(inspection), *exceptions.notes]),
+    )
+
+
+def _best_cut(inspection: Inspection, findings: Sequence[Finding]) -> BestCut | None:
+    """The change that cuts most of the paths among *findings* that no exception accepts."""
+    paths = (one for one in findings if (one.rule, one.severity) == (access_rules.ESCALATION, ERROR))
+    best = inspection.escalation.best_cut([one.cause for one in paths if one.cause])
+    return BestCut(best[0].advice, *inspection.locate([best[0].place]), best[1]) if best else None
+
+
+def _beginning(inspection: Inspection) -> Beginning:
+    """Where the pods come from; without nodes it is no news that they are Pending."""
+    beginning = inspection.placed.beginning
+    if inspection.cluster.nodes:
+        return beginning
+    return replace(beginning, pending=beginning.pending.where(lambda _: False), unready_services=(), has_nodes=False)

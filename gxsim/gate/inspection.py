@@ -1,0 +1,112 @@
+"""One placed cluster as the rules of ``check`` see it: its pods in groups, permissions, paths and lines."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property
+from pathlib import Path
+
+from gxsim.api.pod_security import PodViolation, Standard
+from gxsim.api.pod_security_checks import BASELINE, RESTRICTED
+from gxsim.gate.edits import at_path
+from gxsim.gate.findings import Key
+from gxsim.loader.documents import Document
+from gxsim.loader.releases import release_of
+from gxsim.model.rbac import ACCOUNT, USER, Subject, subject_of_user
+from gxsim.plan.place import Placed
+from gxsim.plan.server_nodes import server_nodes
+from gxsim.security.escalation import Escalation
+from gxsim.security.permissions import Grant, permissions_of
+from gxsim.security.pod_groups import Place, PodGroup, pod_groups
+from gxsim.security.powers import is_shipped
+
+# kubernetes.io/docs/concepts/configuration/secret, "ServiceAccount token Secrets"
+TOKEN_TYPE, TOKEN_OF = "kubernetes.io/service-account-token", "kubernetes.io/service-account.name"
+NO_TOKEN_SECRETS_SINCE = 24  # the feature LegacyServiceAccountTokenNoAutoGeneration
+
+
+class Inspection:
+    """What is worked out of *placed* once for all rules; *objects* are its documents, of which the last one holds."""
+
+    def __init__(self, placed: Placed, objects: Iterable[Document]):
+        self.placed, self.state, self.case, self.cluster = placed, placed.state, placed.case, placed.case.cluster
+        ordered = sorted(objects, key=lambda document: not document.is_live)
+        self.documents = {identity[1:]: document for document in ordered if (identity := document.identity)}
+        self.permissions = permissions_of(self.cluster)
+        self.minor = release_of(self.case.model, self.cluster.nodes).release.minor
+        self._lines: dict[Place, tuple[str, int]] = {}
+        self._violations: dict[PodGroup, list[PodViolation]] = {}
+
+    @cached_property
+    def accounts(self) -> dict[Key, Mapping[str, object]]:
+        """The ServiceAccounts of the input, with what manifests apply to them."""
+        objects = (obj for obj, _ in self.cluster.access_objects if obj["kind"] == ACCOUNT)
+        return {(ACCOUNT, obj["metadata"].get("namespace") or "default", obj["metadata"]["name"]): obj for obj in objects}
+
+    @cached_property
+    def groups(self) -> list[PodGroup]:
+        return pod_groups(self.state, self.accounts)
+
+    @cached_property
+    def escalation(self) -> Escalation:
+        return Escalation(
+            cluster=self.cluster,
+            permissions=self.permissions,
+            groups=self.groups,
+            servers={self.state.nodes[row].name for row in server_nodes(self.state, self.case.model)},
+            token_secrets=dict(self._token_secrets()),
+            has_old_tokens=self.minor < NO_TOKEN_SECRETS_SINCE,
+        )
+
+    @cached_property
+    def users(self) -> Mapping[Subject, list[PodGroup]]:
+        """One group of each workload that runs under an account, by that; one with its token if there is one."""
+        users = defaultdict[Subject, dict[Key, PodGroup]](dict)
+        for group in sorted(self.groups, key=lambda group: not group.has_token):
+            if group.account:
+                users[group.account].setdefault(group.workload, group)
+        return {account: [*groups.values()] for account, groups in users.items()}
+
+    @cached_property
+    def own_grants(self) -> Mapping[Subject, list[Grant]]:
+        """The grants of the bindings that name each subject itself, and not a group that it is in."""
+        grants = defaultdict[Subject, list[Grant]](list)
+        for binding in self.permissions.bindings:
+            for named in dict.fromkeys(binding.subjects):
+                subject = subject_of_user(named.name) if named.kind == USER else named
+                grants[subject] += [Grant(named, binding, rule) for rule in self.permissions.rules_of(binding)]
+        return dict(sorted(grants.items()))
+
+    def is_shipped(self, grant: Grant) -> bool:
+        """Whether *grant* is of Kubernetes or its distribution: by its names, or as only their pods use it."""
+        users = self.users.get(grant.subject, ())
+        is_of_component = bool(users) and grant.subject.name != "default" and all(one.is_shipped for one in users)
+        return is_of_component or is_shipped(grant)
+
+    def violations(self, group: PodGroup) -> list[PodViolation]:
+        """How the pods of *group* violate baseline, then how restricted, which has some checks in place of these."""
+        if group not in self._violations:
+            standards = map(Standard, (BASELINE, RESTRICTED))
+            found = (one for standard in standards for one in standard.violations(group.template.manifest, self.minor))
+            self._violations[group] = [*found]
+        return self._violations[group]
+
+    def locate(self, places: Iterable[Place]) -> tuple[str, int | None]:
+        """File and line of the first of *places* whose object is in the input; empty and None without one."""
+        place = next((place for place in places if place.key in self.documents), None)
+        if place is None:
+            return "", None
+        if place not in self._lines:
+            file, _, line = self.documents[place.key].at(place.path).rpartition(":")
+            self._lines[place] = self.case.file_names.get(file, file) if Path(file).is_absolute() else file, int(line)
+        return self._lines[place]
+
+    def _token_secrets(self) -> Iterator[tuple[tuple[str, str], Subject]]:
+        """The Secrets with the token of an account: those of the input, and those that an account lists as made for it."""
+        for (kind, namespace, name), document in self.documents.items():
+            if kind == "Secret" and document.value.get("type") == TOKEN_TYPE:
+                if account := at_path(document.value, ("metadata", "annotations", TOKEN_OF)):
+                    yield (namespace, name), Subject(ACCOUNT, str(account), namespace)
+            elif kind == ACCOUNT and isinstance(secrets := document.value.get("secrets"), list):
+                names = (str(at_path(secret, ("name",))) for secret in secrets)
+                made = (secret for secret in names if secret.startswith(f"{name}-token"))
+                yield from (((namespace, secret), Subject(ACCOUNT, name, namespace)) for secret in made)

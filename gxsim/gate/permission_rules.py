@@ -1,0 +1,165 @@
+"""Findings on permissions that a change gives or takes: new powers, new paths to cluster-admin, lost rules."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from itertools import product
+
+from gxsim.gate.access_rules import POWER, by_power, described, is_open, open_finding, path_finding, power_finding
+from gxsim.gate.change import Change
+from gxsim.gate.edits import at_path, differing_path
+from gxsim.gate.findings import WARNING, Finding, Key
+from gxsim.gate.inspection import Inspection
+from gxsim.model.rbac import ACCOUNT, RBAC_KINDS, Request
+from gxsim.security.escalation import Path
+from gxsim.security.permissions import Grant
+from gxsim.security.powers import EVERYTHING, WILDCARD, Holder, Holding, phrase_of, places_of
+from gxsim.security.pod_groups import Place
+from gxsim.units import listed
+
+LOST = "lost-permission"
+
+
+def permission_findings(change: Change) -> Iterator[Finding]:
+    """What *change* adds to the powers and paths that were there, and takes from the accounts of workloads."""
+    old, new = Inspection(change.old.placed, change.sides.old.objects), Inspection(change.new.placed, change.sides.new.objects)
+    causes = {key for key in change.edits if key[0] in (*RBAC_KINDS, ACCOUNT, "Namespace", "Secret")}
+    if any(key[0] in RBAC_KINDS for key in causes):
+        yield from _new_powers(change, old, new)
+        yield from _lost_permissions(change, old, new)
+    before = {(group.workload, group.traits) for group in old.groups}
+    changed = {one.workload for one in new.groups if (change.old_key(one.workload), one.traits) not in before}
+    if causes := causes | (changed & change.edits.keys()):
+        yield from _new_users(change, old, new)
+        for key, path in new.escalation.paths.items():
+            if change.old_key(key) not in old.escalation.paths and (key in causes or not path.group.is_shipped):
+                yield from _new_path(change, path, causes)
+
+
+def _new_path(change: Change, path: Path, causes: set[Key]) -> Iterator[Finding]:
+    """The finding on *path* at the first edit that allows one of its steps; none where pods only moved."""
+    places = [place for step in path.steps for place in step.places]
+    edited = [place for place in places if place.key in causes]
+    if edited or not path.by_placement:
+        finding = replace(path_finding(path, file="", line=None), before="no path")
+        yield _located(change, finding, [*edited, *map(Place, sorted(causes))])
+
+
+def _new_powers(change: Change, old: Inspection, new: Inspection) -> Iterator[Finding]:
+    for subject, grants in new.own_grants.items():
+        had = old.own_grants.get(subject, [])
+        if not (added := [grant for grant in grants if grant not in had] if grants != had else []):
+            continue
+        known, holdings = Holder(old.permissions.grants(subject)).holdings(), Holder(grants).holdings()
+        for same in by_power(one for one in holdings if not _was_held(one, known)):
+            finding = power_finding(new, subject, same, file="", line=None)
+            yield _located(change, finding, _edited_places(change, same[0].grant))
+        others = {(grant.binding.role_key, grant.namespace) for grant in (*had, *(one.grant for one in holdings))}
+        for grant in {one.binding: one for one in added if is_open(subject)}.values():
+            if (grant.binding.role_key, grant.namespace) not in others:
+                finding = open_finding(new, subject, grant, file="", line=None)
+                yield _located(change, finding, _edited_places(change, grant))
+
+
+def _was_held(holding: Holding, known: Iterable[Holding]) -> bool:
+    """Whether the *known* holdings gave the power of *holding* in its namespace and for all its names."""
+    wanted = holding.grant
+    same = (one for one in known if one.power in (holding.power, EVERYTHING))
+    rules = [one.grant.rule for one in same if one.grant.namespace in ("", wanted.namespace)]
+    if holding.power is WILDCARD:
+        return all(any(rule.allows(request) for rule in rules) for request in _requests(wanted))
+    names = {name for rule in rules for name in rule.resource_names}
+    is_named = bool(wanted.rule.resource_names) and names.issuperset(wanted.rule.resource_names)
+    return is_named or any(not rule.resource_names for rule in rules)
+
+
+def _new_users(change: Change, old: Inspection, new: Inspection) -> Iterator[Finding]:
+    """The workloads that newly mount the token of an account which had its powers before."""
+    had = {(group.workload, group.account) for group in old.groups if group.has_token}
+    for account, groups in new.users.items():
+        for group in (one for one in groups if one.has_token and (change.old_key(one.workload), account) not in had):
+            holdings = Holder(old.own_grants.get(account, ())).holdings()
+            kept = [*by_power(one for one in holdings if one.grant in new.own_grants.get(account, ()))]
+            if kept and group.workload not in new.escalation.paths:
+                powers = listed([phrase_of(same) for same in kept], 3)
+                text = f"the token of {account}, which {powers}"
+                finding = Finding(
+                    object=group.name,
+                    rule=POWER,
+                    severity=WARNING,
+                    before="",
+                    after=powers,
+                    message=f"its pods get {text}",
+                    summary=f"{group.name} gets {text}",
+                )
+                yield _located(change, finding, group.token_places)
+
+
+def _lost_permissions(change: Change, old: Inspection, new: Inspection) -> Iterator[Finding]:
+    """What the accounts whose token pods have before and after the change may do no more."""
+    for account, groups in new.users.items():
+        if not (groups[0].has_token and any(group.has_token for group in old.users.get(account, ()))):
+            continue
+        grants = set(new.permissions.grants(account))
+        gone = (grant for grant in old.permissions.grants(account) if grant not in grants)
+        lost = [(grant, words) for grant in gone if (words := _lost_words(grant, grants))]
+        if lost:
+            what = listed([*dict.fromkeys(words for _, words in lost)], 3)
+            finding = Finding(
+                object=account.key,
+                rule=LOST,
+                severity=WARNING,
+                before=what,
+                after="refused",
+                message=f"{described(new, account)} loses {what}",
+                summary=f"{account} loses {what}",
+            )
+            yield _located(change, finding, _edited_places(change, lost[0][0]))
+
+
+def _lost_words(grant: Grant, left: Iterable[Grant]) -> str:
+    """What of *grant* none of those that are *left* allows; empty where that is nothing."""
+    lost = [request for request in _requests(grant) if not any(other.allows(request) for other in left)]
+    verbs, targets = ({getattr(one, name): None for one in lost} for name in ("verb", "full_resource"))
+    what = [*dict.fromkeys(one.url for one in lost)] if grant.rule.urls else [*targets]
+    return f"{'/'.join(verbs)} on {', '.join(what)}{f' in {grant.namespace}' * bool(grant.namespace)}" if lost else ""
+
+
+def _requests(grant: Grant) -> Iterator[Request]:
+    """The requests that *grant* names; a wildcard stays one, which only another wildcard allows."""
+    rule = grant.rule
+    yield from (Request(verb=verb, url=url) for verb, url in product(rule.verbs, rule.urls))
+    for verb, group, full, name in product(rule.verbs, rule.api_groups, rule.resources, rule.resource_names or [""]):
+        resource, _, subresource = full.partition("/")
+        yield Request(
+            verb=verb, group=group, resource=resource, subresource=subresource, name=name, namespace=grant.namespace
+        )
+
+
+def _edited_places(change: Change, grant: Grant) -> list[Place]:
+    """The places of *grant* in edited objects: first the binding if only that is edited, else the rule."""
+    places = [*places_of(grant), Place(grant.binding.role_key)]
+    return sorted(places, key=lambda place: _is_as_before(change, place))
+
+
+def _is_as_before(change: Change, place: Place) -> bool:
+    """Whether both sides have what stands at *place*."""
+    old, new = change.edits.get(place.key, (None, None))
+    return place.key not in change.edits or bool(
+        old and new and at_path(old.value, place.path) == at_path(new.value, place.path)
+    )
+
+
+def _located(change: Change, finding: Finding, places: Sequence[Place]) -> Finding:
+    """*finding* at the first of *places* in an edited object, or else at the first edited role or binding."""
+    others = (Place(key) for key in change.edits if key[0] in RBAC_KINDS)
+    place = next((place for place in (*places, *others) if place.key in change.edits), None)
+    if place is None:
+        return finding
+    old, new = change.edits[place.key]
+    document = new or old
+    assert document is not None
+    path = place.path
+    if old and new and (not path or _is_as_before(change, place)):
+        path = differing_path(old.value, new.value)
+    file, line = change.sides.locate(document, path)
+    return replace(finding, cause=place.key, file=file, line=line)

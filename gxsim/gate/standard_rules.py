@@ -1,0 +1,103 @@
+"""Findings on the Pod Security Standards as pods meet them now: refused where a level is enforced, else baseline."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from gxsim.api.pod_security import PodViolation
+from gxsim.api.pod_security_checks import BASELINE
+from gxsim.api.pod_security_enforcement import NOTHING_SHOWN, enforced_in, remaining_violations
+from gxsim.gate.findings import ERROR, WARNING, Finding
+from gxsim.gate.inspection import Inspection
+from gxsim.loader.pod_security import template_path
+from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.security.pod_groups import PodGroup
+from gxsim.security.pod_groups import Place
+from gxsim.units import listed
+
+RULE = "pod-security"
+VIOLATIONS = TableSchema(
+    "pod_security",
+    "Each check of the Pod Security Standards that the pods of a workload fail",
+    (
+        Column("workload", str, "Namespace and name of the workload", "Workload"),
+        Column("kind", str, "Kind of the workload"),
+        Column("level", str, "baseline or restricted: the lowest level that has the check", "Level"),
+        Column("refused", bool, "Whether the namespace enforces the check, so that new pods are refused", "Refused"),
+        Column("reason", str, "The words of the API server", "Reason"),
+        Column("field", str, "The first field at fault, from the pod on, and what to write there", "Field"),
+        Column("file", str, "The file of the workload or pod", "File"),
+        Column("line", int, "The line of that field, or of its nearest parent", "Line"),
+        Column("shipped", bool, "Whether the workload is of Kubernetes or its distribution", "Shipped"),
+    ),
+    given_by=("gxsim check",),
+)
+
+
+class Failed(NamedTuple):
+    """A *violation* by the pods of *group*; it *is_refused* where their namespace enforces the check."""
+
+    group: PodGroup
+    violation: PodViolation
+    is_refused: bool
+
+    @property
+    def place(self) -> Place:
+        source = self.group.source
+        return Place(source, (*template_path(source[0]), *self.violation.fixes[0].steps))
+
+
+def standard_findings(inspection: Inspection) -> Iterator[Finding]:
+    """An error for each workload whose new pods are refused, a warning for each other one of the user below baseline."""
+    for failures in failures_by_workload(inspection):
+        group = failures[0].group
+        if refused := [one for one in failures if one.is_refused]:
+            standard = enforced_in(inspection.cluster, group.namespace)
+            effect = "could not start again" if group.pods else "cannot start"
+            yield _finding(inspection, refused, ERROR, f"{effect}, as the namespace enforces {standard.level}")
+        elif not group.is_shipped and (below := [one for one in failures if one.violation.level == BASELINE]):
+            yield _finding(inspection, below, WARNING, "violate baseline")
+
+
+def _finding(inspection: Inspection, failures: list[Failed], severity: str, what: str) -> Finding:
+    first, reasons = failures[0], listed([one.violation.reason for one in failures])
+    file, line = inspection.locate([first.place, Place(first.group.workload)])
+    return Finding(
+        object=first.group.name,
+        rule=RULE,
+        severity=severity,
+        before="",
+        after=reasons,
+        message=f"its pods {what}: {reasons}; first {first.violation.path}",
+        summary=f"the pods of {first.group.name} {what}",
+        cause=first.group.workload,
+        file=file,
+        line=line,
+    )
+
+
+def violations_table(inspection: Inspection) -> Table:
+    """The table ``pod_security``: what is refused first, then the user's own, baseline before restricted."""
+    failures = [failed for own in failures_by_workload(inspection) for failed in own]
+    failures.sort(key=lambda one: (not one.is_refused, one.group.is_shipped, one.violation.level != BASELINE))
+    return VIOLATIONS.table(
+        {"workload": one.group.name, "kind": one.group.workload[0], "level": one.violation.level}
+        | {"refused": one.is_refused, "reason": one.violation.reason, "field": str(one.violation.fixes[0])}
+        | dict(zip(("file", "line"), inspection.locate([one.place]), strict=True))
+        | {"shipped": one.group.is_shipped}
+        for one in failures
+    )
+
+
+def failures_by_workload(inspection: Inspection) -> list[list[Failed]]:
+    """The checks that the pods of each workload fail, each once; only its next pod can be refused."""
+    workloads: dict[object, dict[str, Failed]] = {}
+    for group in inspection.groups:
+        is_next, failures = group.workload not in workloads, workloads.setdefault(group.workload, {})
+        standard = enforced_in(inspection.cluster, group.namespace)
+        shown = inspection.cluster.pod_security.get(group.namespace, NOTHING_SHOWN)
+        if is_next and group.account:  # a kubelet starts static pods without admission
+            refusing = remaining_violations(group.template, standard, shown, group.workload)
+            failures |= {violation.reason: Failed(group, violation, True) for violation in refusing}
+        for violation in inspection.violations(group):
+            failures.setdefault(violation.reason, Failed(group, violation, False))
+    return [[*failures.values()] for failures in workloads.values() if failures]

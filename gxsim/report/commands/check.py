@@ -1,0 +1,154 @@
+"""What ``check`` shows."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from gxsim.api.pod_security_checks import BASELINE
+from gxsim.gate.access_rules import BY_PLACEMENT, ESCALATION, OPEN_GRANT, PATH_STEPS, POWER, POWER_ROWS
+from gxsim.gate.check import Checked
+from gxsim.gate.findings import ACCEPTED, ERROR, WARNING
+from gxsim.gate.standard_rules import RULE as POD_SECURITY
+from gxsim.gate.standard_rules import VIOLATIONS
+from gxsim.observe.table import Table, TableSchema
+from gxsim.report.answer import Answer
+from gxsim.report.document import tables_document
+from gxsim.report.grid import Grid, Heading, headings, row
+from gxsim.report.review import MOST_LINES, TITLES, idle_exceptions
+from gxsim.units import counted, listed
+
+Row = Mapping[str, Any]
+MOST_PATHS = 3  # that are shown step by step, unless all are asked for
+MOST_OF_RULE = 8  # objects, so that one rule does not hide the others
+NOUNS = {ERROR: "error", WARNING: "warning", ACCEPTED: "accepted finding"}
+
+
+def check_answer(checked: Checked, *, full: bool = False) -> Answer:
+    """The verdict, what is unknown, the change that helps most, and the findings; *full* cuts none."""
+    return Answer(
+        sentences=[f"{text}." for text in (_verdict(checked), *checked.unknown)],
+        lines=[*_best_cut(checked), *_finding_lines(checked, full=full), *(f"{text}." for text in _sums(checked))],
+        details=lambda: [
+            _grid(PATH_STEPS, checked.escalation_paths.where(_is_shipped), "Paths of shipped workloads", _OF_PATHS),
+            _grid(POWER_ROWS, checked.powers, "Powers", ("subject", "power", "scope", "binding")),
+            _grid(VIOLATIONS, checked.pod_security, "Pod Security", ("workload", "level", "field")),
+        ],
+        document=lambda: tables_document("CheckResult", checked.tables.values(), passed=not checked.fails),
+        main_table="findings",
+        beginning=checked.beginning.with_problems_of(checked.namespace),
+        is_of_namespace=True,
+    )
+
+
+_OF_PATHS = ("workload", "step", "how")
+
+
+def _is_shipped(one: Row) -> bool:
+    return bool(one["shipped"])
+
+
+def _verdict(checked: Checked) -> str:
+    """How many findings there are, and the worst of each rule."""
+    rows, where = [*checked.findings.rows()], f" in {checked.namespace}" * bool(checked.namespace)
+    if not rows:
+        judged = " in what the input shows" if checked.unknown else ""
+        return f"No finding{judged}, of {counted(checked.workloads, 'workload')}{where}"
+    counts = listed([counted(count, NOUNS[name]) for name, count in Counter(one["severity"] for one in rows).items()])
+    groups = defaultdict[tuple[str, str], dict[object, Row]](dict)
+    for one in (one for one in rows if one["severity"] != ACCEPTED):
+        groups[one["rule"], one["severity"]].setdefault(one["object"], one)
+    parts = [_summed(*key, [*group.values()], checked.workloads) for key, group in groups.items()][:3]
+    return ": ".join(filter(None, (counts + where, "; ".join(parts))))
+
+
+def _summed(rule: str, severity: str, rows: Sequence[Row], workloads: int) -> str:
+    """The findings of one *rule* and *severity*, one for each object, in a clause."""
+    count = len(rows)
+    clauses = {
+        (ESCALATION, ERROR): f"a compromised pod of {count} of {workloads} workloads reaches cluster-admin",
+        (POWER, ERROR): f"{count} accounts are cluster-admin",
+        (POWER, WARNING): f"{count} accounts, users or groups have risky permissions",
+        (POD_SECURITY, ERROR): f"Pod Security refuses the new pods of {count} workloads",
+        (POD_SECURITY, WARNING): f"{count} workloads violate baseline",
+    }
+    first = str(rows[0]["summary"])
+    return clauses.get((rule, severity), f"{first}, and {count - 1} more") if rows[1:] else first
+
+
+def _best_cut(checked: Checked) -> Iterator[str]:
+    paths = sum((one["rule"], one["severity"]) == (ESCALATION, ERROR) for one in checked.findings.rows())
+    if cut := checked.best_cut:
+        share = f"{cut.workloads} of the {paths} paths" if paths > 1 else "that path"
+        yield f"One change cuts {share}: {cut.advice}{_place(cut._asdict())}."
+    elif paths:
+        yield "No single change cuts a workload off cluster-admin: each has further paths."
+
+
+def _finding_lines(checked: Checked, *, full: bool) -> Iterator[str]:
+    """A line for the findings of each object, rule and severity, and below the first paths their steps."""
+    groups, steps = defaultdict[tuple[str, ...], list[Row]](list), defaultdict[str, list[Row]](list)
+    for one in checked.findings.rows():
+        groups[one["severity"], one["rule"], one["object"], one["cause"] * (one["rule"] == ESCALATION)].append(one)
+    for step in checked.escalation_paths.rows():
+        steps[f"{step['kind']} {step['workload']}"].append(step)
+    shown, hidden = Counter[tuple[str, str]](), Counter[str]()
+    for (severity, rule, name, cause), rows in groups.items():
+        if not full and (shown[severity, rule] >= MOST_OF_RULE or shown.total() >= MOST_LINES):
+            hidden[rule] += 1
+            continue
+        shown[severity, rule] += 1
+        start = f"{TITLES[severity]}: {name}:"
+        if severity == ACCEPTED:
+            until = f"Exception until {rows[0]['last_day']}: {rows[0]['reason'].strip().rstrip('.')}"
+            yield f"{start} {listed([one['after'] for one in rows])}. {until}."
+        elif rule != ESCALATION:
+            yield f"{start} {_joined(rows)}."
+        elif full or shown[severity, rule] <= MOST_PATHS:
+            yield f"{start} a compromised pod {rows[0]['after']}.{f' {BY_PLACEMENT}.' * steps[cause][0]['by_placement']}"
+            yield from (f"  {step['step']}. {step['how']}{_place(step)}" for step in steps[cause])
+        else:
+            yield f"{start} a compromised pod {rows[0]['after']}{_place(rows[0])}."
+    if hidden:
+        rules = ", ".join(f"{rule} {count}" for rule, count in hidden.items())
+        yield f"… and findings about {counted(hidden.total(), 'more object')} ({rules}; -v shows all)."
+
+
+def _joined(rows: Sequence[Row]) -> str:
+    """The findings about one object: the first in full, of further powers what they add."""
+    first, *others = rows
+    rest = (one["after" if one["rule"] in (POWER, OPEN_GRANT) else "message"] for one in others)
+    places = [_place(one) for one in rows]
+    places = [place * (place not in places[:index]) for index, place in enumerate(places)]
+    return "; ".join(text + place for text, place in zip((first["message"], *rest), places, strict=True))
+
+
+def _place(one: Row) -> str:
+    return f" ({one['file']}:{one['line']})" if one["file"] else ""
+
+
+def _sums(checked: Checked) -> Iterator[str]:
+    """What is no finding: the level restricted, what the distribution ships, and exceptions that accept nothing."""
+    violations = [*checked.pod_security.rows()]
+    own = [one for one in violations if not one["shipped"]]
+    if count := _workloads(own):
+        reasons = Counter(one["reason"] for one in own if one["level"] != BASELINE).most_common(3)
+        most = f"; most often {listed([f'{reason} ({number})' for reason, number in reasons])}" * bool(reasons)
+        yield f"Below restricted: {count} of {counted(checked.workloads, 'workload')}{most}"
+    paths = _workloads([*checked.escalation_paths.where(_is_shipped).rows()])
+    subjects = len({one["subject"] for one in checked.powers.rows() if one["shipped"]})
+    below = _workloads([one for one in violations if one["shipped"] and one["level"] == BASELINE])
+    parts = [f"{counted(paths, 'workload')} with a path to cluster-admin"] * bool(paths)
+    parts += [f"{counted(subjects, 'subject')} with risky permissions"] * bool(subjects)
+    parts += [f"{counted(below, 'workload')} below baseline"] * bool(below)
+    if parts:
+        yield f"Shipped with Kubernetes or its distribution, so no findings: {listed(parts)}"
+    yield from idle_exceptions(checked.exceptions)
+
+
+def _workloads(rows: Sequence[Row]) -> int:
+    return len({(one["kind"], one["workload"]) for one in rows})
+
+
+def _grid(schema: TableSchema, table: Table, title: str, names: Sequence[str]) -> Grid:
+    rows = (row(*(str(one[name]) for name in names), _place(one)[2:-1]) for one in table.rows())
+    return Grid(name=schema.name, title=title, columns=(*headings(schema, *names), Heading("Where")), rows=tuple(rows))

@@ -1,0 +1,357 @@
+"""The shortest path by which a compromised pod of each workload reaches cluster-admin.
+
+The graph has groups of pods, subjects and nodes, and a vertex for each "any of a namespace", so that its size is that
+of the input. One search backwards from cluster-admin finds all paths. The steps are those of ``powers``.
+"""
+
+import heapq
+from collections import Counter, defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+from gxsim.api.pod_security import standard_of
+from gxsim.model.cluster import Cluster
+from gxsim.model.rbac import ACCOUNT, GROUP, MASTERS, USER, Key, Subject, subject_of_user
+from gxsim.security import powers
+from gxsim.security.permissions import Grant, Permissions
+from gxsim.security.pod_groups import SYSTEM_NAMESPACE, Place, PodGroup
+from gxsim.security.powers import Holder, covers, is_shipped, places_of, together
+from gxsim.units import listed
+
+Vertex = Hashable
+Use = tuple[Vertex, str, tuple[Grant, ...]]  # where grants lead together, and the words that follow their subject
+ADMIN, ANY_NODE = "cluster-admin", "any node"
+# With a namespace, or "" for all: any account there, any running pod, a new pod, any token Secret, every permission.
+ACCOUNTS, PODS, NEW_POD, SECRETS, OWNER = "accounts", "pods", "new pod", "secrets", "owner"
+NODE, KUBELET, HOST = "node", "kubelet", "host"
+CONTROLLER_MANAGER = Subject(USER, "system:kube-controller-manager")
+STEP_COST = 1000  # of equally long paths, that with the fewest steps that depend on placement is taken
+MOST_TRIALS = 40  # searches for the change that cuts most paths
+
+
+class Cut(NamedTuple):
+    """A change that takes steps away: *advice* what to do at *place*. Of equal ones the lowest *rank* is proposed."""
+
+    rank: int
+    advice: str
+    place: Place
+
+
+class Step(NamedTuple):
+    """An edge to *target*; one without a *sentence* only joins vertices. *places* allow it, and each of *cuts* ends it.
+
+    *by_placement* says that it needs a pod on a node that gxsim's scheduler chose.
+    """
+
+    target: Vertex
+    sentence: str = ""
+    places: tuple[Place, ...] = ()
+    cuts: tuple[Cut, ...] = ()
+    by_placement: bool = False
+
+
+class Path(NamedTuple):
+    """The *steps* from a pod of *group* to cluster-admin."""
+
+    group: PodGroup
+    steps: tuple[Step, ...]
+
+    @property
+    def by_placement(self) -> bool:
+        return any(step.by_placement for step in self.steps)
+
+    @property
+    def sentences(self) -> list[Step]:
+        """The steps that say something."""
+        return [step for step in self.steps if step.sentence]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Escalation:
+    """The paths in one *cluster*.
+
+    *servers* are the nodes of the control plane. *token_secrets* has the accounts whose token is in a Secret, by the
+    Secret's namespace and name. With *has_old_tokens* every account has such a Secret, whose name is not known.
+    """
+
+    cluster: Cluster
+    permissions: Permissions
+    groups: Sequence[PodGroup]
+    servers: Collection[str] = ()
+    token_secrets: Mapping[tuple[str, str], Subject]
+    has_old_tokens: bool = False
+
+    @cached_property
+    def paths(self) -> dict[Key, Path]:
+        """The shortest path of each workload that has one."""
+        first, paths = self._search(), dict[Key, Path]()
+        for group in (group for group in self.groups if group in first):
+            steps = [first[group]]
+            while steps[-1].target != ADMIN:
+                steps.append(first[steps[-1].target])
+            path = Path(group, tuple(steps))
+            known = paths.setdefault(group.workload, path)
+            paths[group.workload] = min(known, path, key=lambda one: len(one.sentences))
+        return paths
+
+    def best_cut(self, workloads: Collection[Key]) -> tuple[Cut, int] | None:
+        """The one change after which most of *workloads* have no path at all, and how many; None if none helps.
+
+        Such a change is on the shortest path of each, so that the number of these bounds what it can gain.
+        """
+        paths = [self.paths[key] for key in workloads]
+        bounds = Counter(cut for path in paths for cut in {cut for step in path.steps for cut in step.cuts})
+        best, most = None, 0
+        for cut in sorted(bounds, key=lambda cut: (-bounds[cut], cut.rank, cut.advice))[:MOST_TRIALS]:
+            if bounds[cut] <= most:
+                break
+            first = self._search(cut)
+            left = {group.workload for group in self.groups if group in first}
+            if (count := sum(key not in left for key in workloads)) > most:
+                best, most = cut, count
+        return (best, most) if best else None
+
+    def holder(self, subject: Subject) -> Holder:
+        """All that *subject* may do, also through the groups that it is in."""
+        if subject not in self._holders:
+            self._holders[subject] = Holder(self.permissions.grants(subject))
+        return self._holders[subject]
+
+    @cached_property
+    def _holders(self) -> dict[Subject, Holder]:
+        return {}
+
+    def _search(self, without: Cut | None = None) -> dict[Vertex, Step]:
+        """The first step of the shortest path from each vertex that has one, by Dijkstra's algorithm."""
+        first, costs = dict[Vertex, Step](), dict[Vertex, int]({ADMIN: 0})
+        queue: list[tuple[int, int, Vertex]] = [(0, 0, ADMIN)]
+        pushed = 0
+        while queue:
+            cost, _, vertex = heapq.heappop(queue)
+            for source, step in self._steps_to.get(vertex, ()) if cost == costs[vertex] else ():
+                total = cost + STEP_COST * bool(step.sentence) + step.by_placement
+                if total < costs.get(source, total + 1) and without not in step.cuts:
+                    costs[source], first[source], pushed = total, step, pushed + 1
+                    heapq.heappush(queue, (total, pushed, source))
+        return first
+
+    @cached_property
+    def _steps_to(self) -> dict[Vertex, list[tuple[Vertex, Step]]]:
+        steps = defaultdict[Vertex, list[tuple[Vertex, Step]]](list)
+        of_subjects = ((subject, step) for subject in self._subjects for step in self._of_subject(subject))
+        for source, step in (*of_subjects, *self._of_namespaces(), *self._of_pods(), *self._of_nodes()):
+            steps[step.target].append((source, step))
+        return steps
+
+    @cached_property
+    def _subjects(self) -> list[Subject]:
+        """All that bindings name or pods run as; those of the user first, so that paths name them where they can."""
+        named = (subject_of_user(one.name) if one.kind == USER else one for one in self.permissions.subjects)
+        used = (group.account for group in self.groups if group.account)
+        return sorted({*named, *used}, key=lambda subject: (subject.namespace == SYSTEM_NAMESPACE, subject))
+
+    @cached_property
+    def _namespaces(self) -> list[str]:
+        names = {*self.cluster.namespaces, *(subject.namespace for subject in self._subjects), SYSTEM_NAMESPACE}
+        return sorted(names - {""})
+
+    def _is_guarded(self, namespace: str) -> bool:
+        """Whether Pod Security refuses pods with access to their node in *namespace*."""
+        return standard_of(self.cluster.namespaces.get(namespace, {})).rank > 0
+
+    def _of_namespaces(self) -> Iterator[tuple[Vertex, Step]]:
+        for namespace in self._namespaces:
+            yield from (((kind, ""), Step((kind, namespace))) for kind in (ACCOUNTS, PODS, NEW_POD, SECRETS, OWNER))
+            yield (NEW_POD, namespace), Step((ACCOUNTS, namespace))
+            yield (OWNER, namespace), Step((ACCOUNTS, namespace))
+            place = Place(("Namespace", "", namespace))
+            if self._is_guarded(namespace):
+                sentence = f"that allows to take Pod Security off {namespace}, and to put a privileged pod on any node"
+                yield (OWNER, namespace), Step(ANY_NODE, sentence, (place,))
+            else:
+                sentence = f"{namespace} enforces no Pod Security, so a privileged pod can be put on any node"
+                cut = Cut(1, f"enforce Pod Security baseline in namespace {namespace}", place)
+                yield (NEW_POD, namespace), Step(ANY_NODE, sentence, (place,), (cut,) * (namespace != SYSTEM_NAMESPACE))
+                yield (OWNER, namespace), Step(ANY_NODE, sentence, (place,))
+            if self.has_old_tokens:
+                yield (SECRETS, namespace), Step((ACCOUNTS, namespace), "before 1.24 each account has a token Secret")
+        for account in (subject for subject in self._subjects if subject.kind == ACCOUNT):
+            is_listed = (ACCOUNT, account.namespace) in self.cluster.whole_lists
+            if not is_listed or (account.namespace, account.name) in self.cluster.accounts:
+                yield (ACCOUNTS, account.namespace), Step(account)
+        for (namespace, name), account in self.token_secrets.items():
+            sentence = f"Secret {namespace}/{name} has the token of {account}"
+            place = Place(("Secret", namespace, name))
+            cut = Cut(1, f"delete Secret {namespace}/{name}", place)
+            yield (SECRETS, namespace), Step((SECRETS, namespace, name))
+            yield (SECRETS, namespace, name), Step(account, sentence, (place,), (cut,))
+
+    def _of_pods(self) -> Iterator[tuple[Vertex, Step]]:
+        for group in self.groups:
+            subject, is_own = f"{group.workload[0]} {group.name}", not group.is_shipped
+            if group.pods or not self.cluster.nodes or group.workload[0] in ("CronJob", "Job"):
+                yield (PODS, group.namespace), Step(group)
+            if group.has_token:
+                places = group.token_places
+                cut = Cut(3, f"mount no token in {subject}", places[0])
+                yield group, Step(group.account, f"{subject} has the token of {group.account}", places, (cut,) * is_own)
+            for name in sorted(name for name in group.secrets if (group.namespace, name) in self.token_secrets):
+                sentence = f"{subject} uses Secret {group.namespace}/{name}"
+                yield group, Step((SECRETS, group.namespace, name), sentence, (Place(group.source, group.spec_path),))
+            if group.access and (group.pods or not self._is_guarded(group.namespace)):
+                place = Place(group.source, (*group.spec_path, *group.access.path))
+                cut = Cut(2, f"give {subject} no access to its node", place)
+                yield group, Step((HOST, group), f"in {subject}, {group.access.how}", (place,), (cut,) * is_own)
+            for node, is_real in group.nodes.items():
+                is_chosen = not is_real and group.workload[0] != "DaemonSet"
+                yield (KUBELET, node), Step(group, f"node {node} runs {subject}", (Place(group.source),), (), is_chosen)
+                if group.access:
+                    yield (HOST, group), Step((NODE, node), by_placement=is_chosen)
+
+    def _of_nodes(self) -> Iterator[tuple[Vertex, Step]]:
+        yield ANY_NODE, Step((PODS, ""))
+        for name in (node.name for node in self.cluster.nodes):
+            yield (NODE, name), Step((KUBELET, name))
+            if name in self.servers:
+                yield ANY_NODE, Step((NODE, name))
+                sentence = f"node {name} is a server, with the credentials of the control plane"
+                yield (NODE, name), Step(ADMIN, sentence, (Place(("Node", "", name)),))
+
+    def _of_subject(self, subject: Subject) -> Iterator[Step]:
+        holder = self.holder(subject)
+        for uses in (self._to_roles, self._to_identities, self._to_pods, self._to_nodes):
+            for target, words, grants in uses(holder):
+                bindings = listed([*dict.fromkeys(str(grant.binding) for grant in grants)])
+                places = tuple(place for grant in grants for place in places_of(grant))
+                cuts = tuple(_without(grant) for grant in grants if not is_shipped(grant))
+                yield Step(target, f"{subject} {words} by {bindings}", places, cuts)
+
+    def _to_roles(self, holder: Holder) -> Iterator[Use]:
+        """The uses of grants that end in all permissions, of the cluster or of a namespace."""
+        for grant in holder.may(*powers.EVERYTHING.actions):
+            words = f"may do everything in {grant.namespace}" if grant.namespace else "is cluster-admin"
+            yield (OWNER, grant.namespace) if grant.namespace else ADMIN, words, (grant,)
+        binds = [grant for grant in holder.may(powers.BIND_CLUSTER_ROLES) if covers(grant, [ADMIN])]
+        for namespace, grants in together(binds, holder.may(powers.WRITE_CLUSTER_BINDINGS)):
+            yield from [] if namespace else [(ADMIN, "may bind cluster-admin to itself", grants)]
+        for namespace, grants in together(binds, holder.may(powers.WRITE_BINDINGS)):
+            yield (OWNER, namespace), f"may bind cluster-admin to itself {_in(namespace)}", grants
+        for namespace, grants in together(holder.may(powers.ESCALATE_ROLES), holder.may(powers.CHANGE_ROLES)):
+            own = [one.binding for one in holder.grants if one.binding.role_kind == "Role"]
+            for binding in dict.fromkeys(one for one in own if namespace in ("", one.namespace)):
+                if all(covers(grant, [binding.role_name]) for grant in grants):
+                    yield (OWNER, binding.namespace), f"may add any permission to its {binding.role}", grants
+        choices = holder.may(powers.ESCALATE_CLUSTER_ROLES), holder.may(powers.CHANGE_CLUSTER_ROLES)
+        for _, grants in together(*choices):
+            roles = {one.binding.role_name for one in holder.grants if not one.namespace}
+            if any(all(covers(grant, [role]) for grant in grants) for role in roles):
+                yield ADMIN, "may add any permission to a ClusterRole of its own", grants
+
+    def _to_identities(self, holder: Holder) -> Iterator[Use]:
+        """The uses of grants that end in the credentials of another subject."""
+        for action, words in ((powers.AS_ACCOUNT, "impersonate"), (*powers.TOKENS.actions, "create tokens of")):
+            for grant in holder.may(action):
+                if not grant.rule.resource_names:
+                    yield (ACCOUNTS, grant.namespace), f"may {words} any account {_in(grant.namespace)}", (grant,)
+                for account in (one for name in grant.rule.resource_names for one in self._accounts_named[name]):
+                    if grant.namespace in ("", account.namespace):
+                        yield account, f"may {words} {account}", (grant,)
+        for grant in holder.may(powers.AS_USER):
+            for user in self._named(USER, grant):
+                yield user, f"may impersonate {user}", (grant,)
+        # A group is impersonated only together with a user or an account.
+        for _, grants in together(holder.may(powers.AS_GROUP), holder.may(powers.AS_USER, powers.AS_ACCOUNT)):
+            if covers(grants[0], [MASTERS]):
+                yield ADMIN, f"may impersonate the group {MASTERS}", grants
+            else:
+                yield from ((group, f"may impersonate {group}", grants) for group in self._named(GROUP, grants[0]))
+        choices = holder.may(*powers.APPROVE.actions), holder.signers(), holder.may(powers.REQUEST_CERTIFICATES)
+        for _, grants in together(*choices):  # admission refuses certificates for system:masters
+            yield CONTROLLER_MANAGER, f"may issue itself a certificate as {CONTROLLER_MANAGER.name}", grants
+        for grant in holder.may(*powers.SECRETS.actions):
+            if not grant.rule.resource_names:
+                yield (SECRETS, grant.namespace), f"may read Secrets {_in(grant.namespace)}", (grant,)
+            for namespace, name in self.token_secrets if grant.rule.resource_names else ():
+                if grant.namespace in ("", namespace) and covers(grant, [name]):
+                    yield (SECRETS, namespace, name), f"may read Secret {namespace}/{name}", (grant,)
+        for namespace, grants in together(holder.may(*powers.SECRETS.actions), holder.may(powers.CREATE_SECRETS)):
+            yield (ACCOUNTS, namespace), f"may create and read a token Secret of any account {_in(namespace)}", grants
+
+    def _to_pods(self, holder: Holder) -> Iterator[Use]:
+        """The uses of grants that end in a pod, new or running."""
+        for namespace, words, grant in self._new_pods(holder):
+            yield (NEW_POD, namespace), f"{words}, under any account there,", (grant,)
+        for grant in holder.may(powers.MUTATE):
+            yield (NEW_POD, ""), "may rewrite any new pod with a mutating webhook", (grant,)
+        for grant in holder.may(*powers.EXEC.actions):
+            if not grant.rule.resource_names:
+                yield (PODS, grant.namespace), f"may run its own code in any pod {_in(grant.namespace)}", (grant,)
+            for name in grant.rule.resource_names:
+                groups = (one for one in self._groups_of_pod[name] if grant.namespace in ("", one.namespace))
+                yield from ((one, f"may run its own code in pod {one.namespace}/{name}", (grant,)) for one in groups)
+        for grant in holder.may(*powers.NODE_PROXY.actions):
+            if not grant.rule.resource_names:
+                yield (PODS, ""), "may run commands in any pod through nodes/proxy", (grant,)
+            for name in grant.rule.resource_names:
+                yield (KUBELET, name), f"may run commands in the pods of node {name} through nodes/proxy", (grant,)
+
+    def _to_nodes(self, holder: Holder) -> Iterator[Use]:
+        """The uses of grants that get a new pod past Pod Security."""
+        labels, volumes = holder.may(*powers.LABELS.actions), holder.may(*powers.VOLUMES.actions)
+        for namespace, _, pods in self._new_pods(holder) if labels or volumes else ():
+            for grant in labels:
+                names = [namespace or grant.namespace] if namespace or grant.namespace else self._namespaces
+                if grant.namespace in ("", names[0]) and covers(grant, names):
+                    yield ANY_NODE, "may take Pod Security off a namespace and create pods there", (grant, pods)
+            for own, grants in together(volumes, holder.may(powers.CREATE_CLAIMS)):
+                if not namespace or own in ("", namespace):
+                    yield ANY_NODE, "may mount any node's disk in a pod as a PersistentVolume", (*grants, pods)
+
+    def _new_pods(self, holder: Holder) -> Iterator[tuple[str, str, Grant]]:
+        """Each namespace in which *holder* decides what a new pod is like, with how, and the grant."""
+        for grant in holder.may(*powers.CREATE_PODS.actions):
+            yield grant.namespace, f"may create pods {_in(grant.namespace)}", grant
+        for kind, action in powers.CHANGED.items():
+            for grant in holder.may(action):
+                existing = self._workloads[kind]
+                for namespace in [grant.namespace] if grant.namespace else existing:
+                    if name := next((name for name in existing.get(namespace, ()) if covers(grant, [name])), None):
+                        yield namespace, f"may change the pods of {kind} {namespace}/{name}", grant
+
+    def _named(self, kind: str, grant: Grant) -> Iterable[Subject]:
+        """The users or groups with a binding that *grant* holds for."""
+        return (one for one in self._subjects if one.kind == kind and covers(grant, [one.name]))
+
+    @cached_property
+    def _accounts_named(self) -> Mapping[str, list[Subject]]:
+        accounts = defaultdict(list)
+        for subject in (subject for subject in self._subjects if subject.kind == ACCOUNT):
+            accounts[subject.name].append(subject)
+        return accounts
+
+    @cached_property
+    def _groups_of_pod(self) -> Mapping[str, list[PodGroup]]:
+        """The groups by the names of their pods; the first pod of a StatefulSet is known before it runs."""
+        groups = defaultdict(list)
+        for group in self.groups:
+            for name in group.pods or [f"{group.workload[2]}-0"] * (group.workload[0] == "StatefulSet"):
+                groups[name].append(group)
+        return groups
+
+    @cached_property
+    def _workloads(self) -> Mapping[str, dict[str, list[str]]]:
+        """The names of the workloads by kind and namespace."""
+        names = defaultdict[str, dict[str, list[str]]](dict)
+        for kind, namespace, name in dict.fromkeys(group.workload for group in self.groups):
+            names[kind].setdefault(namespace, []).append(name)
+        return names
+
+
+def _in(namespace: str) -> str:
+    return f"in {namespace or 'all namespaces'}"
+
+
+def _without(grant: Grant) -> Cut:
+    return Cut(0, f"take {grant.subject} out of {grant.binding}", places_of(grant)[-1])
