@@ -22,6 +22,7 @@ from gxsim.version import VERSION
 if TYPE_CHECKING:
     from gxsim.errors import InvariantError, ScenarioError
     from gxsim.gate.bench import bench
+    from gxsim.gate.check import check
     from gxsim.gate.review import diff
     from gxsim.loader.case import Case
     from gxsim.notebook.cluster import cluster
@@ -71,6 +72,7 @@ __all__ = [
     "allocation",
     "bench",
     "can_i",
+    "check",
     "cluster",
     "compare",
     "diff",
@@ -112,6 +114,7 @@ _MODULES = {
     "allocation": "plan.allocation",
     "bench": "gate.bench",
     "can_i": "plan.can_i",
+    "check": "gate.check",
     "cluster": "notebook.cluster",
     "compare": "plan.compare",
     "diff": "gate.review",

@@ -20,6 +20,7 @@ from gxsim.cli.advise import advise
 from gxsim.cli.alerts import alerts
 from gxsim.cli.bench import bench
 from gxsim.cli.can_i import can_i
+from gxsim.cli.check import check
 from gxsim.cli.diff import diff
 from gxsim.cli.drain import drain
 from gxsim.cli.explain import explain
@@ -161,7 +162,7 @@ app = typer.Typer(
 COMMANDS: dict[str, Any] = {
     verb.__name__.replace("_", "-"): verb
     for verb in (
-        *(advise, alerts, bench, can_i, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
+        *(advise, alerts, bench, can_i, check, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
         reach,
         *(optimise, paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )

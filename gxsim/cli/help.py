@@ -27,6 +27,7 @@ GROUPS = {
         "diff": Entry(
             "Is this change safe?", ("--base origin/main -f cluster -f apps", "old.yaml new.yaml -o markdown")
         ),
+        "check": Entry("What is wrong already?", ("-f cluster.json", "-f apps --suite suite.yaml --fail-on warning")),
     },
     "Input": {
         "snapshot": Entry("How do I save my running cluster as one file?", ("cluster.json", "shared.json --anonymise")),

@@ -10,6 +10,7 @@ from gxsim.model.rbac import ACCOUNT, ACCOUNTS, BUILT_IN, Binding, Subject
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.security.escalation import Path, Step
 from gxsim.security.permissions import Grant
+from gxsim.security.pod_groups import Place
 from gxsim.security.powers import (
     EVERYTHING,
     POWERS,
@@ -22,7 +23,6 @@ from gxsim.security.powers import (
     places_of,
     scope_of,
 )
-from gxsim.security.pod_groups import Place
 from gxsim.units import counted, listed
 
 OPEN_GRANT, ESCALATION, POWER = "open-grant", "escalation", "power"

@@ -6,18 +6,18 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple
 
+from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.gate import access_rules, standard_rules
 from gxsim.gate.bench_suite import read_policy
 from gxsim.gate.exceptions import Exceptions
 from gxsim.gate.expectation_rules import with_exceptions
-from gxsim.gate.findings import ERROR, Finding, failing_severities, findings_table
+from gxsim.gate.findings import ERROR, FAIL_ON, Finding, check_fail_on, findings_table
 from gxsim.gate.inspection import Inspection
 from gxsim.model.names import namespace_in
 from gxsim.observe.answer import Answer
 from gxsim.observe.scope import unknown_namespace
 from gxsim.observe.table import Table
-from gxsim.errors import Argument, ScenarioError
 from gxsim.plan.place import place_case
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, case_of
@@ -63,7 +63,7 @@ class Checked(Answer):
     @property
     def fails(self) -> bool:
         """Whether a finding is an error, or what else ``fail_on`` names."""
-        return not set(failing_severities(self.fail_on)).isdisjoint(self.findings.columns["severity"])
+        return any(severity in FAIL_ON[self.fail_on] for severity in self.findings.columns["severity"])
 
 
 @collector_paused()
@@ -84,7 +84,7 @@ def check(
     all. *fail_on* is error, warning or never. *suite* is a BenchSuite with exceptions. The other arguments are as for
     ``place``. Raises ScenarioError.
     """
-    failing_severities(fail_on)
+    check_fail_on(fail_on)
     accepted = read_policy(suite).suite.exceptions if suite else ()
     exceptions = Exceptions(accepted, Path(suite or "").parent)
     case = case_of(paths, node_shapes, variables, scheduler, strict=strict)

@@ -24,7 +24,7 @@ EXCEPTIONS = TableSchema(
         Column("last_day", str, "The last day on which it is", "Last day"),
         Column("state", str, "used, unused or expired", "State"),
     ),
-    given_by=("gxsim diff", "gxsim bench"),
+    given_by=("gxsim diff", "gxsim bench", "gxsim check"),
 )
 
 

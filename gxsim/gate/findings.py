@@ -3,11 +3,13 @@
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 
+from gxsim.errors import Argument, ScenarioError
 from gxsim.model.names import namespace_in
 from gxsim.observe.table import Column, Table, TableSchema
 
 ERROR, WARNING, ACCEPTED = "error", "warning", "accepted"
 SEVERITIES = (ERROR, WARNING, ACCEPTED)  # the worst first
+FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail
 CLUSTER = "cluster"  # the object of a finding about all nodes together
 NOT_JUDGED = "not-judged"
 Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
@@ -18,12 +20,16 @@ RULES = {
     "refused": "The API server refuses the change of an object",
     "no-endpoint": "A Service has no ready endpoint after the change, or for a time during its rollout",
     "not-ready": "New pods stay Pending, are refused or do not get ready",
+    "escalation": "A compromised pod of a workload reaches cluster-admin",
     "node-loss": "The loss of one node stops a Service, a workload, a quorum or the control plane, or for longer",
     "zone-loss": "The same for the loss of one zone",
     "expectation": "What the suite expects does not hold any more, or is further from holding",
     "drain": "A node cannot be drained any more, or the drain of one that goes does not end or does harm",
     NOT_JUDGED: "An edit concerns a workload that runs no pod before and after, so that its effect is unknown",
     "duplicate": "An object is defined twice, and the new or edited definition is not the one that holds",
+    "open-grant": "A role is bound to all callers, to all accounts, or to a default account",
+    "power": "An account, user or group has a permission that gives more than it says",
+    "lost-permission": "An account that pods run under loses a permission",
     "replicas": "A workload has fewer replicas",
     "anti-affinity": "Pods that anti-affinity kept apart may share a node or zone",
     "spread": "A topology spread constraint is gone or weaker",
@@ -47,7 +53,7 @@ RULES = {
 }
 FINDINGS = TableSchema(
     "findings",
-    "What the change makes worse, the worst first",
+    "What a change makes worse, or what is wrong already; the worst first",
     (
         Column(
             "object", str, "Namespace and name of a workload or Service; a node, control plane or cluster", "Object"
@@ -64,7 +70,7 @@ FINDINGS = TableSchema(
         Column("reason", str, "Why an exception accepts it"),
         Column("last_day", str, "The last day of that exception"),
     ),
-    given_by=("gxsim diff",),
+    given_by=("gxsim diff", "gxsim check"),
 )
 
 
@@ -118,10 +124,17 @@ def idle_selector(key: Key, subject: str, *, summary: str, workloads: tuple[Key,
     )
 
 
-def findings_table(findings: Iterable[Finding]) -> Table:
-    """*findings* as a table, the worst first."""
+def check_fail_on(fail_on: str) -> None:
+    """Raise ScenarioError unless *fail_on* is one of FAIL_ON."""
+    if fail_on not in FAIL_ON:
+        raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
+
+
+def findings_table(findings: Iterable[Finding], *, by_rule: bool = True) -> Table:
+    """*findings* as a table, the worst first; those of one severity *by rule* and object, or else as they come."""
     rules = list(RULES)
-    ordered = sorted(findings, key=lambda one: (SEVERITIES.index(one.severity), rules.index(one.rule), one.object))
+    ordered = sorted(findings, key=lambda one: (rules.index(one.rule), one.object)) if by_rule else findings
+    ordered = sorted(ordered, key=lambda one: SEVERITIES.index(one.severity))
     names = [column.name for column in FINDINGS.columns]
     rows = (asdict(one) | {"cause": f"{one.cause[0]} {name_of(one.cause)}" if one.cause else ""} for one in ordered)
     return FINDINGS.table({name: row[name] for name in names} for row in rows)

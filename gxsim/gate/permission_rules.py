@@ -12,8 +12,8 @@ from gxsim.gate.inspection import Inspection
 from gxsim.model.rbac import ACCOUNT, RBAC_KINDS, Request
 from gxsim.security.escalation import Path
 from gxsim.security.permissions import Grant
-from gxsim.security.powers import EVERYTHING, WILDCARD, Holder, Holding, phrase_of, places_of
 from gxsim.security.pod_groups import Place
+from gxsim.security.powers import EVERYTHING, WILDCARD, Holder, Holding, phrase_of, places_of
 from gxsim.units import listed
 
 LOST = "lost-permission"

@@ -16,7 +16,7 @@ from gxsim.gate.cost_rules import cost_findings
 from gxsim.gate.drift import Drift, without_repetitions
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
 from gxsim.gate.expectation_rules import EXPECTED, judge_change, with_exceptions
-from gxsim.gate.findings import ERROR, FINDINGS, WARNING, Finding, Key, findings_table, key_of, name_of
+from gxsim.gate.findings import FAIL_ON, FINDINGS, Finding, Key, check_fail_on, findings_table, key_of, name_of
 from gxsim.gate.ignored_edits import duplicate_findings, notes_on_ignored
 from gxsim.gate.loss_rules import Losses, loss_findings
 from gxsim.gate.placement_rules import placement_findings
@@ -39,6 +39,7 @@ from gxsim.loader.updates import said_once
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.names import namespace_in
 from gxsim.model.notes import NO_EFFECT, Note
+from gxsim.model.rbac import BINDING_KINDS
 from gxsim.observe.table import Table
 from gxsim.plan.diff import Difference, difference, moves_between, pending_by_node, survival_table
 from gxsim.plan.place import Placed
@@ -47,8 +48,6 @@ from gxsim.plan.rolled_out import RolledOut
 from gxsim.study.beginning import Beginning, notes_of
 from gxsim.study.case import Input, case_of
 from gxsim.study.new_volumes import notes_on_new_volumes
-
-FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail a change
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -121,8 +120,7 @@ def diff(
     *fail_on* is error, warning or never. *suite* is a BenchSuite with expectations and exceptions. The other arguments
     are as for ``place``, and hold for both sides. Raises ScenarioError.
     """
-    if fail_on not in FAIL_ON:
-        raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
+    check_fail_on(fail_on)
     load = partial(case_of, node_shapes=node_shapes, scheduler=scheduler, strict=strict)
     files, policy = [*map(Path, items_of(values))], read_policy(suite) if suite else None
     releases = Releases([chart_release(str(text)) for text in items_of(release)], release_namespace)
@@ -165,6 +163,7 @@ def _reviewed(
     notes += found.notes_on_outages
     references = References(change)
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
+    findings += _permission_findings(change)
     has_effect, of_suite = bool(findings or moved or gain), dict[str, Any]()
     if policy:
         concerned = moved.union(*(finding.workloads for finding in findings))
@@ -200,6 +199,16 @@ def _findings(
     costs, prices = cost_findings(change)
     others = [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *costs]
     return [*findings, *others, *waiting_findings(change, others)], notes + prices
+
+
+def _permission_findings(change: Change) -> list[Finding]:
+    """The findings on permissions; none where neither side has a binding, or nothing is edited."""
+    objects = (obj for case in (change.sides.old, change.sides.new) for obj, _ in case.cluster.access_objects)
+    if not change.edits or not any(obj["kind"] in BINDING_KINDS for obj in objects):
+        return []
+    from gxsim.gate.permission_rules import permission_findings  # start-up time
+
+    return [*permission_findings(change)]
 
 
 def _beginning(change: Change, notes: list[Note], has_effect: bool) -> Beginning:

@@ -10,8 +10,7 @@ from gxsim.gate.findings import ERROR, WARNING, Finding
 from gxsim.gate.inspection import Inspection
 from gxsim.loader.pod_security import template_path
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.security.pod_groups import PodGroup
-from gxsim.security.pod_groups import Place
+from gxsim.security.pod_groups import Place, PodGroup
 from gxsim.units import listed
 
 RULE = "pod-security"

@@ -350,6 +350,12 @@ class Cluster:
         words = None if self._source.steps else self._source.command()[1:] or None  # size takes no changes
         return Reply(answer, partial(advise_answer, answer, words), advice=lambda: gain_lists(answer, words))
 
+    def check(self, **options: Any) -> Reply:
+        """What is wrong already: too much power, paths to cluster-admin, violations of Pod Security?"""
+        from gxsim.gate.check import check
+
+        return self._asked(check, options)
+
     def graph(self, **options: Any) -> Reply:
         """What does each workload need?"""
         from gxsim.plan.graph import graph

@@ -8,8 +8,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, RULES, WARNING
-from gxsim.gate.review import FAIL_ON
+from gxsim.gate.findings import ACCEPTED, CLUSTER, ERROR, FAIL_ON, RULES, WARNING
 from gxsim.observe.table import Table
 from gxsim.report.junit import Check, junit_xml
 from gxsim.version import VERSION

@@ -11,8 +11,8 @@ from gxsim.loader.pod_security import template_path
 from gxsim.loader.pods import MIRROR
 from gxsim.model.pod import PodTemplate
 from gxsim.model.rbac import ACCOUNT, Key, Subject
-from gxsim.security.permissions import account_of
 from gxsim.security.host_access import FieldPath, HostAccess, host_access, lasting_containers
+from gxsim.security.permissions import account_of
 from gxsim.state import NO_OWNER, PENDING, ClusterState, roots
 from gxsim.state.columns import ORIGIN_SNAPSHOT
 

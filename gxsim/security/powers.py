@@ -10,7 +10,18 @@ from itertools import product
 from typing import NamedTuple
 
 from gxsim.loader.rbac import bootstrap_policy
-from gxsim.model.rbac import ACCOUNTS, ANONYMOUS, ANY, AUTHENTICATED, GROUP, UNAUTHENTICATED, Key, Request, Rule, Subject
+from gxsim.model.rbac import (
+    ACCOUNTS,
+    ANONYMOUS,
+    ANY,
+    AUTHENTICATED,
+    GROUP,
+    UNAUTHENTICATED,
+    Key,
+    Request,
+    Rule,
+    Subject,
+)
 from gxsim.security.permissions import Grant
 from gxsim.security.pod_groups import SYSTEM_NAMESPACE, Place
 from gxsim.units import listed
