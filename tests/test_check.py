@@ -1,0 +1,333 @@
+"""``gxsim check``: powers, paths to cluster-admin and Pod Security; and what ``gxsim diff`` says of permissions."""
+
+import json
+from pathlib import Path
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.errors import ScenarioError
+from gxsim.security.host_access import host_access
+
+RBAC = "rbac.authorization.k8s.io"
+ENFORCE = "pod-security.kubernetes.io/enforce"
+PRIVILEGED = {"securityContext": {"privileged": True}}
+SNAPSHOT = Path(__file__).parent / "truth/snapshot/healthy.json.gz"
+
+
+def obj(kind: str, key: str, version: str = "v1", labels: dict | None = None, **fields) -> dict:
+    namespace, _, name = key.rpartition("/")
+    metadata = {"name": name} | ({"namespace": namespace} if namespace else {}) | ({"labels": labels} if labels else {})
+    return {"apiVersion": version, "kind": kind, "metadata": metadata, **fields}
+
+
+def namespace(name: str, level: str = "") -> dict:
+    return obj("Namespace", name, labels={ENFORCE: level} if level else None)
+
+
+def node(name: str, *, is_server: bool = False, version: str = "v1.33.0") -> dict:
+    labels = {"kubernetes.io/hostname": name} | ({"node-role.kubernetes.io/control-plane": ""} if is_server else {})
+    amounts = {"cpu": "8", "memory": "32Gi", "pods": "110"}
+    return obj("Node", name, labels=labels, status={"allocatable": amounts, "nodeInfo": {"kubeletVersion": version}})
+
+
+def deployment(key: str, container: dict | None = None, on: str = "", **spec) -> dict:
+    name = key.partition("/")[2]
+    spec = {"serviceAccountName": name, "containers": [{"name": "app", "image": "app:1", **(container or {})}], **spec}
+    spec |= {"nodeSelector": {"kubernetes.io/hostname": on}} if on else {}
+    template = {"metadata": {"labels": {"app": name}}, "spec": spec}
+    return obj("Deployment", key, "apps/v1", spec={"selector": {"matchLabels": {"app": name}}, "template": template})
+
+
+def rule(text: str) -> dict:
+    """The rule ``VERBS RESOURCE[.GROUP] [NAME]``."""
+    verbs, target, *names = text.split()
+    resource, _, group = target.partition(".")
+    named = {"resourceNames": names} if names else {}
+    return {"apiGroups": [group], "resources": [resource], "verbs": verbs.split(","), **named}
+
+
+def binding(subject: str, role: str, where: str = "", kind: str = "ClusterRole") -> dict:
+    space, slash, name = subject.rpartition("/")
+    named = {"kind": "ServiceAccount", "namespace": space} if slash else {"kind": "Group", "apiGroup": RBAC}
+    fields = {"roleRef": {"apiGroup": RBAC, "kind": kind, "name": role}, "subjects": [named | {"name": name}]}
+    own = f"{name.rpartition(':')[2]}-{role}"
+    return obj("RoleBinding" if where else "ClusterRoleBinding", f"{where}/{own}", f"{RBAC}/v1", **fields)
+
+
+def granted(subject: str, where: str, *rules: str) -> list[dict]:
+    kind, name = "Role" if where else "ClusterRole", f"of-{subject.rpartition('/')[2].rpartition(':')[2]}"
+    return [obj(kind, f"{where}/{name}", f"{RBAC}/v1", rules=[*map(rule, rules)]), binding(subject, name, where, kind)]
+
+
+def written(folder: Path, objects: list[dict], name: str = "all.yaml") -> Path:
+    (folder / name).write_text(yaml.safe_dump_all(objects, sort_keys=False))
+    return folder / name
+
+
+def findings(answer, rule: str) -> dict[str, dict]:
+    return {row["object"]: row for row in reversed([*answer.findings.rows()]) if row["rule"] == rule}
+
+
+def line_of(row: dict, folder: Path) -> str:
+    return (folder / Path(row["file"]).name).read_text().splitlines()[row["line"] - 1].strip()
+
+
+# shop/web is to be judged; ops/admin is cluster-admin. Both namespaces enforce baseline.
+BASE = [
+    *(namespace(name, "baseline") for name in ("shop", "ops")),
+    namespace("open"),
+    deployment("shop/web"),
+    deployment("ops/admin"),
+    binding("ops/admin", "cluster-admin"),
+]
+CSR = "certificatesigningrequests"
+APPROVING = (f"create {CSR}.certificates.k8s.io", f"update {CSR}/approval.certificates.k8s.io")
+
+
+@pytest.mark.parametrize(
+    ("where", "rules", "has_path"),
+    [
+        ("ops", ["create pods"], True),
+        ("shop", ["create pods"], False),
+        ("open", ["create jobs.batch"], True),
+        ("ops", ["create pods one"], False),
+        ("ops", ["patch deployments.apps admin"], True),
+        ("ops", ["patch deployments.apps other"], False),
+        ("ops", ["patch statefulsets.apps"], False),
+        ("ops", ["create pods/exec"], True),
+        ("shop", ["create pods/exec"], False),
+        ("ops", ["patch pods/ephemeralcontainers"], True),
+        ("ops", ["create serviceaccounts/token admin"], True),
+        ("ops", ["create serviceaccounts/token other"], False),
+        ("ops", ["impersonate serviceaccounts"], True),
+        ("", ["impersonate groups"], False),
+        ("", ["impersonate groups", "impersonate users jane"], True),
+        ("shop", ["impersonate groups", "impersonate users"], False),
+        ("", ["list secrets"], False),
+        ("ops", ["get,create secrets"], True),
+        ("", ["get nodes/proxy"], True),
+        ("shop", ["get nodes/proxy"], False),
+        ("", [f"bind clusterroles.{RBAC}"], False),
+        ("", [f"bind clusterroles.{RBAC}", f"create clusterrolebindings.{RBAC}"], True),
+        ("", [f"bind clusterroles.{RBAC} view", f"create clusterrolebindings.{RBAC}"], False),
+        ("", [f"escalate,update clusterroles.{RBAC}"], True),
+        ("", [f"update clusterroles.{RBAC}"], False),
+        ("shop", [f"escalate,patch roles.{RBAC}"], True),
+        ("", [*APPROVING, "approve signers.certificates.k8s.io kubernetes.io/kube-apiserver-client"], True),
+        ("", [*APPROVING, "approve signers.certificates.k8s.io example.com/own"], False),
+        ("", ["patch mutatingwebhookconfigurations.admissionregistration.k8s.io"], True),
+        ("", ["patch validatingwebhookconfigurations.admissionregistration.k8s.io"], False),
+        ("shop", ["create pods", "patch namespaces"], True),
+        ("shop", ["patch namespaces"], False),
+        ("shop", ["* *.*"], True),
+    ],
+)
+def test_a_permission_is_a_path_only_within_its_scope_and_with_what_it_needs(tmp_path, where, rules, has_path):
+    answer = gxsim.check(written(tmp_path, [*BASE, *granted("shop/web", where, *rules)]))
+    assert ("shop/web" in findings(answer, "escalation")) == has_path
+
+
+def test_a_persistent_volume_gets_a_pod_past_pod_security(tmp_path):
+    pods = granted("shop/web", "shop", "create pods", "create persistentvolumeclaims")
+    answer = gxsim.check(written(tmp_path, [*BASE, *pods, *granted("shop/web", "", "create persistentvolumes")]))
+    assert "PersistentVolume" in findings(answer, "escalation")["shop/web"]["message"]
+
+
+def test_a_secret_gives_a_token_only_where_such_a_secret_may_exist(tmp_path):
+    reader = [*BASE, *granted("shop/web", "ops", "get secrets")]
+    token = obj("Secret", "ops/token", type="kubernetes.io/service-account-token")
+    token["metadata"]["annotations"] = {"kubernetes.io/service-account.name": "admin"}
+    inputs = [node("a")], [token], [node("a", version="v1.23.0")]
+    paths = [findings(gxsim.check(written(tmp_path, [*reader, *more])), "escalation") for more in inputs]
+    assert ["shop/web" in one for one in paths] == [False, True, True]
+
+
+def projected(**token) -> dict:
+    sources = [{"serviceAccountToken": {"path": "token", **token}}]
+    return {"automountServiceAccountToken": False, "volumes": [{"name": "t", "projected": {"sources": sources}}]}
+
+
+@pytest.mark.parametrize(
+    ("of_account", "spec", "has_path"),
+    [
+        (False, {}, False),
+        (False, {"automountServiceAccountToken": True}, True),
+        (True, {"automountServiceAccountToken": False}, False),
+        (True, projected(), True),
+        (True, projected(audience="vault"), False),
+    ],
+)
+def test_a_path_needs_a_token_that_is_mounted(tmp_path, of_account, spec, has_path):
+    account = obj("ServiceAccount", "ops/admin", automountServiceAccountToken=of_account)
+    objects = [account, deployment("ops/admin", **spec), binding("ops/admin", "cluster-admin")]
+    answer = gxsim.check(written(tmp_path, objects))
+    assert bool(findings(answer, "escalation")) == has_path
+
+
+def mounting(path: str, **mount) -> dict:
+    container = {"name": "app", "volumeMounts": [{"name": "host", "mountPath": "/host", **mount}]}
+    return {"containers": [container], "volumes": [{"name": "host", "hostPath": {"path": path}}]}
+
+
+def adding(capability: str) -> dict:
+    return {"containers": [{"name": "app", "securityContext": {"capabilities": {"add": [capability]}}}]}
+
+
+@pytest.mark.parametrize(
+    ("spec", "has_access"),
+    [
+        ({"containers": [PRIVILEGED]}, True),
+        ({"containers": [PRIVILEGED], "hostUsers": False}, False),
+        ({"initContainers": [PRIVILEGED]}, False),
+        ({"initContainers": [PRIVILEGED | {"restartPolicy": "Always"}]}, True),
+        (adding("SYS_ADMIN"), True),
+        (adding("SYS_PTRACE"), False),
+        (adding("SYS_PTRACE") | {"hostPID": True}, True),
+        (mounting("/", readOnly=True), True),
+        (mounting("/", readOnly=True) | {"securityContext": {"runAsUser": 65534}}, False),
+        (mounting("/", subPath="var/log"), False),
+        (mounting("/var/run/docker.sock", readOnly=True), True),
+        (mounting("/var/lib/kube"), False),
+        (mounting("/opt/cni/bin/"), True),
+        (mounting("/opt/cni/bin", readOnly=True), False),
+    ],
+)
+def test_only_some_fields_give_a_pod_its_node(spec, has_access):
+    assert bool(host_access(spec)) == has_access
+
+
+def agent_beside_admin(on: str) -> list[dict]:
+    pods = [deployment("open/agent", PRIVILEGED, on), deployment("ops/admin", on="a")]
+    return [node("a"), node("b"), node("server", is_server=True), *pods, binding("ops/admin", "cluster-admin")]
+
+
+@pytest.mark.parametrize(("on", "through"), [("a", "runs Deployment ops/admin"), ("server", "is a server"), ("b", "")])
+def test_a_node_gives_the_tokens_of_its_own_pods_and_a_server_all(tmp_path, on, through):
+    path = findings(gxsim.check(written(tmp_path, agent_beside_admin(on))), "escalation").get("open/agent")
+    assert bool(path) == bool(through)
+    if path:
+        assert through in path["message"] and "depends on placement" in path["message"]
+        assert line_of(path, tmp_path) == "privileged: true"
+
+
+def test_without_nodes_it_is_unknown_which_pods_share_one(tmp_path):
+    answer = gxsim.check(written(tmp_path, agent_beside_admin("a")[3:]))
+    assert "open/agent" not in findings(answer, "escalation")
+    assert "which pods share it is unknown" in str(answer)
+
+
+def test_the_proposed_change_is_the_one_that_leaves_fewest_paths(tmp_path):
+    others = [*granted("shop/web", "ops", "create pods/exec"), *granted("shop/api", "ops", "create pods")]
+    answer = gxsim.check(written(tmp_path, [*BASE, deployment("shop/api"), *others]))
+    advice = "take ServiceAccount ops/admin out of ClusterRoleBinding admin-cluster-admin"
+    assert (answer.best_cut.advice, answer.best_cut.workloads) == (advice, 3)
+
+
+def test_a_change_that_leaves_a_longer_path_is_not_proposed(tmp_path):
+    objects = [*BASE[:3], *BASE[4:], *granted("ops/admin", "open", "create pods")]
+    assert gxsim.check(written(tmp_path, objects)).best_cut.advice == "mount no token in Deployment ops/admin"
+
+
+def test_a_power_is_found_at_its_rule_with_scope_and_workloads(tmp_path):
+    rules = ("get configmaps", "get secrets own", "list secrets")
+    answer = gxsim.check(written(tmp_path, [deployment("shop/web"), *granted("shop/web", "shop", *rules)]))
+    (row,) = answer.findings.rows()
+    assert row["message"] == "the account of Deployment web may read Secrets in shop by RoleBinding shop/web-of-web"
+    assert "- list" in (tmp_path / "all.yaml").read_text().splitlines()[row["line"] + 4]
+    assert not answer.fails and gxsim.check(tmp_path, fail_on="warning").fails
+
+
+@pytest.mark.parametrize(
+    ("subject", "text", "severity"),
+    [
+        ("system:unauthenticated", "list secrets", "error"),
+        ("system:serviceaccounts", "list secrets", "error"),
+        ("system:authenticated", "list pods", "warning"),
+        ("shop/default", "list pods", "warning"),
+    ],
+)
+def test_a_grant_to_all_or_to_a_default_account_is_a_finding(tmp_path, subject, text, severity):
+    answer = gxsim.check(written(tmp_path, granted(subject, "", text)))
+    assert findings(answer, "open-grant")[subject]["severity"] == severity
+
+
+def test_what_is_shipped_is_no_finding_but_a_path_through_it_is(tmp_path):
+    shipped = [deployment("kube-system/coredns"), binding("kube-system/coredns", "cluster-admin")]
+    objects = [*shipped, deployment("shop/web"), *granted("shop/web", "kube-system", "create pods/exec")]
+    answer = gxsim.check(written(tmp_path, objects))
+    assert set(answer.findings.columns["object"]) == {"shop/web"} and findings(answer, "escalation")
+
+
+@pytest.mark.parametrize(
+    ("level", "container", "severities"),
+    [("baseline", PRIVILEGED, ["error"]), ("", PRIVILEGED, ["warning"]), ("restricted", {}, ["error"]), ("", {}, [])],
+)
+def test_a_violation_is_an_error_where_its_level_is_enforced(tmp_path, level, container, severities):
+    answer = gxsim.check(written(tmp_path, [namespace("shop", level), deployment("shop/web", container)]))
+    assert list(answer.findings.columns["severity"]) == severities
+    assert "restricted" in answer.pod_security.columns["level"]
+
+
+def test_a_snapshot_without_the_kinds_of_rbac_says_so_in_its_answer():
+    result = CliRunner().invoke(app, ["check", "-f", str(SNAPSHOT), "-o", "json"])
+    assert "are unknown: the snapshot lacks ClusterRoles" in json.loads(result.stdout)["answer"][1]
+
+
+def test_an_exception_accepts_a_finding_and_the_exit_code_follows(tmp_path):
+    command = ["check", "-f", str(written(tmp_path, BASE))]
+    exception = {"object": "ops/admin", "rule": "*", "reason": "It deploys all.", "lastDay": "2999-01-01"}
+    suite = written(tmp_path, [obj("BenchSuite", "s", "gxsim/v1alpha1", spec={"exceptions": [exception]})], "s.yaml")
+    more = [], ["--suite", str(suite)], ["-n", "shop"]
+    assert [CliRunner().invoke(app, [*command, *own]).exit_code for own in more] == [1, 0, 0]
+
+
+def test_an_unknown_severity_is_refused(tmp_path):
+    with pytest.raises(ScenarioError, match="expected one of error, warning, never, got 'all'"):
+        gxsim.check(written(tmp_path, BASE), fail_on="all")
+
+
+def changed(folder: Path, old: list[dict], new: list[dict]) -> list[tuple[str, str, str, str]]:
+    """Object, rule, severity and the text of the line of each finding between two sides."""
+    sides = (written(folder, [node("a"), *objects], name) for objects, name in ((old, "old.yaml"), (new, "new.yaml")))
+    rows = gxsim.diff(*sides).findings.rows()
+    return [(row["object"], row["rule"], row["severity"], line_of(row, folder)) for row in rows]
+
+
+def test_diff_reports_a_new_rule_with_its_path_and_not_what_was_there(tmp_path):
+    old, new = (granted("shop/web", "ops", "list secrets", *more) for more in ([], ["create pods/exec"]))
+    assert changed(tmp_path, [*BASE, *old], [*BASE, *new]) == [
+        ("shop/web", "escalation", "error", "- apiGroups:"),
+        ("shop/web", "power", "warning", "- apiGroups:"),
+    ]
+
+
+def test_diff_reports_a_pod_that_takes_a_powerful_account(tmp_path):
+    old, new = (deployment("ops/job", serviceAccountName=name) for name in ("job", "admin"))
+    assert changed(tmp_path, [*BASE, old], [*BASE, new]) == [
+        ("ops/job", "escalation", "error", "serviceAccountName: admin")
+    ]
+
+
+def test_diff_reports_an_account_that_begins_to_mount_its_token(tmp_path):
+    old, new = (obj("ServiceAccount", "shop/web", automountServiceAccountToken=value) for value in (False, True))
+    base = [*BASE, *granted("shop/web", "shop", "list secrets")]
+    assert changed(tmp_path, [*base, old], [*base, new]) == [
+        ("shop/web", "power", "warning", "automountServiceAccountToken: true")
+    ]
+
+
+def test_diff_warns_of_a_lost_permission_only_where_pods_run_under_the_account(tmp_path):
+    old, new = (
+        [*BASE, *granted("shop/web", "shop", text), *granted("shop/idle", "shop", text)]
+        for text in ("get,list pods", "get pods")
+    )
+    assert [row[:3] for row in changed(tmp_path, old, new)] == [("shop/web", "lost-permission", "warning")]
+
+
+def test_diff_says_nothing_of_the_same_permissions_in_other_words(tmp_path):
+    old, new = granted("shop/web", "shop", "get,list secrets"), granted("shop/web", "shop", "list secrets", "get secrets")
+    assert not changed(tmp_path, [*BASE, *old], [*BASE, *new])
