@@ -329,5 +329,8 @@ def test_diff_warns_of_a_lost_permission_only_where_pods_run_under_the_account(t
 
 
 def test_diff_says_nothing_of_the_same_permissions_in_other_words(tmp_path):
-    old, new = granted("shop/web", "shop", "get,list secrets"), granted("shop/web", "shop", "list secrets", "get secrets")
+    old, new = (
+        granted("shop/web", "shop", "get,list secrets"),
+        granted("shop/web", "shop", "list secrets", "get secrets"),
+    )
     assert not changed(tmp_path, [*BASE, *old], [*BASE, *new])

@@ -40,7 +40,9 @@ class Inspection:
     def accounts(self) -> dict[Key, Mapping[str, object]]:
         """The ServiceAccounts of the input, with what manifests apply to them."""
         objects = (obj for obj, _ in self.cluster.access_objects if obj["kind"] == ACCOUNT)
-        return {(ACCOUNT, obj["metadata"].get("namespace") or "default", obj["metadata"]["name"]): obj for obj in objects}
+        return {
+            (ACCOUNT, obj["metadata"].get("namespace") or "default", obj["metadata"]["name"]): obj for obj in objects
+        }
 
     @cached_property
     def groups(self) -> list[PodGroup]:

@@ -21,7 +21,10 @@ LOST = "lost-permission"
 
 def permission_findings(change: Change) -> Iterator[Finding]:
     """What *change* adds to the powers and paths that were there, and takes from the accounts of workloads."""
-    old, new = Inspection(change.old.placed, change.sides.old.objects), Inspection(change.new.placed, change.sides.new.objects)
+    old, new = (
+        Inspection(change.old.placed, change.sides.old.objects),
+        Inspection(change.new.placed, change.sides.new.objects),
+    )
     causes = {key for key in change.edits if key[0] in (*RBAC_KINDS, ACCOUNT, "Namespace", "Secret")}
     if any(key[0] in RBAC_KINDS for key in causes):
         yield from _new_powers(change, old, new)

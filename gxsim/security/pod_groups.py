@@ -79,7 +79,9 @@ class PodGroup:
 
     def is_like(self, other: "PodGroup") -> bool:
         """Whether *other* has the same traits and the same containers."""
-        mine, others = ([one.name for one in (*t.init_containers, *t.containers)] for t in (self.template, other.template))
+        mine, others = (
+            [one.name for one in (*t.init_containers, *t.containers)] for t in (self.template, other.template)
+        )
         return self.traits == other.traits and mine == others
 
 
