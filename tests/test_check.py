@@ -210,7 +210,8 @@ def test_a_node_gives_the_tokens_of_its_own_pods_and_a_server_all(tmp_path, on, 
     path = findings(gxsim.check(written(tmp_path, agent_beside_admin(on))), "escalation").get("open/agent")
     assert bool(path) == bool(through)
     if path:
-        assert through in path["message"] and "depends on placement" in path["message"]
+        assert through in path["message"]
+        assert "depends on placement" in path["message"]
         assert line_of(path, tmp_path) == "privileged: true"
 
 
@@ -238,7 +239,8 @@ def test_a_power_is_found_at_its_rule_with_scope_and_workloads(tmp_path):
     (row,) = answer.findings.rows()
     assert row["message"] == "the account of Deployment web may read Secrets in shop by RoleBinding shop/web-of-web"
     assert "- list" in (tmp_path / "all.yaml").read_text().splitlines()[row["line"] + 4]
-    assert not answer.fails and gxsim.check(tmp_path, fail_on="warning").fails
+    assert not answer.fails
+    assert gxsim.check(tmp_path, fail_on="warning").fails
 
 
 @pytest.mark.parametrize(
@@ -259,7 +261,8 @@ def test_what_is_shipped_is_no_finding_but_a_path_through_it_is(tmp_path):
     shipped = [deployment("kube-system/coredns"), binding("kube-system/coredns", "cluster-admin")]
     objects = [*shipped, deployment("shop/web"), *granted("shop/web", "kube-system", "create pods/exec")]
     answer = gxsim.check(written(tmp_path, objects))
-    assert set(answer.findings.columns["object"]) == {"shop/web"} and findings(answer, "escalation")
+    assert set(answer.findings.columns["object"]) == {"shop/web"}
+    assert findings(answer, "escalation")
 
 
 @pytest.mark.parametrize(

@@ -103,7 +103,7 @@ class Inspection:
         return self._lines[place]
 
     def _token_secrets(self) -> Iterator[tuple[tuple[str, str], Subject]]:
-        """The Secrets with the token of an account: those of the input, and those that an account lists as made for it."""
+        """The Secrets with a token: those of the input, and those that an account lists as its own."""
         for (kind, namespace, name), document in self.documents.items():
             if kind == "Secret" and document.value.get("type") == TOKEN_TYPE:
                 if account := at_path(document.value, ("metadata", "annotations", TOKEN_OF)):

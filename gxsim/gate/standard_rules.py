@@ -46,7 +46,7 @@ class Failed(NamedTuple):
 
 
 def standard_findings(inspection: Inspection) -> Iterator[Finding]:
-    """An error for each workload whose new pods are refused, a warning for each other one of the user below baseline."""
+    """An error for each workload whose new pods are refused, a warning for the user's others below baseline."""
     for failures in failures_by_workload(inspection):
         group = failures[0].group
         if refused := [one for one in failures if one.is_refused]:

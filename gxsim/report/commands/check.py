@@ -104,7 +104,8 @@ def _finding_lines(checked: Checked, *, full: bool) -> Iterator[str]:
         elif rule != ESCALATION:
             yield f"{start} {_joined(rows)}."
         elif full or shown[severity, rule] <= MOST_PATHS:
-            yield f"{start} a compromised pod {rows[0]['after']}.{f' {BY_PLACEMENT}.' * steps[cause][0]['by_placement']}"
+            doubt = f" {BY_PLACEMENT}." if steps[cause][0]["by_placement"] else ""
+            yield f"{start} a compromised pod {rows[0]['after']}.{doubt}"
             yield from (f"  {step['step']}. {step['how']}{_place(step)}" for step in steps[cause])
         else:
             yield f"{start} a compromised pod {rows[0]['after']}{_place(rows[0])}."
