@@ -229,7 +229,7 @@ def test_the_proposed_change_is_the_one_that_leaves_fewest_paths(tmp_path):
 
 
 def test_a_change_that_leaves_a_longer_path_is_not_proposed(tmp_path):
-    objects = [*BASE[:3], *BASE[4:], *granted("ops/admin", "open", "create pods")]
+    objects = [node("a", is_server=True), *BASE[:3], *BASE[4:], *granted("ops/admin", "open", "create pods")]
     assert gxsim.check(written(tmp_path, objects)).best_cut.advice == "mount no token in Deployment ops/admin"
 
 
@@ -310,7 +310,8 @@ def test_diff_reports_a_new_rule_with_its_path_and_not_what_was_there(tmp_path):
 
 def test_diff_reports_a_pod_that_takes_a_powerful_account(tmp_path):
     old, new = (deployment("ops/job", serviceAccountName=name) for name in ("job", "admin"))
-    assert changed(tmp_path, [*BASE, old], [*BASE, new]) == [
+    base = [*BASE, obj("ServiceAccount", "ops/admin")]
+    assert changed(tmp_path, [*base, old], [*base, new]) == [
         ("ops/job", "escalation", "error", "serviceAccountName: admin")
     ]
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 
-from gxsim.gate.findings import ERROR, WARNING, Finding, name_of
+from gxsim.gate.findings import ERROR, WARNING, Finding
 from gxsim.gate.inspection import Inspection
 from gxsim.model.notes import ASSUMED, UNKNOWN, Note
 from gxsim.model.rbac import ACCOUNT, ACCOUNTS, BUILT_IN, Binding, Subject
@@ -227,10 +227,11 @@ def unknown_access(inspection: Inspection) -> Iterator[str]:
         yield "The input has no binding, so what the cluster allows its accounts is unknown"
     elif roles := sorted({one.role for one in permissions.bindings if _lacks_role(inspection, one)}):
         yield f"What {listed(roles, 3)} allow{'s' * (not roles[1:])} is unknown: bound, and not in the input"
-    loose = (one for one in inspection.groups if one.access and not (one.nodes or one.is_shipped))
-    if names := [*dict.fromkeys(name_of(one.workload) for one in loose if one.workload not in paths)]:
+    loose = [one for one in inspection.groups if one.access and not one.nodes]
+    loose += [] if inspection.cluster.nodes else inspection.escalation.reaching_any_node()
+    if names := [*dict.fromkeys(one.name for one in loose if not (one.is_shipped or one.workload in paths))]:
         why = "they have no node now" if inspection.cluster.nodes else "the input has no nodes"
-        yield f"Pods of {listed(names, 3)} have access to their node; which pods share it is unknown, as {why}"
+        yield f"Pods of {listed(names, 3)} can get at a node; which pods share it is unknown, as {why}"
 
 
 def _lacks_role(inspection: Inspection, binding: Binding) -> bool:

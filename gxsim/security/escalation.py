@@ -113,20 +113,15 @@ class Escalation:
                 best, most = cut, count
         return (best, most) if best else None
 
-    def holder(self, subject: Subject) -> Holder:
-        """All that *subject* may do, also through the groups that it is in."""
-        if subject not in self._holders:
-            self._holders[subject] = Holder(self.permissions.grants(subject))
-        return self._holders[subject]
+    def reaching_any_node(self) -> list[PodGroup]:
+        """The groups whose pods can put a pod with access to its node on every node."""
+        first = self._search(goal=ANY_NODE)
+        return [group for group in self.groups if group in first]
 
-    @cached_property
-    def _holders(self) -> dict[Subject, Holder]:
-        return {}
-
-    def _search(self, without: Cut | None = None) -> dict[Vertex, Step]:
-        """The first step of the shortest path from each vertex that has one, by Dijkstra's algorithm."""
-        first, costs = dict[Vertex, Step](), dict[Vertex, int]({ADMIN: 0})
-        queue: list[tuple[int, int, Vertex]] = [(0, 0, ADMIN)]
+    def _search(self, without: Cut | None = None, goal: Vertex = ADMIN) -> dict[Vertex, Step]:
+        """The first step of the shortest path to *goal* from each vertex that has one, by Dijkstra's algorithm."""
+        first, costs = dict[Vertex, Step](), dict[Vertex, int]({goal: 0})
+        queue: list[tuple[int, int, Vertex]] = [(0, 0, goal)]
         pushed = 0
         while queue:
             cost, _, vertex = heapq.heappop(queue)
@@ -220,7 +215,7 @@ class Escalation:
                 yield (NODE, name), Step(ADMIN, sentence, (Place(("Node", "", name)),))
 
     def _of_subject(self, subject: Subject) -> Iterator[Step]:
-        holder = self.holder(subject)
+        holder = Holder(self.permissions.grants(subject))
         for uses in (self._to_roles, self._to_identities, self._to_pods, self._to_nodes):
             for target, words, grants in uses(holder):
                 bindings = listed([*dict.fromkeys(str(grant.binding) for grant in grants)])
@@ -276,7 +271,8 @@ class Escalation:
             for namespace, name in self.token_secrets if grant.rule.resource_names else ():
                 if grant.namespace in ("", namespace) and covers(grant, [name]):
                     yield (SECRETS, namespace, name), f"may read Secret {namespace}/{name}", (grant,)
-        for namespace, grants in together(holder.may(*powers.SECRETS.actions), holder.may(powers.CREATE_SECRETS)):
+        reads = [grant for grant in holder.may(*powers.SECRETS.actions) if not grant.rule.resource_names]
+        for namespace, grants in together(reads, holder.may(powers.CREATE_SECRETS)):
             yield (ACCOUNTS, namespace), f"may create and read a token Secret of any account {_in(namespace)}", grants
 
     def _to_pods(self, holder: Holder) -> Iterator[Use]:
@@ -287,10 +283,10 @@ class Escalation:
             yield (NEW_POD, ""), "may rewrite any new pod with a mutating webhook", (grant,)
         for grant in holder.may(*powers.EXEC.actions):
             if not grant.rule.resource_names:
-                yield (PODS, grant.namespace), f"may run its own code in any pod {_in(grant.namespace)}", (grant,)
+                yield (PODS, grant.namespace), f"may exec into or change any pod {_in(grant.namespace)}", (grant,)
             for name in grant.rule.resource_names:
                 groups = (one for one in self._groups_of_pod[name] if grant.namespace in ("", one.namespace))
-                yield from ((one, f"may run its own code in pod {one.namespace}/{name}", (grant,)) for one in groups)
+                yield from ((one, f"may exec into or change pod {one.namespace}/{name}", (grant,)) for one in groups)
         for grant in holder.may(*powers.NODE_PROXY.actions):
             if not grant.rule.resource_names:
                 yield (PODS, ""), "may run commands in any pod through nodes/proxy", (grant,)

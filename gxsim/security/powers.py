@@ -99,7 +99,7 @@ CREATE_PODS = Power(
 CHANGE_PODS = Power("change-workloads", "change workloads", tuple(CHANGED.values()))
 EXEC = Power(
     "exec",
-    "run its own code in pods",
+    "exec into or change pods",
     (
         *(Action(CONNECT, "", resource) for resource in ("pods/exec", "pods/attach")),
         *(Action(CHANGE, "", resource) for resource in ("pods/ephemeralcontainers", "pods")),  # a pod's image
