@@ -19,7 +19,7 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.scope import unknown_namespace
 from gxsim.observe.table import Table
 from gxsim.plan.place import place_case
-from gxsim.study.beginning import Beginning
+from gxsim.study.beginning import PENDING_PODS, Beginning
 from gxsim.study.case import Input, case_of
 
 # In the order of their damage, in which findings of one severity are listed.
@@ -106,7 +106,7 @@ def check(
         exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in NAMES)),
         best_cut=_best_cut(inspection, findings),
         workloads=len(own),
-        unknown=tuple(access_rules.unknown_access(inspection)),
+        unknown=(*access_rules.unknown_access(inspection), *standard_rules.unknown_standards(inspection)),
         fail_on=fail_on,
         namespace=namespace,
         beginning=_beginning(inspection).with_notes([*access_rules.access_notes(inspection), *exceptions.notes]),
@@ -125,4 +125,4 @@ def _beginning(inspection: Inspection) -> Beginning:
     beginning = inspection.placed.beginning
     if inspection.cluster.nodes:
         return beginning
-    return replace(beginning, pending=beginning.pending.where(lambda _: False), unready_services=(), has_nodes=False)
+    return replace(beginning, pending=PENDING_PODS.table(()), unready_services=(), without_nodes=len(beginning.pending))

@@ -9,6 +9,7 @@ from gxsim.api.pod_security_enforcement import NOTHING_SHOWN, enforced_in, remai
 from gxsim.gate.findings import ERROR, WARNING, Finding
 from gxsim.gate.inspection import Inspection
 from gxsim.loader.pod_security import template_path
+from gxsim.model.origin import WITH_SECURITY_CONTEXTS
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.security.pod_groups import Place, PodGroup
 from gxsim.units import listed
@@ -72,6 +73,19 @@ def _finding(inspection: Inspection, failures: list[Failed], severity: str, what
         file=file,
         line=line,
     )
+
+
+def unknown_standards(inspection: Inspection) -> Iterator[str]:
+    """The sentences on what a snapshot does not show of levels and of the fields that they judge."""
+    if inspection.cluster.lacks("Namespace"):
+        yield "Which namespaces enforce Pod Security is unknown: the snapshot lacks Namespaces"
+    exported = (one for one in inspection.documents.values() if one.origin and one.is_live)
+    first = next(exported, None)
+    if first and first.origin and not first.value["metadata"].get("resourceVersion"):
+        lacking = (
+            "security contexts" if first.origin.format < WITH_SECURITY_CONTEXTS else "the paths of hostPath volumes"
+        )
+        yield f"What pods may do on their node is partly unknown: the snapshot is anonymised, and lacks {lacking}"
 
 
 def violations_table(inspection: Inspection) -> Table:

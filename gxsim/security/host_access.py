@@ -75,7 +75,8 @@ def _of_container(spec: Object, container: Object, path: FieldPath) -> Iterator[
             folder = _normal(f"{volume['hostPath'].get('path') or ''}/{mount.get('subPath') or ''}")
             wanted = READ_PATHS if mount.get("readOnly") else READ_PATHS + WRITE_PATHS
             if any(f"{one}/".startswith(f"{folder.rstrip('/')}/") for one in wanted):
-                yield HostAccess(f"{name} mounts {folder} of the node", ("volumes", index, "hostPath", "path"))
+                how = f"{name} may run as root and mounts {folder} of the node"
+                yield HostAccess(how, ("volumes", index, "hostPath", "path"))
 
 
 def _normal(path: str) -> str:
