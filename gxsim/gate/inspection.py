@@ -5,8 +5,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
 from pathlib import Path
 
-from gxsim.api.pod_security import PodViolation, Standard
-from gxsim.api.pod_security_checks import BASELINE, RESTRICTED
 from gxsim.gate.edits import at_path
 from gxsim.gate.findings import Key
 from gxsim.loader.documents import Document
@@ -18,6 +16,7 @@ from gxsim.security.escalation import Escalation
 from gxsim.security.permissions import Grant, permissions_of
 from gxsim.security.pod_groups import Place, PodGroup, pod_groups
 from gxsim.security.powers import is_shipped
+from gxsim.security.standards import Failed, failures_by_workload
 
 # kubernetes.io/docs/concepts/configuration/secret, "ServiceAccount token Secrets"
 TOKEN_TYPE, TOKEN_OF = "kubernetes.io/service-account-token", "kubernetes.io/service-account.name"
@@ -34,7 +33,6 @@ class Inspection:
         self.permissions = permissions_of(self.cluster)
         self.minor = release_of(self.case.model, self.cluster.nodes).release.minor
         self._lines: dict[Place, tuple[str, int]] = {}
-        self._violations: dict[PodGroup, list[PodViolation]] = {}
 
     @cached_property
     def accounts(self) -> dict[Key, Mapping[str, object]]:
@@ -78,19 +76,16 @@ class Inspection:
                 grants[subject] += [Grant(named, binding, rule) for rule in self.permissions.rules_of(binding)]
         return dict(sorted(grants.items()))
 
+    @cached_property
+    def failures(self) -> list[list[Failed]]:
+        """The checks of Pod Security that the pods of each workload fail."""
+        return failures_by_workload(self.cluster, self.groups, self.minor)
+
     def is_shipped(self, grant: Grant) -> bool:
         """Whether *grant* is of Kubernetes or its distribution: by its names, or as only their pods use it."""
         users = self.users.get(grant.subject, ())
         is_of_component = bool(users) and grant.subject.name != "default" and all(one.is_shipped for one in users)
         return is_of_component or is_shipped(grant)
-
-    def violations(self, group: PodGroup) -> list[PodViolation]:
-        """How the pods of *group* violate baseline, then how restricted, which has some checks in place of these."""
-        if group not in self._violations:
-            standards = map(Standard, (BASELINE, RESTRICTED))
-            found = (one for standard in standards for one in standard.violations(group.template.manifest, self.minor))
-            self._violations[group] = [*found]
-        return self._violations[group]
 
     def locate(self, places: Iterable[Place]) -> tuple[str, int | None]:
         """File and line of the first of *places* whose object is in the input; empty and None without one."""

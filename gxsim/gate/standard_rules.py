@@ -1,17 +1,15 @@
 """Findings on the Pod Security Standards as pods meet them now: refused where a level is enforced, else baseline."""
 
 from collections.abc import Iterator
-from typing import NamedTuple
 
-from gxsim.api.pod_security import PodViolation
 from gxsim.api.pod_security_checks import BASELINE
-from gxsim.api.pod_security_enforcement import NOTHING_SHOWN, enforced_in, remaining_violations
+from gxsim.api.pod_security_enforcement import enforced_in
 from gxsim.gate.findings import ERROR, WARNING, Finding
 from gxsim.gate.inspection import Inspection
-from gxsim.loader.pod_security import template_path
 from gxsim.model.origin import WITH_SECURITY_CONTEXTS
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.security.pod_groups import Place, PodGroup
+from gxsim.security.pod_groups import Place
+from gxsim.security.standards import Failed
 from gxsim.units import listed
 
 RULE = "pod-security"
@@ -33,22 +31,9 @@ VIOLATIONS = TableSchema(
 )
 
 
-class Failed(NamedTuple):
-    """A *violation* by the pods of *group*; it *is_refused* where their namespace enforces the check."""
-
-    group: PodGroup
-    violation: PodViolation
-    is_refused: bool
-
-    @property
-    def place(self) -> Place:
-        source = self.group.source
-        return Place(source, (*template_path(source[0]), *self.violation.fixes[0].steps))
-
-
 def standard_findings(inspection: Inspection) -> Iterator[Finding]:
     """An error for each workload whose new pods are refused, a warning for the user's others below baseline."""
-    for failures in failures_by_workload(inspection):
+    for failures in inspection.failures:
         group = failures[0].group
         if refused := [one for one in failures if one.is_refused]:
             standard = enforced_in(inspection.cluster, group.namespace)
@@ -90,7 +75,7 @@ def unknown_standards(inspection: Inspection) -> Iterator[str]:
 
 def violations_table(inspection: Inspection) -> Table:
     """The table ``pod_security``: what is refused first, then the user's own, baseline before restricted."""
-    failures = [failed for own in failures_by_workload(inspection) for failed in own]
+    failures = [failed for own in inspection.failures for failed in own]
     failures.sort(key=lambda one: (not one.is_refused, one.group.is_shipped, one.violation.level != BASELINE))
     return VIOLATIONS.table(
         {"workload": one.group.name, "kind": one.group.workload[0], "level": one.violation.level}
@@ -99,18 +84,3 @@ def violations_table(inspection: Inspection) -> Table:
         | {"shipped": one.group.is_shipped}
         for one in failures
     )
-
-
-def failures_by_workload(inspection: Inspection) -> list[list[Failed]]:
-    """The checks that the pods of each workload fail, each once; only its next pod can be refused."""
-    workloads: dict[object, dict[str, Failed]] = {}
-    for group in inspection.groups:
-        is_next, failures = group.workload not in workloads, workloads.setdefault(group.workload, {})
-        standard = enforced_in(inspection.cluster, group.namespace)
-        shown = inspection.cluster.pod_security.get(group.namespace, NOTHING_SHOWN)
-        if is_next and group.account:  # a kubelet starts static pods without admission
-            refusing = remaining_violations(group.template, standard, shown, group.workload)
-            failures |= {violation.reason: Failed(group, violation, True) for violation in refusing}
-        for violation in inspection.violations(group):
-            failures.setdefault(violation.reason, Failed(group, violation, False))
-    return [[*failures.values()] for failures in workloads.values() if failures]

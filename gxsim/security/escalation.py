@@ -246,7 +246,7 @@ class Escalation:
 
     def _to_identities(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in the credentials of another subject."""
-        for action, words in ((powers.AS_ACCOUNT, "impersonate"), (*powers.TOKENS.actions, "create tokens of")):
+        for action, words in ((powers.AS_ACCOUNT, "impersonate"), (powers.TOKENS.actions[0], "create tokens of")):
             for grant in holder.may(action):
                 if not grant.rule.resource_names:
                     yield (ACCOUNTS, grant.namespace), f"may {words} any account {_in(grant.namespace)}", (grant,)
