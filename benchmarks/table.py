@@ -33,7 +33,12 @@ SIZES = (10, 100, 1_000, 5_000)
 MOST_ROUNDS, ENOUGH_S = 5, 4.0
 LOOP_REQUESTS, LOOP_EVERY_S = 1_500, 0.2
 # These print their own time
-PARTS = {"part": "benchmarks.parts", "notebook": "benchmarks.notebook", "rules": "benchmarks.alerts"}
+PARTS = {
+    "part": "benchmarks.parts",
+    "notebook": "benchmarks.notebook",
+    "rules": "benchmarks.alerts",
+    "policies": "benchmarks.network_policies",
+}
 COLUMNS = {"work": -37, "nodes": 5, "CPU s": 6, "ref. s": 6, "MiB": 5, "growth": 6, "× peer": 6, "goal": -19}
 
 
@@ -119,6 +124,7 @@ OTHERS = (
     Work("kernel: five M/M/3", "part kernel 5 3", least_times=400),
     Work("whole path: five M/M/3, in arrays", "part path 3 arrays"),
     Work("whole path: five M/M/3, event loop", "part path 3 loop"),
+    Work("25 000 pods, 500 policies: matrix", "policies 2500", most_s=10),
 )
 STOCK_RULES = ROOT.parent / "shared/truth/promql/kube-prometheus"
 ALERTS = (

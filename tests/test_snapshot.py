@@ -141,6 +141,17 @@ def test_the_line_of_kubectl_brings_the_same_kinds(serve: Serve) -> None:
     assert kinds == {obj["kind"] for obj in OBJECTS} & {kind.name for kind in EXPORTED_KINDS if not kind.fields}
 
 
+@pytest.mark.usefixtures("few_kinds")
+@pytest.mark.parametrize("may_list", [True, False])
+def test_cluster_network_policies_are_saved_where_the_server_has_the_kind(serve: Serve, may_list: bool) -> None:
+    plural, version = "clusternetworkpolicies", "policy.networking.k8s.io/v1alpha2"
+    policy = {"apiVersion": version, "kind": "ClusterNetworkPolicy", "metadata": {"name": "a"}, "spec": {"priority": 1}}
+    server, lines = serve([*OBJECTS, policy], refused={} if may_list else refused(plural)), list[str]()
+    server.resources.append((plural, [], version, False, "ClusterNetworkPolicy"))
+    objects, _ = listed(say=lines.append)
+    assert (policy in objects, any(plural in line for line in lines)) == (may_list, not may_list)
+
+
 def test_few_calls_of_kubectl_list_all_kinds(serve: Serve, calls: Callable[[], list[list[str]]]) -> None:
     """Each may start a login. Kinds that the user may not list cost none."""
     refusals = refused("persistentvolumes", "storageclasses", "csinodes", "csidrivers")
@@ -154,8 +165,9 @@ def test_few_calls_of_kubectl_list_all_kinds(serve: Serve, calls: Callable[[], l
         "leases",
         "events",
         "configmaps",
+        "--api-group=policy.networking.k8s.io",
     }
-    assert len(calls()) == 7
+    assert len(calls()) == 8
 
 
 @pytest.mark.usefixtures("few_kinds")

@@ -14,7 +14,9 @@ from gxsim.export.kept_fields import KINDS, structs
 from gxsim.export.replacement import Names, filled, replacements
 from gxsim.export.saved_needs import with_saved_needs
 from gxsim.export.values import ACTIONS, NUMBER_OPERATORS, Context, kind, name
+from gxsim.loader.network_policies import is_network_policy, network_policy
 from gxsim.loader.objects import NAMED_ONLY, POLICIES, READ_ERRORS
+from gxsim.loader.plugin_policies import plain_spec
 from gxsim.model.origin import Origin
 
 Object = Mapping[str, Any]
@@ -39,7 +41,9 @@ def anonymised(objects: Iterable[Object], origin: Origin, known: Mapping[str, st
     that no server has returned so.
     """
     objects = with_saved_needs([dict(obj) for obj in objects], complete=True)
-    objects = [obj for obj in objects if is_read(obj) or obj["kind"] not in (*NAMED_ONLY, *POLICIES)]
+    objects = [
+        obj for obj in objects if is_read(obj) or is_network_policy(obj) or obj["kind"] not in (*NAMED_ONLY, *POLICIES)
+    ]
     try:
         context, revisions = _context(objects), Revisions()
     except READ_ERRORS as error:
@@ -72,7 +76,11 @@ def _context(objects: Sequence[Object]) -> Context:
     specs = (obj.get("spec") or {} for obj in objects if obj["kind"] == "Service")
     listed = (port for spec in specs for port in spec.get("ports") or ())
     ports = {str(port.get(field)) for port in listed for field in ("port", "targetPort")}
-    return Context(Names(stateful_sets, members), compared, services, ports)
+    policies = (network_policy(obj) for obj in objects if is_network_policy(obj))
+    rules = (rule for policy in policies for rule in (*(policy.ingress or ()), *(policy.egress or ())))
+    blocks = (block for rule in rules if rule.peers for block in rule.peers.blocks)
+    has_blocks = any(block.excepted or not block.cidr.endswith("/0") for block in blocks)
+    return Context(Names(stateful_sets, members), compared, services, ports, has_blocks=has_blocks)
 
 
 def _pod_spec(obj: Object) -> Object:
@@ -100,6 +108,9 @@ def _compared(pod_spec: Object) -> Iterator[str]:
 def _object(obj: Object, context: Context, revisions: "Revisions") -> dict[str, Any]:
     """One object; of a kind that gxsim does not read only its name."""
     known = is_read(obj)
+    if not known and is_network_policy(obj):
+        kept = _kept({"metadata": obj["metadata"], "spec": plain_spec(obj)}, "PluginPolicy", context)
+        return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **kept}
     group, slash, version = str(obj.get("apiVersion", "")).rpartition("/")
     own_kind = kind(obj["kind"], context)
     own_group = group if _is_of_kubernetes(group) else name(group, context)

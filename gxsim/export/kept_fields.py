@@ -89,7 +89,7 @@ ContainerState: running:Run waiting:Run terminated:Run
 Run: startedAt finishedAt reason:constant
 
 Node: metadata:ObjectMeta spec:NodeSpec status:NodeStatus
-NodeSpec: taints:[Taint] unschedulable providerID:cloud
+NodeSpec: taints:[Taint] unschedulable providerID:cloud podCIDR:pod_networks podCIDRs:pod_networks
 Taint: key:key value:name effect timeAdded
 NodeStatus: capacity:amounts allocatable:amounts conditions:[Condition] images:[NodeImage] nodeInfo:NodeInfo
   addresses:[NodeAddress]
@@ -176,6 +176,17 @@ Rule: ports:[RulePort] from:[Peer] to:[Peer]
 RulePort: protocol port:name endPort
 Peer: podSelector:LabelSelector namespaceSelector:LabelSelector ipBlock:Block
 Block: cidr:network except:[network]
+ClusterNetworkPolicy: metadata:ObjectMeta spec:TierSpec
+AdminNetworkPolicy: metadata:ObjectMeta spec:TierSpec
+BaselineAdminNetworkPolicy: metadata:ObjectMeta spec:TierSpec
+PluginPolicy: metadata:ObjectMeta spec:PluginSpec
+PluginSpec: endpointSelector:LabelSelector types:[text] ingress:[present] egress:[present] ingressDeny:[present]
+  egressDeny:[present]
+TierSpec: tier priority subject:TierPeer ingress:[TierRule] egress:[TierRule]
+TierRule: name:name action from:[TierPeer] to:[TierPeer] protocols:[TierPort] ports:[TierPort]
+TierPeer: namespaces:LabelSelector pods:Peer nodes:LabelSelector networks:[network] domainNames:[word]
+TierPort: tcp:TierPort udp:TierPort sctp:TierPort destinationPort:TierPort range:TierPort portNumber:TierPort
+  portRange:TierPort number start end port protocol destinationNamedPort:name namedPort:name
 
 ServiceAccount: metadata:AccessMeta automountServiceAccountToken
 AccessMeta: name:access_name namespace:name uid:uid creationTimestamp labels:labels
@@ -240,6 +251,7 @@ KINDS = frozenset(  # of the API that gxsim reads; other structs may have the na
     PodDisruptionBudget NetworkPolicy PriorityClass RuntimeClass ResourceQuota LimitRange HorizontalPodAutoscaler
     MutatingWebhookConfiguration ValidatingWebhookConfiguration Ingress IngressClass
     ServiceAccount Role ClusterRole RoleBinding ClusterRoleBinding
+    ClusterNetworkPolicy AdminNetworkPolicy BaselineAdminNetworkPolicy
     Namespace Lease Event ConfigMap NodeMetrics PodMetrics
     """.split()
 )

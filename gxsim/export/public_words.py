@@ -23,6 +23,7 @@ from gxsim.loader.servers import API_SERVER, CONTROLLERS, ETCD_PROGRAMS, ROLES
 from gxsim.loader.targets import HASHES, LABELS, SHORT_NAMES
 from gxsim.loader.targets import KINDS as TARGETS
 from gxsim.model.job import COMPLETION_INDEX, INDEX_FAILURES
+from gxsim.model.network_policy import CLUSTER_KINDS
 from gxsim.model.node import SPOT
 from gxsim.model.pod import VPA_UPDATES
 from gxsim.model.release import AKS_LABEL
@@ -50,7 +51,7 @@ IN_NAMES = re.compile(rf"((?<![A-Za-z0-9])(?:{_ANY})(?![A-Za-z0-9])|(?<=\.)svc(?
 
 PROGRAMS = frozenset((API_SERVER, *CONTROLLERS, *ETCD_PROGRAMS, *PROCESSES))  # names of containers
 
-OWN_KINDS = frozenset((*KINDS, *READERS, *NAMED_ONLY, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES))
+OWN_KINDS = frozenset((*KINDS, *CLUSTER_KINDS, *READERS, *NAMED_ONLY, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES))
 
 # ---- labels ---------------------------------------------------------------------------------------------------------
 

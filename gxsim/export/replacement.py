@@ -7,7 +7,7 @@ made last, when all words are known.
 """
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 from ipaddress import ip_address
@@ -15,11 +15,14 @@ from itertools import count, product
 from string import ascii_lowercase, digits
 from typing import Any
 
+from gxsim.api.syntax import is_address
+from gxsim.errors import ScenarioError
 from gxsim.export.public_words import IN_NAMES, NAMES
 from gxsim.nodes.empty_dirs import DATA_NAMES
 
 WORD_MARK, ADDRESS_MARK, END = "\ue000", "\ue001", "\ue002"  # for private use: no API server accepts them in a name
-MARKED = re.compile(f"([{WORD_MARK}{ADDRESS_MARK}])([^{END}]*){END}")
+NETWORK_MARK = "\ue003"
+MARKED = re.compile(f"([{WORD_MARK}{ADDRESS_MARK}{NETWORK_MARK}])([^{END}]*){END}")
 WORD = re.compile(r"[^\W_]+")
 REPLACEMENT = re.compile(r"[a-z]+\d+")
 NUMBERED = re.compile(r"(.+)-(\d{1,3})")  # the member of a StatefulSet, or the like
@@ -69,6 +72,11 @@ def mark_address(text: str) -> str:
     return text if ip.is_loopback or ip.is_unspecified else f"{ADDRESS_MARK}{ip}{END}"
 
 
+def mark_network(text: str) -> str:
+    """The first address of a range; the addresses that are in it stay so."""
+    return f"{NETWORK_MARK}{ip_address(text)}{END}"
+
+
 def _marked(word: re.Match[str]) -> str:
     return mark_word(word[0])
 
@@ -78,11 +86,14 @@ def _marked(word: re.Match[str]) -> str:
 
 def replacements(text: str, known: Mapping[str, str]) -> dict[str, str]:
     """What stands for each marked word and address of *text*, and for those that are *known* from another snapshot."""
-    found = {(mark, word) for mark, word in MARKED.findall(text) if word not in known}
+    marked = set(MARKED.findall(text))
+    found = {(mark, word) for mark, word in marked if word not in known}
     words = [word for mark, word in found if mark == WORD_MARK]
-    addresses = sorted((word for mark, word in found if mark == ADDRESS_MARK), key=_in_order)
+    addresses = sorted({word for mark, word in found if mark != WORD_MARK}, key=_in_order)
     result = dict(known)
     result |= {word: f"{new}{_ending(word)}" for word, new in _between_others(words, known)}
+    if any(mark == NETWORK_MARK for mark, _ in marked):
+        return result | _with_same_prefixes(addresses, known)
     numbers = count(1 + sum(not REPLACEMENT.match(new) for new in known.values()))
     return result | {ip: _address(ip, next(numbers)) for ip in addresses}
 
@@ -156,3 +167,23 @@ def _address(original: str, number: int) -> str:
     """The *number*-th address of a private network: RFC 1918, or RFC 4193 where *original* is of version 6."""
     first = "fd00::" if ip_address(original).version == 6 else "10.0.0.0"
     return str(ip_address(first) + number)
+
+
+def _with_same_prefixes(addresses: Sequence[str], known: Mapping[str, str]) -> dict[str, str]:
+    """What stands for *addresses*, so that any two have as many first bits in common as before, and nothing else.
+
+    Where two part first, the lower goes on as 10.0.0.0 or fd00:: does. Raises ScenarioError where the *known* ones
+    were not replaced in this way.
+    """
+    flips: dict[tuple[int, int, int], int] = {}  # by version, length and bits of a prefix: whether the next bit changes
+
+    def replaced(original: str, wanted: str) -> str:
+        ip, like, bits = ip_address(original), int(ip_address(wanted)), 0
+        for rest in reversed(range(ip.max_prefixlen)):
+            bits |= flips.setdefault((ip.version, rest, int(ip) >> rest + 1), (int(ip) ^ like) & 1 << rest)
+        return str(type(ip)(int(ip) ^ bits))
+
+    if any(replaced(old, new) != new for old, new in known.items() if is_address(old) and is_address(new)):
+        problem = "they were made before a network policy named ranges of addresses, and would change its verdicts"
+        raise ScenarioError("the replaced names", f"{problem}; take a new file of names")
+    return {ip: replaced(ip, _address(ip, 0)) for ip in addresses}

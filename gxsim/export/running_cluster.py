@@ -20,6 +20,7 @@ from gxsim.loader.objects import WORKLOADS
 from gxsim.loader.outdated import is_active
 from gxsim.model.export_command import EVERY, EXPORTED_KINDS, ExportedKind
 from gxsim.model.measured import NODE_METRICS, POD_METRICS
+from gxsim.model.network_policy import GROUP
 from gxsim.model.origin import CLUSTER_NAMESPACE, UNKNOWN_KIND, Origin
 from gxsim.units import counted, listed
 
@@ -136,6 +137,23 @@ class _Cluster:
             problem = FORBIDDEN if _FORBIDDEN in str(error) else "they cannot be listed"
             return [], f"Left out: the Services that ConfigMaps name ({problem}); gxsim graph finds fewer needs."
 
+    def cluster_network_policies(self) -> tuple[list[Object], str]:
+        """The policies of the Admin and Baseline tiers, of which few servers have the kinds; a line if some lack."""
+        context = (f"--context={self.context}",) if self.context else ()
+        try:
+            served = self.kubectl.output_of(
+                "api-resources", f"--api-group={GROUP}", "--output=name", "--cached", *context
+            )
+        except KubectlError as error:  # as where any other group does not answer
+            served = error.output
+        resources = [name for name in served.decode().split() if name.endswith(f"networkpolicies.{GROUP}")]
+        try:
+            printed = self.get(",".join(resources), f"--chunk-size={PAGE}") if resources else b'{"items": []}'
+            return sorted(msgspec.json.decode(printed, type=_List).items, key=_place), ""
+        except (KubectlError, msgspec.DecodeError) as error:
+            problem = FORBIDDEN if _FORBIDDEN in str(error) else "they cannot be listed"
+            return [], f"Left out: {listed(resources, 3)} ({problem}); what they accept or deny is not followed."
+
     def _within(self, kind: ExportedKind) -> str:
         """The option of kubectl for the namespaces in which objects of *kind* count."""
         namespace = kind.namespace or self.namespace or EVERY
@@ -205,6 +223,7 @@ def listed_objects(
         if _without_node(listings):  # nodes have joined since the others were listed
             listings |= _listings(cluster, [_NODES, _CSI_NODES], pool, progress)
         metrics, problem = cluster.metrics()
+        policies, unlisted = cluster.cluster_network_policies()
         config_maps, unread = cluster.config_maps() if _uses_config_maps(listings) else ([], "")
     if orphans := _without_node(listings):
         say(_on_orphans(orphans))
@@ -214,7 +233,7 @@ def listed_objects(
     if {"Node", "Pod"} <= refusals.keys():
         hint = "" if namespace else "; if you may read one namespace, add -n NAMESPACE"
         raise ScenarioError("kubectl", f"neither Nodes nor Pods can be listed: {refusals['Pod']}{hint}")
-    for line in filter(None, (problem, unread)):
+    for line in filter(None, (problem, unread, unlisted)):
         say(line)
     origin = Origin(
         time=f"{began:%Y-%m-%dT%H:%M:%SZ}",
@@ -226,7 +245,7 @@ def listed_objects(
     )
     objects = [obj for kind in EXPORTED_KINDS for obj in sorted(listings[kind].objects, key=_place)]
     objects = with_saved_needs([*objects, *config_maps], complete=False)[: len(objects)]
-    return [*map(with_read_annotations, objects), *sorted(metrics, key=_place)], origin
+    return [*map(with_read_annotations, objects), *policies, *sorted(metrics, key=_place)], origin
 
 
 def _uses_config_maps(listings: Mapping[ExportedKind, _Listing]) -> bool:

@@ -13,10 +13,11 @@ from urllib.parse import urlsplit
 from msgspec.json import decode, encode
 
 from gxsim.api import pod_security_checks as checks
+from gxsim.api.syntax import is_address
 from gxsim.dependencies.entries import CLASS_FLAG, CONTROLLERS, product_of
 from gxsim.dependencies.references import ANSWER, START, TELEMETRY, Reference, Saved, guess_why
 from gxsim.export import public_words as public
-from gxsim.export.replacement import Names, mark_address, mark_word
+from gxsim.export.replacement import Names, mark_address, mark_network, mark_word
 from gxsim.loader.flags import FIELDS, K3S_ARGUMENTS, K3S_FLAG, NOT_READY, NUMBER, UNREACHABLE
 from gxsim.loader.ingress_annotations import CLASS_ANNOTATION, CONDITIONS, WITH_VALUE, read_annotations
 from gxsim.loader.ingresses import F5_CONTROLLER
@@ -27,6 +28,7 @@ from gxsim.loader.pre_stop import pre_stop_of
 from gxsim.loader.servers import ETCD_SERVERS
 from gxsim.loader.storage_classes import PROVISIONER
 from gxsim.loader.webhooks import RULE_WORDS
+from gxsim.model.network_plugins import AWS_ENABLED, K3S_DISABLED, K3S_OTHER_PLUGIN, plugin_of
 from gxsim.model.node import WITHOUT_CLOUD
 from gxsim.model.pod import SAVED_NEEDS
 from gxsim.model.storage_systems import SYSTEMS
@@ -51,7 +53,8 @@ class Context:
     """What an action needs of the rest of the cluster.
 
     ``compared`` are the keys of labels whose values are compared as numbers, ``services`` the namespace and name of
-    each Service, ``ports`` those of all Services. ``namespace`` is that of the object.
+    each Service, ``ports`` those of all Services. ``namespace`` is that of the object. ``has_blocks`` says that a
+    network policy tells addresses apart.
     """
 
     names: Names
@@ -59,6 +62,7 @@ class Context:
     services: Collection[tuple[str, str]]
     ports: Collection[str]
     namespace: str = ""
+    has_blocks: bool = False
 
 
 Action = Callable[[Any, Context], Any]
@@ -122,9 +126,16 @@ def cluster_ip(value: Any, context: Context) -> Any:
 
 
 def network(value: Any, context: Context) -> Any:
-    """A range of addresses."""
+    """A range of addresses; that of all stays."""
     first, slash, length = value.partition("/")
-    return f"{address(first, context)}{slash}{length}"
+    return value if length == "0" and is_address(first) else f"{mark_network(first)}{slash}{length}"
+
+
+def pod_networks(value: Any, context: Context) -> Any:
+    """The range or ranges of the pods of a node, where a network policy names ranges that they may be in."""
+    if not context.has_blocks:
+        return None
+    return [network(own, context) for own in value] if isinstance(value, list) else network(value, context)
 
 
 def constant(value: Any, context: Context) -> Any:
@@ -152,6 +163,8 @@ def image(value: Any, context: Context) -> Any:
     kept = f"{name(folder, context)}{slash}{_program(program, context)}"
     if (product := product_of(value)) and not kept.endswith(public.CONTROLLER_IMAGES[product]):
         kept += f"/{public.CONTROLLER_IMAGES[product]}"
+    if plugin := plugin_of(value):
+        kept = f"{plugin}/{kept}"
     return f"{kept}{end}"
 
 
@@ -243,7 +256,8 @@ def selector(value: Any, context: Context) -> Any:
 def _k3s_flags(value: Any, context: Context) -> Any:
     """Arguments of a K3s node: the flags of the control plane that gxsim reads, in the same JSON list."""
     flags = [flag for flag in K3S_FLAG.findall(value) if any(known == flag.partition("=")[0] for known in FLAGS)]
-    return "[" + ",".join(f'"--kube-controller-manager-arg","{flag}"' for flag in flags) + "]"
+    of_network = [match[0] for pattern in (K3S_DISABLED, K3S_OTHER_PLUGIN) if (match := pattern.search(value))]
+    return "[" + ",".join([*(f'"--kube-controller-manager-arg","{flag}"' for flag in flags), *of_network]) + "]"
 
 
 def _saved_needs(value: Any, context: Context) -> Any:
@@ -371,6 +385,7 @@ def arguments(value: Any, context: Context) -> Any:
         kept.append("--etcd-servers=" + ",".join(f"https://{_in_url(server, context)}" for server in servers))
     classes = (str(part).removeprefix(CLASS_FLAG) for part in value if str(part).startswith(CLASS_FLAG))
     kept += [f"{CLASS_FLAG}{ingress_class(own, context)}" for own in classes]
+    kept += [AWS_ENABLED] if AWS_ENABLED in value else []
     if NO_SAVE.search(line):
         kept += ["--save", '""']
     return [*kept, *(host for part in value for host in hosts(str(part), context))] or None
@@ -453,7 +468,7 @@ ACTIONS: Mapping[str, Action] = {
     function.__name__: function
     for function in (
         *(name, word, uid, text, version, cloud, present),
-        *(address, cluster_ip, network, constant, kind, container, image),
+        *(address, cluster_ip, network, pod_networks, constant, kind, container, image),
         *(path, driver, storage_class, parameters, key, labels, requirement, selector, annotations, amounts),
         *(variables, arguments, pool, pause, texts, refusal, rule_word, sysctl, active),
         *(ingress_class, ingress_annotations, root, user, capability, se_linux_type, probed_host, handler),

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import asdict
 from typing import Any
 
 from gxsim.api.context import namespace_of
@@ -52,6 +53,15 @@ def plugin_policy(obj: Object, source: str = "") -> NetworkPolicy:
         egress=egress,
         source=source,
     )
+
+
+def plain_spec(obj: Object) -> Object:
+    """A spec that says no more than ``plugin_policy`` reads of *obj*."""
+    policy = plugin_policy(obj)
+    expressions = [asdict(requirement) for requirement in policy.subject.pods.requirements]
+    sides = {side: rules for side in (INGRESS, EGRESS) if (rules := policy.rules(side)) is not None}
+    lists = {side if rule.action == ACCEPT else f"{side}Deny": [{}] for side, rules in sides.items() for rule in rules}
+    return {"endpointSelector": {"matchExpressions": expressions}, "types": [side.title() for side in sides], **lists}
 
 
 def _requirements(spec: Object) -> Iterator[Requirement]:

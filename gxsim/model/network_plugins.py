@@ -5,7 +5,8 @@ import re
 FLANNEL, AWS_CNI, AWS_AGENT = "flannel", "amazon-k8s-cni", "aws-network-policy-agent"
 # In the images of agents that enforce policies, by themselves or beside flannel; kubernetes.io, "Install a Network
 # Policy Provider", and the manifests of each.
-ENFORCING = ("calico", "cilium", "antrea", "kube-router", "weave-npc", "kube-network-policies", "ovn", "azure-npm")
+WITH_OWN_KINDS = ("calico", "cilium", "antrea")  # of policies
+ENFORCING = (*WITH_OWN_KINDS, "kube-router", "weave-npc", "kube-network-policies", "ovn", "azure-npm")
 # Of the agent in the DaemonSet aws-node: config/master/aws-k8s-cni.yaml in aws/amazon-vpc-cni-k8s.
 AWS_ENABLED = "--enable-network-policy=true"
 # Among the arguments of a K3s server, a JSON list; docs.k3s.io/networking/networking-services.

@@ -161,8 +161,7 @@ class _Pairs:
         self._sources, self._targets = sources, targets
         callers = policies.population(sources)
         called = callers if targets is sources else policies.population(targets)
-        self._rows, self._columns = callers.rows, called.rows
-        self._table, by_rules = port_table(policies.in_force, callers, called)
+        self._table, self._rows, self._columns, by_rules = port_table(policies.in_force, callers, called)
         self._doubted = len(by_rules)  # from here on: the same, for a source that may be the node of the target
         self.ports = [*by_rules, *(ports._replace(possible=ALL_PORTS) for ports in by_rules), ALL_OPEN]
 

@@ -12,6 +12,7 @@ from gxsim.model.network_plugins import (
     FLANNEL,
     K3S_DISABLED,
     K3S_OTHER_PLUGIN,
+    WITH_OWN_KINDS,
     plugin_of,
 )
 from gxsim.model.network_policy import OF_PLUGIN
@@ -24,10 +25,14 @@ SUBJECT = "network policies"
 
 
 def enforcement_note(cluster: Cluster) -> Note | None:
-    """That the policies of a snapshot are without effect, or only assumed to have one; None where they have one."""
+    """That the policies of a snapshot are without effect, or what is assumed of their effect; else None."""
     if cluster.taken_unix_s is None:
         return None
     plugins = set(_plugins(cluster))
+    own_kinds = sorted(plugins & set(WITH_OWN_KINDS))
+    if own_kinds and not any(policy.tier == OF_PLUGIN for policy in cluster.network_policies):
+        reason = f"the cluster is taken to have none of the kinds of {own_kinds[0].title()}, which a snapshot lacks"
+        return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
     if not plugins.isdisjoint(ENFORCING) or AWS_AGENT in plugins:
         return None
     arguments = [node.annotations.get(K3S_ARGUMENTS, "") for node in cluster.nodes if "+k3s" in node.kubelet_version]
