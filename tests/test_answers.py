@@ -36,11 +36,11 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
     scenario = str(folder / "scenario.yaml")
     examples = {"scenario": scenario, "old": scenario, "new": str(folder / "cluster.yaml"), "paths": str(RECORDING)}
     examples |= {"filename": scenario, "clusters": scenario, "suite": str(folder / "suite.yaml")}
-    examples |= {"nodes": "two", "targets": "two", "pod": "front"}
+    examples |= {"nodes": "two", "targets": "two", "pod": "front", "verb": "get", "resource": "secrets"}
     needed = [
         one.name
         for one in COMMANDS[name].params
-        if one.required or one.name in ("scenario", "nodes", "clusters", "old", "new")
+        if one.required or one.name in ("scenario", "nodes", "clusters", "old", "new", "verb", "resource")
     ]
     return {argument: examples[argument] for argument in sorted(needed, key=lambda one: one != "filename")}
 
@@ -48,7 +48,7 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
 @pytest.mark.parametrize("name", ANSWERING)
 def test_a_command_prints_the_tables_that_its_function_returns(name: str, folder: Path) -> None:
     given: dict[str, Any] = arguments(name, folder)
-    answer = getattr(gxsim, name)(*given.values())
+    answer = getattr(gxsim, name.replace("-", "_"))(*given.values())
     file = ["-f", given.pop("filename")] if "filename" in given else []
     printed = CliRunner().invoke(app, [name, *given.values(), *file, "-o", "json"])
     assert printed.exit_code in (0, 1), printed.output

@@ -85,7 +85,7 @@ def test_an_unknown_namespace_is_refused_with_the_nearest_one(place):
 
 def test_the_help_lists_every_command_in_its_group():
     text = CliRunner().invoke(app, ["--help"]).stdout
-    listed = re.findall(r"^(?:╭─ ([A-Z][\w ]+) ─|│ ([a-z]+) )", text.partition("--help")[2], re.MULTILINE)
+    listed = re.findall(r"^(?:╭─ ([A-Z][\w ]+) ─|│ ([a-z][a-z-]*) )", text.partition("--help")[2], re.MULTILINE)
     assert [group or name for group, name in listed] == [one for group in GROUPS for one in (group, *GROUPS[group])]
     assert {name for entries in GROUPS.values() for name in entries} == COMMANDS.keys()
 
