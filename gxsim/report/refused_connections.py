@@ -12,6 +12,7 @@ from gxsim.report.words import counted, listed, time_of_day
 Row = dict[str, Any]
 MOST_NAMED = 2
 MOST_LINES = 3
+FIRST_ROWS = 12  # those that a terminal shows without -v
 
 
 def refusal_sentences(table: Table | None, start_s: float) -> Iterator[str]:
@@ -47,7 +48,7 @@ def refusals_grid(table: Table | None, start_s: float) -> Grid:
             _policy(own[0]),
             own[0]["source"],
         )
-        for own in _alike(table)
+        for own in _each_kind_first(_alike(table))
     )
     columns = (
         *headings(REFUSED_CONNECTIONS, "kind", "caller", "target", "port"),
@@ -69,6 +70,17 @@ def _alike(table: Table | None) -> list[list[Row]]:
         targets = frozenset(one["target"] for one in own) | ({caller} if kind == CONSENSUS else set())
         alike.setdefault((kind, *shared, targets), []).extend(own)
     return list(alike.values())
+
+
+def _each_kind_first(sets: Sequence[list[Row]]) -> list[list[Row]]:
+    """*sets* by kind, the largest of each kind among the first rows; those in doubt last."""
+    ranks, ranked = Counter[str](), []
+    for own in sorted(sets, key=lambda own: (not own[0]["is_certain"], -len(own))):
+        ranks[own[0]["kind"]] += 1
+        ranked.append((not own[0]["is_certain"], ranks[own[0]["kind"]], KINDS.index(own[0]["kind"]), own))
+    ranked.sort(key=lambda one: one[:3])
+    parts = (ranked[:FIRST_ROWS], ranked[FIRST_ROWS:])
+    return [one[3] for part in parts for one in sorted(part, key=lambda one: (one[0], one[2]))]
 
 
 def _names(names: Sequence[str]) -> str:
