@@ -275,6 +275,25 @@ def test_a_violation_is_an_error_where_its_level_is_enforced(tmp_path, level, co
     assert "restricted" in answer.pod_security.columns["level"]
 
 
+def test_a_bare_pod_that_is_refused_is_an_error_at_its_field(tmp_path):
+    pod = obj("Pod", "shop/debug", spec={"containers": [{"name": "app", "image": "app:1"}], "hostPID": True})
+    (row,) = gxsim.check(written(tmp_path, [namespace("shop", "baseline"), pod])).findings.rows()
+    assert (row["severity"], line_of(row, tmp_path)) == ("error", "hostPID: true")
+
+
+def test_the_first_lines_have_the_verdict_the_best_change_and_the_shortest_path(tmp_path):
+    file = written(tmp_path, [*BASE, *granted("shop/web", "ops", "create pods/exec")])
+    lines = CliRunner().invoke(app, ["check", "-f", str(file)], env={"COLUMNS": "300"}).stdout.splitlines()
+    assert [line.partition(" (all.yaml:")[0] for line in lines[:5]] == [
+        "3 errors and 1 warning: a compromised pod of 2 of 2 workloads reaches cluster-admin; ServiceAccount ops/admin "
+        "is cluster-admin; ServiceAccount shop/web may exec into or change pods in ops.",
+        "One change cuts 2 of the 2 paths: take ServiceAccount ops/admin out of ClusterRoleBinding admin-cluster-admin",
+        "Error: ops/admin: a compromised pod reaches cluster-admin in 2 steps.",
+        "  1. Deployment ops/admin has the token of ServiceAccount ops/admin",
+        "  2. ServiceAccount ops/admin is cluster-admin by ClusterRoleBinding admin-cluster-admin",
+    ]
+
+
 def test_a_snapshot_without_the_kinds_of_rbac_says_so_in_its_answer():
     result = CliRunner().invoke(app, ["check", "-f", str(SNAPSHOT), "-o", "json"])
     assert "are unknown: the snapshot lacks ClusterRoles" in json.loads(result.stdout)["answer"][1]

@@ -79,8 +79,7 @@ def escalation_findings(inspection: Inspection) -> Iterator[Finding]:
     """The user's workloads with a path to cluster-admin, the shortest first."""
     paths = (path for path in inspection.escalation.paths.values() if not path.group.is_shipped)
     for path in sorted(paths, key=lambda path: len(path.sentences)):
-        file, line = inspection.locate(telling_places(path))
-        yield path_finding(path, file=file, line=line)
+        yield inspection.located(path_finding(path), _telling_places(path))
 
 
 def is_open(subject: Subject) -> bool:
@@ -101,13 +100,11 @@ def grant_findings(inspection: Inspection, subject: Subject, grants: Sequence[Gr
     """A finding for each power that *grants* give to *subject*, and for each other binding of an open one."""
     holdings = Holder(grants).holdings()
     for same in by_power(holdings):
-        file, line = inspection.locate(_places(subject, same[0].grant))
-        yield power_finding(inspection, subject, same, file=file, line=line)
+        yield inspection.located(power_finding(inspection, subject, same), _places(subject, same[0].grant))
     powerful = {holding.grant.binding for holding in holdings}
     for binding, grant in {grant.binding: grant for grant in grants if is_open(subject)}.items():
         if binding not in powerful and not binding.name.startswith(("system:", "kubeadm:")):
-            file, line = inspection.locate(_places(subject, grant))
-            yield open_finding(inspection, subject, grant, file=file, line=line)
+            yield inspection.located(open_finding(inspection, subject, grant), _places(subject, grant))
 
 
 def _places(subject: Subject, grant: Grant) -> Sequence[Place]:
@@ -120,26 +117,25 @@ def by_power(holdings: Iterable[Holding]) -> Iterator[list[Holding]]:
         yield sorted(same, key=lambda one: (bool(one.grant.rule.resource_names), bool(one.grant.namespace)))
 
 
-def power_finding(
-    inspection: Inspection, subject: Subject, holdings: Sequence[Holding], *, file: str, line: int | None
-) -> Finding:
-    """The finding on *holdings* of one power: an error for an account that is cluster-admin, and for a power of all."""
-    power, grant = holdings[0]
+def power_finding(inspection: Inspection, subject: Subject, *powers: Sequence[Holding]) -> Finding:
+    """The finding on the holdings of *powers*, the worst first.
+
+    It is an error where an account is cluster-admin, and where all callers or all accounts have a power.
+    """
+    power, grant = powers[0][0]
     is_admin = power is EVERYTHING and not grant.namespace and (subject.kind == ACCOUNT or is_broad(subject))
     is_of_all = is_broad(subject) and not subject.name.startswith(f"{ACCOUNTS}:") and power is not WILDCARD
-    severity = ERROR if is_admin or is_of_all else WARNING
-    return _finding(inspection, subject, phrase_of(holdings), grant, severity=severity, file=file, line=line)
+    phrase = listed([*map(phrase_of, powers)])
+    return _finding(inspection, subject, phrase, grant=grant, severity=ERROR if is_admin or is_of_all else WARNING)
 
 
-def open_finding(inspection: Inspection, subject: Subject, grant: Grant, *, file: str, line: int | None) -> Finding:
+def open_finding(inspection: Inspection, subject: Subject, grant: Grant) -> Finding:
     """The finding that the open *subject* has the role of *grant*, which gives no power."""
     phrase = f"has {grant.binding.role} in {grant.namespace or 'all namespaces'}"
-    return _finding(inspection, subject, phrase, grant, severity=WARNING, file=file, line=line)
+    return _finding(inspection, subject, phrase, grant=grant, severity=WARNING)
 
 
-def _finding(
-    inspection: Inspection, subject: Subject, phrase: str, grant: Grant, *, severity: str, file: str, line: int | None
-) -> Finding:
+def _finding(inspection: Inspection, subject: Subject, phrase: str, *, grant: Grant, severity: str) -> Finding:
     return Finding(
         object=subject.key,
         rule=OPEN_GRANT if is_open(subject) else POWER,
@@ -149,8 +145,6 @@ def _finding(
         message=f"{described(inspection, subject)} {phrase} by {grant.binding}",
         summary=f"{subject} {phrase}",
         cause=grant.binding.full_key,
-        file=file,
-        line=line,
     )
 
 
@@ -165,7 +159,7 @@ def described(inspection: Inspection, subject: Subject) -> str:
     return f"the account of {listed([f'{one.workload[0]} {one.workload[2]}' for one in users], 3)}{unmounted}"
 
 
-def path_finding(path: Path, *, file: str, line: int | None) -> Finding:
+def path_finding(path: Path) -> Finding:
     """The finding that a pod reaches cluster-admin by *path*."""
     steps = [step.sentence for step in path.sentences]
     reaches = f"reaches cluster-admin in {counted(len(steps), 'step')}"
@@ -178,12 +172,10 @@ def path_finding(path: Path, *, file: str, line: int | None) -> Finding:
         message=f"a compromised pod {reaches}: {'; '.join(steps)}{f'. {BY_PLACEMENT}' * path.by_placement}",
         summary=f"a compromised pod of {path.group.name} reaches cluster-admin",
         cause=path.group.workload,
-        file=file,
-        line=line,
     )
 
 
-def telling_places(path: Path) -> Iterator[Place]:
+def _telling_places(path: Path) -> Iterator[Place]:
     """The places of *path*; that a pod has its own token tells least, and stands last."""
     steps: list[Step] = path.sentences
     steps = [*steps[1:], steps[0]] if isinstance(steps[0].target, Subject) else steps

@@ -28,6 +28,7 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     access_rules.escalation_findings,
     access_rules.power_findings,
     standard_rules.standard_findings,
+    standard_rules.refused_pod_findings,
 ]
 NAMES = (access_rules.OPEN_GRANT, access_rules.ESCALATION, access_rules.POWER, standard_rules.RULE)  # of their findings
 

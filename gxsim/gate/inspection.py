@@ -2,11 +2,12 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 
 from gxsim.gate.edits import at_path
-from gxsim.gate.findings import Key
+from gxsim.gate.findings import Finding, Key
 from gxsim.loader.documents import Document
 from gxsim.loader.releases import release_of
 from gxsim.model.rbac import ACCOUNT, USER, Subject, subject_of_user
@@ -86,6 +87,11 @@ class Inspection:
         users = self.users.get(grant.subject, ())
         is_of_component = bool(users) and grant.subject.name != "default" and all(one.is_shipped for one in users)
         return is_of_component or is_shipped(grant)
+
+    def located(self, finding: Finding, places: Iterable[Place]) -> Finding:
+        """*finding* with the file and the line that ``locate`` gives."""
+        file, line = self.locate(places)
+        return replace(finding, file=file, line=line)
 
     def locate(self, places: Iterable[Place]) -> tuple[str, int | None]:
         """File and line of the first of *places* whose object is in the input; empty and None without one."""

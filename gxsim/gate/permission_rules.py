@@ -1,6 +1,7 @@
 """Findings on permissions that a change gives or takes: new powers, new paths to cluster-admin, lost rules."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import product
 
@@ -17,6 +18,7 @@ from gxsim.security.powers import EVERYTHING, WILDCARD, Holder, Holding, phrase_
 from gxsim.units import listed
 
 LOST = "lost-permission"
+MOST_LOST = 3  # groups of verbs in one message
 
 
 def permission_findings(change: Change) -> Iterator[Finding]:
@@ -43,7 +45,7 @@ def _new_path(change: Change, path: Path, causes: set[Key]) -> Iterator[Finding]
     places = [place for step in path.steps for place in step.places]
     edited = [place for place in places if place.key in causes]
     if edited or not path.by_placement:
-        finding = replace(path_finding(path, file="", line=None), before="no path")
+        finding = replace(path_finding(path), before="no path")
         yield _located(change, finding, [*edited, *map(Place, sorted(causes))])
 
 
@@ -53,13 +55,15 @@ def _new_powers(change: Change, old: Inspection, new: Inspection) -> Iterator[Fi
         if not (added := [grant for grant in grants if grant not in had] if grants != had else []):
             continue
         known, holdings = Holder(old.permissions.grants(subject)).holdings(), Holder(grants).holdings()
+        by_place = defaultdict[Place, list[list[Holding]]](list)
         for same in by_power(one for one in holdings if not _was_held(one, known)):
-            finding = power_finding(new, subject, same, file="", line=None)
-            yield _located(change, finding, _edited_places(change, same[0].grant))
+            by_place[_edited_places(change, same[0].grant)[0]].append(same)
+        for place, powers in by_place.items():
+            yield _located(change, power_finding(new, subject, *powers), [place])
         others = {(grant.binding.role_key, grant.namespace) for grant in (*had, *(one.grant for one in holdings))}
         for grant in {one.binding: one for one in added if is_open(subject)}.values():
             if (grant.binding.role_key, grant.namespace) not in others:
-                finding = open_finding(new, subject, grant, file="", line=None)
+                finding = open_finding(new, subject, grant)
                 yield _located(change, finding, _edited_places(change, grant))
 
 
@@ -104,9 +108,10 @@ def _lost_permissions(change: Change, old: Inspection, new: Inspection) -> Itera
             continue
         grants = set(new.permissions.grants(account))
         gone = (grant for grant in old.permissions.grants(account) if grant not in grants)
-        lost = [(grant, words) for grant in gone if (words := _lost_words(grant, grants))]
+        lost = [(grant, words) for grant in gone for words in _lost_words(grant, grants)]
         if lost:
-            what = listed([*dict.fromkeys(words for _, words in lost)], 3)
+            texts = [*dict.fromkeys(words for _, words in lost)]
+            what = "; ".join(texts[:MOST_LOST] + [f"{len(texts) - MOST_LOST} more"] * (len(texts) > MOST_LOST))
             finding = Finding(
                 object=account.key,
                 rule=LOST,
@@ -119,12 +124,16 @@ def _lost_permissions(change: Change, old: Inspection, new: Inspection) -> Itera
             yield _located(change, finding, _edited_places(change, lost[0][0]))
 
 
-def _lost_words(grant: Grant, left: Iterable[Grant]) -> str:
-    """What of *grant* none of those that are *left* allows; empty where that is nothing."""
-    lost = [request for request in _requests(grant) if not any(other.allows(request) for other in left)]
-    verbs, targets = ({getattr(one, name): None for one in lost} for name in ("verb", "full_resource"))
-    what = [*dict.fromkeys(one.url for one in lost)] if grant.rule.urls else [*targets]
-    return f"{'/'.join(verbs)} on {', '.join(what)}{f' in {grant.namespace}' * bool(grant.namespace)}" if lost else ""
+def _lost_words(grant: Grant, left: Collection[Grant]) -> list[str]:
+    """What of *grant* none of those that are *left* allows: ``list/watch on pods in shop``."""
+    verbs, targets = defaultdict[str, dict[str, None]](dict), defaultdict[str, list[str]](list)
+    for request in _requests(grant):
+        if not any(other.allows(request) for other in left):
+            verbs[request.url or f"{request.full_resource} {request.name}".rstrip()][request.verb] = None
+    for target, own in verbs.items():
+        targets["/".join(own)].append(target)
+    where = f" in {grant.namespace}" if grant.namespace else ""
+    return [f"{words} on {listed(names)}{where}" for words, names in targets.items()]
 
 
 def _requests(grant: Grant) -> Iterator[Request]:

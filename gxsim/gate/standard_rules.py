@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator
 
+from gxsim.api.pod_security import PodViolation
 from gxsim.api.pod_security_checks import BASELINE
 from gxsim.api.pod_security_enforcement import enforced_in
-from gxsim.gate.findings import ERROR, WARNING, Finding
+from gxsim.gate.findings import ERROR, WARNING, Finding, Key, name_of
 from gxsim.gate.inspection import Inspection
 from gxsim.model.origin import WITH_SECURITY_CONTEXTS
 from gxsim.observe.table import Column, Table, TableSchema
@@ -38,25 +39,39 @@ def standard_findings(inspection: Inspection) -> Iterator[Finding]:
         if refused := [one for one in failures if one.is_refused]:
             standard = enforced_in(inspection.cluster, group.namespace)
             effect = "could not start again" if group.pods else "cannot start"
-            yield _finding(inspection, refused, ERROR, f"{effect}, as the namespace enforces {standard.level}")
+            yield _located(inspection, refused, ERROR, f"{effect}, as the namespace enforces {standard.level}")
         elif not group.is_shipped and (below := [one for one in failures if one.violation.level == BASELINE]):
-            yield _finding(inspection, below, WARNING, "violate baseline")
+            yield _located(inspection, below, WARNING, "violate baseline")
 
 
-def _finding(inspection: Inspection, failures: list[Failed], severity: str, what: str) -> Finding:
-    first, reasons = failures[0], listed([one.violation.reason for one in failures])
-    file, line = inspection.locate([first.place, Place(first.group.workload)])
+def refused_pod_findings(inspection: Inspection) -> Iterator[Finding]:
+    """An error for each bare pod of the manifests that is left out of the cluster, as Pod Security refuses it."""
+    admitted = {pod.key for pod in inspection.cluster.pods}
+    for key, document in inspection.documents.items():
+        if key[0] == "Pod" and not document.is_live and name_of(key) not in admitted:
+            standard = enforced_in(inspection.cluster, key[1])
+            if violations := standard.violations(document.value, inspection.minor):
+                finding = _finding(key, violations, ERROR, f"cannot start, as the namespace enforces {standard.level}")
+                yield inspection.located(finding, [Place(key, violations[0].fixes[0].steps)])
+
+
+def _located(inspection: Inspection, failures: list[Failed], severity: str, what: str) -> Finding:
+    workload = failures[0].group.workload
+    finding = _finding(workload, [one.violation for one in failures], severity, what)
+    return inspection.located(finding, [failures[0].place, Place(workload)])
+
+
+def _finding(key: Key, violations: list[PodViolation], severity: str, what: str) -> Finding:
+    reasons = listed([violation.reason for violation in violations])
     return Finding(
-        object=first.group.name,
+        object=name_of(key),
         rule=RULE,
         severity=severity,
         before="",
         after=reasons,
-        message=f"its pods {what}: {reasons}; first {first.violation.path}",
-        summary=f"the pods of {first.group.name} {what}",
-        cause=first.group.workload,
-        file=file,
-        line=line,
+        message=f"its pods {what}: {reasons}; first {violations[0].path}",
+        summary=f"the pods of {name_of(key)} {what}",
+        cause=key,
     )
 
 

@@ -218,7 +218,7 @@ class Escalation:
         holder = Holder(self.permissions.grants(subject))
         for uses in (self._to_roles, self._to_identities, self._to_pods, self._to_nodes):
             for target, words, grants in uses(holder):
-                bindings = listed([*dict.fromkeys(str(grant.binding) for grant in grants)])
+                bindings = listed([*dict.fromkeys(_binding_of(grant, subject) for grant in grants)])
                 places = tuple(place for grant in grants for place in places_of(grant))
                 cuts = tuple(_without(grant) for grant in grants if not is_shipped(grant))
                 yield Step(target, f"{subject} {words} by {bindings}", places, cuts)
@@ -347,6 +347,12 @@ class Escalation:
 
 def _in(namespace: str) -> str:
     return f"in {namespace or 'all namespaces'}"
+
+
+def _binding_of(grant: Grant, subject: Subject) -> str:
+    """The binding of *grant*, with the group through which it holds for *subject*."""
+    is_member = grant.subject.kind == GROUP and grant.subject != subject
+    return f"{grant.binding} for {grant.subject.name}" if is_member else str(grant.binding)
 
 
 def _without(grant: Grant) -> Cut:
