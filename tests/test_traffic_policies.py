@@ -15,6 +15,7 @@ from gxsim.study.case import load
 from gxsim.study.paths import PathsAnswer, paths
 from gxsim.study.refused_paths import refused_paths
 from gxsim.study.simulate import simulate
+from gxsim.study.start import started
 from gxsim.traffic.flow import Flow
 from gxsim.traffic.loop.run import Loop
 from gxsim.traffic.tally import DENIED
@@ -70,6 +71,7 @@ TO_DNS = {
     "ports": [{"port": 53, "protocol": "UDP"}],
 }
 TO_NODE_CACHE = {"to": [{"ipBlock": {"cidr": "169.254.20.10/32"}}]}
+TO_OPENSHIFT_DNS = {"to": [{"namespaceSelector": {}}], "ports": [{"port": 5353, "protocol": "UDP"}]}
 ONLY_WEB = policy({"app": "cart"}, rules=[{"from": [pods(app="web")]}])
 HALF_OF_CART = policy({"part": "cart-1"}, rules=[{"from": [pods(app="web")]}])
 NO_DNS = policy({"app": "checkout"}, "egress", [{"to": [pods(app="cart")]}])
@@ -144,6 +146,11 @@ PURCHASES: dict[str, tuple[Object, Object, float]] = {  # the policy, what else 
         {"dns": [*DNS, deployment("node-local-dns", "node-local-dns", 1, "kube-system")]},
         0,
     ),
+    "the DNS of OpenShift, which the input lacks": (
+        policy({"app": "checkout"}, "egress", [TO_OPENSHIFT_DNS, {"to": [pods(app="cart")]}]),
+        {"dns": ()},
+        0,
+    ),
     "DNS and cart": (policy({"app": "checkout"}, "egress", [TO_DNS, {"to": [pods(app="cart")]}]), {}, 0),
     "half of the called pods": (HALF_OF_CART, {}, 0.5),
     "half of the calling pods": (policy({"part": "checkout-1"}, "egress", [TO_DNS]), {"purchase": {"retries": 3}}, 0.5),
@@ -168,7 +175,10 @@ PURCHASES: dict[str, tuple[Object, Object, float]] = {  # the policy, what else 
 }
 
 
-@pytest.mark.parametrize("name", PURCHASES)
+COMPILED = ("no DNS for a pool", "half, and two retries", "half, behind an upstream")  # the loop plays these
+
+
+@pytest.mark.parametrize("name", [pytest.param(n, marks=[pytest.mark.slow] * (n in COMPILED)) for n in PURCHASES])
 def test_the_closed_form_gives_the_share_that_fails_when_requests_are_played(tmp_path: Path, name: str) -> None:
     cut, fields, share = PURCHASES[name]
     case = shop(tmp_path, cut, **fields)
@@ -263,7 +273,9 @@ def test_a_caller_that_stands_for_another_is_not_judged(tmp_path: Path) -> None:
 
 
 def test_a_derived_path_may_fail_at_an_inferred_call(tmp_path: Path) -> None:
-    (only,) = refused_paths(shop(tmp_path, ONLY_WEB, calls={"web": ["checkout"], "checkout": ["cart"]}))
+    calls = {"web": ["checkout"], "checkout": ["cart"]}
+    before, after = shop(tmp_path, calls=calls), shop(tmp_path, ONLY_WEB, calls=calls)
+    (only,) = refused_paths(before, started(after, None)[0])
     assert (only.path, only.share, only.hops[0].denial.step, only.hops[0].certain) == (WEB, 1, CART, False)
 
 

@@ -65,7 +65,8 @@ def _rows(tables: Mapping[str, Table]) -> Iterable[Row]:
 def _clause(rows: Iterable[Row], verb: str) -> str:
     calls = defaultdict[tuple[bool, str], dict[str, None]](dict)
     for one in rows:
-        why = f"{one['why']} ({one['source']})" if one["source"] else one["why"]
+        source, _, others = one["source"].partition(", ")
+        why = f"{one['why']} ({source}{' and others' if others else ''})" if source else one["why"]
         calls[one["lookup"], why][one["caller"] if one["lookup"] else f"{one['caller']} to {one['called']}"] = None
     parts = [
         f"{'name lookups of' if is_lookup else 'calls from'} {listed(list(own), MOST)} {verb} {why}"

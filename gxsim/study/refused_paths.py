@@ -10,7 +10,8 @@ from gxsim.traffic.refused_paths import RefusedPath, refused_shares
 def refused_paths(case: Case, state: ClusterState | None = None) -> list[RefusedPath]:
     """The share of the requests of each path of *case* that policies make fail in *state*; None: at the start.
 
-    Raises ScenarioError where *case* has no nodes, or neither paths nor Services with pods.
+    *state* may be that after a change, while *case* is from before it: paths are then derived from the calls that
+    were possible. Raises ScenarioError where *case* has no nodes, or neither paths nor Services with pods.
     """
     case = with_requests(case)
     with case.located():

@@ -37,6 +37,9 @@ USERS = "users"
 NODE_CACHE, NODE_CACHE_ADDRESS = "node-local-dns", "169.254.20.10"
 DNS_PORT, LOOKUP_PROTOCOL = 53, "UDP"
 LOOKUP: Port = (DNS_PORT, LOOKUP_PROTOCOL)
+# pkg/manifests/assets/dns/daemonset.yaml of openshift/cluster-dns-operator
+OPENSHIFT_DNS = End(namespace="openshift-dns", labels=(("dns.operator.openshift.io/daemonset-dns", "default"),))
+OPENSHIFT_LOOKUP: Port = (5353, LOOKUP_PROTOCOL)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -176,7 +179,7 @@ def is_certain(model: Model, path: Path, step: str, denial: Denial) -> bool:
         return False
     if denial.is_lookup:
         is_asked = denial.from_s == 0 or is_known_to_look_up(model, path, step)
-        return is_asked and (not denial.is_assumed or _has_no_rule(denial.verdict))
+        return is_asked and not denial.is_assumed
     return not (denial.is_assumed and station is not None and station.assumed)
 
 
@@ -297,7 +300,10 @@ class _Judge:
             policies, there = self.refusals.at(span_s[0]), np.flatnonzero(lives.at(span_s[0])).tolist() or [0]
             verdicts = (_verdict(policies, self._sources[row], servers[one], ports[one]) for one in there)
             port, verdict = max(verdicts, key=lambda one: one[1].allowed)
-            yield self._denial(port, verdict, span_s, is_assumed=servers[0] is USUAL_DNS, is_lookup=True)
+            is_assumed = servers[0] is USUAL_DNS and not _has_no_rule(verdict)
+            if is_assumed:
+                verdict = replace(verdict, why=f"{verdict.why}, if the pods of DNS are the usual ones")
+            yield self._denial(port, verdict, span_s, is_assumed=is_assumed, is_lookup=True)
 
     def _unresolved(self, pod: int, dns: Steps) -> Steps:
         """It fails while *pod* needs a lookup that *dns* refuses; what is refused from 0 on has never been answered."""
@@ -310,7 +316,7 @@ class _Judge:
     @cached_property
     def _name_servers(self) -> tuple[list[End], list[list[Port]], Lives]:
         """The pods that answer lookups, the ports at which they do, and when; after them the caches on nodes."""
-        servers, ports, spans_s = [USUAL_DNS], [[LOOKUP]], [(0.0, np.inf)]
+        servers, ports, spans_s = [USUAL_DNS, OPENSHIFT_DNS], [[LOOKUP], [OPENSHIFT_LOOKUP]], [(0.0, np.inf)] * 2
         services = (self.health.own.services.get(need.target.key) for need in self.health.graph.needs(DNS))
         for service in filter(None, services):
             own = service_endpoints(self.health.timeline, service).replicas
