@@ -67,7 +67,7 @@ DNS = [
     service("kube-dns", "kube-system", selector={"k8s-app": "kube-dns"}, ports=[{"port": 53, "protocol": "UDP"}]),
 ]
 TO_DNS = {
-    "to": [{"namespaceSelector": {}, **pods(**{"k8s-app": "kube-dns"})}],
+    "to": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}}],
     "ports": [{"port": 53, "protocol": "UDP"}],
 }
 TO_NODE_CACHE = {"to": [{"ipBlock": {"cidr": "169.254.20.10/32"}}]}
@@ -148,6 +148,11 @@ PURCHASES: dict[str, tuple[Object, Object, float]] = {  # the policy, what else 
     ),
     "the DNS of OpenShift, which the input lacks": (
         policy({"app": "checkout"}, "egress", [TO_OPENSHIFT_DNS, {"to": [pods(app="cart")]}]),
+        {"dns": ()},
+        0,
+    ),
+    "DNS, which the input lacks, and cart": (
+        policy({"app": "checkout"}, "egress", [TO_DNS, {"to": [pods(app="cart")]}]),
         {"dns": ()},
         0,
     ),

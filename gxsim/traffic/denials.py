@@ -37,7 +37,7 @@ USERS = "users"
 NODE_CACHE, NODE_CACHE_ADDRESS = "node-local-dns", "169.254.20.10"
 DNS_PORT, LOOKUP_PROTOCOL = 53, "UDP"
 LOOKUP: Port = (DNS_PORT, LOOKUP_PROTOCOL)
-# pkg/manifests/assets/dns/daemonset.yaml of openshift/cluster-dns-operator
+# The pods that openshift/cluster-dns-operator makes.
 OPENSHIFT_DNS = End(namespace="openshift-dns", labels=(("dns.operator.openshift.io/daemonset-dns", "default"),))
 OPENSHIFT_LOOKUP: Port = (5353, LOOKUP_PROTOCOL)
 
