@@ -264,7 +264,7 @@ class _Judge:
         return np.array(refused), denials
 
     def lookups(self) -> tuple[NDArray, Mask, list[Denial]]:
-        """Times from 0 on; from each, (times, callers) who needs a lookup and reaches no name server; and why."""
+        """Times from 0 on; from each, (times, callers) which need a lookup and reach no name server; and why."""
         pods, state = self.callers.pod.tolist(), self.state
         asking = [p != OUTSIDE and asks_cluster_dns(state.templates[state.pod_template[p]]) for p in pods]
         if not self.hop.lookups or not any(asking):
@@ -280,7 +280,7 @@ class _Judge:
         return times_s, np.array([one.at(times_s) == FAILS for one in played]).T, denials
 
     def _cut_from_dns(self) -> tuple[NDArray, Mask, Mask]:
-        """Times from 0 on; from each, (times, callers) whom all name servers that answer refuse, and whom they may."""
+        """Times from 0 on; from each, (times, callers) which are kept from all name servers, and which may be."""
         servers, ports, lives = self._name_servers
         times_s = np.unique(np.concatenate([self.times_s, lives.begin_s, lives.end_s[np.isfinite(lives.end_s)]]))
         closed = np.array([_closed(one.policies, self._sources, servers, ports) for one in self.refusals.periods])
