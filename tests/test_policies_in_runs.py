@@ -7,9 +7,15 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.dependencies.first_causes import FirstCauses
+from gxsim.dependencies.graph import Vertex, service_vertex
 from gxsim.dependencies.refusals import Refusals
+from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES, failing_without
 from gxsim.errors import ScenarioError
 from gxsim.loader.own_kinds import API_VERSION
+from gxsim.observe.table import Table
+from gxsim.plan.survive import Survival
+from gxsim.report.footer import input_lines
 from gxsim.study.result import Result
 
 Object = dict
@@ -139,3 +145,208 @@ def test_labels_of_a_namespace_count_and_outlast_later_files_that_only_use_it(tm
         tmp_path, [*SHOP, namespace("a"), of_team], [namespace("b")], [applied(), applied("other.yaml", "2m")]
     )
     assert refused_s(result) == [(60, math.inf)]
+
+
+# ---- what fails by them ---------------------------------------------------------------------------------------------
+
+DENIED = "checkout cannot reach cart:7070: NetworkPolicy shop/deny (later.yaml:1) admits no ingress to it"
+
+
+def states(result: Result, name: str = "shop/checkout", kind: str = "Service") -> list[tuple[str, float, float]]:
+    rows = (row for row in result.tables["health"].rows() if (row["object"], row["kind"]) == (name, kind))
+    return [(row["state"], row["from_s"], row["to_s"]) for row in rows]
+
+
+def failing(table: Table, name: str = "shop/checkout") -> Object:
+    return next(row for row in table.rows() if row["object"] == name)
+
+
+def test_a_refused_need_fails_and_its_first_cause_is_the_policy(tmp_path: Path) -> None:
+    result = played(tmp_path, SHOP, [policy()], [applied(duration="2m")])
+    row = failing(result.tables["failing"])
+    assert states(result) == [("fails", 60, 180)]
+    assert (row["why"], row["first_cause"]) == (DENIED, "shop/NetworkPolicy/deny")
+
+
+@pytest.mark.parametrize(("port", "expected"), [(7070, []), (80, [("fails", 60, 600)])])
+def test_the_port_is_that_at_the_pod(tmp_path: Path, port: int, expected: list) -> None:
+    assert states(played(tmp_path, SHOP, [policy(ingress=[{"ports": [{"port": port}]}])])) == expected
+
+
+def test_a_need_may_fail_where_one_of_several_ports_is_refused(tmp_path: Path) -> None:
+    objects = [*SHOP[:-1], service("cart", 7070, 7071)]
+    assert states(played(tmp_path, objects, [policy(ingress=[{"ports": [{"port": 7070}]}])])) == [("may fail", 60, 600)]
+
+
+def test_a_need_is_degraded_where_some_pods_of_its_target_are_refused(tmp_path: Path) -> None:
+    canary = workload("canary", labels={**CART, "track": "canary"})
+    result = played(tmp_path, [*SHOP, canary], [policy(pods={"track": "canary"})])
+    assert states(result) == [("degraded", 60, 600)]
+    assert failing(result.tables["health"])["first_cause"] == "shop/NetworkPolicy/deny"
+
+
+def test_a_readiness_probe_fails_without_what_a_policy_refuses(tmp_path: Path) -> None:
+    result = played(tmp_path, SHOP, [policy(pods=CART)], [applied(duration="2m")], [need(kind="ready")])
+    row = failing(result.tables["failing"])
+    assert row["by_itself"]
+    assert 60 < row["from_s"] < 100
+    assert 180 <= row["to_s"] < 200
+    assert row["why"].endswith(DENIED)
+
+
+def test_a_new_pod_waits_for_what_a_policy_refuses(tmp_path: Path) -> None:
+    kill = {"kind": "PodChaos", "action": "pod-kill", "at": "2m", "selector": {"labelSelectors": {"app": "checkout"}}}
+    result = played(tmp_path, SHOP, [policy(pods=CART)], [applied(), kill], [need(kind="start")])
+    assert next(result.tables["unrecovered"].rows())["why"].endswith(f"before it starts; {DENIED}")
+
+
+@pytest.mark.parametrize(("protocol", "expected"), [("UDP", []), ("TCP", [("may fail", 60, 600)])])
+def test_lookups_go_to_port_53_over_udp(tmp_path: Path, protocol: str, expected: list) -> None:
+    dns = [
+        workload("kube-dns", namespace="kube-system"),
+        service("kube-dns", 53, namespace="kube-system", protocol="UDP"),
+    ]
+    egress = [{"to": [{"podSelector": {}}]}, {"ports": [{"port": 53, "protocol": protocol}]}]
+    assert states(played(tmp_path, [*SHOP, *dns], [policy(egress=egress)])) == expected
+
+
+@pytest.mark.parametrize(
+    ("egress", "expected"),
+    [([{}], []), ([{"to": [{"ipBlock": {"cidr": "8.0.0.0/8"}}]}], [("may fail", 60, 600)]), ([], [("fails", 60, 600)])],
+)
+def test_a_host_outside_needs_egress(tmp_path: Path, egress: list, expected: list) -> None:
+    assert states(played(tmp_path, SHOP, [policy(egress=egress)], needs=[need("External/pay.example.com")])) == expected
+
+
+def test_the_api_server_needs_egress(tmp_path: Path) -> None:
+    api = api_object("v1", "Service", "kubernetes", "default", spec={"ports": [{"port": 443, "targetPort": 6443}]})
+    needs = [need("Service/kubernetes", namespace="default")]
+    result = played(tmp_path, [*SHOP, api], [policy(egress=[{"ports": [{"port": 443}]}])], needs=needs)
+    assert failing(result.tables["failing"])["why"].startswith("checkout cannot reach default/kubernetes:6443")
+
+
+def test_a_path_fails_where_a_hop_is_refused(tmp_path: Path) -> None:
+    paths = [
+        {"name": "buy", "source": "a test", "share": 0.5, "steps": ["shop/checkout", "shop/cart"]},
+        {"name": "look", "source": "a test", "share": 0.5, "steps": ["shop/checkout"]},
+    ]
+    result = played(tmp_path, SHOP, [policy(pods=CART)], needs=[], paths=paths)
+    assert (states(result, "buy", "Path"), states(result, "look", "Path")) == ([("fails", 60, 600)], [])
+
+
+def test_a_webhook_that_the_api_server_cannot_reach_refuses_new_pods(tmp_path: Path) -> None:
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
+    client = {"service": {"namespace": "shop", "name": "cart", "port": 80}}
+    hook = {"name": "a.example.com", "clientConfig": client, "rules": [rule], "sideEffects": "None"}
+    hooks = [hook | {"admissionReviewVersions": ["v1"]}]
+    hooked = api_object("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "a", "", webhooks=hooks)
+    kill = {"kind": "PodChaos", "action": "pod-kill", "at": "2m", "selector": {"labelSelectors": {"app": "checkout"}}}
+    result = played(
+        tmp_path, [*SHOP, hooked], [policy(pods=CART)], [applied(), kill], [], controlPlane={"servers": ["n3"]}
+    )
+    assert "context deadline exceeded" in next(result.tables["unrecovered"].rows())["why"]
+
+
+# ---- from the start -------------------------------------------------------------------------------------------------
+
+
+def test_lose_says_at_once_that_a_stated_need_fails_from_the_start(tmp_path: Path) -> None:
+    answer = gxsim.lose(files(tmp_path, [policy(), *SHOP]), "n3")
+    sentence = DENIED.replace("later", "cluster")
+    assert input_lines(answer.beginning)[0] == f"Fails from the start: {sentence}. So shop/checkout fails."
+
+
+def test_survive_counts_it_as_failing_before_any_loss(tmp_path: Path) -> None:
+    answer = gxsim.survive(files(tmp_path, [policy(), *SHOP]), sizes=1)
+    assert failing_before(answer) == [("shop/checkout", DENIED.replace("later", "cluster"))]
+
+
+def failing_before(answer: Survival) -> list[tuple[str, str]]:
+    return [(row["service"], row["why"]) for row in answer.failing_before.rows()]
+
+
+def test_an_inferred_need_that_is_refused_is_removed(tmp_path: Path) -> None:
+    paths = files(tmp_path, [*NODES, workload("checkout", "n1", env="cart:80"), *SHOP[4:], policy()], [])
+    assert [row["refused"] for row in gxsim.graph(paths).dependencies.rows() if row["source"] == "inferred"] == [
+        "removed"
+    ]
+    assert gxsim.lose(paths, "n2").failing_objects.columns["object"] == ["shop/cart"]
+
+
+def test_an_inferred_need_may_fail_by_a_policy_that_comes_later(tmp_path: Path) -> None:
+    objects = [*NODES, workload("checkout", env="cart:80"), *SHOP[4:]]
+    assert states(played(tmp_path, objects, [policy()], needs=[])) == [("may fail", 60, 600)]
+
+
+# ---- after pods have moved ------------------------------------------------------------------------------------------
+
+
+def lasting(folder: Path, objects: list[Object], lost: str) -> tuple[str, str]:
+    """The state of checkout an hour after the node *lost* has failed, and its first cause; it worked before."""
+    answer = gxsim.lose(files(folder, objects), lost)
+    checkout = service_vertex("shop/checkout")
+    assert answer.health.states.of(checkout).states[0] < MAY_FAIL
+    last = FirstCauses(answer.health).chain(checkout, answer.played_s)
+    return (STATES[last[0].state], last[-1].vertex.written) if last else ("works", "")
+
+
+def test_a_caller_on_the_host_network_is_refused_once_its_target_is_on_another_node(tmp_path: Path) -> None:
+    pinned = workload("checkout", nodeSelector={"kubernetes.io/hostname": "n1"}, hostNetwork=True)
+    cart = workload("cart", "n1")
+    drain = {"kind": "NodeChaos", "action": "node-drain", "at": "1m", "duration": "2m", "selector": {"nodes": ["n1"]}}
+    result = played(tmp_path, [*NODES, pinned, service("checkout"), cart, service("cart"), policy()], [], [drain])
+    assert states(result)[0][1] > 0
+    assert states(result)[-1][::2] == ("fails", 600)
+
+
+def test_lose_shows_a_caller_on_the_host_network_that_comes_back_elsewhere(tmp_path: Path) -> None:
+    nodes = [node(1, front="", back=""), node(2, front=""), node(3, back="")]
+    checkout = workload("checkout", "n1", nodeSelector={"front": ""}, hostNetwork=True)
+    cart = workload("cart", "n1", nodeSelector={"back": ""})
+    objects = [*nodes, checkout, service("checkout"), cart, service("cart"), policy(pods=CART)]
+    assert lasting(tmp_path, objects, "n1") == ("fails", "shop/NetworkPolicy/deny")
+
+
+def test_an_ip_block_of_the_pod_network_of_a_node_ends_with_that_node(tmp_path: Path) -> None:
+    block = policy(pods=CART, ingress=[{"from": [{"ipBlock": {"cidr": "10.42.1.0/24"}}]}])
+    assert lasting(tmp_path, [*SHOP, block], "n1") == ("fails", "shop/NetworkPolicy/deny")
+
+
+def test_a_standby_with_other_labels_is_no_way_out(tmp_path: Path) -> None:
+    primary = workload("cart", labels={**CART, "role": "primary"}, nodeSelector={"kubernetes.io/hostname": "n2"})
+    standby = workload("standby", "n3", labels={**CART, "role": "standby"})
+    objects = [*SHOP[:5], primary, standby, service("cart"), policy(pods={"role": "standby"})]
+    assert lasting(tmp_path, objects, "n2") == ("fails", "shop/NetworkPolicy/deny")
+    graph = gxsim.graph(files(tmp_path, objects)).graph
+    assert failing_without(graph, [Vertex("Deployment", "shop", "cart")])[service_vertex("shop/checkout")] == FAILS
+
+
+def test_a_cluster_policy_on_nodes_refuses_a_target_that_moves_to_one_of_them(tmp_path: Path) -> None:
+    rule = {"action": "Deny", "to": [{"nodes": {"matchLabels": {"guarded": "yes"}}}]}
+    spec = {"tier": "Admin", "priority": 1, "subject": {"namespaces": {}}, "egress": [rule]}
+    guard = api_object("policy.networking.k8s.io/v1alpha2", "ClusterNetworkPolicy", "guard", "", spec=spec)
+    nodes = [node(1), node(2, back=""), node(3, back="", guarded="yes")]
+    objects = [
+        *nodes,
+        *SHOP[3:5],
+        workload("cart", "n2", nodeSelector={"back": ""}, hostNetwork=True),
+        service("cart"),
+        guard,
+    ]
+    assert lasting(tmp_path, objects, "n2") == ("fails", "ClusterNetworkPolicy/guard")
+
+
+def test_an_ip_block_of_the_address_of_a_pod_does_not_admit_its_successor(tmp_path: Path) -> None:
+    template = workload("checkout")["spec"]["template"]
+    own = {"selector": {"matchLabels": {"app": "checkout"}}, "template": template}
+    replica_set = api_object("apps/v1", "ReplicaSet", "checkout", spec=own)
+    replica_set["metadata"]["uid"] = "set"
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "checkout", "uid": "set", "controller": True}
+    status = {"phase": "Running", "podIP": "10.42.1.7", "conditions": [{"type": "Ready", "status": "True"}]}
+    pod = api_object("v1", "Pod", "checkout-a", spec=template["spec"] | {"nodeName": "n1"}, status=status)
+    pod["metadata"] |= {"uid": "pod", "labels": {"app": "checkout"}, "ownerReferences": [owner]}
+    block = policy(pods=CART, ingress=[{"from": [{"ipBlock": {"cidr": "10.42.1.7/32"}}]}])
+    paths = files(tmp_path, [*NODES, replica_set, pod, *SHOP[4:], block], [need() | {"from": "shop/checkout"}])
+    answer = gxsim.lose(paths, "n1")
+    assert not answer.beginning.refused_needs
+    assert failing(answer.failing_objects)["to_s"] is None

@@ -1,10 +1,12 @@
 """The graph of a cluster and its Model, from all that tells what needs what."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from gxsim.consensus.members import member_nodes
+from gxsim.dependencies.calls import Calls
 from gxsim.dependencies.channels import channel_dependencies
 from gxsim.dependencies.cluster_names import host_vertex, named_service
 from gxsim.dependencies.graph import (
@@ -27,12 +29,14 @@ from gxsim.dependencies.graph import (
     ZONE,
     Dependency,
     Graph,
+    Restrictions,
     Vertex,
     group_vertex,
     service_vertex,
 )
 from gxsim.dependencies.inferred import inferred_dependencies, is_self_contained
 from gxsim.dependencies.paths import path_dependencies
+from gxsim.dependencies.refused_needs import RefusedNeeds, is_disproved, notes_on_refusals
 from gxsim.dependencies.stated import Stated, stated_needs
 from gxsim.dependencies.stores import claims_on, has_several, stores
 from gxsim.dependencies.workloads import TO_AN_END, Workloads, workloads_of
@@ -84,10 +88,34 @@ def graph_of(state: ClusterState, model: Model) -> Graph:
         workloads = workloads_of(state)
         inferred = list(inferred_dependencies(state.cluster, workloads))
         built.found = built.found.union(map(_as_listed, inferred))
-        built.graph = _build(state, model, workloads, inferred=inferred, found=built.found)
+        build = partial(_build, state, model, workloads, inferred=inferred, found=built.found)
+        earlier = built.graph if built.model is model else None
+        built.graph = _under_policies(state, model, workloads, build=build, earlier=earlier)
         built.model, built.cluster = model, state.cluster
     built.owners = len(state.owners)
     return built.graph
+
+
+def _under_policies(
+    state: ClusterState, model: Model, workloads: Workloads, *, build: Callable[..., Graph], earlier: Graph | None
+) -> Graph:
+    """What *build* gives, without the inferred edges that policies have refused since the start.
+
+    What they refused then is known from an *earlier* graph of the run.
+    """
+    graph = build()
+    if not (state.cluster.network_policies or (earlier and earlier.restrictions.refused)):
+        return graph
+    needs = RefusedNeeds(Calls(state, graph, model), workloads)
+    refusable = list(needs.refusable())
+    refused = {dependency: one for dependency in refusable if (one := needs.refused(dependency))}
+    removed = [dependency for dependency, one in refused.items() if is_disproved(dependency, one)]
+    if earlier:
+        refused, removed = dict(earlier.restrictions.refused), [d for d in removed if d in earlier.restrictions.removed]
+    graph = build(removed=frozenset(removed)) if removed else graph
+    graph.restrictions = Restrictions(refused, tuple(removed), frozenset(refusable).difference(removed))
+    graph.notes += tuple(dict.fromkeys((*notes_on_refusals(refused, removed), *needs.notes_on_webhooks())))
+    return graph
 
 
 def _build(
@@ -97,6 +125,7 @@ def _build(
     *,
     inferred: Sequence[Dependency],
     found: Collection[Dependency],
+    removed: Collection[Dependency] = (),
 ) -> Graph:
     groups, of_groups = _groups(state, model, workloads)
     every_group = [*groups, *(group_vertex(group.name) for group in model.consensus_groups)]
@@ -107,13 +136,14 @@ def _build(
     stated.dependencies = list(_following_manifests(stated.dependencies, inferred, found))
     named = list(_as_in_manifests(_by_precedence(stated, played, inferred), inferred))
     named = [_ending(d) if d.source.kind in TO_AN_END and d.kind == ANSWER and d.is_certain else d for d in named]
+    named = [dependency for dependency in named if dependency not in removed]
     dependencies = [
         *named,
         *of_groups,
         *_of_objects(workloads),
         *_of_aliases(state.cluster, workloads),
         *_of_webhooks(state.cluster),
-        *_of_dns(workloads, named, dns),
+        *(lookup for lookup in _of_dns(workloads, named, dns) if lookup not in removed),
     ]
     hosts = [Vertex(kind, "", node.name) for node in state.nodes for kind in (NODE, DISK)]
     zones = [Vertex(ZONE, "", zone) for node in state.nodes if (zone := zone_of(node))]
@@ -246,7 +276,7 @@ def _groups(state: ClusterState, model: Model, workloads: Workloads) -> tuple[li
     for workload, templates in workloads.templates.items() if claims else ():
         for store in dict.fromkeys(claims[key] for key in _claims(templates) if key in claims):
             why = f"its volumes are those of {store.kind}"
-            dependencies.append(Dependency(source=workload, target=group_vertex(store.name), why=why))
+            dependencies.append(Dependency(source=workload, target=group_vertex(store.name), why=why, is_direct=False))
     return groups, dependencies
 
 
@@ -277,7 +307,9 @@ def _of_webhooks(cluster: Cluster) -> Iterator[Dependency]:
     """A webhook needs its Service. Pods that run need no webhook; admission asks for each new one."""
     for webhook in cluster.webhooks:
         why = f"{webhook.kind} {webhook.configuration} calls it for new pods"
-        yield Dependency(source=Vertex(WEBHOOK, "", webhook.name), target=service_vertex(webhook.service), why=why)
+        yield Dependency(
+            source=Vertex(WEBHOOK, "", webhook.name), target=service_vertex(webhook.service), why=why, port=webhook.port
+        )
 
 
 def _of_aliases(cluster: Cluster, workloads: Workloads) -> Iterator[Dependency]:

@@ -11,6 +11,7 @@ import numpy as np
 from gxsim.consensus.conditions import FELT
 from gxsim.consensus.lost_voters import VOTER_LOST
 from gxsim.dependencies.build import zone_of
+from gxsim.dependencies.cuts import Partition
 from gxsim.dependencies.graph import (
     CONTROL_PLANE,
     DISK,
@@ -65,12 +66,13 @@ class Reason(NamedTuple):
 
 
 class _Next(NamedTuple):
-    """What to say of an object, and which one to ask next about which time."""
+    """What to say of an object, and which one to ask next about which time, unless that is the *last* reason."""
 
     text: str
     vertex: Vertex | None = None
     time_s: float = 0.0
     dependency: Dependency | None = None
+    last: Reason | None = None
 
 
 class FirstCauses:
@@ -97,6 +99,8 @@ class FirstCauses:
                 continue
             steps = self.states.of(vertex)
             reasons.append(Reason(vertex, int(steps.at(time_s)), steps.since_s(time_s), cause.text, cause.dependency))
+            if cause.last:
+                return [*reasons, cause.last]
             if cause.vertex is None or cause.vertex in seen:
                 return reasons
             seen.add(cause.vertex)
@@ -140,24 +144,46 @@ class FirstCauses:
                 having_pods = [d for d in group if self.own(d.target).at(time_s) != FAILS] or group
                 failing += [d for d in having_pods if states.by_needs(d.target).at(time_s) >= state]
             else:
-                failing += [d for d in group if states.of_target(d).at(time_s) >= MAY_FAIL]
+                failing += [
+                    d for d in group if states.of_target(d).at(time_s) >= MAY_FAIL or self.health.cut(d, time_s)
+                ]
         for dependency in sorted(failing, key=lambda d: self._rank(d, time_s)):
             is_capped = vertex in states.caps and states.of_target(dependency).at(time_s) > state
             side = ONE_SIDE if is_capped else ""
-            yield self._through(dependency, time_s, f"{_text(dependency)}{side}")
+            yield self._by_policy(dependency, time_s) or self._through(dependency, time_s, f"{_text(dependency)}{side}")
 
     def _rank(self, dependency: Dependency, time_s: float) -> tuple[int, float, bool]:
         target = self.states.of_target(dependency)
         return -int(target.at(time_s)), target.since_s(time_s), bool(self.own(dependency.target).at(time_s) != FAILS)
 
     def _through(self, dependency: Dependency, time_s: float, text: str) -> _Next:
+        if refused := self._by_policy(dependency, time_s):
+            return refused._replace(text=f"{text}; {refused.text}")
         severed = self.health.cut(dependency, time_s)
-        if severed is not None and self.states.of(dependency.target).at(time_s) != FAILS:
+        if (
+            severed is not None
+            and isinstance(severed.cut, Partition)
+            and self.states.of(dependency.target).at(time_s) != FAILS
+        ):
             is_direct = severed.directly.at(time_s) == FAILS
             how = "from which it is cut off" if is_direct else "whose pods on its side lack what they need"
             how = "which has no majority on its side" if dependency.target.kind == GROUP else how
-            return _Next(f"{text}, {how}", Vertex(LINK, "", severed.cut.fault), time_s, dependency)
+            return _Next(f"{text}, {how}", Vertex(LINK, "", severed.cut.cut.fault), time_s, dependency)
         return _Next(text, dependency.target, time_s, dependency)
+
+    def _by_policy(self, dependency: Dependency, time_s: float) -> _Next | None:
+        """The policy that refuses *dependency*, unless its target is worse by itself, or has been so for longer."""
+        severed, target = self.health.cut(dependency, time_s), self.states.of(dependency.target)
+        if severed is None or (refused := self.health.refused(dependency, time_s)) is None:
+            return None
+        state, since_s = int(severed.steps.at(time_s)), severed.steps.since_s(time_s)
+        if target.at(time_s) >= max(state, MAY_FAIL) and (
+            target.at(time_s) > state or target.since_s(time_s) < since_s
+        ):
+            return None
+        text = f"it {'may refuse' if state == MAY_FAIL else 'refuses'} calls of {dependency.target.title}"
+        last = Reason(refused.policy, state, since_s, f"{text} ({refused.source})" if refused.source else text)
+        return _Next(refused.why, refused.policy, time_s, dependency, last)
 
     # ---- what fails by itself -----------------------------------------------------------------------------------
 
@@ -217,7 +243,7 @@ class FirstCauses:
                 cause = self._of_pod(pod, stopped_s)
                 text = f"{what}: it is filled by the WAL kept for {state.pod_names[pod]}, which {cause.text}"
                 following = cause.vertex or self.own.pod_workloads[pod]
-                return _Next(text, following, cause.time_s or stopped_s, cause.dependency)
+                return cause._replace(text=text, vertex=following, time_s=cause.time_s or stopped_s)
         return _Next(what)
 
     def _of_node(self, node: Vertex, since_s: float) -> _Next:
@@ -273,7 +299,7 @@ class FirstCauses:
             what = f"{what}, and members that start without their log do not vote"
         following = cause.vertex or (None if workload == vertex else workload)
         text = f"{what}: {self.state.pod_names[pod]} {cause.text}"
-        return _Next(text, following, cause.time_s or stopped_s, cause.dependency)
+        return cause._replace(text=text, vertex=following, time_s=cause.time_s or stopped_s)
 
     def _of_pod(self, pod: int, stopped_s: float) -> _Next:
         """Why *pod* ceased to answer at *stopped_s*."""

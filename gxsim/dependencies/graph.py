@@ -73,7 +73,7 @@ class Dependency:
     inferred does. Its containers end *ends_after_s* after the target has failed; None: they run on.
     It calls only these *pods* of a Service, of which one is enough; none: any.
     A wait for the *name_only* ends without an endpoint, as the name of a Service with a cluster IP always resolves.
-    *port* is the port of a Service that its settings name; 0: none.
+    *port* is the port of a Service that its settings name; 0: none. Unless it *is_direct*, others connect for it.
     """
 
     source: Vertex
@@ -89,6 +89,7 @@ class Dependency:
     pods: tuple[str, ...] = ()
     name_only: bool = False
     port: int = 0
+    is_direct: bool = True
 
     @property
     def is_certain(self) -> bool:
@@ -115,11 +116,37 @@ class Dependency:
         return replace(self, kind=ANSWER) if self.kind in (READY, ALIVE) else self
 
 
+class RefusedNeed(NamedTuple):
+    """What network policies make of a dependency: a *state* of ``STATES``, and *why*, in a sentence.
+
+    It is degraded where they refuse it between some pods only. The *policy* that decides is written at *source*.
+    *reached* are the workloads behind its target that may still be called.
+    """
+
+    state: int
+    why: str
+    policy: Vertex
+    source: str
+    reached: tuple[Vertex, ...] = ()
+
+
+class Restrictions(NamedTuple):
+    """The dependencies that policies have *refused* at the start, and those of them that are *removed* from the graph.
+
+    Under the present policies, only the *refusable* ones can be refused, wherever pods run.
+    """
+
+    refused: Mapping[Dependency, RefusedNeed]
+    removed: tuple[Dependency, ...]
+    refusable: frozenset[Dependency]
+
+
 class Graph:
     """All *vertices* of a cluster and its Model, and their *dependencies*; it does not change.
 
     ``workloads`` has the rows of the topmost owners of each, none for a pod without one; ``backends`` the workloads
-    that each Service selects; ``known`` what is known of the needs of each workload; ``notes`` what has no effect.
+    that each Service selects; ``known`` what is known of the needs of each workload; ``notes`` what has no effect;
+    ``restrictions`` what network policies make of the dependencies.
     """
 
     def __init__(
@@ -131,12 +158,13 @@ class Graph:
         backends: Mapping[Vertex, tuple[Vertex, ...]] | None = None,
         known: Mapping[Vertex, str] | None = None,
         notes: Iterable[Note] = (),
+        restrictions: Restrictions | None = None,
     ):
         self.dependencies = tuple(dict.fromkeys(dependencies))
         ends = (vertex for dependency in self.dependencies for vertex in (dependency.source, dependency.target))
         self.vertices = dict.fromkeys((*vertices, *ends))
         self.workloads, self.backends, self.known = workloads or {}, backends or {}, known or {}
-        self.notes = tuple(notes)
+        self.notes, self.restrictions = tuple(notes), restrictions or Restrictions({}, (), frozenset())
         self._needs, self._needed_by = (
             defaultdict[Vertex, list[Dependency]](list),
             defaultdict[Vertex, list[Vertex]](list),

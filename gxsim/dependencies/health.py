@@ -7,13 +7,20 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.dependencies.build import graph_of
-from gxsim.dependencies.cuts import Partition, Severed, caps_of_paths, severed_dependencies
+from gxsim.dependencies.cuts import (
+    Partition,
+    Restriction,
+    Severed,
+    caps_of_paths,
+    refused_dependencies,
+    severed_dependencies,
+)
 from gxsim.dependencies.endpoints import ServiceSeries, service_series
-from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, Dependency, Vertex
+from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, Dependency, RefusedNeed, Vertex
 from gxsim.dependencies.kept_connections import with_kept_connections
 from gxsim.dependencies.own_states import OwnStates, vertex_of_fault
 from gxsim.dependencies.refusals import Refusals
-from gxsim.dependencies.states import FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
+from gxsim.dependencies.states import DEGRADED, FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
 from gxsim.kernels.intervals import durations
 from gxsim.kernels.uptime import Windows, windows_of
 from gxsim.model.model import Model
@@ -80,8 +87,16 @@ class Health:
         return float(lasts_s[(needs == FAILS) & (own != FAILS)].sum())
 
     def cut(self, dependency: Dependency, time_s: float) -> Severed | None:
-        """The partition that keeps the source of *dependency* from its target at *time_s*."""
-        return next((one for one in self._severed.get(dependency, ()) if one.steps.at(time_s) == FAILS), None)
+        """The partition or policies that keep the source of *dependency* from its target at *time_s*, most of all."""
+        cuts = (one for one in self._severed.get(dependency, ()) if one.steps.at(time_s))
+        return max(cuts, key=lambda one: int(one.steps.at(time_s)), default=None)
+
+    def refused(self, dependency: Dependency, time_s: float) -> RefusedNeed | None:
+        """Which network policy refuses the calls of *dependency* at *time_s*; None where none is what stops them."""
+        severed = self.cut(dependency, time_s)
+        if severed is None or not isinstance(severed.cut, Restriction) or not severed.directly.at(time_s):
+            return None
+        return severed.cut.refused(dependency, severed.caller, time_s)
 
     @cached_property
     def unplayed(self) -> States:
@@ -91,15 +106,21 @@ class Health:
 
     @cached_property
     def _cuts(self) -> dict[Dependency, Steps]:
-        """When the source of a dependency does not reach what it calls: by a partition, or as those pods are away."""
+        """When the source of a dependency lacks what it calls: it is cut off or refused, or those pods are away."""
         cuts = {dependency: worst(*(one.steps for one in severed)) for dependency, severed in self._severed.items()}
         for named in (dependency for dependency in self.graph.dependencies if dependency.pods):
-            cuts[named] = worst(cuts.get(named, WORKING), self.own.of_named_pods(named.target, named.pods))
+            times_s, states = away = self.own.of_named_pods(named.target, named.pods)
+            away = away if away is WORKING else Steps.of(times_s, np.where(states == DEGRADED, WORKS, states))
+            cuts[named] = worst(cuts.get(named, WORKING), away)
         return cuts
 
     @cached_property
     def _severed(self) -> dict[Dependency, list[Severed]]:
-        return severed_dependencies(self.own, self.model, self.partitions)
+        severed: dict[Dependency, list[Severed]] = {}
+        by_partitions = severed_dependencies(self.own, self.model, self.partitions)
+        for dependency, one in (*by_partitions, *refused_dependencies(self.own, self.model, self.refusals)):
+            severed.setdefault(dependency, []).append(one)
+        return severed
 
     @cached_property
     def partitions(self) -> list[Partition]:

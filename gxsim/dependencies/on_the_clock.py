@@ -13,7 +13,9 @@ from gxsim.consensus.members import member_pods, members_up, nodes_of_voters
 from gxsim.consensus.slow_disks import is_too_slow
 from gxsim.controllers.informer import TOLERANCE_S
 from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.calls import Calls
 from gxsim.dependencies.graph import (
+    CONTROL_PLANE,
     DNS,
     ENDED,
     HOSTS,
@@ -26,17 +28,17 @@ from gxsim.dependencies.graph import (
     group_vertex,
     grouped,
 )
-from gxsim.dependencies.reach import Moments, Places, Reach, Voters
+from gxsim.dependencies.reach import Barrier, Cut, Firewall, Moments, Places, Reach, Voters, are_listed, outside_pods
 from gxsim.dependencies.states import FAILING, FAILS, PROPAGATING, WORKING, States
 from gxsim.dependencies.stores import member_count, stores, voting_groups
 from gxsim.dependencies.workloads import TO_AN_END, by_owner, workload_of_pod
 from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
 from gxsim.model.needs import ALIVE, READY, START
-from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, PENDING, ClusterState, Event, roots
+from gxsim.security.connections import policies_of
+from gxsim.state import PENDING, ClusterState, Event, roots
 from gxsim.state.columns import AT_EACH_START, IN_INIT_CONTAINER, NO_WAIT, Unmet
 from gxsim.state.control_plane import FailingServices
-from gxsim.state.degradation import OUTSIDE
 from gxsim.state.selection import selected
 
 Pods = NDArray[np.intp]
@@ -66,7 +68,6 @@ class NeedsOfPods:
     def __init__(self, state: ClusterState, model: Model):
         self.model, self.ends = model, state.records.take(DueEnds).pods
         self.unconnected = state.records.take(Unconnected).pods
-        self._seen = (-1, -1, b"", -1)
         self._watch(state, graph_of(state, model))
 
     def _watch(self, state: ClusterState, graph: Graph) -> None:
@@ -75,8 +76,9 @@ class NeedsOfPods:
         for dependency in graph.dependencies:
             if dependency.acts_on_pods:
                 self._acting[dependency.source].append(dependency)
-        self._called = [d.target for d in graph.dependencies if d.source.kind == WEBHOOK]
-        self._watched = dict.fromkeys([*(d.target for own in self._acting.values() for d in own), *self._called])
+        self._seen = (-1, -1, b"", -1)
+        self._webhooks = [d for d in graph.dependencies if d.source.kind == WEBHOOK]
+        self._watched = dict.fromkeys(d.target for own in (*self._acting.values(), self._webhooks) for d in own)
         self._below = list[Dependency]()
         self._watch_below(list(self._watched))
         if not (self._watched or self._acting):
@@ -97,6 +99,10 @@ class NeedsOfPods:
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._severed, self._reaches = list[Dependency](), list[Reach]()
         self._states = States(graph, lambda _: WORKING, ())
+        refusable, watching = graph.restrictions.refusable, {*self._watched, *self._acting}
+        self._firewall: Firewall | None = None
+        if any(d.source in watching or d.source.kind == WEBHOOK for d in refusable):
+            self._firewall = Firewall(Calls(state, graph, self.model), policies_of(state.cluster), refusable)
 
     def _watch_below(self, waiting: list[Vertex]) -> None:
         """Also watch all with which one of *waiting* fails for certain."""
@@ -129,9 +135,10 @@ class NeedsOfPods:
             self._find_pods(state)
         serving = state.pod_serving
         failing = {vertex for vertex in self._watched if self._fails(state, vertex, serving, now)}
-        has_cut = self._names_pods or any(cut.is_partial for cut in state.degradations.open)
+        has_cut = self._names_pods or bool(self._firewall) or any(cut.is_partial for cut in state.degradations.open)
         if not (
             failing
+            or state.records.take(FailingServices).names
             or self._failing
             or self._severed
             or has_cut
@@ -149,7 +156,8 @@ class NeedsOfPods:
         lookups = [lookup for lookup in self._first_lookups if self._are_unconnected(state, lookup.source, serving)]
         if lookups != self._lookups:
             self._solve(failing, lookups)
-        record, called = state.records.take(FailingServices), {s.key for s in self._called if self._has_failed(s)}
+        called = {d.target.key for d in self._webhooks if self._has_failed(d.target) or self._is_refused(state, d)}
+        record = state.records.take(FailingServices)
         changed, record.names = called != record.names, called
         for workload, dependencies in self._acting.items():
             changed |= self._tell(state, self._pods[workload], dependencies, serving, now)
@@ -225,12 +233,7 @@ class NeedsOfPods:
     def _endpoints(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_]) -> Pods:
         """The pods that answer for a Service."""
         service, pods = self._services[vertex.key], self._pods[vertex]
-        if service.selector is None:
-            return pods[serving[pods] & ~state.pod_terminating[pods]]
-        listed = state.pod_endpoint[pods]
-        return pods[
-            serving[pods] & (listed != NO_ENDPOINT if service.publish_not_ready_addresses else listed == ENDPOINT_READY)
-        ]
+        return pods[serving[pods] & are_listed(service, state.pod_endpoint[pods], state.pod_terminating[pods])]
 
     def _has_failed(self, vertex: Vertex) -> bool:
         return bool(self._states.of(vertex).states[0] == FAILS)
@@ -282,8 +285,16 @@ class NeedsOfPods:
         return dependency.ends_after_s is None or pod not in self.unconnected
 
     def _is_cut(self, pod: int, dependency: Dependency) -> bool:
-        """Whether a partition between pods keeps *pod* from the target of *dependency*."""
-        return not all(reach.has(np.array([pod]), dependency).all() for reach in self._reaches)
+        """Whether a partition between pods, or a policy, keeps *pod* from the target of *dependency*."""
+        return not all(reach.has(reach.moments.places(np.array([pod])), dependency).all() for reach in self._reaches)
+
+    def _is_refused(self, state: ClusterState, webhook: Dependency) -> bool:
+        """Whether policies keep all API servers from the Service of a *webhook*."""
+        if self._firewall is None or webhook not in self._firewall.refusable:
+            return False
+        servers = outside_pods(self._firewall.calls.nodes(CONTROL_PLANE))
+        reach = next(reach for reach in self._reaches if reach.barrier is self._firewall)
+        return bool(reach.severs(servers, state.node_down[servers.node, None] == 0, webhook).all())
 
     def _reaches_of(self, state: ClusterState, serving: NDArray[np.bool_]) -> list[Reach]:
         def pods(vertex: Vertex) -> Pods:
@@ -294,15 +305,17 @@ class NeedsOfPods:
 
         moments = Moments(state, serving[:, None], cache(pods), cache(partial(self._voters, state, serving)))
         workloads = [vertex for vertex in self._watched if vertex in self.graph.workloads]
-        return [Reach(self.graph, cut, moments, workloads) for cut in state.degradations.open if cut.is_partial]
+        barriers: list[Barrier] = [Cut(cut) for cut in state.degradations.open if cut.is_partial]
+        barriers += [self._firewall] if self._firewall else []
+        return [Reach(self.graph, barrier, moments, workloads) for barrier in barriers]
 
     def _voters(self, state: ClusterState, serving: NDArray[np.bool_], group: Vertex) -> Voters | None:
         if group in self._groups:
             nodes, voters = nodes_of_voters(state, self._groups[group])
             if not self._groups[group].namespace:
-                inside = np.array([node for node in nodes if node != PENDING], np.intp)
+                inside = [node for node in nodes if node != PENDING]
                 needed = int(majority(voters)) - self._groups[group].outside
-                return Voters(Places(inside, np.full(len(inside), OUTSIDE)), np.ones((len(inside), 1), bool), needed)
+                return Voters(outside_pods(inside), np.ones((len(inside), 1), bool), needed)
         elif group in self._stores:
             voters = member_count(state, self._stores[group])
         else:
@@ -312,8 +325,9 @@ class NeedsOfPods:
 
     def _is_severed(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
         """Whether the source of *dependency* lacks a target that may answer others."""
-        callers = self._pods[dependency.source] if dependency.source in self.graph.workloads else ()
-        is_cut = any(reach.severs(callers, dependency).all() for reach in self._reaches)
+        pods = self._pods[dependency.source] if dependency.source in self.graph.workloads else np.empty(0, np.intp)
+        callers = Places(state.pod_node[pods], pods)
+        is_cut = any(reach.severs(callers, serving[pods, None], dependency).all() for reach in self._reaches)
         return is_cut or self._lacks_named_pods(state, dependency, serving)
 
     def _lacks_named_pods(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:

@@ -151,4 +151,6 @@ def _of_workload(model: Model, workload: Vertex, step: str, paths: Sequence[Path
             group=f"paths through {step}" if is_enough else "",
         )
     for other in always if not direct.keys() & always else ():
-        yield Dependency(source=workload, target=_vertex(model, other), origin=FROM_PATHS, why="all its paths")
+        yield Dependency(
+            source=workload, target=_vertex(model, other), origin=FROM_PATHS, why="all its paths", is_direct=False
+        )

@@ -1,17 +1,22 @@
-"""What single pods reach while one partition lasts: a pod of a Service that has what it needs, or a majority.
+"""What single pods reach across a partition or under policies: a pod of a Service with its needs met, or a majority.
 
 The same rules hold for a moment of the clock and for a whole run.
 """
 
-from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Container, Iterable, Sequence
+from typing import NamedTuple, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.dependencies.graph import SERVICE, Dependency, Graph, Vertex, grouped
+from gxsim.dependencies.calls import Calls
+from gxsim.dependencies.graph import DNS, SERVICE, Dependency, Graph, Vertex, grouped
+from gxsim.dependencies.states import FAILS
+from gxsim.model.cluster import Service
 from gxsim.model.needs import ANSWER
-from gxsim.state import ClusterState
+from gxsim.security.connections import Policies
+from gxsim.security.ends import End
+from gxsim.state import ENDPOINT_READY, NO_ENDPOINT, ClusterState
 from gxsim.state.degradation import OUTSIDE, Degradation
 
 Mask = NDArray[np.bool_]
@@ -33,46 +38,115 @@ class Voters(NamedTuple):
 
 
 class Moments(NamedTuple):
-    """The pods of *state* at some times: (pods, times) when each is *serving*, and which are those of an object."""
+    """The pods of *state* at some times: (pods, times) when each is *serving*, and which are those of an object.
+
+    *listed* says of some pods of a Service when each is sent calls; without it, always.
+    """
 
     state: ClusterState
     serving: Mask
     pods: Callable[[Vertex], Sequence[int] | NDArray]
     voters: Callable[[Vertex], Voters | None]
+    listed: Callable[[Vertex, NDArray], Mask] | None = None
 
     def places(self, pods: NDArray) -> Places:
         return Places(self.state.pod_node[pods], pods)
 
 
-class Reach:
-    """Which pods have what they need at some *moments*, as far as *cut* decides; of *workloads* their needs count."""
+class Barrier(Protocol):
+    """What stands between some processes and others."""
 
-    def __init__(self, graph: Graph, cut: Degradation, moments: Moments, workloads: Iterable[Vertex]):
-        self.graph, self.cut, self.moments, self._workloads = graph, cut, moments, list(workloads)
+    def passes(self, callers: Places, called: Places, dependency: Dependency) -> Mask:
+        """(callers, called) True where a call for *dependency* and its answer pass."""
+
+    def passes_out(self, callers: Places, dependency: Dependency) -> Mask | None:
+        """(callers,) the same for any of the hosts outside that answer for it; None where there are none to ask."""
+
+
+class Cut(NamedTuple):
+    """A partition between some nodes or pods and others, as a barrier."""
+
+    cut: Degradation
+
+    def passes(self, callers: Places, called: Places, dependency: Dependency) -> Mask:
+        near, far = (callers.node[:, None], callers.pod[:, None]), (called.node[None], called.pod[None])
+        apart = self.cut.meets(*near, *far) | self.cut.meets(*far, *near)
+        return ~apart | ((near[1] == far[1]) & (near[1] != OUTSIDE))
+
+    def passes_out(self, callers: Places, dependency: Dependency) -> None:
+        return None
+
+
+class Firewall(NamedTuple):
+    """Network *policies* as a barrier for the *refusable* dependencies and for lookups.
+
+    It stops the *calls* whose state is *stopping* or worse: with ``MAY_FAIL`` also those that only may be refused.
+    """
+
+    calls: Calls
+    policies: Policies
+    refusable: Container[Dependency]
+    stopping: int = FAILS
+
+    def ends(self, places: Places) -> list[End]:
+        """The processes at *places* as policies see them."""
+        return [self.calls.end_of(pod, node) for node, pod in zip(*(one.tolist() for one in places), strict=True)]
+
+    def passes(self, callers: Places, called: Places, dependency: Dependency) -> Mask:
+        if not self._concerns(dependency):
+            return np.ones((len(callers.pod), len(called.pod)), bool)
+        return self.calls.states(self.policies, dependency, self.ends(callers), self.ends(called)) < self.stopping
+
+    def passes_out(self, callers: Places, dependency: Dependency) -> Mask | None:
+        if not self._concerns(dependency) or not (hosts := self.calls.hosts(dependency)):
+            return None
+        return self.calls.states(self.policies, dependency, self.ends(callers), hosts).min(axis=1) < self.stopping
+
+    def _concerns(self, dependency: Dependency) -> bool:
+        return dependency.target == DNS or dependency in self.refusable
+
+
+class Reach:
+    """Which pods have what they need at some *moments*, as far as *barrier* decides; the needs of *workloads* count."""
+
+    def __init__(self, graph: Graph, barrier: Barrier, moments: Moments, workloads: Iterable[Vertex]):
+        self.graph, self.barrier, self.moments, self._workloads = graph, barrier, moments, list(workloads)
         self.usable = moments.serving.copy()  # (pods, times) it serves, and reaches all that it is certain to need
         while self._narrow():  # from all downwards: a cycle of needs does not fail by itself
             pass
 
-    def severs(self, callers: Sequence[int] | NDArray, dependency: Dependency, *, directly: bool = False) -> Mask:
-        """(times,) whether some of *callers* serve, and the cut keeps each of those from the target of *dependency*."""
-        pods = np.array(callers, np.intp)
-        calling = self.moments.serving[pods]
-        has_way = np.any(self.has(pods, dependency, directly=directly) & calling, axis=0)
+    def severs(self, callers: Places, calling: Mask, dependency: Dependency, *, directly: bool = False) -> Mask:
+        """(times,) whether some of *callers* are *calling*, and each is kept from the target of *dependency*."""
+        has_way = np.any(self.has(callers, dependency, directly=directly) & calling, axis=0)
         return np.asarray(calling.any(axis=0) & ~has_way)
 
-    def has(self, pods: NDArray, dependency: Dependency, *, directly: bool = False) -> Mask:
-        """(pods, times) False where the cut is why a pod lacks the target; what fails for all is not its doing.
+    def hinders(self, callers: Places, calling: Mask, dependency: Dependency) -> Mask:
+        """(times,) whether one of *callers* is *calling*, and is kept from one of the pods that it is sent to."""
+        called, listed = self.called(dependency)
+        stopped = ~self.barrier.passes(callers, self.moments.places(called), dependency)
+        lacks = (stopped.astype(int) @ listed > 0) | ~self.has(callers, dependency, directly=True)
+        return np.asarray((lacks & calling).any(axis=0))
 
-        Unless it does so *directly*, it may also leave a pod only such pods of the target as lack what they need.
+    def has(self, callers: Places, dependency: Dependency, *, directly: bool = False) -> Mask:
+        """(callers, times) False where the barrier is why one lacks the target; what fails for all is not its doing.
+
+        Unless it does so *directly*, it may also leave a caller only such pods of the target as lack what they need.
         """
+        if (voters := self.moments.voters(self.graph.called(dependency)[0])) is not None:
+            return self._has_majority(callers, voters, dependency)
+        called, listed = self.called(dependency)
+        answering = listed if directly else listed & self.usable[called]
+        reached = self.barrier.passes(callers, self.moments.places(called), dependency).astype(int) @ answering > 0
+        hosts = self.barrier.passes_out(callers, dependency)
+        return reached | (~listed.any(axis=0) if hosts is None else hosts[:, None])
+
+    def called(self, dependency: Dependency) -> tuple[NDArray, Mask]:
+        """The pods of a Service that *dependency* calls, and (pods, times) when each serves and is sent calls."""
         moments, (target, names) = self.moments, self.graph.called(dependency)
-        if (voters := moments.voters(target)) is not None:
-            return self._has_majority(moments.places(pods), voters)
         behind = moments.pods(target) if target.kind == SERVICE else []
         called = np.array([pod for pod in behind if moments.state.pod_names[pod] in names] or behind, np.intp)
-        answering = (moments.serving if directly else self.usable)[called]
-        reached = self._together(moments.places(pods), moments.places(called)).astype(int) @ answering > 0
-        return reached | ~moments.serving[called].any(axis=0)
+        serving = moments.serving[called]
+        return called, serving & moments.listed(target, called) if moments.listed and len(called) else serving
 
     def _narrow(self) -> bool:
         """Ask the needs of all pods once more; returns whether one is usable at fewer times."""
@@ -82,20 +156,27 @@ class Reach:
             pods = np.array(self.moments.pods(workload) if needs else (), np.intp)
             for group in grouped(needs):
                 enough = min(group[0].enough, len(group)) if group[0].group else 1
-                self.usable[pods] &= np.sum([self.has(pods, need) for need in group], axis=0) >= enough
+                met = [self.has(self.moments.places(pods), need) for need in group]
+                self.usable[pods] &= np.sum(met, axis=0) >= enough
         return int(self.usable.sum()) < before
 
-    def _has_majority(self, callers: Places, voters: Voters) -> Mask:
+    def _has_majority(self, callers: Places, voters: Voters, dependency: Dependency) -> Mask:
         """Whether each caller reaches a member that reaches a majority; one that is a member counts on itself."""
         members, up = voters.members, voters.up
-        has_majority = self._together(members, members).astype(int) @ up >= voters.needed
+        has_majority = self.barrier.passes(members, members, dependency).astype(int) @ up >= voters.needed
         itself = (callers.pod[:, None] == members.pod[None]) & (callers.pod[:, None] != OUTSIDE)
-        through_another = self._together(callers, members).astype(int) @ (has_majority & up) > 0
+        through_another = self.barrier.passes(callers, members, dependency).astype(int) @ (has_majority & up) > 0
         has = np.where(itself.any(axis=1, keepdims=True), itself.astype(int) @ has_majority > 0, through_another)
         return has | (up.sum(axis=0) < max(voters.needed, 1))
 
-    def _together(self, some: Places, others: Places) -> Mask:
-        """(some, others) True where the cut acts neither on a call nor on its answer."""
-        near, far = (some.node[:, None], some.pod[:, None]), (others.node[None], others.pod[None])
-        apart = self.cut.meets(*near, *far) | self.cut.meets(*far, *near)
-        return ~apart | ((near[1] == far[1]) & (near[1] != OUTSIDE))
+
+def are_listed(service: Service, endpoint: NDArray, terminating: Mask) -> Mask:
+    """Whether *service* sends calls to its pods with these values of ``pod_endpoint`` and ``pod_terminating``."""
+    if service.selector is None:
+        return ~terminating
+    return np.asarray(endpoint != NO_ENDPOINT if service.publish_not_ready_addresses else endpoint == ENDPOINT_READY)
+
+
+def outside_pods(nodes: Sequence[int]) -> Places:
+    """Processes of these *nodes* that are in no pod."""
+    return Places(np.array(nodes, np.intp), np.full(len(nodes), OUTSIDE))

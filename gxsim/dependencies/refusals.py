@@ -146,18 +146,19 @@ def port_of(cluster: Cluster, service: Service | str, template: PodTemplate, ser
 def ports_of(service: Service, target: End, service_port: int = 0) -> list[Port]:
     """The ports of *target* at which a call of *service* may arrive, the likeliest first; at least one.
 
-    Without a *service_port* they are those that any caller or route names, else those that are for users. No proxy
-    changes the port of a call of a headless Service or an ExternalName.
+    Without a *service_port* they are those that any caller or route names, else those that are for users. A
+    headless Service or an ExternalName may be called at a port that it does not list.
     """
-    if service_port and (service.headless or service.external_name):
-        return [(service_port, next((one.protocol for one in _called(service, service_port)), "TCP"))]
+    is_listed = any(port.port == service_port for port in service.ports)
+    if service_port and (service.external_name or (service.headless and not is_listed)):
+        return [(service_port, "TCP")]
     ports = [(_number(port, target), port.protocol) for port in _called(service, service_port)]
     return list(dict.fromkeys(port for port in ports if port[0] is not None)) or [ANY_PORT]
 
 
 def _called(service: Service, service_port: int) -> list[ServicePort]:
     ports = service.ports
-    if (stated := [port for port in ports if port.port == service_port]) or (service_port and service.headless):
+    if stated := [port for port in ports if port.port == service_port]:
         return stated[:1]
     named = [port for port in ports if port.port in service.called_ports or port.name in service.called_ports]
     for_users = [port for port in named or ports if port.is_for_users]

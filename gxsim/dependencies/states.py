@@ -72,7 +72,8 @@ def worst(*several: Steps) -> Steps:
 class States:
     """The states that follow in *graph* from the *own* state of each vertex, which is what it does by itself.
 
-    Only *dependencies* count, all by default. *cuts* say when the target of a dependency is out of reach of its source.
+    Only *dependencies* count, all by default. *cuts* say when the target of a dependency is out of reach of its source,
+    and are degraded while it is so for some calls only.
     *caps* are the worst that its dependencies can make of a vertex. A cycle does not fail by itself.
     """
 
@@ -121,8 +122,13 @@ class States:
         if is_selector(group[0]):
             return self._of_backends([dependency.target for dependency in group])
         targets = [self.of_target(dependency) for dependency in group]
+        cuts = (self.cuts[dependency] for dependency in group if dependency in self.cuts) if self.cuts else ()
+        partly = worst(*(Steps.of(cut.times_s, cut.states == DEGRADED) for cut in cuts if DEGRADED in cut.states))
         if all(steps is WORKING or steps.states.max() < MAY_FAIL for steps in targets):
-            return WORKING
+            return partly
+        return worst(partly, self._of_targets(group, targets))
+
+    def _of_targets(self, group: Sequence[Dependency], targets: Sequence[Steps]) -> Steps:
         times_s, states = on_one_grid(targets)
         for row, dependency in enumerate(group):
             if dependency.origin == INFERRED:  # what ran without its target at the start shows no need of it
@@ -177,12 +183,26 @@ def failing_without(graph: Graph, vertices: Collection[Vertex]) -> dict[Vertex, 
     """The state of everything that does not work once *vertices* have failed for a while, and nothing else has.
 
     Probes and panics count as needs to answer. Nodes count for what runs on them outside pods, as the graph does not
-    know where pods are: name the workloads, too.
+    know where pods are: name the workloads, too. What network policies refuse is no way to what is left.
     """
     lost = set(vertices)
     lost |= {service for vertex in lost for service in graph.selecting(vertex) if lost >= {*graph.backends[service]}}
-    concerned = graph.above(lost)
+    return _failing(graph, graph.above(lost), lost)
+
+
+def failing_by_policies(graph: Graph) -> list[Vertex]:
+    """What fails from the start, as network policies refuse what it is stated to need, or what that needs."""
+    sources = (d.source for d, refused in graph.restrictions.refused.items() if refused.state == FAILS and d.is_certain)
+    return [vertex for vertex, state in _failing(graph, graph.above(sources), set()).items() if state == FAILS]
+
+
+def _failing(graph: Graph, concerned: Sequence[Vertex], lost: set[Vertex]) -> dict[Vertex, int]:
     begins = Steps(np.array([0.0, 1.0]), np.array([WORKS, FAILS]))
     lasting = [dependency.as_need_to_answer() for vertex in concerned for dependency in graph.needs(vertex)]
-    states = States(graph, lambda vertex: begins if vertex in lost else WORKING, lasting)
+    cuts = {
+        dependency.as_need_to_answer(): begins
+        for dependency, refused in graph.restrictions.refused.items()
+        if (dependency.is_certain if refused.state == FAILS else refused.reached and lost.issuperset(refused.reached))
+    }
+    states = States(graph, lambda vertex: begins if vertex in lost else WORKING, lasting, cuts)
     return {vertex: state for vertex in concerned if (state := int(states.of(vertex).states[-1])) != WORKS}

@@ -15,9 +15,16 @@ from gxsim.loader.precedence import identity_of
 from gxsim.loader.updates import refused_updates
 from gxsim.model.cluster import Cluster
 from gxsim.model.fault import Fault
-from gxsim.model.notes import LEFT_OUT, Note
+from gxsim.model.notes import ASSUMED, LEFT_OUT, Note
 
-APPLY = ("Operation", "apply")
+APPLY, DELETE_POLICY = ("Operation", "apply"), ("Operation", "delete-policy")
+AT_ONCE = (
+    Note(  # left to the plugin by "NetworkPolicy's impact on existing connections" in the Kubernetes documentation
+        category=ASSUMED,
+        subject="a changed network policy",
+        reason="it acts at once, also on open connections; some plugins let those go on",
+    )
+)
 
 
 def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bool = False) -> Case:
@@ -38,6 +45,8 @@ def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bo
             digests[names[file]] = digest
         taken[name], refused = _taken(_with_created(case, taken.values()), documents, strict=strict)
         notes += refused
+    if any((fault.kind, fault.action) == DELETE_POLICY for fault in _with_steps(case.scenario.faults)):
+        case = replace(case, notes=(*case.notes, AT_ONCE))
     if not taken:
         return case
     later = dict[str, Cluster]()
@@ -47,13 +56,20 @@ def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bo
         later[name] = _without_known_namespaces(later[name], documents, [case.cluster, *list(later.values())[:-1]])
         notes += [note for note in admission if note.category == LEFT_OUT or note.subject.startswith(POD_SECURITY)]
     notes += check_changes(case, {name: (taken[name], later[name]) for name in taken})
+    if AT_ONCE not in case.notes and any(objects.network_policies for objects in later.values()):
+        notes.append(AT_ONCE)
     cluster = replace(case.cluster, later_manifests=later)
     return replace(case, cluster=cluster, notes=(*case.notes, *notes), digests=digests, file_names=names)
 
 
-def _files(faults: Sequence[Fault]) -> Iterator[str]:
+def _with_steps(faults: Sequence[Fault]) -> Iterator[Fault]:
     for fault in faults:
-        yield from _files(fault.steps)
+        yield from _with_steps(fault.steps)
+        yield fault
+
+
+def _files(faults: Sequence[Fault]) -> Iterator[str]:
+    for fault in _with_steps(faults):
         if (fault.kind, fault.action) == APPLY and fault.parameters.get("file"):
             yield str(fault.parameters["file"])
 

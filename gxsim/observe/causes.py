@@ -283,11 +283,13 @@ class Causes:
                 return Cause("dependency", f"its readiness probe asks {dependency.target.title}, and DNS fails")
             if states.of_target(dependency).states[-1] != FAILS:
                 continue
+            refused = self.health.refused(dependency, self.health.timeline.horizon_s)
+            policy = f"; {refused.why}" if refused else ""
             if dependency.kind in PROBES and (runs or self.state.pod_restarts[pod]):
                 probe = PROBES[dependency.kind].replace("_", " ")
-                return Cause("dependency", f"its {probe} asks {dependency.target.title}, which fails")
+                return Cause("dependency", f"its {probe} asks {dependency.target.title}{policy or ', which fails'}")
             if dependency.holds_start and not runs:
-                return Cause("dependency", f"it waits for {dependency.target.title} before it starts")
+                return Cause("dependency", f"it waits for {dependency.target.title} before it starts{policy}")
         return NO_CAUSE
 
     def _killing(self, pod: int) -> Cause:

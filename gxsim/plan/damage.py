@@ -9,7 +9,8 @@ import numpy as np
 from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, Vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.own_states import Votes
-from gxsim.dependencies.states import FAILS, STATES, failing_without
+from gxsim.dependencies.refused_needs import refused_at_start
+from gxsim.dependencies.states import FAILS, STATES, failing_by_policies, failing_without
 from gxsim.dependencies.workloads import workloads_of_pods
 from gxsim.kernels.intervals import at
 from gxsim.observe.scope import concerns
@@ -174,19 +175,31 @@ def without_endpoint(health: Health, unready: Collection[str], lost_s: float) ->
 
 
 def with_callers(graph: Graph, services: Iterable[str]) -> list[str]:
-    """*services*, and those that fail for certain without them."""
+    """*services*, and those that fail for certain without them or by what network policies refuse from the start."""
     names = sorted(services)
     states = failing_without(graph, set(map(service_vertex, names))) if names else {}
     callers = sorted(vertex.key for vertex, state in states.items() if (vertex.kind, state) == (SERVICE, FAILS))
-    return list(dict.fromkeys((*names, *callers)))
+    return list(dict.fromkeys((*names, *callers, *_refused_services(graph))))
+
+
+def _refused_services(graph: Graph) -> list[str]:
+    return sorted(vertex.key for vertex in failing_by_policies(graph) if vertex.kind == SERVICE)
 
 
 def failing_before(graph: Graph, started: Beginning, down: Collection[str]) -> Iterator[tuple[str, str]]:
     """Name and cause of each Service that is *down*, and of those that fail with them."""
     pending, refused = set(started.pending.columns["workload"]), set(started.refused.columns["workload"])
+    by_policies = {need.source.key: need.why for need in refused_at_start(graph) if need.fails}
+    refused_services = _refused_services(graph)
     for name in with_callers(graph, down):
         workloads = {vertex.key for vertex in graph.backends.get(service_vertex(name), ())}
-        if name not in down:
+        if reasons := [
+            by_policies[key] for key in sorted(workloads) if key in by_policies and name in refused_services
+        ]:
+            yield name, reasons[0]
+        elif name not in down and name in refused_services:
+            yield name, "it needs a Service that fails by a network policy"
+        elif name not in down:
             yield name, "it needs a Service without an endpoint"
         elif workloads & pending:
             yield name, "its pods are Pending"

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import FROM_OBJECTS, Dependency, Graph, Vertex
+from gxsim.dependencies.states import DEGRADED, FAILS, MAY_FAIL
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.fields import unknown_name
 from gxsim.model.needs import Need
@@ -30,9 +31,18 @@ DEPENDENCIES = TableSchema(
         Column("enough", int, "How many of the group are enough"),
         Column("source", str, "Where it comes from: model, paths, channels, inferred or objects", "Source"),
         Column("why", str, "Where it is written", "Why"),
+        Column(
+            "refused",
+            str,
+            "Whether network policies refuse it: yes, in part, perhaps, or removed for an inferred one; empty: no",
+            "Refused",
+        ),
+        Column("refused_by", str, "Which policy does so, in a sentence", "By"),
     ),
     given_by=("gxsim graph",),
 )
+REFUSED = {FAILS: "yes", DEGRADED: "in part", MAY_FAIL: "perhaps"}
+REMOVED = "removed"
 KNOWN_NEEDS = TableSchema(
     "workloads",
     "What is known of the needs of each workload",
@@ -80,7 +90,8 @@ def graph(
         raise ScenarioError(Argument("namespace", namespace), f"the input has no such namespace; {hint}")
     placed = place_case(case)
     whole = graph_of(placed.state, case.model)
-    edges = [d for d in whole.dependencies if namespace in ("", d.source.namespace, d.target.namespace)]
+    every = (*whole.dependencies, *whole.restrictions.removed)
+    edges = [d for d in every if namespace in ("", d.source.namespace, d.target.namespace)]
     edges.sort(key=lambda d: (d.origin == FROM_OBJECTS, not d.source.namespace, *_order(d.source), *_order(d.target)))
     known = {w: whole.known[w] for w in sorted(whole.known, key=_order) if namespace in ("", w.namespace)}
     workloads = (
@@ -93,9 +104,9 @@ def graph(
         for workload, needs in known.items()
     )
     return GraphAnswer(
-        dependencies=DEPENDENCIES.table(map(_row, edges)),
+        dependencies=DEPENDENCIES.table(_row(edge, whole) for edge in edges),
         workloads=KNOWN_NEEDS.table(workloads),
-        beginning=placed.beginning.with_notes(whole.notes),
+        beginning=placed.beginning.with_graph(whole),
         graph=whole,
         edges=tuple(edges),
         known=known,
@@ -112,7 +123,16 @@ def _order(vertex: Vertex) -> tuple[str, str, str]:
     return vertex.namespace, vertex.name, vertex.kind
 
 
-def _row(dependency: Dependency) -> dict[str, object]:
+def refusal_of(dependency: Dependency, graph: Graph) -> tuple[str, str]:
+    """Whether network policies refuse *dependency*, in a word, and why; both empty where they do not."""
+    refused = graph.restrictions.refused.get(dependency)
+    if refused is None:
+        return "", ""
+    return REMOVED if dependency in graph.restrictions.removed else REFUSED[refused.state], refused.why
+
+
+def _row(dependency: Dependency, graph: Graph) -> dict[str, object]:
+    refused, refused_by = refusal_of(dependency, graph)
     return {
         "namespace": dependency.source.namespace,
         "from": with_kind(dependency.source),
@@ -124,4 +144,6 @@ def _row(dependency: Dependency) -> dict[str, object]:
         "enough": dependency.enough,
         "source": dependency.origin,
         "why": dependency.why,
+        "refused": refused,
+        "refused_by": refused_by,
     }

@@ -103,6 +103,11 @@ def _lacking(rows: Sequence[Row]) -> str:
         if chain[-1].startswith(f"{SLOW_DISK}/") and len(chain) > 1:
             names.append(f"a leader of {chain[-2].partition('/')[2]}, whose disks are too slow")
             continue
+        if is_policy(chain[-1]):
+            target = _plain(failing["needs"]) if len(chain) == 2 else _plain(chain[-2])
+            how = "which {} refuses" if len(chain) == 2 else "whose calls {} refuses"
+            names.append(f"{target} ({how.format(f'the network policy {_plain(chain[-1])}')})")
+            continue
         if chain[-1].startswith(f"{LINK}/") and len(chain) == 2 and failing["needs"]:
             names.append(f"{_plain(failing['needs'])} behind {_plain(chain[-1])}")
             continue
@@ -112,6 +117,11 @@ def _lacking(rows: Sequence[Row]) -> str:
         named = [name for name in chain[1:] if f"/{SERVICE}/" in name or f"{GROUP}/" in name] or chain[1:] or chain
         names.append(_plain(named[-1]))
     return listed(list(dict.fromkeys(names)), 3)
+
+
+def is_policy(written: str) -> bool:
+    """Whether *written*, such as ``shop/NetworkPolicy/deny``, is a network policy of any kind."""
+    return written.rpartition("/")[0].endswith("NetworkPolicy")
 
 
 def _plain(written: str) -> str:

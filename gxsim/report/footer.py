@@ -100,7 +100,8 @@ def input_lines(
     The arguments are those of ``missing_kinds``.
     """
     lines = missing_kinds(beginning, about=about, full=full, option=option, more_files=more_files)
-    return [*lines, *first_lines(beginning.notes, full=full, option=option)]
+    refused = _refused_needs(beginning, full=full, option=option)
+    return [*refused, *lines, *first_lines(beginning.notes, full=full, option=option)]
 
 
 def first_lines(notes: Sequence[Note], *, full: bool = False, option: str = "-v") -> list[str]:
@@ -110,6 +111,20 @@ def first_lines(notes: Sequence[Note], *, full: bool = False, option: str = "-v"
         own = [note for note in notes if note.first and note.category == category]
         lines += _lines(category, own, full=full, option=option, most_characters=MOST_FIRST)
     return lines
+
+
+def _refused_needs(beginning: Beginning, *, full: bool, option: str) -> Iterator[str]:
+    """The stated needs that network policies refuse before anything happens: those that are vital, and the others."""
+    for title, fails in (("Fails from the start", True), ("Refused from the start", False)):
+        reasons = [need.why for need in beginning.refused_needs if need.fails == fails]
+        if not reasons:
+            continue
+        shown = reasons if full else reasons[:1]
+        more = f"; {len(reasons) - 1} more{f' ({option})' if option else ''}" if shown != reasons else ""
+        services = beginning.refused_services if fails else ()
+        names = listed(services, len(services) if full else MOST_NAMES)
+        with_them = f" So {names} fail{'s' * (len(services) == 1)}." if services else ""
+        yield f"{title}: {'; '.join(shown)}{more}.{with_them}"
 
 
 def missing_kinds(
@@ -194,6 +209,7 @@ def footer_document(beginning: Beginning, *, about: Collection[str] = ()) -> dic
             "unreadyServices": list(beginning.unready_services),
             "takenDown": list(beginning.taken_down),
             "unknownNeeds": beginning.unknown_needs[0],
+            **({"refusedNeeds": [need.why for need in beginning.refused_needs]} if beginning.refused_needs else {}),
         },
         "notes": [note_document(note) for note in beginning.in_documents().notes],
     }

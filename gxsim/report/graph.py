@@ -6,10 +6,11 @@ from dataclasses import fields
 
 from gxsim.dependencies.graph import FROM_OBJECTS, INFERRED, NONE_FOUND, UNKNOWN, Dependency, Vertex
 from gxsim.dependencies.stated import INFERRED_KINDS
+from gxsim.dependencies.states import MAY_FAIL
 from gxsim.loader.own_kinds import API_VERSION
 from gxsim.model import needs as kinds
 from gxsim.model.needs import NOTHING, Need
-from gxsim.plan.graph import DEPENDENCIES, KNOWN_NEEDS, GraphAnswer, with_kind
+from gxsim.plan.graph import DEPENDENCIES, KNOWN_NEEDS, REFUSED, GraphAnswer, refusal_of, with_kind
 from gxsim.report.grid import Cell, Grid, heading, headings, row
 from gxsim.report.model_file import scalar
 from gxsim.report.words import counted
@@ -28,6 +29,9 @@ def summary(answer: GraphAnswer) -> str:
     origins = Counter(edge.origin for edge in answer.edges if edge.origin != FROM_OBJECTS)
     edges, unknown = origins.total(), sum(needs == UNKNOWN for needs in answer.known.values())
     parts = f"{edges - origins[INFERRED]} stated, {origins[INFERRED]} inferred"
+    words = Counter(refusal_of(edge, answer.graph)[0] for edge in answer.edges if edge.origin != FROM_OBJECTS)
+    if refused := edges - words[""] - words[REFUSED[MAY_FAIL]]:
+        parts += f"; network policies refuse {refused}"
     return f"{counted(edges, 'edge')}: {parts}; needs unknown: {unknown} of {counted(len(answer.known), 'workload')}"
 
 
@@ -44,6 +48,7 @@ def graph_grids(answer: GraphAnswer, *, verbose: bool = False) -> list[Grid]:
     sizes = Counter((edge.source, edge.group) for edge in answer.graph.dependencies)
     rows = tuple(_cells(edge, sizes[edge.source, edge.group])[first:] for edge in edges)
     grids = [Grid(name="dependencies", title="Dependencies", note=note, columns=columns, rows=rows)]
+    grids += _refused_grids(answer)
     workloads = tuple(
         row(workload.namespace, with_kind(workload), Cell(needs, "warn" if needs == UNKNOWN else ""))[first:]
         for workload, needs in answer.known.items()
@@ -55,6 +60,18 @@ def graph_grids(answer: GraphAnswer, *, verbose: bool = False) -> list[Grid]:
         columns = headings(KNOWN_NEEDS, "namespace", "workload", "needs")[first:]
         grids.append(Grid(name="workloads", title=title, legend=legend, columns=columns, rows=workloads))
     return grids
+
+
+def _refused_grids(answer: GraphAnswer) -> list[Grid]:
+    """The dependencies that network policies refuse, or may; no grid without any."""
+    refusals = ((edge, *refusal_of(edge, answer.graph)) for edge in answer.edges)
+    rows = tuple(
+        dict.fromkeys(row(edge.source.key, edge.target.key, word, why) for edge, word, why in refusals if word)
+    )
+    columns = headings(DEPENDENCIES, "from", "to", "refused", "refused_by")
+    legend = "removed: it is only inferred, so it is taken to be no need. in part: between some of the pods."
+    grid = Grid(name="refused", title="Refused by network policies", legend=legend, columns=columns, rows=rows)
+    return [grid] if rows else []
 
 
 def _cells(edge: Dependency, size: int) -> tuple[Cell, ...]:

@@ -76,7 +76,8 @@ def drawing_of(answer: GraphAnswer, *, verbose: bool = False) -> Drawing:
     backends = answer.graph.backends
     shared = {} if verbose else {service: own[0] for service, own in backends.items() if len(own) == 1}
     edges = [e for e in answer.edges if verbose or (e.origin != FROM_OBJECTS and e.source.kind != PATH)]
-    edges = [edge for edge in edges if verbose or edge.kind != TELEMETRY]
+    removed = answer.graph.restrictions.removed
+    edges = [edge for edge in edges if (verbose or edge.kind != TELEMETRY) and edge not in removed]
     arrows = [
         Arrow(shared.get(e.source, e.source), shared.get(e.target, e.target), e.kind, e.origin == INFERRED)
         for e in edges

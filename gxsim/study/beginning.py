@@ -11,7 +11,8 @@ from numpy.typing import NDArray
 
 from gxsim.dependencies.graph import SERVICE, Graph, service_vertex
 from gxsim.dependencies.graph import UNKNOWN as UNKNOWN_NEEDS
-from gxsim.dependencies.states import FAILS, failing_without
+from gxsim.dependencies.refused_needs import RefusedAtStart, refused_at_start
+from gxsim.dependencies.states import FAILS, failing_by_policies, failing_without
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.loader.case import Case, only_namespaces
 from gxsim.loader.file_names import note_in_documents
@@ -78,6 +79,7 @@ class Beginning:
     ``lacks_pods`` says that a snapshot has workloads, and not their pods, so that gxsim chose where these run.
     ``unknown_needs`` are so many of so many workloads, in answers where one of them may fail unseen;
     ``failing_services`` fail from the start with the unready ones. ``one_run`` is set where times are of a single run.
+    ``refused_needs`` are the stated ones that network policies refuse; ``refused_services`` fail by these.
     ``has_jobs`` says that the input has CronJobs, or Jobs that have not ended.
     """
 
@@ -100,6 +102,8 @@ class Beginning:
     lacks_pods: bool = False
     unknown_needs: tuple[int, int] = (0, 0)
     failing_services: tuple[str, ...] = ()
+    refused_needs: tuple[RefusedAtStart, ...] = ()
+    refused_services: tuple[str, ...] = ()
     one_run: OneRun | None = None
     has_jobs: bool = False
     namespaces: frozenset[str] = frozenset()
@@ -125,7 +129,13 @@ class Beginning:
         states = failing_without(graph, unready) if any(map(graph.needed_by, unready)) else {}
         failing = [v.key for v, state in states.items() if (v.kind, state) == (SERVICE, FAILS) and v not in unready]
         needs = (unknown, len(graph.known))
-        return replace(self.with_notes(graph.notes), unknown_needs=needs, failing_services=tuple(failing))
+        return replace(self.with_graph(graph), unknown_needs=needs, failing_services=tuple(failing))
+
+    def with_graph(self, graph: Graph) -> "Beginning":
+        """The same with the notes of *graph*, and with its stated needs that network policies refuse."""
+        services = tuple(vertex.key for vertex in failing_by_policies(graph) if vertex.kind == SERVICE)
+        refused = tuple(refused_at_start(graph))
+        return replace(self.with_notes(graph.notes), refused_needs=refused, refused_services=services)
 
     def with_problems_of(self, namespace: str) -> "Beginning":
         """The same with only those Pending or refused pods and unready Services that are of *namespace*, if given."""

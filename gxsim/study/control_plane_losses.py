@@ -57,4 +57,5 @@ def needed_part(graph: Graph, sources: Iterable[Vertex]) -> Graph:
         [dependency for vertex in vertices for dependency in graph.needs(vertex)],
         workloads={vertex: graph.workloads[vertex] for vertex in vertices if vertex in graph.workloads},
         backends={vertex: graph.backends[vertex] for vertex in vertices if vertex in graph.backends},
+        restrictions=graph.restrictions,
     )

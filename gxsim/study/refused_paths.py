@@ -1,5 +1,7 @@
 """What network policies make of the request paths of a Case: those of its Model, or those that ``paths`` derives."""
 
+from dataclasses import replace
+
 from gxsim.loader.case import Case
 from gxsim.state import ClusterState
 from gxsim.study.request_model import with_requests
@@ -13,6 +15,7 @@ def refused_paths(case: Case, state: ClusterState | None = None) -> list[Refused
     *state* may be that after a change, while *case* is from before it: paths are then derived from the calls that
     were possible. Raises ScenarioError where *case* has no nodes, or neither paths nor Services with pods.
     """
-    case = with_requests(case)
+    unrestricted = replace(case, cluster=replace(case.cluster, network_policies=()))  # keeps refused inferred calls
+    case = replace(with_requests(unrestricted), cluster=case.cluster)
     with case.located():
         return refused_shares(started(case, case.placement)[0] if state is None else state, case.model)
