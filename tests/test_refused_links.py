@@ -6,8 +6,10 @@ from typing import Any
 import numpy as np
 import pytest
 import yaml
+from typer.testing import CliRunner
 
 import gxsim
+from gxsim.cli import app
 from gxsim.dependencies.voter_links import largest_part
 from gxsim.study.quorum import quorum
 from gxsim.study.result import Result
@@ -17,13 +19,14 @@ from tests.small_runs import Object
 NODES = [small_runs.node(name) for name in "abc"]
 FOR_TEN_MINUTES = {"kind": "Operation", "action": "apply", "at": "5m", "duration": "10m"}
 FOR_TEN_MINUTES |= {"parameters": {"file": "policies.yaml"}}  # type: ignore[dict-item]
+TRANSCRIPT = Path(__file__).parent / "testdata" / "refused_links" / "default-deny.txt"
 TEN_MINUTES = (300.0, 900.0)
 
 
-def policy(app: str, side: str = "ingress", *rules: Object, namespace: str = "default", **labels: str) -> Object:
-    """One that leaves this *side* of the pods of *app* only what *rules* allow."""
-    spec = {"podSelector": {"matchLabels": labels or {"app": app}}, "policyTypes": [side.title()], side: list(rules)}
-    return stock_cluster.named("networking.k8s.io/v1", "NetworkPolicy", f"{namespace}/{app}-{side}", spec=spec)
+def policy(name: str, side: str = "ingress", *rules: Object, namespace: str = "default", **labels: str) -> Object:
+    """One that leaves this *side* of the pods of *name* only what *rules* allow."""
+    spec = {"podSelector": {"matchLabels": labels or {"app": name}}, "policyTypes": [side.title()], side: list(rules)}
+    return stock_cluster.named("networking.k8s.io/v1", "NetworkPolicy", f"{namespace}/{name}-{side}", spec=spec)
 
 
 def on(*ports: int, protocol: str = "TCP") -> Object:
@@ -134,8 +137,8 @@ def test_followers_that_reach_only_their_leader_count_together():
 # ---- channels -------------------------------------------------------------------------------------------------------
 
 
-def from_app(app: str) -> Object:
-    return {"from": [{"podSelector": {"matchLabels": {"app": app}}}]}
+def from_app(name: str) -> Object:
+    return {"from": [{"podSelector": {"matchLabels": {"app": name}}}]}
 
 
 @pytest.mark.parametrize(
@@ -228,3 +231,30 @@ def test_an_address_that_is_not_known_is_listed_and_taken_to_be_allowed(tmp_path
     answer = alerts_under(tmp_path, policy("web"), policy("alertmanager", "egress", DNS, some_hosts))
     assert answer.alerts.columns["notified_after_s"][0] < 150
     assert any("default/alertmanager may connect to the outside" in note.subject for note in answer.notes)
+
+
+# ---- requests and needs ---------------------------------------------------------------------------------------------
+
+
+def test_the_needs_of_the_graph_are_rows_of_workloads(tmp_path):
+    objects = [*workload("web", replicas=3), *workload("db", 5432, replicas=2)]
+    needs = [{"workload": "default/web", "services": ["default/db"], "source": "test"}]
+    [row] = gxsim.simulate(written(tmp_path, objects, [policy("db")], needs=needs)).tables["refused_connections"].rows()
+    assert [*row.values()][:7] == ["need", "default/web", "default/db", "TCP 5432", *TEN_MINUTES, True]
+    assert (row["policy"], row["source"]) == ("NetworkPolicy default/db-ingress", "policies.yaml:1")
+
+
+def test_a_run_without_policies_has_no_such_table(tmp_path):
+    assert "refused_connections" not in small_runs.run(tmp_path, [*NODES, *workload("web")], [], "1m").tables
+
+
+@pytest.mark.slow
+def test_the_default_deny_of_the_documented_cluster_is_that_of_the_transcript(request, monkeypatch, tmp_path):
+    monkeypatch.setenv("COLUMNS", "150")
+    output = CliRunner().invoke(app, ["run", "gx/default-deny", "--out", str(tmp_path)]).stdout
+    text = output.partition("\nThe run rests on")[0] + "\n"
+    if request.config.getoption("--rewrite"):
+        TRANSCRIPT.parent.mkdir(exist_ok=True)
+        TRANSCRIPT.write_text(text, encoding="utf-8")
+    assert text == TRANSCRIPT.read_text(encoding="utf-8")
+    assert "Refused connections" in (tmp_path / "report.html").read_text(encoding="utf-8")

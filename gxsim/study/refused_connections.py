@@ -2,24 +2,37 @@
 
 from collections.abc import Iterable, Iterator
 
+from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, GROUP, PATH, Dependency
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.pod_links import Refused, refused_on
+from gxsim.dependencies.refused_calls import refused_calls
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.monitoring_setup import monitoring_setup
+from gxsim.model.model import Model
 from gxsim.model.notes import UNKNOWN, Note
 from gxsim.model.prometheus import MonitoringSetup
 from gxsim.monitoring.refused_requests import refused_notifications, refused_scrapes
 from gxsim.monitoring.run import Run
-from gxsim.observe.refused_connections import CONSENSUS, LEDGER, NOTIFICATION, SCRAPE, refusal_table
+from gxsim.observe.refused_connections import (
+    CONSENSUS,
+    KINDS,
+    LEDGER,
+    NEED,
+    NOTIFICATION,
+    REQUEST,
+    SCRAPE,
+    refusal_table,
+)
 from gxsim.observe.table import Table
 
 
 def refused_connections(case: Case, health: Health) -> tuple[Table, list[Note]]:
     """The table ``refused_connections`` of the run of *health*, and notes on what it rests on or lacks."""
-    by_kind = dict[str, Iterable[Refused]]()
-    by_kind[CONSENSUS] = (one for links in health.own.voter_links.values() for one in links.refused())
-    by_kind[LEDGER] = [*by_kind.get(LEDGER, ()), *_of_channels(health)]
+    calls = [(_kind_of(dependency, health.model), one) for dependency, one in refused_calls(health)]
+    calls += [(LEDGER, one) for one in _of_channels(health)]
+    calls += [(CONSENSUS, one) for links in health.own.voter_links.values() for one in links.refused()]
+    by_kind: dict[str, Iterable[Refused]] = {kind: [one for own, one in calls if own == kind] for kind in KINDS}
     notes = [note for group, links in health.own.voter_links.items() for note in links.notes(group.key)]
     try:
         by_kind |= _of_monitoring(Run(case=case, health=health, tables={}), monitoring_setup(case))
@@ -39,6 +52,15 @@ def notes_on_doubts(table: Table) -> Iterator[Note]:
     for row in (row for row in table.rows() if not row["is_certain"]):
         subject = f"whether {row['caller']} may connect to {row['target']} on {row['port']}"
         yield Note(category=UNKNOWN, subject=subject, reason=f"{row['why']}; it is taken to pass")
+
+
+def _kind_of(dependency: Dependency, model: Model) -> str:
+    """The kind of its rows; empty for one whose connections a path, a channel or a group lists more exactly."""
+    if dependency.source.kind == PATH:
+        return REQUEST
+    if dependency.origin == FROM_CHANNELS:
+        return LEDGER if any(dependency.target.key == ledger.outbox for ledger in model.ledgers) else ""
+    return "" if dependency.origin == FROM_PATHS or dependency.target.kind == GROUP else NEED
 
 
 def _of_monitoring(run: Run, setup: MonitoringSetup) -> dict[str, Iterable[Refused]]:

@@ -1,0 +1,38 @@
+"""The dependencies of a run that network policies refuse, as connections between workloads."""
+
+import math
+from collections.abc import Iterator
+from itertools import pairwise, product
+
+from gxsim.dependencies.calls import USERS
+from gxsim.dependencies.graph import CONTROL_PLANE, Dependency, Graph, Vertex
+from gxsim.dependencies.health import Health
+from gxsim.dependencies.pod_links import Refused
+from gxsim.dependencies.refusals import Refusal
+from gxsim.dependencies.states import FAILS
+
+NAMES = {USERS: "users", CONTROL_PLANE: "kube-apiserver"}
+
+
+def refused_calls(health: Health) -> Iterator[tuple[Dependency, Refused]]:
+    """Each dependency with a time in which a policy refuses some or all of its own connections, or may.
+
+    Where one side stops, no call is left to refuse; the time then lasts as long as the policies do.
+    """
+    graph = health.graph
+    for dependency, caller, restriction, (times_s, states) in health.restricted():
+        for (from_s, end_s), state in zip(pairwise([*times_s.tolist(), math.inf]), states.tolist(), strict=True):
+            if state and (need := restriction.refused(dependency, caller, from_s)):
+                called = graph.called(dependency)[0]
+                stops = any(health.own(side).at(end_s) == FAILS for side in (caller, called))
+                to_s = next(one.to_s for one in health.refusals.periods if from_s < one.to_s) if stops else end_s
+                targets = _workloads(graph, called)
+                refused = [target for target in targets if target not in need.reached] or targets
+                for source, target in product(_workloads(graph, caller), refused):
+                    refusal = Refusal(from_s, to_s, need.verdict)
+                    yield dependency, Refused(NAMES.get(source, source.key), target.key, need.port, refusal)
+
+
+def _workloads(graph: Graph, vertex: Vertex) -> list[Vertex]:
+    """Those behind *vertex* where it is a Service that has any; else itself."""
+    return [*graph.backends.get(vertex, ())] or [vertex]
