@@ -238,7 +238,7 @@ def test_an_address_that_is_not_known_is_listed_and_taken_to_be_allowed(tmp_path
 
 def test_the_needs_of_the_graph_are_rows_of_workloads(tmp_path):
     objects = [*workload("web", replicas=3), *workload("db", 5432, replicas=2)]
-    needs = [{"workload": "default/web", "services": ["default/db"], "source": "test"}]
+    needs = [{"from": "default/StatefulSet/web", "to": "Service/db", "source": "test"}]
     [row] = gxsim.simulate(written(tmp_path, objects, [policy("db")], needs=needs)).tables["refused_connections"].rows()
     assert [*row.values()][:7] == ["need", "default/web", "default/db", "TCP 5432", *TEN_MINUTES, True]
     assert (row["policy"], row["source"]) == ("NetworkPolicy default/db-ingress", "policies.yaml:1")

@@ -190,7 +190,12 @@ class Calls:
         policy = verdict.policies[0]
         sentence = f"{calling} {verb} {called}: {_with_sources(verdict)}"
         return RefusedNeed(
-            state, sentence, Vertex(policy.kind, policy.namespace, policy.name), _file_and_line(policy.source)
+            state,
+            sentence,
+            Vertex(policy.kind, policy.namespace, policy.name),
+            _file_and_line(policy.source),
+            verdict,
+            (port, protocol),
         )
 
 

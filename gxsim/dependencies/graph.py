@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from gxsim.model.needs import ALIVE, ANSWER, READY, START
 from gxsim.model.notes import Note
+from gxsim.security.verdicts import Verdict
 
 # Kinds of vertex beside those of workloads. A Proxy is an entry of a Model's ``edges``, a Link a partition.
 SERVICE, VOLUME, NODE, DISK, ZONE, LINK = "Service", "Volume", "Node", "Disk", "Zone", "Link"
@@ -120,13 +121,15 @@ class RefusedNeed(NamedTuple):
     """What network policies make of a dependency: a *state* of ``STATES``, and *why*, in a sentence.
 
     It is degraded where they refuse it between some pods only. The *policy* that decides is written at *source*.
-    *reached* are the workloads behind its target that may still be called.
+    *reached* are the workloads behind its target that may still be called. The *verdict* is on one *port*.
     """
 
     state: int
     why: str
     policy: Vertex
     source: str
+    verdict: Verdict
+    port: tuple[int | None, str]
     reached: tuple[Vertex, ...] = ()
 
 

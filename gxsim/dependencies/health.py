@@ -98,6 +98,13 @@ class Health:
             return None
         return severed.cut.refused(dependency, severed.caller, time_s)
 
+    def restricted(self) -> Iterator[tuple[Dependency, Vertex, Restriction, Steps]]:
+        """Each dependency whose own calls policies refuse, with who calls, under which policies, and when."""
+        for dependency, several in self._severed.items():
+            for one in several:
+                if isinstance(one.cut, Restriction):
+                    yield dependency, one.caller, one.cut, one.directly
+
     @cached_property
     def unplayed(self) -> States:
         """What follows from the dependencies that request paths and channels do not play themselves."""
