@@ -41,7 +41,7 @@ def workload(
     name: str, on: str = "", *, namespace: str = "shop", labels: Object | None = None, env: str = "", **spec: object
 ) -> Object:
     """A Deployment of one pod, which prefers the node *on*."""
-    container = {"name": name, "image": name, "readinessProbe": {"httpGet": {"path": "/", "port": 8080}}}
+    container: Object = {"name": name, "image": name, "readinessProbe": {"httpGet": {"path": "/", "port": 8080}}}
     container |= {"env": [{"name": "CART_ADDR", "value": env}]} if env else {}
     match = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [on]}]}
     preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": match}]}

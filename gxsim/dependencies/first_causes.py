@@ -176,7 +176,7 @@ class FirstCauses:
         severed, target = self.health.cut(dependency, time_s), self.states.of(dependency.target)
         if severed is None or (refused := self.health.refused(dependency, time_s)) is None:
             return None
-        state, since_s = int(severed.steps.at(time_s)), severed.steps.since_s(time_s)
+        state, since_s = int(severed.directly.at(time_s)), severed.directly.since_s(time_s)
         if target.at(time_s) >= max(state, MAY_FAIL) and (
             target.at(time_s) > state or target.since_s(time_s) < since_s
         ):
