@@ -113,6 +113,7 @@ def diff(
 def _comment(review: Review, own: Review, view: View) -> str:
     """The comment on a pull request about *review*, of which *own* is what ``-n`` asks for."""
     from gxsim.report.changes import in_other_namespaces, unready_grid
+    from gxsim.report.connection_changes import changes_grids
     from gxsim.report.drift import drift_lines
     from gxsim.report.footer import footer, input_lines
     from gxsim.report.planned import changed_nodes_grid, moves_grids
@@ -127,7 +128,11 @@ def _comment(review: Review, own: Review, view: View) -> str:
     else:
         first += _doubts(review)
     details = [unready_grid(own), changed_nodes_grid(own)] if view.verbose else []
-    grids = [*moves_grids(own), *(grid for grid in details if grid.rows)]
+    grids = [
+        *changes_grids(own.connection_changes, full=view.verbose),
+        *moves_grids(own),
+        *(grid for grid in details if grid.rows),
+    ]
     return comment(own, grids=grids, first=first, closing=footer(beginning, full=view.verbose, missing=False))
 
 

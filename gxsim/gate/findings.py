@@ -19,6 +19,7 @@ FieldPath = tuple[str | int, ...]
 RULES = {
     "refused": "The API server refuses the change of an object",
     "no-endpoint": "A Service has no ready endpoint after the change, or for a time during its rollout",
+    "connection": "A network policy refuses what is needed: a call, a name lookup, a link of a group, a scrape",
     "not-ready": "New pods stay Pending, are refused or do not get ready",
     "escalation": "A compromised pod of a workload reaches cluster-admin",
     "node-loss": "The loss of one node stops a Service, a workload, a quorum or the control plane, or for longer",
@@ -42,7 +43,8 @@ RULES = {
     "probe": "A probe is gone, or takes longer to notice a failure",
     "toleration": "Pods stay longer on a node that is lost",
     "requests": "Pods request more, less or nothing",
-    "selector": "A Service, a budget or a rule selects no pod",
+    "isolation": "No network policy isolates a workload any more, or hosts outside may newly connect to it",
+    "selector": "A Service, a budget, a network policy or a rule selects no pod",
     "preempted": "Pods are deleted to make room",
     "held": "A rollout is paused or waits for pods to be deleted, or a CronJob or Job is suspended",
     "removed": "A workload, a Service, a node, a namespace or what pods need is gone",

@@ -12,6 +12,7 @@ from gxsim.gate.bench_suite import Policy, has_policy, is_suite, read_policy
 from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes, headroom_findings, rooms_of
 from gxsim.gate.change import Change, played_change
 from gxsim.gate.chart_releases import Releases, chart_release
+from gxsim.gate.connection_table import CONNECTION_CHANGES, changes_in
 from gxsim.gate.cost_rules import cost_findings
 from gxsim.gate.drift import Drift, without_repetitions
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
@@ -61,6 +62,7 @@ class Review(Difference):
     """
 
     findings: Table = field(default_factory=lambda: FINDINGS.table(()))
+    connection_changes: Table = field(default_factory=lambda: CONNECTION_CHANGES.table(()))
     drift: Drift = field(default_factory=Drift)  # of a snapshot from the manifests before the change
     fail_on: str = "error"
     replaced: tuple[str, ...] = ()
@@ -88,6 +90,7 @@ class Review(Difference):
         own = super(Review, self).of_namespaces(namespaces)
         assert isinstance(own, Review)
         findings = self.findings.where(lambda row: namespace_in(row["object"]) in ("", *namespaces))
+        own = replace(own, connection_changes=changes_in(self.connection_changes, namespaces))
         return replace(
             own, findings=findings, replaced=tuple(one for one in self.replaced if namespace_in(one) in namespaces)
         )
@@ -164,7 +167,9 @@ def _reviewed(
     references = References(change)
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
     findings += _permission_findings(change)
-    has_effect, of_suite = bool(findings or moved or gain), dict[str, Any]()
+    of_network, connections, doubts = _of_network(change)
+    findings, notes = [*findings, *of_network], [*notes, *doubts]
+    has_effect, of_suite = bool(findings or moved or gain or len(connections)), dict[str, Any]()
     if policy:
         concerned = moved.union(*(finding.workloads for finding in findings))
         judged = judge_change(policy, losses, concerned, has_effect=has_effect)
@@ -176,6 +181,7 @@ def _reviewed(
     located = change.edits.located(findings)
     return Review(
         **{one.name: getattr(found, one.name) for one in fields(found)},
+        connection_changes=connections,
         drift=sides.drift,
         unjudged=tuple(_unjudged(change, {one.cause for one in located})),
         lacking=tuple(dict.fromkeys(_lacking(change, [*references.lacking(findings)]))),
@@ -209,6 +215,15 @@ def _permission_findings(change: Change) -> list[Finding]:
     from gxsim.gate.permission_rules import permission_findings  # start-up time
 
     return [*permission_findings(change)]
+
+
+def _of_network(change: Change) -> tuple[list[Finding], Table, list[Note]]:
+    """As ``network_findings``, where a side has network policies."""
+    if not (change.old.state.cluster.network_policies or change.new.state.cluster.network_policies):
+        return [], CONNECTION_CHANGES.table(()), []
+    from gxsim.gate.network_rules import network_findings  # start-up time: it loads traffic and monitoring
+
+    return network_findings(change)
 
 
 def _beginning(change: Change, notes: list[Note], has_effect: bool) -> Beginning:

@@ -366,7 +366,8 @@ class Cluster:
         """Which pod may connect to which? With *source* and *target*: allowed or denied, and which policy decides."""
         from gxsim.plan.reach import reach
 
-        return self._asked(reach, {"source": source, "target": target, "port": port, **options})
+        check_options(reach, options)
+        return reply_to(reach(self.case, source, target, port, **options))
 
     def can_i(self, verb: str = "", resource: str = "", **options: Any) -> Reply:
         """May the account ``as_user=`` do that? Without one: who may?"""

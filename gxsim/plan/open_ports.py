@@ -125,6 +125,17 @@ class Connections:
         through = PortSet.union(PortSet.of(protocol, number) for number, protocol in numbers if number)
         return _of_any([direct, OpenPorts(through, through)])
 
+    def matrix(self, sources: Sequence[Party], targets: Sequence[Party]) -> Matrix:
+        """As ``matrix_of``, and through Services: to one that is a target, and from outside."""
+        codes, ports = matrix_of(self.policies, sources, targets)
+        numbers = {one: number for number, one in enumerate(ports)}
+        rows = [row for row, one in enumerate(sources) if one.is_outside]
+        columns = [column for column, one in enumerate(targets) if is_proxied(one)]
+        exposed = [column for column, one in enumerate(targets) if rows and self.entrances(one)]
+        for row, column in (*product(rows, exposed), *product(range(len(sources)), columns)):
+            codes[row, column] = numbers.setdefault(self.between(sources[row], targets[column]), len(numbers))
+        return Matrix(codes, list(numbers))
+
     def entrances(self, target: Party) -> list[Entrance]:
         """The ports of Services by which hosts outside get to *target* with the address of a node that it admits.
 

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +28,7 @@ from gxsim.plan.one_connection import (
     service_ports,
     verdict_on,
 )
-from gxsim.plan.open_ports import CLOSED, DNS_PORT, Connections, Matrix, is_proxied, matrix_of, port_at
+from gxsim.plan.open_ports import CLOSED, DNS_PORT, Connections, Matrix, is_proxied, port_at
 from gxsim.plan.parties import OUTSIDE, Parties, Party
 from gxsim.plan.place import place_case
 from gxsim.security.connections import OpenPorts, PortSet
@@ -233,7 +232,7 @@ def _with_pairs(answer: Reach, connections: Connections) -> Reach:
     own = [one for one in workloads if answer.namespace in ("", one.vertex.namespace)]
     everything = [*(own if source or target else workloads), OUTSIDE]
     sources, targets = [source] if source else everything, [target] if target else everything
-    codes, ports = _matrix(connections, sources, targets)
+    codes, ports = connections.matrix(sources, targets)
     asked = answer.asked or ALL_PORTS
     ports = [*(OpenPorts(one.certain & asked, one.possible & asked) for one in ports), CLOSED]
     codes[np.ix_([one.is_outside for one in sources], [one.is_outside for one in targets])] = len(ports) - 1
@@ -243,18 +242,6 @@ def _with_pairs(answer: Reach, connections: Connections) -> Reach:
     pairs = Pairs(sources=sources, targets=targets, matrix=Matrix(codes, ports))
     isolation = None if source or target else ISOLATION.table(_isolation(connections, pairs, answer.namespace))
     return replace(answer, pairs=pairs, isolation=isolation)
-
-
-def _matrix(connections: Connections, sources: Sequence[Party], targets: Sequence[Party]) -> Matrix:
-    """As ``matrix_of``, and through Services: to one that is a target, and from outside."""
-    codes, ports = matrix_of(connections.policies, sources, targets)
-    numbers = {one: number for number, one in enumerate(ports)}
-    rows = [row for row, one in enumerate(sources) if one.is_outside]
-    columns = [column for column, one in enumerate(targets) if is_proxied(one)]
-    exposed = [column for column, one in enumerate(targets) if rows and connections.entrances(one)]
-    for row, column in (*product(rows, exposed), *product(range(len(sources)), columns)):
-        codes[row, column] = numbers.setdefault(connections.between(sources[row], targets[column]), len(numbers))
-    return Matrix(codes, list(numbers))
 
 
 def _isolation(connections: Connections, pairs: Pairs, namespace: str) -> Iterator[dict[str, Any]]:

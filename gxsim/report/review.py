@@ -12,6 +12,7 @@ from gxsim.gate.removal_rules import MADE_ANEW
 from gxsim.gate.review import Review
 from gxsim.observe.table import Table
 from gxsim.report.changes import moves_phrase
+from gxsim.report.connection_changes import changes_phrase
 from gxsim.report.grid import Grid
 from gxsim.report.limits import NO_NODE, short_refusal
 from gxsim.report.markdown import escaped, markdown
@@ -43,12 +44,16 @@ def verdict(review: Review, namespace: str = "") -> str:
     if not review.has_effect:
         return f"{subject} {_without_effect(review)}."
     if worst is None:
-        return f"{subject} can be applied: {moves_phrase(review)}."
+        return f"{subject} can be applied: {_effects(review)}."
     if worst["severity"] == ERROR:
         return f"{subject} is not safe{' for' if _is_named_first(worst) else ':'} {worst['summary']}."
     counts = Counter(review.findings.columns["severity"])
     nouns = {WARNING: "warning", ACCEPTED: "accepted finding"}
     return f"{subject} can be applied, with {listed([counted(count, nouns[name]) for name, count in counts.items()])}."
+
+
+def _effects(review: Review) -> str:
+    return "; ".join(filter(None, (changes_phrase(review.connection_changes), moves_phrase(review))))
 
 
 def _worst(review: Review) -> Row | None:
@@ -180,7 +185,7 @@ def comment(review: Review, *, grids: Sequence[Grid], first: Sequence[str], clos
     elif worst and (_is_named_first(worst) or worst["rule"] == NOT_JUDGED):
         title = worst["summary"]
     else:
-        title = f"with this change, {worst['summary']}" if worst else f"with this change, {moves_phrase(review)}"
+        title = f"with this change, {worst['summary']}" if worst else f"with this change, {_effects(review)}"
     lines = [_marked(line) for line in _lines(review)]
     good = (rollout_sentence(review), _held(review), review.gain)
     lines += [f"{SIGNS['']} {escaped(sentence)}" for sentence in good if sentence]

@@ -1,10 +1,12 @@
 """What ``diff`` shows."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from gxsim.gate.review import Review
 from gxsim.report.answer import Answer
 from gxsim.report.changes import in_other_namespaces, unready_grid
+from gxsim.report.connection_changes import changes_grids
 from gxsim.report.document import tables_document
 from gxsim.report.planned import changed_nodes_grid, moves_grids
 from gxsim.report.review import finding_lines, verdict
@@ -17,12 +19,17 @@ def diff_answer(review: Review, namespace: str = "", *, drift: Sequence[str] = (
     return Answer(
         sentences=[verdict(own, namespace)],
         lines=[*finding_lines(own, full=full), *drift, *elsewhere],
-        grids=lambda: moves_grids(review),
+        grids=lambda: [*changes_grids(own.connection_changes, full=full), *moves_grids(review)],
         details=lambda: [unready_grid(own), changed_nodes_grid(own)],
         document=lambda: tables_document(
-            "DiffResult", review.tables.values(), hasEffect=own.has_effect, passed=not own.fails, drift="".join(drift)
+            "DiffResult",
+            replace(review, connection_changes=own.connection_changes).tables.values(),
+            hasEffect=own.has_effect,
+            passed=not own.fails,
+            drift="".join(drift),
         ),
         main_table="moves",
+        whole_tables=[review.connection_changes.name],
         new_namespaces=review.namespaces,
         of_all_namespaces="the figures of nodes",
         beginning=review.beginning,

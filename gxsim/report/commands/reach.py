@@ -197,7 +197,9 @@ def _isolation_lines(isolation: Table, most: int) -> Iterator[str]:
 def _matrix_grid(pairs: Pairs, namespace: str) -> Grid:
     own = [at for at, one in enumerate(pairs.sources) if one.is_outside or namespace in ("", one.vertex.namespace)]
     codes, ports = pairs.matrix
-    cells = [Cell("•", "good") if one.certain else Cell("?", "warn") if one.possible else Cell("") for one in ports]
+    cells = [
+        Cell("•", "good") if one.certain else Cell("?", "warn") if one.possible else Cell("·", "quiet") for one in ports
+    ]
     rows = (
         row(f"{number:>2} {pairs.sources[at].key}", *(cells[code] for code in codes[at, own].tolist()))
         for number, at in enumerate(own, 1)
@@ -205,7 +207,7 @@ def _matrix_grid(pairs: Pairs, namespace: str) -> Grid:
     return Grid(
         name=CONNECTIONS.name,
         title="Which workload may connect to which",
-        legend="•: it may, from the row to the column; ?: some pods or addresses may, or it is unknown.",
+        legend="•: it may, from the row to the column; ·: it may not; ?: some pods or addresses may, or it is unknown.",
         columns=(Heading("From"), *(Heading(str(number), stays=True) for number in range(1, len(own) + 1))),
         rows=tuple(rows),
     )

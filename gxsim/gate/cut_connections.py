@@ -1,0 +1,235 @@
+"""The connections that something needs, and that network policies refuse after a change and did not before."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+import numpy as np
+
+from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.entries import EXPOSED, Entries
+from gxsim.dependencies.graph import (
+    ALL_STATED,
+    DNS,
+    EXTERNAL,
+    GROUP,
+    HOSTS,
+    NONE_FOUND,
+    PATH,
+    SERVICE,
+    Graph,
+    Vertex,
+    service_vertex,
+)
+from gxsim.dependencies.health import Health
+from gxsim.dependencies.states import FAILS
+from gxsim.errors import ScenarioError
+from gxsim.gate.findings import ERROR, WARNING
+from gxsim.gate.network_sides import NetworkSide, NetworkSides
+from gxsim.loader.ingresses import Backend, backends_of
+from gxsim.model.needs import TELEMETRY
+from gxsim.model.network_policy import INGRESS, NAMESPACED
+from gxsim.model.notes import UNKNOWN, Note
+from gxsim.observe.refused_connections import CONSENSUS, LEDGER, NOTIFICATION, SCRAPE
+from gxsim.plan.one_connection import ALLOWED, DENIED
+from gxsim.plan.parties import OUTSIDE, Party
+from gxsim.security.connections import PortSet
+from gxsim.study.refused_connections import refused_connections
+from gxsim.study.refused_paths import refused_paths
+from gxsim.timeline import Timeline
+from gxsim.traffic.refused_paths import ROUNDING, RefusedPath
+
+LOOKUPS = PortSet.of("UDP", 53)
+OF_LINKS = {  # the severity of each kind, and what is lost with it
+    CONSENSUS: (ERROR, "members of a consensus group"),
+    LEDGER: (ERROR, "a link of a channel"),
+    SCRAPE: (WARNING, "a scrape"),
+    NOTIFICATION: (WARNING, "notifications of alerts"),
+}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Cut:
+    """*source* cannot reach *target* any more, or *may* not; *why* says so in a sentence, *purpose* what it is for.
+
+    *shares* has the part of the requests of each path that fails for it.
+    """
+
+    source: Party
+    target: Party
+    severity: str
+    purpose: str
+    why: str
+    may: bool = False
+    shares: tuple[tuple[str, float], ...] = ()
+
+    @property
+    def pair(self) -> tuple[Vertex, Vertex]:
+        return self.source.vertex, self.target.vertex
+
+
+def cuts_of(sides: NetworkSides, *, of_links: bool) -> tuple[list[Cut], list[Note]]:
+    """All cuts, one for each pair, and a note on what cannot be judged; those *of_links* take longer to find."""
+    cuts, notes = dict[tuple[Vertex, Vertex], Cut](), list[Note]()
+    for cut in (*_of_needs(sides), *_of_lookups(sides), *_of_entries(sides), *(_of_links(sides) if of_links else ())):
+        if cut.pair not in cuts or (cuts[cut.pair].severity, cut.severity) == (WARNING, ERROR):
+            cuts[cut.pair] = cut
+    try:
+        for cut in _of_paths(sides) if cuts or of_links else ():
+            own = cuts.get(cut.pair, cut)
+            shares = tuple(dict.fromkeys((*own.shares, *cut.shares)))
+            cuts[cut.pair] = replace(own, shares=shares, severity=min(own.severity, cut.severity))
+    except ScenarioError as error:
+        if sides.new.case.model.paths:
+            notes.append(Note(category=UNKNOWN, subject="requests that network policies make fail", reason=str(error)))
+    return list(cuts.values()), notes
+
+
+def _graph(side: NetworkSide) -> Graph:
+    return graph_of(side.state, side.case.model)
+
+
+def _party(side: NetworkSide, vertex: Vertex) -> Party:
+    """The workload or Service *vertex*; anything else is on no pod's network."""
+    return side.parties.workloads.get(vertex) or side.parties.services.get(vertex) or Party(vertex, OUTSIDE.ends)
+
+
+def _of_needs(sides: NetworkSides) -> Iterator[Cut]:
+    """Those of the dependency graph; DNS, groups and paths have their own."""
+    old = _graph(sides.old).restrictions.refused
+    before = defaultdict[tuple[Vertex, Vertex], set[int]](set)
+    for need, refused in old.items():
+        before[need.source, need.target].add(refused.state)
+    for need, refused in _graph(sides.new).restrictions.refused.items():
+        if need.target == DNS or need.target.kind == GROUP or need.source.kind == PATH:
+            continue
+        known = before[Vertex(*sides.change.old_key(need.source)), need.target]
+        if known.isdisjoint((refused.state, FAILS)) and (refused.state == FAILS or need.target.kind != EXTERNAL):
+            is_needed = need.is_certain and need.kind != TELEMETRY
+            yield Cut(
+                source=_party(sides.new, need.source),
+                target=_party(sides.new, need.target),
+                severity=ERROR if is_needed and refused.state == FAILS else WARNING,
+                purpose="a stated need" if need.is_certain else "an inferred need",
+                why=refused.why,
+                may=refused.state != FAILS,
+            )
+
+
+def _of_lookups(sides: NetworkSides) -> Iterator[Cut]:
+    """Only a warning for a workload that is known to call nothing by name."""
+    old, new = ([*side.parties.workloads.values()] for side in (sides.old, sides.new))
+    before = {old[row].vertex for row in np.flatnonzero(sides.old.refused_by_dns(old)).tolist()}
+    graph, dns = _graph(sides.new), sides.new.dns
+    for party in (new[row] for row in np.flatnonzero(sides.new.refused_by_dns(new)).tolist()):
+        earlier = Vertex(*sides.change.old_key(party.vertex))
+        removed = (need for need in graph.restrictions.removed if need.source == party.vertex)
+        calls = any(need.target.kind in (SERVICE, *HOSTS) for need in (*graph.needs(party.vertex), *removed))
+        is_new = earlier not in sides.old.parties.workloads
+        if earlier not in before and (calls or not is_new) and (one := sides.new.connection(party, dns, LOOKUPS)):
+            is_harmless = not calls and graph.known.get(party.vertex) in (NONE_FOUND, ALL_STATED)
+            why = f"{party.vertex.name} cannot reach DNS: {one.why}"
+            yield Cut(source=party, target=dns, severity=WARNING if is_harmless else ERROR, purpose="", why=why)
+
+
+def _of_entries(sides: NetworkSides) -> Iterator[Cut]:
+    """From ingress controllers to their backends, and from outside to the Services that are there for it."""
+    new = sides.new
+    routes = backends_of(sides.change.sides.new.objects)
+    for entry in (one for one in Entries(new.state, _graph(new), routes).found() if one.route) if routes else ():
+        assert entry.route is not None
+        target, purpose = _party(new, service_vertex(entry.service)), f"the backend of {entry.why}"
+        for controller in new.parties.backends(service_vertex(entry.proxy)):
+            yield from _if_closed(sides, (controller, target), _routed_ports(target, entry.route), purpose)
+        before = sides.old.own(target)
+        if not entry.proxy and _is_shut(new, target) and not (before and _is_shut(sides.old, before)):
+            why = f"no rule admits another namespace or an address to {target.vertex.name}"
+            source = Party(Vertex("", "", "the ingress controller"), OUTSIDE.ends)
+            yield Cut(source=source, target=target, severity=ERROR, purpose=purpose, why=why)
+    for target in new.parties.services.values():
+        if target.service and target.service.type in EXPOSED:
+            cuts = _if_closed(sides, (OUTSIDE, target), None, f"a Service of type {target.service.type}")
+            yield from (cut for cut in cuts if not cut.may)  # a rule for some addresses is meant to leave out others
+
+
+def _routed_ports(target: Party, route: Backend) -> PortSet | None:
+    ports = (one for one in target.service.ports if route.port in (one.port, one.name)) if target.service else ()
+    return next((PortSet.of(one.protocol, one.port) for one in ports), None)
+
+
+def _is_shut(side: NetworkSide, target: Party) -> bool:
+    """Whether NetworkPolicies isolate all pods of *target*, and admit none but pods of their own namespace."""
+    selecting = [side.policies.selecting(end, INGRESS) for end in target.ends]
+    if not selecting or not all(own and all(one.tier == NAMESPACED for one in own) for own in selecting):
+        return False
+    peers = [rule.peers for own in selecting for policy in own for rule in policy.ingress or ()]
+    return all(one and not one.blocks and all(pods.namespace for pods in one.pods) for one in peers)
+
+
+def _if_closed(sides: NetworkSides, pair: tuple[Party, Party], asked: PortSet | None, purpose: str) -> Iterator[Cut]:
+    after = sides.new.connection(*pair, asked)
+    if after is None or after.verdict == ALLOWED:
+        return
+    before = sides.old.connection(*pair, asked)
+    if before is None or before.verdict not in (after.verdict, DENIED):
+        may = after.verdict != DENIED
+        why = f"{pair[0].vertex.name} {'may not' if may else 'cannot'} reach {pair[1].vertex.name}: {after.why}"
+        yield Cut(source=pair[0], target=pair[1], severity=WARNING if may else ERROR, purpose=purpose, why=why, may=may)
+
+
+def _of_links(sides: NetworkSides) -> Iterator[Cut]:
+    """Between members of groups, of channels, and of the monitoring."""
+    old, new = (_refused_links(side) for side in (sides.old, sides.new))
+    by_key = {party.key: party for party in sides.new.parties.workloads.values()}
+    for (kind, caller, called, port), (is_certain, why) in new.items():
+        if old.get((kind, caller, called, port), (None,))[0] not in (is_certain, True):
+            source, target = (
+                by_key.get(name) or Party(Vertex("", "", name), OUTSIDE.ends) for name in (caller, called)
+            )
+            severity, purpose = OF_LINKS[kind]
+            verb = "cannot" if is_certain else "may not"
+            yield Cut(
+                source=source,
+                target=target,
+                severity=severity if is_certain else WARNING,
+                purpose=purpose,
+                why=f"{source.vertex.name} {verb} reach {target.vertex.name} on {port}: {why}",
+                may=not is_certain,
+            )
+
+
+def _refused_links(side: NetworkSide) -> dict[tuple[str, str, str, str], tuple[bool, str]]:
+    if not side.policies:
+        return {}
+    timeline = Timeline(side.state)
+    timeline.record(0.0)
+    timeline.close(1.0)  # what is refused has to last for a time
+    rows = refused_connections(side.case, Health(timeline, side.case.model))[0].rows()
+    own = (row for row in reversed(list(rows)) if row["kind"] in OF_LINKS)
+    return {(row["kind"], row["caller"], row["target"], row["port"]): (row["is_certain"], row["why"]) for row in own}
+
+
+def _of_paths(sides: NetworkSides) -> Iterator[Cut]:
+    """The hops of request paths; raises ScenarioError where these cannot be played."""
+    new = sides.new
+    failing = [path for path in refused_paths(new.case, new.state) if path.share]
+    old = refused_paths(sides.old.case, sides.old.state) if failing and sides.old.policies else list[RefusedPath]()
+    before = {(path.path, hop.denial.caller, hop.denial.step): hop.share for path in old for hop in path.hops}
+    for path, hop in ((one, hop) for one in failing for hop in one.hops):
+        denial = hop.denial
+        if hop.share <= before.get((path.path, denial.caller, denial.step), 0.0) + ROUNDING:
+            continue
+        target = new.dns if denial.is_lookup else _party(new, service_vertex(denial.step))
+        callers = new.parties.backends(service_vertex(denial.caller))
+        if not callers and denial.is_assumed:
+            continue
+        for source in callers or [OUTSIDE]:
+            name = "DNS" if denial.is_lookup else target.vertex.name
+            yield Cut(
+                source=source,
+                target=target,
+                severity=ERROR if hop.certain else WARNING,
+                purpose="a hop of a request path",
+                why=f"{source.vertex.name} cannot reach {name}: {denial.verdict.why}",
+                shares=((path.path, hop.share),),
+            )

@@ -1,0 +1,175 @@
+"""Findings on network policies: needed connections that a change cuts, isolation that it ends, and idle policies."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from gxsim.gate.change import Change
+from gxsim.gate.connection_changes import Block, changed_blocks, changes_table, common_workloads
+from gxsim.gate.cut_connections import Cut, cuts_of
+from gxsim.gate.findings import ERROR, WARNING, Finding, idle_selector
+from gxsim.gate.network_sides import Cause, NetworkSide, NetworkSides, key_of_policy
+from gxsim.model.network_policy import EGRESS, INGRESS, OF_PLUGIN, NetworkPolicy
+from gxsim.model.notes import Note, unknown_without
+from gxsim.model.prometheus import OPERATOR_KINDS
+from gxsim.observe.table import Table
+from gxsim.plan.one_connection import lacks_policies
+from gxsim.plan.parties import OUTSIDE, Party
+from gxsim.security.ranges import ALL_PORTS
+from gxsim.units import listed
+
+CUT, OPENED = "connection", "isolation"
+MOST_NAMED = 3
+
+
+def network_findings(change: Change) -> tuple[list[Finding], Table, list[Note]]:
+    """The findings, the table of what *change* opens and closes, and notes on what these rest on."""
+    sides = NetworkSides(change)
+    is_seen_differently = _as_policies_see(sides.old) != _as_policies_see(sides.new)
+    blocks = changed_blocks(sides) if is_seen_differently else []
+    has_other_links = change.has_other_model or any(key[0] in ("ConfigMap", *OPERATOR_KINDS) for key in change.edits)
+    cuts, notes = cuts_of(sides, of_links=is_seen_differently or has_other_links) if sides.new.policies else ([], [])
+    findings = [*_of_cuts(sides, cuts), *_idle_policies(sides)]
+    findings += _of_openings(sides, [block for block in blocks if block.opens])
+    if blocks or findings:
+        notes += sides.new.policies.notes
+        if lacks_policies(sides.new.state.cluster, sides.new.parties.workloads.values()):
+            taken = "those of the manifests are taken to be all, though others may allow what these refuse"
+            notes.append(unknown_without("NetworkPolicy", "NetworkPolicies", taken))
+    return findings, changes_table(sides, blocks), notes
+
+
+def _as_policies_see(side: NetworkSide) -> object:
+    """All that decides which connections are allowed."""
+    cluster = side.state.cluster
+    policies = [replace(policy, source="") for policy in side.policies.in_force]
+    services = {(one.key, one.type, one.selector, one.ports, one.external_traffic_policy) for one in cluster.services}
+    return policies, cluster.namespaces, side.parties.workloads, services
+
+
+def _located(finding: Finding, cause: Cause) -> Finding:
+    return replace(finding, cause=cause.key or finding.cause, file=cause.file, line=cause.line)
+
+
+# ---- cuts -----------------------------------------------------------------------------------------------------------
+
+
+def _of_cuts(sides: NetworkSides, cuts: Sequence[Cut]) -> Iterator[Finding]:
+    """One finding for all targets that one edit takes from a source, and one for all of a namespace that lose DNS."""
+    groups = defaultdict[tuple[Cause, str, str, bool], list[Cut]](list)
+    for cut in cuts:
+        is_lookup = cut.target is sides.new.dns
+        name = cut.source.vertex.namespace if is_lookup else _about(cut).vertex.key
+        groups[_cause_of(sides, cut), cut.severity, name, is_lookup].append(cut)
+    for (cause, severity, _, is_lookup), own in groups.items():
+        own.sort(key=lambda cut: -max((share for _, share in cut.shares), default=0.0))
+        yield _of_group(sides, cause, own, is_lookup=is_lookup, severity=severity)
+
+
+def _about(cut: Cut) -> Party:
+    """The side of *cut* that a finding names as its object: one that is in a namespace."""
+    return cut.source if cut.source.vertex.namespace else cut.target
+
+
+def _cause_of(sides: NetworkSides, cut: Cut) -> Cause:
+    before, after = (side.connection(cut.source, cut.target, None) for side in (sides.old, sides.new))
+    closed = before.ports.possible - after.ports.certain if before and after else None
+    return sides.cause(cut.source, cut.target, closed or None, opens=False)
+
+
+def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_lookup: bool, severity: str) -> Finding:
+    first = cuts[0]
+    sources, targets = ([*dict.fromkeys(cut.pair[side].name for cut in cuts)] for side in (0, 1))
+    others = sources[1:] if is_lookup else targets[1:]
+    purpose = f" ({first.purpose})" if first.purpose and not first.shares else ""
+    likewise = f"; the same {'for' if is_lookup else 'to'} {listed(others, MOST_NAMED)}" if others else ""
+    shares = _shares(cuts, is_certain=severity == ERROR)
+    pair = f"{listed(sources, MOST_NAMED)} from {'DNS' if is_lookup else listed(targets, MOST_NAMED)}"
+    policies = (one.title for one in sides.new.policies.in_force if key_of_policy(one) == cause.key)
+    subject = next(policies, "a network policy")
+    head, _, why = first.why.partition(": ")
+    finding = Finding(
+        object=_about(first).vertex.key,
+        rule=CUT,
+        severity=severity,
+        before="allowed" if sides.old.own(first.source) else "",
+        after="may be denied" if first.may else "denied",
+        message=f"{head}{purpose}{f': {why}' if why else ''}{likewise}{f'. {shares}' if shares else ''}",
+        summary=f"{subject} {'may cut' if first.may else 'cuts'} {pair}{f': {shares}' if shares else ''}",
+    )
+    return _located(finding, cause)
+
+
+def _shares(cuts: Sequence[Cut], *, is_certain: bool) -> str:
+    """Such as ``100 % of the requests of purchase fail``."""
+    by_path, paths = defaultdict[str, float](float), defaultdict[str, list[str]](list)
+    for path, share in (one for cut in cuts for one in cut.shares):
+        by_path[path] = min(1.0, by_path[path] + share)
+    for path, share in sorted(by_path.items(), key=lambda item: -item[1]):
+        paths[f"{100 * share:.3g} %"].append(path)
+    parts = [f"{share} of the requests of {listed(names, MOST_NAMED)}" for share, names in paths.items()]
+    return f"{listed(parts, MOST_NAMED)} {'fail' if is_certain else 'may fail'}" if parts else ""
+
+
+# ---- openings -------------------------------------------------------------------------------------------------------
+
+
+def _of_openings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Finding]:
+    """Workloads that lose their isolation, and others that hosts outside may newly connect to."""
+    groups = defaultdict[tuple[Cause, str, str], list[Party]](list)
+    free = set[Party]()
+    for party in common_workloads(sides) if blocks else ():
+        before = sides.old.parties.workloads[party.vertex]
+        for side in (INGRESS, EGRESS):
+            if sides.old.is_isolated(before, side) and not sides.new.is_isolated(party, side):
+                groups[sides.cause_of_freedom(party, side), party.vertex.namespace, side].append(party)
+                free |= {party} if side == INGRESS else set()
+    for (cause, _, side), parties in groups.items():
+        yield _opened(cause, parties, ("isolated", "not isolated"), f"no policy isolates the {side} of {{}} any more")
+    for block in blocks:
+        hosts = [source for source in block.sources if source.is_outside]
+        by_namespace = defaultdict[str, list[Party]](list)
+        for target in (one for one in block.targets if hosts and not one.is_outside and one not in free):
+            by_namespace[target.vertex.namespace].append(target)
+        for targets in by_namespace.values():
+            cause = sides.cause(hosts[0], targets[0], block.ports, opens=True)
+            ranges = [one.key for one in hosts if one != OUTSIDE]
+            who = "hosts outside" if hosts[0] == OUTSIDE and (block.is_certain or not ranges) else listed(ranges)
+            ports = "all ports" if block.ports == ALL_PORTS else block.ports
+            yield _opened(cause, targets, ("denied", "allowed"), f"{who} may now connect to {{}} on {ports}")
+
+
+def _opened(cause: Cause, parties: Sequence[Party], states: tuple[str, str], sentence: str) -> Finding:
+    """The finding on *parties* of one namespace, whose names stand at ``{}`` in *sentence*."""
+    text = sentence.format(listed([party.key for party in parties], MOST_NAMED))
+    name, (before, after) = parties[0].key, states
+    finding = Finding(
+        object=name, rule=OPENED, severity=WARNING, before=before, after=after, message=text, summary=text
+    )
+    return _located(finding, cause)
+
+
+# ---- selectors ------------------------------------------------------------------------------------------------------
+
+
+def _idle_policies(sides: NetworkSides) -> Iterator[Finding]:
+    """Policies that newly select no pod; one for all pods of a namespace may be there before them."""
+    idle_before = set(map(key_of_policy, _idle(sides.old)))
+    for policy in _idle(sides.new):
+        key = key_of_policy(policy)
+        if key not in idle_before:
+            selected = _selected(sides.old, policy)
+            cause = sides.first([key, *(party.vertex for party in selected)])
+            yield _located(idle_selector(key, f"the {policy.kind}", summary=policy.title), cause)
+
+
+def _idle(side: NetworkSide) -> list[NetworkPolicy]:
+    ends = (end for party in side.parties.workloads.values() for end in party.ends)
+    selecting = {id(one) for end in ends for name in (INGRESS, EGRESS) for one in side.policies.selecting(end, name)}
+    own = (one for one in side.policies.in_force if one.subject.pods.requirements and one.tier != OF_PLUGIN)
+    return [one for one in own if id(one) not in selecting and (one.ingress, one.egress) != (None, None)]
+
+
+def _selected(side: NetworkSide, policy: NetworkPolicy) -> list[Party]:
+    parties = (one for one in side.parties.workloads.values() if policy.namespace in ("", one.vertex.namespace))
+    return [one for one in parties if any(policy.subject.pods.matches(dict(end.labels)) for end in one.ends)]

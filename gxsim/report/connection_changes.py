@@ -1,0 +1,36 @@
+"""What a change opens and closes, in a few words and as a grid."""
+
+from gxsim.gate.connection_table import CLOSES, OPENS
+from gxsim.observe.table import Table
+from gxsim.report.grid import Cell, Grid, headings, row
+from gxsim.units import listed
+
+MOST_ROWS, MOST_NAMED = 20, 4
+
+
+def changes_phrase(changes: Table) -> str:
+    """Such as ``it opens 1 connection and closes 12``; empty where it does neither."""
+    counts = {verb: sum(one["pairs"] for one in changes.rows() if one["change"] == verb) for verb in (OPENS, CLOSES)}
+    parts = [f"{verb} {count:,}" for verb, count in counts.items() if count]
+    if not parts:
+        return ""
+    noun = "connection" if next(filter(None, counts.values())) == 1 else "connections"
+    return " and ".join([f"it {parts[0]} {noun}", *parts[1:]])
+
+
+def changes_grids(changes: Table, *, full: bool = False) -> list[Grid]:
+    """The grid of *changes*, if there are any; unless it is *full*, of the first rows and names."""
+    rows = []
+    for one in list(changes.rows())[: None if full else MOST_ROWS]:
+        names = (one[side] if full else listed(one[side].split(", "), MOST_NAMED) for side in ("from", "to"))
+        ports = one["ports"] if one["is_certain"] else f"{one['ports']} (some, or maybe)"
+        place = ":".join(map(str, filter(None, (one["file"], one["line"]))))
+        rows.append(row(Cell(one["change"], "warn" if one["change"] == OPENS else ""), *names, ports, place))
+    grid = Grid(
+        name=changes.name,
+        title="Connections",
+        note=f"The first {len(rows)} of {len(changes)} rows; -v shows all." if len(rows) < len(changes) else "",
+        columns=headings(changes.schema, "change", "from", "to", "ports", "file"),
+        rows=tuple(rows),
+    )
+    return [grid] if rows else []

@@ -1,0 +1,219 @@
+"""``gxsim reach``: one connection, rows and columns, all pairs, and files of expected connections."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.errors import ScenarioError
+from gxsim.loader.own_kinds import bundled
+from gxsim.plan import reach as planned
+
+TRANSCRIPTS = Path(__file__).parent / "testdata" / "reach"
+Object = dict[str, Any]
+
+
+def workload(name: str, namespace: str = "shop", *, calls: str = "", kind: str = "ClusterIP") -> list[Object]:
+    """A Deployment whose pods listen on 8080, and its Service with the port 80."""
+    env = [{"name": "UPSTREAM_URL", "value": f"http://{calls}:80"}] if calls else []
+    container = {"name": "main", "image": name, "ports": [{"name": "http", "containerPort": 8080}], "env": env}
+    template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [container]}}
+    metadata, port = {"name": name, "namespace": namespace}, {"port": 80, "targetPort": "http"}
+    port |= {"nodePort": 30080} if kind == "NodePort" else {}
+    deployment = {"selector": {"matchLabels": {"app": name}}, "template": template}
+    service = {"type": kind, "selector": {"app": name}, "ports": [port]}
+    return [
+        {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": deployment},
+        {"apiVersion": "v1", "kind": "Service", "metadata": dict(metadata), "spec": service},
+    ]
+
+
+def policy(name: str, app: str = "", namespace: str = "shop", **rules: list[Object]) -> Object:
+    selector = {"matchLabels": {"app": app}} if app else {}
+    spec = {"podSelector": selector, "policyTypes": [side.capitalize() for side in rules], **rules}
+    metadata = {"name": name, "namespace": namespace}
+    return {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}
+
+
+def rule(word: str, peer: str, port: int = 8080) -> Object:
+    """For the pods of an app, or for a CIDR."""
+    selected = {"ipBlock": {"cidr": peer}} if "/" in peer else {"podSelector": {"matchLabels": {"app": peer}}}
+    return {word: [selected], "ports": [{"port": port}]}
+
+
+def node(name: str, address: str) -> Object:
+    status = {
+        "allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"},
+        "addresses": [{"type": "InternalIP", "address": address}],
+    }
+    return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": status}
+
+
+def written(file: Path, objects: list[Object]) -> Path:
+    file.write_text(yaml.safe_dump_all(objects, sort_keys=False, default_flow_style=None))
+    return file
+
+
+APPS = [*workload("web", calls="cart"), *workload("cart"), *workload("db"), *workload("job", "batch")]
+SHOP = [*APPS, policy("default-deny", ingress=[]), policy("cart", "cart", ingress=[rule("from", "web")])]
+NODES = [node("a", "192.0.2.1"), node("b", "192.0.2.2")]
+
+
+@pytest.fixture
+def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.chdir(tmp_path)
+    return written(Path("shop.yaml"), SHOP)
+
+
+def typed(*commands: str) -> str:
+    """Each command with what it prints and its exit code."""
+    results = ((one, CliRunner().invoke(app, one.split(), env={"COLUMNS": "160"})) for one in commands)
+    return "\n".join(f"$ gxsim {one}\n{result.stdout}[exit code {result.exit_code}]\n" for one, result in results)
+
+
+def assert_transcript(name: str, now: str, request: pytest.FixtureRequest) -> None:
+    now = "".join(f"{line.rstrip()}\n" for line in now.splitlines())
+    if request.config.getoption("--rewrite", default=False):
+        (TRANSCRIPTS / name).write_text(now)
+    assert now == (TRANSCRIPTS / name).read_text()
+
+
+def test_the_answers_are_worded_as_in_the_transcript(shop, request):
+    written(Path("egress.yaml"), [policy("web", "web", egress=[rule("to", "cart")])])
+    options = (
+        *("--from web --to svc/cart --port 80", "--from web --to db --port 8080", "--from web --to cart --port 9"),
+        *("--from web --to cart -f egress.yaml", "--from web", "--to svc/cart", "", "-n batch -o csv"),
+    )
+    assert_transcript("shop.txt", typed(*(f"reach -f shop.yaml {one}".strip() for one in options)), request)
+
+
+@pytest.mark.slow
+def test_the_rules_of_the_documented_cluster_get_the_verdicts_of_the_transcript(request):
+    answer = gxsim.reach("gx/testnet-devnet", expect=bundled() / "gx-connections.txt")
+    rows = answer.tables["expected_connections"].rows()
+    lines = (
+        f"{row['verdict']:8}{row['expectation']}  # {row['comment']}\n        {row['why']}".strip() for row in rows
+    )
+    assert_transcript("gx.txt", "\n".join(lines), request)
+
+
+@pytest.mark.parametrize(
+    ("source", "target", "port", "allowed"),
+    [
+        ("web", "cart", None, True),
+        ("shop/deploy/web", "shop/cart", 8080, True),
+        ("web", "svc/cart", 80, True),
+        ("web", "cart", 80, True),
+        ("web", "deploy/cart", 80, False),
+        ("web", "cart", "8080/UDP", False),
+        ("web", "cart", "8080-8081", False),
+        ("db", "cart", None, False),
+        ("outside", "cart", None, False),
+        ("cart", "198.51.100.0/24", 443, True),
+    ],
+)
+def test_names_and_ports_mean_what_the_manual_says(shop, source, target, port, allowed):
+    assert gxsim.reach(shop, source, target, port).allowed is allowed
+
+
+@pytest.mark.parametrize("target", ["db", "svc/db"])
+def test_the_policies_that_a_denial_offers_allow_that_connection_and_no_other(shop, target):
+    objects = [*SHOP, policy("no-egress", egress=[])]
+    patch = gxsim.reach(written(shop, objects), "web", target, 80 if "/" in target else 8080).connection.patch
+    rows = gxsim.reach(written(shop, [*objects, *patch])).connections.rows()
+    assert [(row["to"], row["ports"]) for row in rows if row["from"].startswith("shop/")] == [("shop/db", "TCP 8080")]
+
+
+def test_each_row_of_the_matrix_is_the_answer_on_its_pair(shop):
+    case = gxsim.load(written(shop, [*SHOP, policy("db", "db", egress=[rule("to", "203.0.113.0/24")])]))
+    names = ["batch/job", "shop/cart", "shop/db", "shop/web", "outside"]
+    pairs = [(one, other) for one in names for other in names if (one, other) != ("outside", "outside")]
+    each = [row for pair in pairs for row in gxsim.reach(case, *pair).connections.rows() if row["verdict"] != "denied"]
+    assert list(gxsim.reach(case).connections.rows()) == each
+
+
+def test_an_address_decides_what_any_host_outside_leaves_unknown(shop):
+    written(shop, [*SHOP, policy("db", "db", ingress=[rule("from", "203.0.113.0/24")])])
+    answers = [gxsim.reach(shop, source, "db").allowed for source in ("203.0.113.7", "198.51.100.7", "outside")]
+    assert answers == [True, False, None]
+
+
+@pytest.mark.parametrize(("cidr", "allowed"), [("192.0.2.1/32", True), ("203.0.113.0/24", None), ("10.0.0.0/8", False)])
+def test_a_node_port_lets_hosts_in_with_the_address_of_a_node(shop, cidr, allowed):
+    objects = [*NODES, *workload("web", kind="NodePort"), policy("web", ingress=[rule("from", cidr)])]
+    assert gxsim.reach(written(shop, objects), "203.0.113.7", "svc/web", 30080).allowed is allowed
+
+
+def test_a_service_of_which_only_some_pods_admit_the_source_is_partly_allowed(shop):
+    deployments = [workload(name)[0] for name in ("web", "blue", "green")]
+    for deployment in deployments[1:]:
+        deployment["spec"]["template"]["metadata"]["labels"]["tier"] = "api"
+    service = workload("api")[1]
+    service["spec"]["selector"] = {"tier": "api"}
+    answer = gxsim.reach(written(shop, [*deployments, service, policy("p", "green", ingress=[])]), "web", "api")
+    assert (answer.connection.verdict, answer.fails) == ("partly allowed", True)
+
+
+@pytest.mark.parametrize("options", ["--from web --to cart", "--from web", ""])
+def test_a_snapshot_without_network_policies_leaves_the_answer_unknown(shop, options):
+    live = {"uid": "1", "resourceVersion": "1", "creationTimestamp": "2026-01-01T00:00:00Z"}
+    items = [one | {"metadata": one["metadata"] | live | {"uid": str(n)}} for n, one in enumerate([*NODES, *APPS])]
+    Path("cluster.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+    result = CliRunner().invoke(app, ["reach", "-f", "cluster.json", *options.split()])
+    assert (result.stdout.partition(":")[0], result.exit_code) == ("Unknown", 1)
+
+
+def test_more_pairs_than_the_limit_are_refused_as_rows_and_not_as_an_overview(shop, monkeypatch):
+    monkeypatch.setattr(planned, "MOST_CONNECTIONS", 3)
+    results = [
+        CliRunner().invoke(app, ["reach", "-f", "shop.yaml", *options.split()])
+        for options in ("", "-o csv --table isolation", "-o csv")
+    ]
+    assert [result.exit_code for result in results[:2]] == [0, 0]
+    assert "more than 3 pairs may connect" in str(results[2].exception)
+
+
+@pytest.mark.parametrize(
+    ("line", "verdict"),
+    [
+        ("web -> svc/cart on 80 allowed", "holds"),
+        ("shop/* -> shop/cart on 8080 allowed", "fails"),
+        ("web -> cart on 8080,8081 allowed", "fails"),
+        ("web -> cart on 8080,8081 denied", "fails"),
+        ("batch/*, outside -> shop/* denied", "holds"),
+        ("batch/* <-> shop/* denied", "fails"),
+    ],
+)
+def test_an_expectation_holds_only_for_all_its_pairs_and_ports(shop, line, verdict):
+    Path("expected.txt").write_text(f"# a comment\n{line}\n")
+    answer = gxsim.reach(shop, expect="expected.txt")
+    assert (answer.expected.columns["verdict"], answer.fails) == ([verdict], verdict != "holds")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (("wep", "cart"), "source='wep': the input has no workload, Service, pod or node 'wep'; did you mean 'web'?"),
+        (("web", "svc/cart", 8080), "port='8080': Service shop/cart has no port TCP 8080; it has TCP 80"),
+        (("web", "cart", 0), "port: expected ports from 1 to 65535, such as 443, 53/UDP or 3001-3007, got '0'"),
+    ],
+)
+def test_wrong_arguments_are_refused(shop, arguments, message):
+    with pytest.raises(ScenarioError) as error:
+        gxsim.reach(shop, *arguments)
+    assert str(error.value) == message
+
+
+def test_a_pattern_that_matches_nothing_is_refused_with_its_line(shop):
+    Path("expected.txt").write_text("\nshop/* -> tests/* denied\n")
+    with pytest.raises(ScenarioError, match=r"^expected.txt:2: no workload matches 'tests/\*'"):
+        gxsim.reach(shop, expect="expected.txt")
+
+
+def test_a_cluster_in_a_notebook_answers_as_the_command_does(shop):
+    assert str(gxsim.cluster(shop).reach("web", "cart", 8080)).startswith("Allowed: shop/web → shop/cart on TCP 8080.")
