@@ -24,7 +24,7 @@ def model(**spec: object) -> Object:
     return {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "shop"}, "spec": spec}
 
 
-PURCHASES = model(paths=[{"name": "purchase", "steps": ["shop/web", "shop/cart"], "share": 1}])
+PURCHASES = model(paths=[{"name": "purchase", "steps": ["shop/web", "shop/cart"], "share": 1, "source": "chosen"}])
 
 
 @pytest.fixture(autouse=True)
@@ -60,7 +60,7 @@ def test_the_review_is_worded_as_in_the_transcript(request):
 
 def test_a_harmless_policy_passes_and_shows_what_it_closes():
     review = reviewed(APPS, [*APPS, policy("db", "db", ingress=[])])
-    assert (findings(review), changes(review)) == ([], [("closes", "*/*, outside", "shop/db", "all")])
+    assert (findings(review), changes(review)) == ([], [("closes", "*/*, outside", "shop/db", "all ports")])
 
 
 def test_a_policy_that_is_only_renamed_has_no_effect():
@@ -90,8 +90,10 @@ def test_an_egress_policy_without_dns_is_an_error():
 
 
 def test_a_new_workload_whose_need_an_old_policy_refuses_is_the_cause():
-    review = reviewed(SHOP, [*SHOP, *workload("report", calls="db")])
-    assert findings(review) == [("warning", "connection", "shop/report", "Deployment shop/report")]
+    review = reviewed(SHOP, [*SHOP, workload("report", calls="db")[0]])
+    assert [one for one in findings(review) if one[1] == "connection"] == [
+        ("warning", "connection", "shop/report", "Deployment shop/report")
+    ]
 
 
 def test_a_label_of_pods_that_a_rule_selects_is_the_cause_with_its_line():

@@ -72,7 +72,9 @@ def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def typed(*commands: str) -> str:
     """Each command with what it prints and its exit code."""
-    results = ((one, CliRunner().invoke(app, one.split(), env={"COLUMNS": "160"})) for one in commands)
+    results = (
+        (one, CliRunner().invoke(app, one.split(), env={"COLUMNS": "160"}, catch_exceptions=False)) for one in commands
+    )
     return "\n".join(f"$ gxsim {one}\n{result.stdout}[exit code {result.exit_code}]\n" for one, result in results)
 
 

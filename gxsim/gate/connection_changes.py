@@ -13,7 +13,7 @@ from gxsim.observe.table import Table
 from gxsim.plan.open_ports import alike_pairs
 from gxsim.plan.parties import OUTSIDE, Party, ShortNames, party_outside
 from gxsim.security.connections import OpenPorts, PortSet
-from gxsim.security.ranges import NO_PORTS
+from gxsim.security.ranges import ALL_PORTS, NO_PORTS
 
 MOST_CAUSES = 500  # rows for which the edit is looked up
 
@@ -74,6 +74,11 @@ def _cidrs(side: NetworkSide) -> set[str]:
     return {cidr for block in blocks for cidr in (block.cidr, *block.excepted) if not cidr.endswith("/0")}
 
 
+def ports_text(ports: PortSet) -> str:
+    """Such as ``TCP 80``, ``all ports`` or ``all but TCP 80``, whichever is shorter."""
+    return "all ports" if ports == ALL_PORTS else min(str(ports), f"all but {ALL_PORTS - ports}", key=len)
+
+
 def changes_table(sides: NetworkSides, blocks: Sequence[Block]) -> Table:
     """*blocks* as a table."""
     names = ShortNames(list(sides.new.parties.workloads.values()))
@@ -85,7 +90,7 @@ def changes_table(sides: NetworkSides, blocks: Sequence[Block]) -> Table:
                 "change": OPENS if block.opens else CLOSES,
                 "from": ", ".join(names.of(block.sources)),
                 "to": ", ".join(names.of(block.targets)),
-                "ports": str(block.ports),
+                "ports": ports_text(block.ports),
                 "is_certain": block.is_certain,
                 "pairs": len(block.sources) * len(block.targets),
                 "cause": f"{key[0]} {name_of(key)}" if key else "",

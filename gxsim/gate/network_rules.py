@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.gate.change import Change
-from gxsim.gate.connection_changes import Block, changed_blocks, changes_table, common_workloads
+from gxsim.gate.connection_changes import Block, changed_blocks, changes_table, common_workloads, ports_text
 from gxsim.gate.cut_connections import Cut, cuts_of
 from gxsim.gate.findings import ERROR, WARNING, Finding, idle_selector
 from gxsim.gate.network_sides import Cause, NetworkSide, NetworkSides, key_of_policy
@@ -15,7 +15,6 @@ from gxsim.model.prometheus import OPERATOR_KINDS
 from gxsim.observe.table import Table
 from gxsim.plan.one_connection import lacks_policies
 from gxsim.plan.parties import OUTSIDE, Party
-from gxsim.security.ranges import ALL_PORTS
 from gxsim.units import listed
 
 CUT, OPENED = "connection", "isolation"
@@ -88,6 +87,7 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
     policies = (one.title for one in sides.new.policies.in_force if key_of_policy(one) == cause.key)
     subject = next(policies, "a network policy")
     head, _, why = first.why.partition(": ")
+    head = f"it {head.partition(' ')[2]}" if _about(first) is first.source else head
     finding = Finding(
         object=_about(first).vertex.key,
         rule=CUT,
@@ -135,7 +135,7 @@ def _of_openings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Findi
             cause = sides.cause(hosts[0], targets[0], block.ports, opens=True)
             ranges = [one.key for one in hosts if one != OUTSIDE]
             who = "hosts outside" if hosts[0] == OUTSIDE and (block.is_certain or not ranges) else listed(ranges)
-            ports = "all ports" if block.ports == ALL_PORTS else block.ports
+            ports = ports_text(block.ports)
             yield _opened(cause, targets, ("denied", "allowed"), f"{who} may now connect to {{}} on {ports}")
 
 

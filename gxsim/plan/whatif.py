@@ -8,10 +8,12 @@ from typing import Any, Unpack
 import numpy as np
 
 from gxsim.controllers.disruption import budget_status
+from gxsim.dependencies.refusals import have_same_policies
 from gxsim.loader.inputs import items_of
 from gxsim.loader.servers import without_nodes
+from gxsim.model.cluster import Cluster
 from gxsim.model.model import Model
-from gxsim.model.notes import Note
+from gxsim.model.notes import UNKNOWN, Note
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.diff import Difference, difference, moves_between, newly_pending
@@ -137,7 +139,14 @@ def whatif(
     first = Revision.first(case, strict=strict)
     answer = compared_revisions(first, first.edited(edits(changes, variables)))
     notes = notes_on_growth(items_of(changes.get("grow", ())), answer.after.case.cluster)
-    return replace(answer, notes_on_changes=tuple(notes))
+    return replace(answer, notes_on_changes=(*notes, *_notes_on_policies(case.cluster, answer.after.state.cluster)))
+
+
+def _notes_on_policies(before: Cluster, after: Cluster) -> list[Note]:
+    """That connections are not compared, where the network policies differ or the labels of namespaces for them."""
+    reason = "gxsim diff says what the change opens, closes and cuts"
+    note = Note(category=UNKNOWN, subject="connections that network policies refuse", reason=reason, first=True)
+    return [] if have_same_policies(before, after) else [note]
 
 
 def compared_revisions(first: Revision, last: Revision) -> WhatIf:

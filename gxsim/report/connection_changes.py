@@ -9,13 +9,13 @@ MOST_ROWS, MOST_NAMED = 20, 4
 
 
 def changes_phrase(changes: Table) -> str:
-    """Such as ``it opens 1 connection and closes 12``; empty where it does neither."""
-    counts = {verb: sum(one["pairs"] for one in changes.rows() if one["change"] == verb) for verb in (OPENS, CLOSES)}
-    parts = [f"{verb} {count:,}" for verb, count in counts.items() if count]
-    if not parts:
-        return ""
-    noun = "connection" if next(filter(None, counts.values())) == 1 else "connections"
-    return " and ".join([f"it {parts[0]} {noun}", *parts[1:]])
+    """Such as ``1 connection opens and 12 close``; empty where none does either."""
+    parts = list[str]()
+    for verb in (OPENS, CLOSES):
+        if count := sum(one["pairs"] for one in changes.rows() if one["change"] == verb):
+            noun = "" if parts else " connection" if count == 1 else " connections"
+            parts.append(f"{count:,}{noun} {verb if count == 1 else verb.removesuffix('s')}")
+    return " and ".join(parts)
 
 
 def changes_grids(changes: Table, *, full: bool = False) -> list[Grid]:
@@ -30,7 +30,9 @@ def changes_grids(changes: Table, *, full: bool = False) -> list[Grid]:
         name=changes.name,
         title="Connections",
         note=f"The first {len(rows)} of {len(changes)} rows; -v shows all." if len(rows) < len(changes) else "",
-        columns=headings(changes.schema, "change", "from", "to", "ports", "file"),
+        columns=tuple(
+            one._replace(stays=True) for one in headings(changes.schema, "change", "from", "to", "ports", "file")
+        ),
         rows=tuple(rows),
     )
     return [grid] if rows else []
