@@ -43,7 +43,7 @@ def changed_blocks(sides: NetworkSides) -> list[Block]:
     hosts = [OUTSIDE, *map(party_outside, sorted(_cidrs(sides.old) ^ _cidrs(sides.new)))]
     parties = [*workloads, *hosts]
     own = [*(sides.old.parties.workloads[one.vertex] for one in workloads), *hosts]
-    old, new = sides.old.matrix(own, own), sides.new.matrix(parties, parties)
+    old, new = sides.old.connections.matrix(own, own), sides.new.connections.matrix(parties, parties)
     both = old.codes.astype(np.int64) * len(new.ports) + new.codes
     distinct = np.unique(both)
     places, first_host = np.searchsorted(distinct, both), len(workloads)

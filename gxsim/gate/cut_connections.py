@@ -119,9 +119,9 @@ def _of_needs(sides: NetworkSides) -> Iterator[Cut]:
 def _of_lookups(sides: NetworkSides) -> Iterator[Cut]:
     """Only a warning for a workload that is known to call nothing by name."""
     old, new = ([*side.parties.workloads.values()] for side in (sides.old, sides.new))
-    before = {old[row].vertex for row in np.flatnonzero(sides.old.refused_by_dns(old)).tolist()}
-    graph, dns = _graph(sides.new), sides.new.dns
-    for party in (new[row] for row in np.flatnonzero(sides.new.refused_by_dns(new)).tolist()):
+    before = {old[row].vertex for row in np.flatnonzero(sides.old.connections.refused_by_dns(old)).tolist()}
+    graph, dns = _graph(sides.new), sides.new.connections.dns
+    for party in (new[row] for row in np.flatnonzero(sides.new.connections.refused_by_dns(new)).tolist()):
         earlier = Vertex(*sides.change.old_key(party.vertex))
         removed = (need for need in graph.restrictions.removed if need.source == party.vertex)
         calls = any(need.target.kind in (SERVICE, *HOSTS) for need in (*graph.needs(party.vertex), *removed))
@@ -219,7 +219,7 @@ def _of_paths(sides: NetworkSides) -> Iterator[Cut]:
         denial = hop.denial
         if hop.share <= before.get((path.path, denial.caller, denial.step), 0.0) + ROUNDING:
             continue
-        target = new.dns if denial.is_lookup else _party(new, service_vertex(denial.step))
+        target = new.connections.dns if denial.is_lookup else _party(new, service_vertex(denial.step))
         callers = new.parties.backends(service_vertex(denial.caller))
         if not callers and denial.is_assumed:
             continue

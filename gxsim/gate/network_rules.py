@@ -57,7 +57,7 @@ def _of_cuts(sides: NetworkSides, cuts: Sequence[Cut]) -> Iterator[Finding]:
     """One finding for all targets that one edit takes from a source, and one for all of a namespace that lose DNS."""
     groups = defaultdict[tuple[Cause, str, str, bool], list[Cut]](list)
     for cut in cuts:
-        is_lookup = cut.target is sides.new.dns
+        is_lookup = cut.target is sides.new.connections.dns
         name = cut.source.vertex.namespace if is_lookup else _about(cut).vertex.key
         groups[_cause_of(sides, cut), cut.severity, name, is_lookup].append(cut)
     for (cause, severity, _, is_lookup), own in groups.items():
@@ -94,7 +94,7 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
         severity=severity,
         before="allowed" if sides.old.own(first.source) else "",
         after="may be denied" if first.may else "denied",
-        message=f"{head}{purpose}{f': {why}' if why else ''}{likewise}{f'. {shares}' if shares else ''}",
+        message=". ".join(filter(None, (head + likewise + purpose, why[:1].upper() + why[1:], shares))),
         summary=f"{subject} {'may cut' if first.may else 'cuts'} {pair}{f': {shares}' if shares else ''}",
     )
     return _located(finding, cause)
@@ -121,7 +121,7 @@ def _of_openings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Findi
     for party in common_workloads(sides) if blocks else ():
         before = sides.old.parties.workloads[party.vertex]
         for side in (INGRESS, EGRESS):
-            if sides.old.is_isolated(before, side) and not sides.new.is_isolated(party, side):
+            if sides.old.connections.is_isolated(before, side) and not sides.new.connections.is_isolated(party, side):
                 groups[sides.cause_of_freedom(party, side), party.vertex.namespace, side].append(party)
                 free |= {party} if side == INGRESS else set()
     for (cause, _, side), parties in groups.items():

@@ -23,17 +23,17 @@ class Cause(NamedTuple):
     line: int | None = None
 
 
-class NetworkSide(Connections):
+class NetworkSide:
     """The connections of one *side* of a change."""
 
     def __init__(self, side: Side):
-        super().__init__(Parties(side.state))
-        self.case, self.state = side.placed.case, side.state
+        self.case, self.state, self.parties = side.placed.case, side.state, Parties(side.state)
+        self.policies, self.connections = self.parties.policies, Connections(self.parties)
 
     def own(self, party: Party) -> Party | None:
         """The *party* of the other side as this one has it; None for a workload or Service that it lacks."""
-        if party.vertex == self.dns.vertex:
-            return self.dns
+        if party.vertex == self.connections.dns.vertex:
+            return self.connections.dns
         if not party.vertex.namespace:
             return party
         return self.parties.workloads.get(party.vertex) or self.parties.services.get(party.vertex)
@@ -43,7 +43,7 @@ class NetworkSide(Connections):
         one, other = self.own(source), self.own(target)
         if not (one and other and one.ends and other.ends):
             return None
-        return connection_of(self, self._written, source=one, target=other, asked=asked)
+        return connection_of(self.connections, self._written, source=one, target=other, asked=asked)
 
     @cached_property
     def _written(self) -> Written:

@@ -29,7 +29,7 @@ from gxsim.plan.open_ports import Connections, Entrance, is_proxied, port_at
 from gxsim.plan.parties import Party
 from gxsim.security.connections import OpenPorts, PortSet, Verdict
 from gxsim.security.ends import End
-from gxsim.security.ranges import ALL_PORTS
+from gxsim.security.ranges import ALL_PORTS, NO_PORTS
 from gxsim.security.tiers import Side
 from gxsim.security.verdicts import ITSELF, OWN_NODE
 
@@ -139,12 +139,10 @@ class Connection:
 def connection_of(
     connections: Connections, written: Written, *, source: Party, target: Party, asked: PortSet | None
 ) -> Connection:
-    """Whether *source* may connect to the ports *asked* of *target*, or to any."""
+    """Whether *source* may connect to the ports *asked* of *target*, or to any, by the policies of the input."""
     ports, attempts = connections.between(source, target), list(_attempts(source, target, asked))
     at_pods = PortSet.union(attempt.ports for attempt in attempts)
     common: dict[str, Any] = {"source": source, "target": target, "asked": asked, "ports": ports, "at_pods": at_pods}
-    if lacks_policies(connections.parties.state.cluster, (source, target)):
-        return Connection(verdict=UNKNOWN, why=NOT_IN_SNAPSHOT, **common)
     if not attempts:
         return Connection(verdict=DENIED, why="none of its pods has the port that the Service names", **common)
     entrances = tuple(_entrances(connections, written, target, at_pods)) if source.is_outside else ()
@@ -164,6 +162,14 @@ def connection_of(
         without_dns="" if verdict == DENIED else _without_dns(connections, source, target),
         patch=tuple(_patch(connections, (source, target), at_pods, rulings)) if can_be_patched else (),
         **common,
+    )
+
+
+def unknown_connection(source: Party, target: Party, asked: PortSet | None) -> Connection:
+    """One of which a snapshot lacks the policies."""
+    ports, why = OpenPorts(NO_PORTS, ALL_PORTS), NOT_IN_SNAPSHOT
+    return Connection(
+        source=source, target=target, asked=asked, verdict=UNKNOWN, why=why, ports=ports, at_pods=NO_PORTS
     )
 
 

@@ -26,6 +26,7 @@ from gxsim.plan.one_connection import (
     lacks_policies,
     read_ports,
     service_ports,
+    unknown_connection,
     verdict_on,
 )
 from gxsim.plan.open_ports import CLOSED, DNS_PORT, Connections, Matrix, is_proxied, port_at
@@ -142,7 +143,7 @@ class Reach(Answer):
             problem = f"more than {MOST_CONNECTIONS:,} pairs may connect; ask for fewer, such as by "
             raise ScenarioError("connections", problem, Argument("namespace", "NAME"), ", or for the table isolation")
         if one := self.connection:
-            ports = _cells(one.ports if self.is_known else CLOSED, one.asked) | {"verdict": one.verdict}
+            ports = _cells(one.ports, one.asked) | {"verdict": one.verdict}
             return CONNECTIONS.table([_named(one.source, one.target) | ports])
         return CONNECTIONS.table(_rows(self.pairs, self.asked) if self.pairs else ())
 
@@ -200,7 +201,9 @@ def reach(
     concerned = (one, other) if one and other else (*parties.workloads.values(),)
     is_known = not lacks_policies(placed.state.cluster, concerned)
     answer = replace(answer, source=one, target=other, asked=asked, is_known=is_known)
-    if one and other:
+    if one and other and not is_known:
+        answer = replace(answer, connection=unknown_connection(one, other, asked))
+    elif one and other:
         answer = replace(answer, connection=connection_of(connections, written, source=one, target=other, asked=asked))
     elif is_known:
         answer = _with_pairs(answer, connections)
