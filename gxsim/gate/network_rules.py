@@ -30,7 +30,11 @@ def network_findings(change: Change) -> tuple[list[Finding], Table, list[Note]]:
     cuts, notes = cuts_of(sides, of_links=is_seen_differently or has_other_links) if sides.new.policies else ([], [])
     findings = [*_of_cuts(sides, cuts), *_idle_policies(sides)]
     findings += _of_openings(sides, [block for block in blocks if block.opens])
-    if blocks or findings:
+    if (
+        blocks
+        or findings
+        or any(key_of_policy(one) in change.edits for one in sides.new.state.cluster.network_policies)
+    ):
         notes += sides.new.policies.notes
         if lacks_policies(sides.new.state.cluster, sides.new.parties.workloads.values()):
             taken = "those of the manifests are taken to be all, though others may allow what these refuse"
