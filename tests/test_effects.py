@@ -27,6 +27,7 @@ from gxsim.model.model import Model
 from gxsim.model.notes import ABOUT_SERVICES, NO_EFFECT
 from gxsim.model.placement import Placement
 from gxsim.model.scenario import Scenario
+from gxsim.security.connections import policies_of
 from gxsim.study.case import case_of
 from tests.small_world import small_world
 
@@ -209,6 +210,6 @@ def test_how_volumes_are_filled_is_listed(kind: str, spec: dict[str, Any], named
         ({"podSelector": {}, "policyTypes": ["Ingress", "Egress"], "ingress": [{}]}, True),
     ],
 )
-def test_a_network_policy_that_refuses_connections_is_listed(spec: dict[str, Any], restricts: bool) -> None:
+def test_a_network_policy_counts_if_it_refuses_connections(spec: dict[str, Any], restricts: bool) -> None:
     policy = {"kind": "NetworkPolicy", "metadata": {"name": "nobody", "namespace": "shop"}, "spec": spec}
-    assert [one.name for one in cluster([policy]).unmodelled] == ["shop/nobody"] * restricts
+    assert (bool(policies_of(cluster([policy]))), cluster([policy]).unmodelled) == (restricts, ())

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gxsim.model.cluster import Unmodelled
-from gxsim.model.network_policy import EGRESS, INGRESS, OF_PLUGIN, NetworkPolicy
+from gxsim.model.network_policy import OF_PLUGIN, NetworkPolicy
 from gxsim.model.notes import ABOUT_SERVICES
 
 Object = Mapping[str, Any]
@@ -60,8 +60,6 @@ def unmodelled_policy(policy: NetworkPolicy) -> Iterator[Unmodelled]:
     """The network *policy*, if its rules are not followed."""
     if policy.tier == OF_PLUGIN:
         yield Unmodelled(kind=policy.kind, name=policy.key, source=policy.source, reason=UNREAD_RULES)
-    elif policy.restricts(INGRESS) or policy.restricts(EGRESS):
-        yield Unmodelled(kind=policy.kind, name=policy.key, source=policy.source, about=ABOUT_SERVICES)
 
 
 def has_topology_mode(annotations: Object) -> bool:

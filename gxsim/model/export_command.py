@@ -77,7 +77,7 @@ EXPORTED_KINDS = (
     ExportedKind(
         "NetworkPolicy",
         "netpol",
-        "*Not modelled* does not say which policies may refuse connections",
+        "no network policy refuses a connection",
     ),
     ExportedKind("PodDisruptionBudget", "pdb", "no eviction is refused; `drain` says that budgets may refuse some"),
     ExportedKind("PersistentVolumeClaim", "pvc", f"claims that new pods need are taken to exist; {_VOLUMES}"),

@@ -23,6 +23,7 @@ from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, UNKNOWN, Note,
 from gxsim.model.pod import PodTemplate
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.scheduler import Framework, Profile
+from gxsim.security.connections import policies_of
 from gxsim.state import PENDING, PHASE_RUNNING, ClusterState, roots, workload_of
 from gxsim.state.columns import NOT_CREATED, ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
 from gxsim.state.label_index import LabelIndex, headings_of_pod
@@ -312,7 +313,7 @@ class _Templates:
 
 def notes_of(case: Case, more: Iterable[Note] = ()) -> tuple[Note, ...]:
     """All notes about *case* and *more*, each once, with what is not modelled first."""
-    listed = [*_not_modelled(case.cluster.unmodelled, case.notes), *case.notes, *more]
+    listed = [*_not_modelled(case.cluster.unmodelled, case.notes), *case.notes, *policies_of(case.cluster).notes, *more]
     return tuple({(note.category, note.subject, note.reason, str(note.value)): note for note in listed}.values())
 
 
