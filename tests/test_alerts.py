@@ -224,6 +224,18 @@ def test_a_rule_misses_a_failure_in_which_its_series_end(scenario, expr, second)
     assert not gxsim.alerts(scenario([rule(expr)], *faults, expect=["fires(Own) <= 5m"])).passed
 
 
+def test_an_alert_is_not_due_to_a_later_fault_without_which_it_fires_too(scenario):
+    late = rule("count(avg_over_time(pg_up[10m]) < 0.2)")
+    alert = only(gxsim.alerts(scenario([late], scale("db"), fail("cart", at="15m", duration="10s"))).alerts)
+    assert alert["failure"] == "scaling of shop/db"
+    assert alert["fires_after_s"] > 8 * 60
+
+
+def test_a_rule_on_objects_misses_what_fails_while_the_api_server_is_away(scenario):
+    away = {"kind": "ComponentChaos", "action": "quorum-loss", "at": "10m"}
+    assert only(gxsim.alerts(scenario([rule(NOT_READY)], stop("c"), away)).silent_rules)["cause"] == "API server away"
+
+
 def test_a_watchdog_is_named_that_falls_silent_with_its_prometheus(scenario):
     answer = gxsim.alerts(scenario([rule(NOT_READY), rule("vector(1)", name="Watchdog")], stop("a")))
     assert "Watchdog falls silent" in only(answer.alert_failures)["why_not"]

@@ -83,7 +83,7 @@ def injections(state: ClusterState, faults: Sequence[Fault], domains: Sequence[F
     replicas = {row: owner.replicas for row, owner in enumerate(state.owners) if owner.parent == NO_OWNER}
     for i, fault in enumerate(faults):
         path = f"faults[{i}]"
-        name = fault.name or f"{fault.action}-{i}"
+        name = fault_name(fault, i)
         if name in names:
             raise ScenarioError(f"{path}.name", f"{name!r} is the name of faults[{names[name]}] already")
         names[name] = i
@@ -249,3 +249,8 @@ def _owner_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
         for row, owner in enumerate(state.owners)
         if owner.parent == NO_OWNER and any(names_workload(name, owner) for name in workloads)
     ]
+
+
+def fault_name(fault: Fault, position: int) -> str:
+    """The name of the *fault* at this *position* of a Scenario."""
+    return fault.name or f"{fault.action}-{position}"

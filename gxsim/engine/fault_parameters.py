@@ -58,7 +58,7 @@ def parameters_without_effect(
             parameters = read_parameters(kind, fault, "")
         except ScenarioError:
             continue
-        for name in ("duration_s", "mttr_s") if kind.end is None else ():
+        for name in ("duration_s", "mttr_s") if kind.end is None and kind.lasting is None else ():
             if getattr(fault, name) is not None:
                 place = (*path, index, file_name(name))
                 source = document.at(("spec", *place))

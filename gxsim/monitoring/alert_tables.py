@@ -7,6 +7,7 @@ from typing import Any
 
 from gxsim.model.alert_verdicts import (
     ALWAYS,
+    API_AWAY,
     CAUSES,
     FIRES,
     NEVER,
@@ -299,7 +300,7 @@ def _needless(calm: Calm, at: int, firings: Sequence[Firing]) -> tuple[str, str]
 def _why_never(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> str:
     silences: list[Silence] = [outcome.silences[at] for outcome in outcomes if at in outcome.silences]
     is_explained = any(at in outcome.corrected_s for outcome in outcomes)
-    is_by_loss = all(one.cause in (SERIES_ENDS, PROMETHEUS_AWAY) for one in silences)
+    is_by_loss = all(one.cause in (SERIES_ENDS, API_AWAY, PROMETHEUS_AWAY) for one in silences)
     if (not silences or (is_matrix and is_by_loss and not is_explained)) and (without := calm.silence(at)):
         silences = [without]
     if any(one.cause == NO_MATCH for one in silences):  # then the value is reached in some failure, and does not help

@@ -1,4 +1,4 @@
-"""The failures of a run, and which of them an alert is due to."""
+"""The failures of a run: its faults by the time at which they begin, and what they strike."""
 
 import math
 from bisect import bisect_right
@@ -11,19 +11,14 @@ import numpy as np
 
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.states import FAILS
-from gxsim.model.labels import Labels
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.watch import Firing, Watch
-from gxsim.state import kind_of, workload_of
+from gxsim.state import workload_of
 from gxsim.timeline import FaultEvent
 from gxsim.units import listed
 
 MOST_NAMED = 2
 PAUSE_S = 900.0  # chosen: a fault that comes again within so long after its end is still the same failure
 NOUNS = {"scale": "scaling"}  # of the actions that do not read as one
-# Labels that a pod's successor has with other values: of its target, of cAdvisor and of kube-state-metrics
-OF_ONE_POD = frozenset({"instance", "uid", "id", "name", "node", "container_id", "pod_ip", "host_ip"})
-POD_LABELS = ("pod", "exported_pod", "kubernetes_pod_name")
 
 
 class Failure(NamedTuple):
@@ -121,47 +116,3 @@ def _struck(run: Run, events: Sequence[FaultEvent], pods: dict[str, int]) -> Ite
     yield from targets
     for pod in rows:
         yield from (state.pod_names[pod], workload_of(state, pod))
-
-
-def cause_of(firing: Firing, failures: Sequence[Failure]) -> int | None:
-    """The position of the last failure before *firing* that its labels name, else of the last one at all.
-
-    None where it fires before the first.
-    """
-    begun = bisect_right(failures, max(firing.pending_s, 0.0), key=lambda failure: failure.from_s)
-    begun = begun or bisect_right(failures, firing.firing_s, key=lambda failure: failure.from_s)
-    if not begun:
-        return None
-    values = {value for name, value in firing.labels if name not in ("alertname", "namespace", "severity")}
-    lasting = (position for position in reversed(range(begun)) if failures[position].to_s > failures[begun - 1].from_s)
-    return next((position for position in lasting if values & failures[position].subjects), begun - 1)
-
-
-class Usual:
-    """The *firings* of *calm*, which is a run without faults: none of them is due to a failure."""
-
-    def __init__(self, calm: Watch, firings: Iterable[Firing]):
-        self._spans = defaultdict[tuple[int, Labels], list[tuple[float, float]]](list)
-        for firing in firings:
-            self._spans[firing.rule, _lasting_labels(calm.run, firing.labels)].append((firing.firing_s, firing.ended_s))
-
-    def has(self, run: Run, firing: Firing) -> bool:
-        """Whether the alert of *firing* in *run* fires then without faults, too, if for an earlier pod."""
-        spans = self._spans.get((firing.rule, _lasting_labels(run, firing.labels)), ())
-        return any(from_s <= firing.firing_s < to_s for from_s, to_s in spans)
-
-
-def _lasting_labels(run: Run, labels: Labels) -> Labels:
-    """*labels* with the workload in place of a pod, and without what only that pod has."""
-    workloads = run.once(_workloads_by_pod)
-    if not any(name in POD_LABELS and value in workloads for name, value in labels):
-        return labels
-    kept = ((name, value) for name, value in labels if name not in OF_ONE_POD)
-    return tuple((name, workloads.get(value, value) if name in POD_LABELS else value) for name, value in kept)
-
-
-def _workloads_by_pod(run: Run) -> dict[str, str]:
-    """The workloads of the pods whose successors have other names."""
-    state = run.state
-    pods = (pod for pod in range(len(state.pod_names)) if kind_of(state, pod) != "StatefulSet")
-    return {name: name for name in state.pod_names} | {state.pod_names[pod]: workload_of(state, pod) for pod in pods}

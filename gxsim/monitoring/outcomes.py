@@ -11,11 +11,12 @@ from gxsim.model.alert_rules import Rule
 from gxsim.model.alert_verdicts import FIRING, PROMETHEUS_AWAY, VALUE
 from gxsim.model.expectation import OF_ALERTS
 from gxsim.model.labels import Labels
+from gxsim.monitoring.causes import Fired, by_cause
 from gxsim.monitoring.corrections import Correction, correction_of
-from gxsim.monitoring.failures import Failure, Usual, cause_of, failures_of
+from gxsim.monitoring.failures import Failure, failures_of
 from gxsim.monitoring.known_metrics import fires_for_absence, scraped_selectors, why_unknown
-from gxsim.monitoring.lateness import first_pending_s, why_late
-from gxsim.monitoring.silence import Silence, why_silent
+from gxsim.monitoring.lateness import why_late
+from gxsim.monitoring.silence import Silence, reads_stale_objects, why_silent
 from gxsim.monitoring.watch import Firing, Replica, Watch
 from gxsim.promql.syntax import Selector
 from gxsim.promql.vectors import QueryError
@@ -81,11 +82,24 @@ class Calm:
             return None
         return why_silent(self._replicas[rule], self.watch.rules[rule], 0.0, self.watch.run.timeline.horizon_s)
 
-    def outcomes(self, watch: Watch) -> list[Outcome]:
-        """That of each failure of *watch*, whose run has the same start and horizon."""
+    def outcomes(self, watch: Watch, before: Callable[[float], Watch | None]) -> list[Outcome]:
+        """That of each failure of *watch*, whose run has the same start and horizon.
+
+        *before* gives the same with only the faults that begin before a time; None where it cannot.
+        """
         failures = failures_of(watch.run)
-        fired = _by_cause(watch, watch.firings, failures, self._usual[0])
-        corrected = _by_cause(watch, watch.tried(self._corrected_rules), failures, self._usual[1])
+
+        def caused(firings_of: Callable[[Watch], list[Firing]], usual: Fired) -> list[list[Firing]]:
+            @cache
+            def fired_before(time_s: float) -> Fired | None:
+                other = before(time_s)
+                return other and Fired(other.run, firings_of(other))
+
+            news = (firing for firing in firings_of(watch) if not usual.has(watch.run, firing))
+            return by_cause(watch, news, failures, fired_before)
+
+        fired = caused(lambda one: one.firings, self._usual[0])
+        corrected = caused(lambda one: one.tried(self._corrected_rules), self._usual[1])
         is_judged = any(expectation.measure in OF_ALERTS for expectation in watch.run.case.scenario.expect)
         outcomes = []
         for position, (failure, own, others) in enumerate(zip(failures, fired, corrected, strict=True)):
@@ -100,19 +114,20 @@ class Calm:
         return {self.watch.rules[at]: correction.rule for at, correction in self.corrections.items()}
 
     @cached_property
-    def _usual(self) -> tuple[Usual, Usual]:
-        return Usual(self.watch, self.watch.firings), Usual(self.watch, self.corrected_firings)
+    def _usual(self) -> tuple[Fired, Fired]:
+        return Fired(self.watch.run, self.watch.firings), Fired(self.watch.run, self.corrected_firings)
 
     def _explained(self, watch: Watch, outcome: Outcome) -> Outcome:
         failure, horizon_s = outcome.failure, watch.run.timeline.horizon_s
         span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + SHORTEST_S))
-        firing = {one.rule for one in watch.firings if one.firing_s < span_s[1] and span_s[0] < one.ended_s}
+        firing = {one.rule for one in watch.firings if one.pending_s < span_s[1] and span_s[0] < one.ended_s}
         others = self._replicas.keys() - {one.rule for one in outcome.firings}
         samples, silences = cache(_samples), dict[int, Silence]()
         for at in sorted(others) if span_s[0] < span_s[1] else ():
             rule = watch.rules[at]
             replicas = watch.replicas_of(rule)
-            if not (at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas)):
+            is_concerned = at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas)
+            if not (is_concerned or all(reads_stale_objects(one, rule, *span_s) for one in replicas)):
                 continue
             if at in firing:
                 silences[at] = Silence(FIRING, "it fires for another failure or without one, so it is no news")
@@ -149,14 +164,3 @@ def _samples(replica: Replica, selector: Selector, from_s: float, to_s: float) -
         return {}
     values = np.where(vectors.present, vectors.values, math.nan).astype(np.float32)  # but for rounding
     return {labels: values[row].tobytes() for row, labels in enumerate(vectors.labels) if vectors.present[row].any()}
-
-
-def _by_cause(watch: Watch, firings: Sequence[Firing], failures: Sequence[Failure], usual: Usual) -> list[list[Firing]]:
-    by_cause: list[list[Firing]] = [[] for _ in failures]
-    for firing in firings:
-        if not usual.has(watch.run, firing):
-            rule = watch.rules[firing.rule]
-            first = firing._replace(pending_s=first_pending_s(watch.replicas_of(rule), rule, firing))
-            if (cause := cause_of(first, failures)) is not None:
-                by_cause[cause].append(firing)
-    return by_cause

@@ -10,6 +10,7 @@ import numpy as np
 
 from gxsim.model.alert_rules import Rule
 from gxsim.model.alert_verdicts import (
+    API_AWAY,
     CAUSES,
     ERROR,
     FOR_TOO_LONG,
@@ -22,8 +23,11 @@ from gxsim.model.alert_verdicts import (
 )
 from gxsim.model.labels import NAME, Labels
 from gxsim.monitoring.activation import Activation
+from gxsim.monitoring.exporter import NONE
+from gxsim.monitoring.exporters.kube_state.server import OBJECTS
 from gxsim.monitoring.known_metrics import exporters_of, is_exposed, scraped_selectors, targets_of
 from gxsim.monitoring.policy_blocks import why_blocked
+from gxsim.monitoring.reachability import reaches_api_server
 from gxsim.monitoring.signals import any_of
 from gxsim.monitoring.watch import Replica
 from gxsim.promql.series import Bools, Ints
@@ -63,6 +67,8 @@ def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Sile
         look = _Look(replica, parse(rule.expr), times_ms, replica.run.unix_ms(from_s))
         if pending := _only_pending(replica, rule, from_s, to_s):
             silence: Silence | None = _why_not_long_enough(look, rule, pending)
+        elif reads_stale_objects(replica, rule, from_s, to_s):
+            return Silence(API_AWAY, "the series of kube-state-metrics stand still while the API server is away")
         else:
             silence = look.why_empty(look.whole)
     except QueryError as error:
@@ -80,6 +86,14 @@ def _refused_scrape(replica: Replica, rule: Rule, time_s: float) -> str:
         if why := why_blocked(replica.run, (block for target in down for block in target.blocks), time_s):
             return f"{selector.name} is not scraped, as Prometheus {why}"
     return ""
+
+
+def reads_stale_objects(replica: Replica, rule: Rule, from_s: float, to_s: float) -> bool:
+    """Whether *rule* reads what kube-state-metrics says, and no API server answers for most of that time."""
+    if reaches_api_server(replica.run, NONE).at(_times_s(replica, rule, from_s, to_s)).mean() >= 0.5:
+        return False
+    names = (one.name for one in scraped_selectors(replica, rule))
+    return any(name in OBJECTS.metrics and replica.scraped.store.named(name) for name in names)
 
 
 def waits_for_0(operator: str, bound: float) -> bool:

@@ -173,7 +173,9 @@ def _not_notified(answer: Alerting) -> Iterator[str]:
     """Alerts that a receiver of their routes is not notified of, by the reason; those of the sentences are left out."""
     said = () if answer.kinds else {row["why_not"] for row in answer.alert_failures.rows()}
     alerts = dict[tuple[str, str], dict[str, None]]()
-    for row in (row for row in answer.alerts.rows() if row["notifications"] is not None):
+    key = itemgetter("from_s", "failure", "labels", "receiver")
+    sent = {key(row) for row in answer.alerts.rows() if row["notified_after_s"] is not None}
+    for row in (row for row in answer.alerts.rows() if row["notifications"] is not None and key(row) not in sent):
         if row["failure"] and row["notified_after_s"] is None and row["why_not"] and row["why_not"] not in said:
             alerts.setdefault((row["receiver"], row["why_not"]), {})[row["alert"]] = None
     for (receiver, why), names in alerts.items():

@@ -1,9 +1,11 @@
 """Runs of one start under its monitoring, each held against the same time without faults."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
+from gxsim.engine.fault_injections import fault_name
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.monitoring_setup import monitoring_setup
 from gxsim.model.fault import Fault
@@ -20,6 +22,7 @@ from gxsim.units import listed
 
 NO_RULES = "it has no alerting rule; add a rule file or PrometheusRule objects with -f"
 MOST_CAUSES = 3
+MOST_REPLAYS = 20  # of a Scenario with fewer faults, to find the cause of an alert
 
 
 class AlertRuns:
@@ -32,6 +35,7 @@ class AlertRuns:
         if version not in (None, 2, 3):
             raise ScenarioError(Argument("prometheus_version", str(version)), "expected 2 or 3")
         self.start, self.horizon_s, self.setup = start, horizon_s, monitoring_setup(start.case, version=version)
+        self._replays = dict[float, Watch]()
         if not alerting_rules(self.setup):
             error = ScenarioError("the input", NO_RULES)
             for line in _why_no_rules(self.setup):
@@ -49,7 +53,21 @@ class AlertRuns:
 
     def outcomes(self, run: Run) -> list[Outcome]:
         """That of each failure of *run*."""
-        return self.calm.outcomes(Watch(run, self.setup)) if run.timeline.fault_events else []
+        return self.calm.outcomes(Watch(run, self.setup), self._before) if run.timeline.fault_events else []
+
+    def _before(self, time_s: float) -> Watch | None:
+        """The run of the Scenario without the faults that begin at *time_s* or later.
+
+        None where what begins then is part of an earlier fault, such as a step of a workflow, or past MOST_REPLAYS.
+        """
+        faults = self.start.case.scenario.faults
+        if time_s not in self._replays and len(self._replays) < MOST_REPLAYS:
+            if not any(fault.at_s == time_s for fault in faults):
+                return None
+            named = (replace(fault, name=fault_name(fault, at)) for at, fault in enumerate(faults))
+            earlier = [fault for fault in named if fault.at_s < time_s]
+            self._replays[time_s] = Watch(self.run(earlier), self.setup)
+        return self._replays.get(time_s)
 
     @property
     def notes(self) -> list[Note]:

@@ -19,13 +19,17 @@ from gxsim.monitoring.known_metrics import assumptions_of, why_unknown
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.promql.go_format import sprint
-from gxsim.promql.syntax import duration_text, parse, selectors
+from gxsim.promql.syntax import Call, duration_text, parse, selectors, walk
 from gxsim.promql.vectors import NotSupported, QueryError
 from gxsim.study.rule_test_replicas import Replica, Scenarios, typed_replica
 from gxsim.units import listed
 
 OTHER_VERSION = {2: 3, 3: 2}
 ROUNDING = 1e-12  # values that differ by less than this share differ by rounding alone
+INEXACT = frozenset(
+    """deriv predict_linear avg avg_over_time sum_over_time stddev stdvar stddev_over_time stdvar_over_time exp ln log2
+    log10 ^ sin cos tan asin acos atan atan2 sinh cosh tanh asinh acosh atanh""".split()
+)
 CHECKS = TableSchema(
     "rule_checks",
     "One entry of `alert_rule_test` or `promql_expr_test` in a file of tests.",
@@ -158,14 +162,23 @@ def _outcome(check: Check, test: RuleTest, replicas: Sequence[Replica]) -> _Outc
             firing = replica.firing(check.subject, check.time_ms, test.external_url)
             passed = firing == [*check.expected]
             return _Outcome(passed, _alerts_text(firing), "" if passed else _alert_remark(check, firing, replica))
-        return _compared(replica.samples(check.subject, check.time_ms), check.expected, is_fuzzy=test.is_fuzzy)
+        is_inexact = any(map(_is_inexact, (check.subject, *(rule.expr for rule in needed))))
+        samples = replica.samples(check.subject, check.time_ms)
+        return _compared(samples, check.expected, is_fuzzy=test.is_fuzzy, is_inexact=is_inexact)
     except NotSupported as error:
         raise ScenarioError(check.source, str(error)) from None
     except QueryError as error:
         return _Outcome(False, f"error: {error}")
 
 
-def _compared(got: Sequence[Sample], expected: Sequence[Sample], *, is_fuzzy: bool) -> _Outcome:
+def _is_inexact(expression: str) -> bool:
+    """Whether the last digits of *expression* depend on the order of a sum, or on the library of mathematics."""
+    parts = walk(parse(expression))
+    names = (one.function if isinstance(one, Call) else getattr(one, "operator", "") for one in parts)
+    return not INEXACT.isdisjoint(names)
+
+
+def _compared(got: Sequence[Sample], expected: Sequence[Sample], *, is_fuzzy: bool, is_inexact: bool) -> _Outcome:
     text = _samples_text(got)
     if [labels for labels, _ in got] != [labels for labels, _ in expected]:
         return _Outcome(False, text)
@@ -176,6 +189,8 @@ def _compared(got: Sequence[Sample], expected: Sequence[Sample], *, is_fuzzy: bo
     if any(math.isnan(other) for _, other in pairs):
         return _Outcome(False, text, "No value equals NaN; test for it with x != bool x.")
     if all(math.isclose(value, other, rel_tol=ROUNDING) for value, other in pairs):
+        if is_inexact:
+            return _Outcome(True, text, "The values differ by rounding only.")
         remedy = "set fuzzy_compare: true" if is_one_bit else "test round(…, 1e-9) of the expression"
         return _Outcome(False, text, f"The values differ by rounding only; {remedy}.")
     return _Outcome(False, text)
