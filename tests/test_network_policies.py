@@ -113,6 +113,24 @@ def test_k3s_enforces_policies_unless_that_is_disabled(flags: str, allowed: bool
     assert outcomes(objects) == outcomes(anonymised(objects, Origin()).objects) == [allowed, allowed]
 
 
+@pytest.mark.parametrize(
+    ("version", "image", "doubt"),
+    [
+        ("v1.33.5+k3s1", "a/b:1", "kube-router, which is also the controller of K3s, ignores it"),
+        ("v1.33.5", "cloudnativelabs/kube-router:v2", "ignores it"),
+        ("v1.33.5+k3s1", "quay.io/calico/node:v3", "depends on the release and the settings of calico"),
+        ("v1.33.5", "antrea/antrea-agent-ubuntu:v2", "none that is known to"),
+        ("v1.33.5", "a/b:1", "none that is known to"),
+    ],
+)
+def test_a_note_says_what_speaks_for_the_effect_of_a_tier(version: str, image: str, doubt: str) -> None:
+    node = obj("Node", "n", "{}", "", status={"nodeInfo": {"kubeletVersion": version}})
+    objects = [node, *BASE[1:], admin("a", "Deny"), agent(image)]
+    for read in (objects, anonymised(objects, Origin()).objects):
+        (note,) = (note for note in policies_of(cluster(read)).notes if note.subject == "ClusterNetworkPolicy")
+        assert doubt in note.reason
+
+
 def test_an_action_that_the_api_does_not_have_is_refused() -> None:
     with pytest.raises(ScenarioError, match=r"spec.ingress\[0\].action: .*Accept"):
         cluster_of([Document(admin("a", "Allow"), "a.yaml")], strict=True)

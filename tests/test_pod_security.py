@@ -115,6 +115,12 @@ def test_a_violation_names_its_fields_and_what_to_write() -> None:
     ]
 
 
+def test_an_apparmor_annotation_is_quoted_as_in_the_source_of_the_check() -> None:
+    key = "container.apparmor.security.beta.kubernetes.io/web"
+    (violation,) = violations_of({"metadata": {"annotations": {key: "unconfined"}}, "spec": spec()}, "baseline")
+    assert violation.detail == f'annotation must not set AppArmor profile type to "{key}="unconfined""'
+
+
 def test_labels_that_cannot_be_read_enforce_most() -> None:
     assert standard_of({ENFORCE: "strict", f"{ENFORCE}-version": "1.30"}) == Standard("restricted", "latest")
 

@@ -205,7 +205,8 @@ def _app_armor(pod: Subject) -> Failure | None:
     if not (stated or annotations):
         return None
     stored = [profile for profile in _with_annotated(pod, profiles) if profile.value not in (None, *CONFINED)]
-    values = [*_values(stored), *(f'{key}="{value}"' for key, value in annotations.items())]
+    # check_appArmorProfile.go sorts whole pairs, and quotes each once more without escaping.
+    values = [*_values(stored), *sorted(f'{key}="{value}"' for key, value in annotations.items())]
     setters = " and ".join(filter(None, (_setters(stored), _plural("annotation", annotations) if annotations else "")))
     return Failure(
         _plural("forbidden AppArmor profile", values),

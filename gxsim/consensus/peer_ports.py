@@ -32,6 +32,9 @@ def peering_of(template: PodTemplate, services: Iterable[Service], group: Consen
     quorum = next((store.quorum for store in stores if store.quorum), Quorum(effect="", source=""))
     if group and group.peer_port:
         return Peering((group.peer_port,), "", quorum.one_way_is_enough)
+    for port, name in declared_ports(template).items():
+        if name and name == quorum.peer_port_name:
+            return Peering((port,), "the name of that port says so", quorum.one_way_is_enough)
     headless = [service for service in services if service.headless and service.selects(template)]
     offered = _offered(template, headless)
     declared = {*offered, *declared_ports(template)}

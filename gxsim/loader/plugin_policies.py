@@ -14,7 +14,8 @@ from gxsim.model.selectors import LabelSelector, Requirement
 Object = Mapping[str, Any]
 
 _CALICO = {"NetworkPolicy": True, "GlobalNetworkPolicy": False}
-# By API group, the kinds and whether each has a namespace.
+# By API group, the kinds and whether each has a namespace. Those of EKS: config/crd/bases in
+# aws/amazon-network-policy-controller-k8s.
 KINDS = {
     "cilium.io": {"CiliumNetworkPolicy": True, "CiliumClusterwideNetworkPolicy": False},
     "projectcalico.org": _CALICO,

@@ -27,8 +27,9 @@ class Quorum:
     of all Deployments of a namespace that are called *deployments* and a suffix. With *needs_log*, a member that starts
     without its data cannot vote, unless its image is one of Bitnami's, whose script adds it again.
 
-    Members connect to each other on all *peer_ports*, the defaults of the program's documentation. With
-    *one_way_is_enough* two of them exchange messages as long as either may connect to the other.
+    Members connect to each other on all *peer_ports*, the defaults of the program's documentation, or on the
+    port that their pods call *peer_port_name*. With *one_way_is_enough* two of them exchange messages as long as
+    either may connect to the other.
     """
 
     effect: str
@@ -40,6 +41,7 @@ class Quorum:
     deployments: str = ""
     needs_log: bool = False
     peer_ports: tuple[int, ...] = ()
+    peer_port_name: str = ""
     one_way_is_enough: bool = False
 
     @property
@@ -177,7 +179,7 @@ DATASTORES = (
             effect="reads and writes fail",
             source="etcd FAQ, 'What is failure tolerance?'; Bitnami's readiness probe, etcdctl endpoint health, fails",
             needs_log=True,
-            peer_ports=(2380,),
+            peer_ports=(2380,),  # DefaultListenPeerURLs in server/embed/config.go
             one_way_is_enough=True,  # by the other's stream, else by its own pipeline: pick in rafthttp/peer.go
         ),
     ),
@@ -190,7 +192,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="reads and writes fail",
             source="Galera documentation, 'Weighted Quorum': nodes without quorum enter the non-primary state",
-            peer_ports=(4567,),
+            peer_ports=(4567,),  # Percona XtraDB Cluster, 'Secure the network'; 4444 and 4568 are for state transfers
         ),
     ),
     Datastore(
@@ -235,7 +237,7 @@ DATASTORES = (
             effect="writes fail",
             source="Elasticsearch reference, 'Quorum-based decision making', and 'Node settings': a node has all roles "
             "unless node.roles names some; labels of ECK and Bitnami",
-            peer_ports=(9300,),
+            peer_ports=(9300,),  # the first of transport.port, 'Networking settings'
             role=("node.roles", "master"),
             other_labels=(
                 ("elasticsearch.k8s.elastic.co/node-master", "false"),
@@ -297,6 +299,7 @@ DATASTORES = (
             effect="reads and writes fail",
             source="CockroachDB documentation, 'Replication Layer': a range needs a majority of its replicas",
             peer_ports=(26257,),
+            peer_port_name="grpc",  # 26258, with SQL on 26257: cockroach-operator, pkg/resource/statefulset.go
         ),
     ),
     Datastore(
@@ -306,7 +309,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="streams stop",
             source="NATS documentation, 'JetStream Clustering': a quorum is half the cluster size + 1",
-            peer_ports=(6222,),
+            peer_ports=(6222,),  # config.cluster.port in the chart of nats-io/k8s
         ),
     ),
     Datastore(

@@ -14,7 +14,7 @@ from gxsim.model.network_policy import EGRESS, INGRESS, NetworkPolicy
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.security.end_classes import EndClass, EndClasses, Population
 from gxsim.security.ends import End
-from gxsim.security.enforcement import enforcement_note, namespace_notes
+from gxsim.security.enforcement import enforcement_note, namespace_notes, tier_notes
 from gxsim.security.port_tables import port_table
 from gxsim.security.ranges import ALL_PORTS, IPV4, Addresses, PortSet
 from gxsim.security.tiers import ALL_OPEN, OpenPorts, Side
@@ -48,7 +48,8 @@ class Policies:
     @cached_property
     def notes(self) -> tuple[Note, ...]:
         """What is assumed about the policies, and which of them have no effect."""
-        notes = (self._enforcement, *(namespace_notes(self._cluster) if self else ()))
+        of_tiers = tier_notes(self._cluster) if self.in_force else ()
+        notes = (self._enforcement, *of_tiers, *(namespace_notes(self._cluster) if self else ()))
         return tuple(note for note in notes if note)
 
     @cached_property

@@ -12,10 +12,12 @@ from gxsim.model.network_plugins import (
     FLANNEL,
     K3S_DISABLED,
     K3S_OTHER_PLUGIN,
+    KUBE_ROUTER,
+    TIER_KINDS,
     WITH_OWN_KINDS,
     plugin_of,
 )
-from gxsim.model.network_policy import OF_PLUGIN
+from gxsim.model.network_policy import ADMIN, BASELINE, OF_PLUGIN
 from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, Note, unknown_without
 from gxsim.model.origin import CLUSTER_NAMESPACE
 from gxsim.model.webhook import NAMESPACE_LABEL
@@ -35,10 +37,9 @@ def enforcement_note(cluster: Cluster) -> Note | None:
         return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
     if not plugins.isdisjoint(ENFORCING) or AWS_AGENT in plugins:
         return None
-    arguments = [node.annotations.get(K3S_ARGUMENTS, "") for node in cluster.nodes if "+k3s" in node.kubelet_version]
-    if arguments and not any(map(K3S_DISABLED.search, arguments)):
+    if _k3s_enforces(cluster):
         return None
-    if arguments:
+    if arguments := _k3s_arguments(cluster):
         why = "" if any(map(K3S_OTHER_PLUGIN.search, arguments)) else "K3s runs with --disable-network-policy"
     else:
         why = f"the Amazon VPC CNI runs without {AWS_ENABLED}" if AWS_CNI in plugins else ""
@@ -49,6 +50,34 @@ def enforcement_note(cluster: Cluster) -> Note | None:
     doubt = f"{why}, and the input shows no plugin that does" if why else "the input shows no network plugin that does"
     reason = f"the cluster is taken to enforce them; {doubt}"
     return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
+
+
+def tier_notes(cluster: Cluster) -> Iterator[Note]:
+    """A note for each kind of the tiers Admin and Baseline that *cluster* has: what speaks for its effect."""
+    kinds = sorted({policy.kind for policy in cluster.network_policies if policy.tier in (ADMIN, BASELINE)})
+    if not kinds:
+        return
+    plugins = set(_plugins(cluster)) & {*ENFORCING, AWS_AGENT}
+    if _k3s_enforces(cluster):
+        plugins.add(KUBE_ROUTER)
+    for kind in kinds:
+        if able := sorted(plugin for plugin in plugins if kind in TIER_KINDS.get(plugin, ())):
+            doubt = f"that depends on the release and the settings of {able[0]}"
+        elif plugins == {KUBE_ROUTER}:
+            doubt = "kube-router, which is also the controller of K3s, ignores it, and the input shows no other plugin"
+        else:
+            doubt = "only some network plugins do, and the input shows none that is known to"
+        reason = f"the cluster is taken to enforce this kind; {doubt}"
+        yield Note(category=ASSUMED, subject=kind, reason=reason, about=ABOUT_SERVICES)
+
+
+def _k3s_arguments(cluster: Cluster) -> list[str]:
+    return [node.annotations.get(K3S_ARGUMENTS, "") for node in cluster.nodes if "+k3s" in node.kubelet_version]
+
+
+def _k3s_enforces(cluster: Cluster) -> bool:
+    arguments = _k3s_arguments(cluster)
+    return bool(arguments) and not any(map(K3S_DISABLED.search, arguments))
 
 
 def _plugins(cluster: Cluster) -> Iterator[str]:
