@@ -16,7 +16,8 @@ from gxsim.model.notes import LEFT_OUT, Note
 from gxsim.model.rbac import ACCOUNT, BUILT_IN, RBAC_KINDS, ROLE_KINDS, Binding, Lines, Role, Rule, Subject, Written
 
 # What kube-apiserver creates at its start (kubernetes plugin/pkg/auth/authorizer/rbac/bootstrappolicy), one object a
-# line, as recorded in tests/truth/admission/rbac/bootstrap.json.gz; aggregated roles are there without their rules.
+# line, as recorded in tests/truth/admission/rbac/bootstrap.json.gz, less what OpenShift's fork adds
+# (docs/permissions.md); aggregated roles are there without their rules.
 BOOTSTRAP_POLICY = Path(__file__).with_name("bootstrap_policy.jsonl")
 BOOTSTRAP_VERSION = "1.36"
 
