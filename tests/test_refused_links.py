@@ -121,11 +121,8 @@ def test_a_datastore_without_a_model_needs_all_its_peer_ports(tmp_path):
     assert refused(result, "consensus") == {("default/zk", "default/zk", "TCP 3888")}
 
 
-def test_members_of_cockroachdb_connect_on_the_port_called_grpc(tmp_path):
+def test_members_of_cockroachdb_connect_on_the_port_of_its_operator(tmp_path):
     store = workload("crdb", 26257, 26258, replicas=3, image="cockroachdb/cockroach:v25.2.0")
-    members = next(obj for obj in store if obj["kind"] == "StatefulSet")
-    ports = [{"name": "sql", "containerPort": 26257}, {"name": "grpc", "containerPort": 26258}]
-    members["spec"]["template"]["spec"]["containers"][0]["ports"] = ports
     result = gxsim.simulate(written(tmp_path, store, [policy("crdb", "ingress", on(26257))]))
     assert refused(result, "consensus") == {("default/crdb", "default/crdb", "TCP 26258")}
 

@@ -32,9 +32,6 @@ def peering_of(template: PodTemplate, services: Iterable[Service], group: Consen
     quorum = next((store.quorum for store in stores if store.quorum), Quorum(effect="", source=""))
     if group and group.peer_port:
         return Peering((group.peer_port,), "", quorum.one_way_is_enough)
-    for port, name in declared_ports(template).items():
-        if name and name == quorum.peer_port_name:
-            return Peering((port,), "the name of that port says so", quorum.one_way_is_enough)
     headless = [service for service in services if service.headless and service.selects(template)]
     offered = _offered(template, headless)
     declared = {*offered, *declared_ports(template)}
@@ -42,6 +39,8 @@ def peering_of(template: PodTemplate, services: Iterable[Service], group: Consen
         named = [port for port, name in (offered | declared_ports(template)).items() if _is_for_peers(name)]
         if len(named) == 1:
             return Peering((named[0],), "the name of that port says so")
+    if quorum.operator_peer_port and quorum.operator_peer_port in declared:
+        return Peering((quorum.operator_peer_port,), "it is the default of their operator", quorum.one_way_is_enough)
     usual = (ORDERER_PORT,) if group and group.protocol == "fabric" else quorum.peer_ports
     if usual and (not declared or declared.intersection(usual)):
         return Peering(usual, "it is the default of their program", quorum.one_way_is_enough)

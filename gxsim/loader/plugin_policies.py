@@ -61,7 +61,9 @@ def plain_spec(obj: Object) -> Object:
     policy = plugin_policy(obj)
     expressions = [asdict(requirement) for requirement in policy.subject.pods.requirements]
     sides = {side: rules for side in (INGRESS, EGRESS) if (rules := policy.rules(side)) is not None}
-    lists = {side if rule.action == ACCEPT else f"{side}Deny": [{}] for side, rules in sides.items() for rule in rules}
+    lists: Object = {
+        side if rule.action == ACCEPT else f"{side}Deny": [{}] for side, rules in sides.items() for rule in rules
+    }
     return {"endpointSelector": {"matchExpressions": expressions}, "types": [side.title() for side in sides], **lists}
 
 

@@ -27,8 +27,8 @@ class Quorum:
     of all Deployments of a namespace that are called *deployments* and a suffix. With *needs_log*, a member that starts
     without its data cannot vote, unless its image is one of Bitnami's, whose script adds it again.
 
-    Members connect to each other on all *peer_ports*, the defaults of the program's documentation, or on the
-    port that their pods call *peer_port_name*. With *one_way_is_enough* two of them exchange messages as long as
+    Members connect to each other on all *peer_ports*, the defaults of the program's documentation, or on
+    *operator_peer_port* where they declare it. With *one_way_is_enough* two of them exchange messages as long as
     either may connect to the other.
     """
 
@@ -41,7 +41,7 @@ class Quorum:
     deployments: str = ""
     needs_log: bool = False
     peer_ports: tuple[int, ...] = ()
-    peer_port_name: str = ""
+    operator_peer_port: int | None = None
     one_way_is_enough: bool = False
 
     @property
@@ -299,7 +299,7 @@ DATASTORES = (
             effect="reads and writes fail",
             source="CockroachDB documentation, 'Replication Layer': a range needs a majority of its replicas",
             peer_ports=(26257,),
-            peer_port_name="grpc",  # 26258, with SQL on 26257: cockroach-operator, pkg/resource/statefulset.go
+            operator_peer_port=26258,  # DefaultGRPCPort in cockroach-operator, apis/v1alpha1/webhook.go
         ),
     ),
     Datastore(
