@@ -180,3 +180,25 @@ def test_an_enforced_label_keeps_a_rule_to_its_namespace(answer, excluded, alert
 
 def test_without_the_secret_of_alertmanager_it_is_unknown_who_gets_what_no_config_takes(answer):
     assert only(answer(operated(), fail("cart")).alert_failures)["is_unknown"]
+
+
+@pytest.mark.parametrize(("node", "holds"), [("c", False), ("b", True)])
+def test_no_notification_is_certain_whose_alertmanager_may_be_on_the_lost_node(answer, node, holds):
+    objects = operated()
+    named(objects, "Prometheus", "k8s")["spec"]["nodeSelector"] = {"kubernetes.io/hostname": "a"}
+    named(objects, "Alertmanager", "main")["spec"] |= {
+        "nodeSelector": {"kubernetes.io/hostname": node},
+        "alertmanagerConfiguration": {"name": "own"},
+    }
+    verdicts = answer(objects, stop("c"), expect=["fires(shop) <= 5m", "notified(*chat) <= 6m"]).verdicts
+    assert [one.holds for one in verdicts] == [True, holds]
+
+
+@pytest.mark.parametrize("status", [{}, {"lastSuccessfulTime": "2025-12-31T23:01:00Z"}])
+def test_a_cron_job_has_a_last_success_from_the_start(answer, status):
+    pod = {"nodeSelector": {"kubernetes.io/hostname": "c"}, "restartPolicy": "Never"}
+    job = {"spec": {"template": {"spec": pod | {"containers": [{"name": "dump", "image": "dump"}]}}}}
+    backup = plain("batch/v1", "CronJob", "backup", spec={"schedule": "15 * * * *", "jobTemplate": job}, status=status)
+    too_old = rule("time() - kube_cronjob_status_last_successful_time > 5400")
+    result = answer([*cluster([too_old], PAGER), backup], stop("c"), date="2026-01-01", clock="00:00")
+    assert only(result.alerts)["fires_after_s"] == pytest.approx(60 * (21 if status else 35), abs=60)

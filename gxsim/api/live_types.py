@@ -79,6 +79,7 @@ class _Status(msgspec.Struct, gc=False):
     startTime: str | None = None
     completionTime: str | None = None
     lastScheduleTime: str | None = None
+    lastSuccessfulTime: str | None = None
     observedGeneration: _WHOLE | None = None
     replicas: _WHOLE | None = None
     updatedReplicas: _WHOLE | None = None

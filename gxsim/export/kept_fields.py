@@ -117,6 +117,7 @@ SuccessPolicy: rules:[SuccessRule]
 SuccessRule: succeededIndexes:text succeededCount
 WorkloadStatus: observedGeneration replicas readyReplicas updatedReplicas currentNumberScheduled desiredNumberScheduled
   updateRevision:name currentRevision:name active:active succeeded failed startTime completionTime lastScheduleTime
+  lastSuccessfulTime
   completedIndexes:text failedIndexes:text conditions:[Condition]
 
 PersistentVolumeClaim: metadata:ObjectMeta spec:ClaimSpec status:Phase

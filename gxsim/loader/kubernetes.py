@@ -432,6 +432,7 @@ class WorkloadStatus(Fields):
     start_time: str | None = None
     completion_time: str | None = None
     last_schedule_time: str | None = None
+    last_successful_time: str | None = None
     conditions: list[Condition] | None = None
 
 

@@ -12,6 +12,7 @@ from gxsim.loader.monitoring_files import ALERTMANAGER, ONLY_FOR_ALERTS, PROMETH
 from gxsim.loader.monitoring_objects import MonitoringObjects
 from gxsim.loader.monitoring_programs import ALWAYS_RUNS, PROMETHEUS_SIGNS, Program, pods_of_operator, programs_of
 from gxsim.loader.operator_monitors import MONITORS, MonitorReader
+from gxsim.loader.operator_pods import unplaced_pods
 from gxsim.loader.operator_prometheus import groups_of, of_operator
 from gxsim.loader.operator_selection import REJECTED, note_unselected
 from gxsim.loader.parts import Part
@@ -79,6 +80,7 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False, version: int | N
         prometheuses=prometheuses,
         notes=tuple(sorted(notes, key=lambda note: not note.first)),
         overruled=overruled,
+        unplaced=tuple(unplaced_pods(objects)),
         exports=objects.exports,
     )
 

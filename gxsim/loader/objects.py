@@ -176,6 +176,7 @@ def workload(obj: Object, source: str = "") -> Workload:
         started_unix_s=epoch_s(status.start_time),
         finished_unix_s=epoch_s(status.completion_time or end.last_transition_time) if end else None,
         last_schedule_unix_s=epoch_s(status.last_schedule_time),
+        last_success_unix_s=epoch_s(status.last_successful_time),
         present_pods=_present_pods(kind, status),
         refused=_refused(kind, spec.replicas, status),
         source=source,

@@ -4,16 +4,18 @@ Source: operator.go and statefulset.go in pkg/prometheus/server/ and pkg/alertma
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from gxsim.api.context import name_of, namespace_of
-from gxsim.loader.documents import Document
+from gxsim.errors import ScenarioError
+from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.monitoring_objects import MonitoringObjects
 from gxsim.loader.monitoring_programs import ALERTMANAGER_SIGNS, PROMETHEUS_SIGNS, program_of_owner, programs_of
 from gxsim.loader.operator_selection import labels_in
 from gxsim.loader.parts import Part
 from gxsim.loader.relabelings import META, meta_labels
-from gxsim.model.prometheus import ALERTMANAGER, PROMETHEUS, Discovery
+from gxsim.model.prometheus import ALERTMANAGER, PROMETHEUS, Discovery, UnplacedPods
 
 _PROGRAMS = {PROMETHEUS: (PROMETHEUS_SIGNS, 9090), ALERTMANAGER: (ALERTMANAGER_SIGNS, 9093)}
 
@@ -51,12 +53,23 @@ class LackingPod(NamedTuple):
 
 def lacking_pods(objects: MonitoringObjects) -> Sequence[LackingPod]:
     """A pod for each Prometheus and Alertmanager object whose own are not in the input; raises ScenarioError."""
-    return [
-        _pod_of(owner, process, port)
-        for process, (signs, port) in _PROGRAMS.items()
-        for owner in objects.of_kind(process.capitalize())
-        if program_of_owner(owner, programs_of(objects.cluster, signs)) is None
-    ]
+    return [_pod_of(owner, process, _PROGRAMS[process][1]) for owner, process in _without_pods(objects)]
+
+
+def unplaced_pods(objects: MonitoringObjects) -> Iterator[UnplacedPods]:
+    """Where the pods of the same objects may run; nothing for one that the operator would refuse."""
+    for owner, process in _without_pods(objects):
+        with suppress(ScenarioError):
+            spec = Part.of(owner)["spec"]
+            replicas, selector = spec["replicas"].whole(1), spec["nodeSelector"].labels()
+            yield UnplacedPods(subject=subject_of(owner), process=process, replicas=replicas, node_selector=selector)
+
+
+def _without_pods(objects: MonitoringObjects) -> Iterator[tuple[Document, str]]:
+    for process, (signs, _) in _PROGRAMS.items():
+        for owner in objects.of_kind(process.capitalize()):
+            if program_of_owner(owner, programs_of(objects.cluster, signs)) is None:
+                yield owner, process
 
 
 def _pod_of(owner: Document, process: str, port: int) -> LackingPod:

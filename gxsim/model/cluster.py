@@ -179,6 +179,7 @@ class Workload:
     started_unix_s: float | None = None
     finished_unix_s: float | None = None
     last_schedule_unix_s: float | None = None
+    last_success_unix_s: float | None = None
     present_pods: int | None = None
     refused: Denial | None = None
     source: str = ""

@@ -125,6 +125,16 @@ class Prometheus:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class UnplacedPods:
+    """The *replicas* of a *process* that the operator runs for *subject*, and whose nodes the input does not give."""
+
+    subject: str
+    process: str
+    replicas: int
+    node_selector: Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class MonitoringSetup:
     """Each Prometheus of an input, and what is assumed, unknown or without effect in them.
 
@@ -135,4 +145,5 @@ class MonitoringSetup:
     prometheuses: tuple[Prometheus, ...]
     notes: tuple[Note, ...] = ()
     overruled: tuple[Note, ...] = ()
+    unplaced: tuple[UnplacedPods, ...] = ()
     exports: Mapping[str, str] = field(default_factory=dict)

@@ -19,6 +19,7 @@ from gxsim.model.alert_verdicts import (
     WITHOUT_NEED,
 )
 from gxsim.model.labels import labels_text
+from gxsim.model.prometheus import ALERTMANAGER, PROMETHEUS
 from gxsim.monitoring.delivery import Delivery
 from gxsim.monitoring.known_metrics import scraped_selectors
 from gxsim.monitoring.outcomes import MOST_EXPLAINED, Calm, Outcome
@@ -74,6 +75,8 @@ FAILURES = TableSchema(
         Column("notified_after_s", float, "When that is sent", "Notified"),
         Column("is_unknown", bool, "Whether an alert fires of which the input does not say who is notified"),
         Column("why_not", str, "Why no alert fires, or no notification is sent", "Why not"),
+        Column("prometheus_doubt", str, "That Prometheus, whose pods the input lacks, may be lost with it"),
+        Column("alertmanager_doubt", str, "The same of Alertmanager"),
     ),
     given_by=GIVEN_BY,
 )
@@ -197,6 +200,8 @@ def _failure_row(calm: Calm, outcome: Outcome) -> Row:
         "notified_after_s": first and _after_s(calm, first.notified_ms, failure.from_s),
         "is_unknown": first is None and any(one.is_unknown for one in sent),
         "why_not": "" if first else why_not,
+        "prometheus_doubt": outcome.doubts.get(PROMETHEUS, ""),
+        "alertmanager_doubt": outcome.doubts.get(ALERTMANAGER, ""),
     }
 
 

@@ -20,6 +20,7 @@ from gxsim.monitoring.silence import Silence, reads_stale_objects, why_silent
 from gxsim.monitoring.watch import Firing, Replica, Watch
 from gxsim.promql.syntax import Selector
 from gxsim.promql.vectors import QueryError
+from gxsim.units import listed
 
 MOST_EXPLAINED = 50  # failures of one run for which silent rules are looked into, unless an expectation needs them all
 COMPARED = 16  # times of a failure at which series are held against those without it
@@ -33,7 +34,8 @@ class Outcome(NamedTuple):
 
     *corrected_s* is when the correction of a rule first fires for it. Rules are positions in ``alerting_rules``.
     *late* says of some rules why they fire late. *away* says that no Prometheus runs for most of it. Unless it
-    *is_explained*, its silent rules were not looked into.
+    *is_explained*, its silent rules were not looked into. *doubts* say of Prometheus or Alertmanager that
+    it may be lost too, although it is taken to run.
     """
 
     failure: Failure
@@ -41,6 +43,7 @@ class Outcome(NamedTuple):
     silences: Mapping[int, Silence]
     corrected_s: Mapping[int, float]
     late: Mapping[int, str]
+    doubts: Mapping[str, str]
     is_explained: bool = False
     away: str = ""
 
@@ -93,7 +96,7 @@ class Calm:
             @cache
             def fired_before(time_s: float) -> Fired | None:
                 other = before(time_s)
-                return other and Fired(other.run, firings_of(other))
+                return Fired(other.run, firings_of(other)) if other else None
 
             news = (firing for firing in firings_of(watch) if not usual.has(watch.run, firing))
             return by_cause(watch, news, failures, fired_before)
@@ -105,7 +108,7 @@ class Calm:
         for position, (failure, own, others) in enumerate(zip(failures, fired, corrected, strict=True)):
             corrected_s = {firing.rule: firing.firing_s for firing in reversed(others)}
             late = _late(watch, own, failure)
-            outcome = Outcome(failure, tuple(own), {}, corrected_s, late)
+            outcome = Outcome(failure, tuple(own), {}, corrected_s, late, _doubts(watch, failure))
             outcomes.append(self._explained(watch, outcome) if is_judged or position < MOST_EXPLAINED else outcome)
         return outcomes
 
@@ -153,6 +156,19 @@ def _late(watch: Watch, firings: Sequence[Firing], failure: Failure) -> dict[int
     firsts = ((at, watch.rules[at], one) for at, one in {one.rule: one for one in reversed(firings)}.items())
     whys = ((at, why_late(watch.replicas_of(rule), rule, one, failure.from_s)) for at, rule, one in firsts)
     return {at: why for at, why in whys if why}
+
+
+def _doubts(watch: Watch, failure: Failure) -> dict[str, str]:
+    """A clause for each process whose pods the input lacks, and which may all be on nodes that *failure* takes."""
+    nodes, down = watch.run.state.nodes, watch.run.timeline.changes("node_down")
+    lost = set(down.rows[(down.times_s == failure.from_s) & (down.values > 0)].tolist())
+    doubts = {}
+    for pods in watch.setup.unplaced if lost else ():
+        allowed = {row for row, node in enumerate(nodes) if pods.node_selector.items() <= node.labels.items()}
+        if (both := allowed & lost) and len(both) >= min(pods.replicas, len(allowed)):
+            names = listed([nodes[row].name for row in sorted(both)])
+            doubts[pods.process] = f"{pods.subject} may run on {names}; a snapshot has its pods"
+    return doubts
 
 
 def _samples(replica: Replica, selector: Selector, from_s: float, to_s: float) -> Samples:

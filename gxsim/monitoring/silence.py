@@ -235,7 +235,10 @@ class _Look:
             return self._series_that_end(part, right) or _nearest_value(
                 self._name(part.left), part.operator, left, right
             )
-        if part.operator in COMPARISONS and self._has_any(replace(part, is_bool=True)):
+        if part.operator in COMPARISONS and self._has_any(compared := replace(part, is_bool=True)):
+            counts = self._evaluate(compared, with_beginning=True).present.sum(axis=0)
+            if counts[0] and (counts == 0).mean() > 0.5:
+                return _ends(part.left)
             return Silence(VALUE, f"{self._name(part.left)} is never {part.operator} {_short(part.right)}", math.inf)
         return Silence(NO_MATCH, f"no series of {_short(part.left)} matches one of {_short(part.right)}")
 

@@ -519,7 +519,15 @@ def _fires(tables: Tables, expectation: Expectation) -> float:
     if not is_upper_bound:
         return _soonest_s(alerts, "fires_after_s", silent)
     is_missed = _missed_s(silent) - {row["from_s"] for row in alerts}
-    return math.inf if is_missed else _longest_delay_s(alerts, "fires_after_s")
+    return math.inf if is_missed else _if_sure(_longest_delay_s(alerts, "fires_after_s"), tables, "prometheus_doubt")
+
+
+def _if_sure(delay_s: float, tables: Tables, *doubts: str) -> float:
+    """*delay_s*; NotKnown where it is a time, and a failure has one of these *doubts*."""
+    doubt = next((text for name in doubts for text in tables["alert_failures"].columns[name] if text), "")
+    if doubt and math.isfinite(delay_s):
+        raise NotKnown(doubt)
+    return delay_s
 
 
 def _missed_s(silent: Iterable[Mapping[str, Any]]) -> set[float]:
@@ -540,7 +548,7 @@ def _notified(tables: Tables, expectation: Expectation) -> float:
     unsent = (row for row in tables["alert_failures"].rows() if row["notified_after_s"] is None)
     if any(row["alerts"] or row["services"] or row["from_s"] in missed_s for row in unsent):
         return math.inf
-    return _longest_delay_s(rows, "notified_after_s")
+    return _if_sure(_longest_delay_s(rows, "notified_after_s"), tables, "prometheus_doubt", "alertmanager_doubt")
 
 
 def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterable[Mapping[str, Any]]) -> float:

@@ -49,6 +49,9 @@ def sentences(answer: Alerting) -> Iterator[str]:
         yield _of_rules(answer)
         if expected := sum(one.measure in OF_ALERTS for one in answer.case.scenario.expect):
             yield f"Not judged: {counted(expected, 'expectation')} of the Scenario, whose faults are not played."
+    doubts = (row[name] for row in failures for name in ("prometheus_doubt", "alertmanager_doubt") if row["alerts"])
+    if doubt := next(filter(None, doubts), ""):
+        yield f"That is not certain: {doubt}."
     if failed := [one for one in answer.verdicts if not one.holds]:
         texts = [f"{one.expectation.text} ({one.why_unknown or f'it is {one.observed_text}'})" for one in failed]
         yield f"{len(failed)} of {counted(len(answer.verdicts), 'expectation')} failed: {listed(texts)}."

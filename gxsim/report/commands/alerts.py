@@ -1,6 +1,7 @@
 """What ``alerts`` shows."""
 
 from collections.abc import Callable, Iterator, Sequence
+from operator import itemgetter
 
 from gxsim.model.alert_verdicts import FIRES, NEVER, VERDICTS, WITHOUT_NEED
 from gxsim.model.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_LOSS, ABOUT_OUTAGES
@@ -109,8 +110,10 @@ def _notified(choose: Choice, rows: Sequence[Row]) -> Cell:
 def _alerts_grid(answer: Alerting, *, verbose: bool) -> Grid:
     """Without *verbose* the alerts of one rule, failure and receiver are one row."""
     alike = dict[tuple[object, ...], list[Row]]()
+    same = itemgetter("failure", "from_s", "labels", "receiver")
+    sent = {same(one) for one in answer.alerts.rows() if one["notified_after_s"] is not None}
     for position, one in enumerate(answer.alerts.rows()):
-        key = one["failure"], one["from_s"], one["alert"], one["receiver"], one["notified_after_s"] is None
+        key = one["failure"], one["from_s"], one["alert"], one["receiver"], same(one) in sent
         alike.setdefault((*key, position * verbose), []).append(one)
     rows = (
         row(
@@ -119,7 +122,7 @@ def _alerts_grid(answer: Alerting, *, verbose: bool) -> Grid:
             _first_of([*filter(None, dict.fromkeys(one["subject"] for one in own))] or ["–"]),
             _at(min, own, "fires_after_s"),
             own[0]["receiver"] or "–",
-            _notified(min, own),
+            "earlier" if same(own[0]) in sent and not any(one["notifications"] for one in own) else _notified(min, own),
             "lasts" if any(one["ends_after_s"] is None for one in own) else _at(max, own, "ends_after_s"),
         )
         for own in alike.values()
@@ -135,6 +138,12 @@ def _alerts_grid(answer: Alerting, *, verbose: bool) -> Grid:
     )
 
 
+def _when_notified(failure: Row) -> bool | None:
+    """Whether a receiver is notified while a standard *failure* lasts; None: not at all."""
+    after_s = failure["notified_after_s"]
+    return None if after_s is None else after_s < standard.DURATION_S
+
+
 def _matrix_grid(answer: Alerting, *, verbose: bool) -> Grid:
     """Without *verbose* the failures of one kind with the same alerts are one row."""
     after_s = dict[tuple[str, str], float]()
@@ -144,7 +153,7 @@ def _matrix_grid(answer: Alerting, *, verbose: bool) -> Grid:
     alike = dict[tuple[object, ...], list[Row]]()
     for one in answer.alert_failures.rows():
         alerts = frozenset(one["alerts"]) if len(names) <= MOST_COLUMNS else tuple(one["alerts"][:1])
-        key = answer.kinds[one["failure"]], bool(one["services"]), alerts, one["notified_after_s"] is None
+        key = answer.kinds[one["failure"]], bool(one["services"]), alerts, _when_notified(one)
         alike.setdefault((*key, one["failure"] * verbose), []).append(one)
 
     def latest_s(own: Sequence[Row], name: str) -> float | None:

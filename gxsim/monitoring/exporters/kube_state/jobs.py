@@ -30,6 +30,7 @@ from gxsim.state import PHASE_SUCCEEDED, Owner
 from gxsim.state.workloads import Jobs, JobStatus
 
 FAILURE_REASONS = ("BackoffLimitExceeded", "DeadlineExceeded", "Evicted")  # jobFailureReasons in job.go
+LONGEST_PERIOD_S = 366 * 86400.0  # of a schedule whose last time is looked for
 
 
 def _final(job: Controller) -> JobStatus:
@@ -86,17 +87,32 @@ def _last_schedule(cron_job: Controller) -> Signal:
     made = (job.owner for job in cron_job.children if job.owner.created_s >= 0)
     due = [(job.created_s, job.name.rpartition("-")[2]) for job in made]
     minutes = ((at_s, 60.0 * int(minute)) for at_s, minute in due if minute.isdecimal())
-    return _latest(minutes, cron_job.owner.workload.last_schedule_unix_s)
+    return _latest(minutes, cron_job.owner.workload.last_schedule_unix_s or _last_due_unix_s(cron_job))
+
+
+def _schedule_of(cron_job: Controller) -> Schedule | None:
+    """None where its time zone is unknown."""
+    cron = cron_job.owner.workload.cron
+    assert cron is not None
+    try:
+        return Schedule(cron.schedule, cron.time_zone or cron_job.run.case.model.control_plane.time_zone)
+    except (ValueError, KeyError):
+        return None
+
+
+def _last_due_unix_s(cron_job: Controller) -> float | None:
+    """When a CronJob of a manifest was last due before the run; None for one that has a status, or is new."""
+    owner, schedule, start_unix_s = cron_job.owner, _schedule_of(cron_job), unix_s(cron_job.run, 0.0)
+    if owner.workload.uid or owner.created_s > 0 or _is_suspended(owner) or schedule is None:
+        return None
+    due_unix_s = schedule.last(start_unix_s, start_unix_s - LONGEST_PERIOD_S)
+    return due_unix_s if np.isfinite(due_unix_s) else None
 
 
 def _next_schedule(cron_job: Controller) -> Iterator[Exposed]:
-    run, cron = cron_job.run, cron_job.owner.workload.cron
-    assert cron is not None
-    try:
-        schedule = Schedule(cron.schedule, cron.time_zone or run.case.model.control_plane.time_zone)
-    except (ValueError, KeyError):  # an unknown time zone
+    if (schedule := _schedule_of(cron_job)) is None:
         return
-    made_unix_s = unix_s(run, max(cron_job.owner.created_s, 0.0))
+    made_unix_s = unix_s(cron_job.run, max(cron_job.owner.created_s, 0.0))
     due = combined(
         lambda lasts: [schedule.after(made_unix_s if np.isnan(last) else last) for last in lasts],
         _last_schedule(cron_job),
@@ -106,7 +122,9 @@ def _next_schedule(cron_job: Controller) -> Iterator[Exposed]:
 
 def _last_success(cron_job: Controller) -> Iterator[Exposed]:
     ends_s = [final.ended_s for final in map(_final, cron_job.children) if final.complete and final.ended_s is not None]
-    yield cron_job.object.series(_latest(((end_s, unix_s(cron_job.run, end_s)) for end_s in ends_s), None))
+    before = cron_job.owner.workload.last_success_unix_s or _last_due_unix_s(cron_job)
+    ends = [(end_s, end_unix_s) for end_s in ends_s if (end_unix_s := unix_s(cron_job.run, end_s)) > (before or 0)]
+    yield cron_job.object.series(_latest(ends, before))
 
 
 def _active_jobs(cron_job: Controller) -> Signal:

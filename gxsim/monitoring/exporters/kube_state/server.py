@@ -163,6 +163,7 @@ OBJECTS = Exporter(
         **dict.fromkeys(("kube_pod_created", "kube_pod_*_time", "kube_pod_container_state_started"), ASSUMED_AGE),
         "kube_pod_container_status_*": "all containers of a pod start and end together; one that waits for a Service "
         "that it needs is in CrashLoopBackOff without further restarts",
+        "kube_cronjob_status_last_*": "a CronJob of a manifest has succeeded when it was last due before the run",
         "kube_node_status_capacity": "it is what is allocatable where the input gives no capacity",
         "kube_resourcequota": "objects that the input lacks use what the quota's status shows, or nothing",
     },
