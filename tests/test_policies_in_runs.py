@@ -5,18 +5,24 @@ import math
 from pathlib import Path
 
 import pytest
+from typer.testing import CliRunner
 
 import gxsim
+from gxsim.cli import app
 from gxsim.dependencies.first_causes import FirstCauses
 from gxsim.dependencies.graph import Vertex, service_vertex
 from gxsim.dependencies.refusals import Refusals
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES, failing_without
+from gxsim.engine.setup import Setup
 from gxsim.errors import ScenarioError
 from gxsim.loader.own_kinds import API_VERSION
 from gxsim.observe.table import Table
 from gxsim.plan.survive import Survival
+from gxsim.report.failing import first_sentences
 from gxsim.report.footer import input_lines
+from gxsim.study.play import Start
 from gxsim.study.result import Result
+from tests.test_continue import compare
 
 Object = dict
 
@@ -56,6 +62,11 @@ def service(name: str, *ports: int, namespace: str = "shop", protocol: str = "TC
     listed = [{"name": f"p{port}", "port": port, "protocol": protocol} for port in ports]
     listed = listed or [{"port": 80, "targetPort": 7070}]
     return api_object("v1", "Service", name, namespace, spec={"selector": {"app": name}, "ports": listed})
+
+
+def cart_at(port: int, app: str = "cart") -> Object:
+    spec = {"selector": {"app": app}, "ports": [{"port": 80, "targetPort": port}]}
+    return api_object("v1", "Service", "cart", spec=spec)
 
 
 def policy(name: str = "deny", pods: Object | None = None, **rules: list) -> Object:
@@ -129,6 +140,59 @@ def test_a_policy_of_the_input_can_be_deleted(tmp_path: Path) -> None:
     assert refused_s(played(tmp_path, [*SHOP, policy(), policy("open", ingress=[{}])], [], [fault])) == [(60, math.inf)]
 
 
+DELETE = {"kind": "Operation", "action": "delete-policy", "at": "90s", "parameters": {"name": "shop/deny"}}
+OPEN = policy(ingress=[{}])
+
+
+@pytest.mark.parametrize(
+    ("before", "second", "lasts", "between", "expected"),
+    [
+        ([], policy(), "3m", [], [(60, 120), (120, 300)]),
+        ([], OPEN, "3m", [], [(60, 120)]),
+        ([], OPEN, "1m", [], [(60, 120), (180, 240)]),
+        ([OPEN], policy(), "3m", [], [(60, 120), (120, 300)]),
+        ([policy()], OPEN, "3m", [], [(0, 60), (60, 120), (300, math.inf)]),
+        ([], policy(), "3m", [DELETE], [(60, 90), (120, 300)]),
+        ([policy()], OPEN, "3m", [DELETE], [(0, 60), (60, 90), (300, math.inf)]),
+    ],
+)
+def test_of_overlapping_changes_the_latest_holds_and_then_what_was_before_both(
+    tmp_path: Path, before: list, second: Object, lasts: str, between: list, expected: list
+) -> None:
+    write(tmp_path / "second.yaml", [second])
+    faults = [applied(duration="3m"), *between, applied("second.yaml", "2m", duration=lasts)]
+    assert refused_s(played(tmp_path, [*SHOP, *before], [policy()], faults)) == expected
+
+
+def namespace(team: str) -> Object:
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "labels": {"team": team}}}
+
+
+OF_TEAM = policy(ingress=[{"from": [{"namespaceSelector": {"matchLabels": {"team": "a"}}}]}])
+
+
+@pytest.mark.parametrize(("team", "expected"), [("c", [(60, 300)]), ("a", [(60, 120)])])
+def test_overlapping_labels_of_a_namespace_end_with_those_before_both(
+    tmp_path: Path, team: str, expected: list
+) -> None:
+    write(tmp_path / "second.yaml", [namespace(team)])
+    faults = [applied(duration="3m"), applied("second.yaml", "2m", duration="3m")]
+    assert refused_s(played(tmp_path, [*SHOP, namespace("a"), OF_TEAM], [namespace("b")], faults)) == expected
+
+
+@pytest.mark.parametrize("stop_s", [30.0, 100.0, 150.0, 270.0])
+def test_a_run_whose_policies_change_goes_on_from_a_copy_of_its_state(tmp_path: Path, stop_s: float) -> None:
+    write(tmp_path / "second.yaml", [policy(pods=CART, ingress=[{"ports": [{"port": 7071}]}])])
+    write(tmp_path / "port.yaml", [cart_at(7071)])
+    faults = [applied(duration="3m"), DELETE, applied("second.yaml", "2m", duration="3m"), applied("port.yaml", "200s")]
+    case = played(tmp_path, SHOP, [policy(pods=CART)], faults, [need(kind="ready")]).case
+    start = Start(case)
+    state, options = start.state.copy(), {"setup": Setup(model=case.model), "faults": case.scenario.faults}
+    timeline = compare(state, start.framework(state), stop_s, 600.0, **options)
+    ready = timeline.changes("pod_ready")
+    assert list(ready.values[ready.times_s > 0]) == [0, 1, 0, 1]
+
+
 def test_a_policy_that_is_nowhere_cannot_be_deleted(tmp_path: Path) -> None:
     fault = {"kind": "Operation", "action": "delete-policy", "parameters": {"name": "shop/denny"}}
     with pytest.raises(ScenarioError, match=r"name: there is no network policy 'shop/denny'; did you mean 'shop/deny'"):
@@ -136,13 +200,9 @@ def test_a_policy_that_is_nowhere_cannot_be_deleted(tmp_path: Path) -> None:
 
 
 def test_labels_of_a_namespace_count_and_outlast_later_files_that_only_use_it(tmp_path: Path) -> None:
-    def namespace(team: str) -> Object:
-        return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "labels": {"team": team}}}
-
-    of_team = policy(ingress=[{"from": [{"namespaceSelector": {"matchLabels": {"team": "a"}}}]}])
     write(tmp_path / "other.yaml", [service("other")])
     result = played(
-        tmp_path, [*SHOP, namespace("a"), of_team], [namespace("b")], [applied(), applied("other.yaml", "2m")]
+        tmp_path, [*SHOP, namespace("a"), OF_TEAM], [namespace("b")], [applied(), applied("other.yaml", "2m")]
     )
     assert refused_s(result) == [(60, math.inf)]
 
@@ -247,6 +307,46 @@ def test_a_webhook_that_the_api_server_cannot_reach_refuses_new_pods(tmp_path: P
     assert "context deadline exceeded" in next(result.tables["unrecovered"].rows())["why"]
 
 
+def test_a_path_that_may_not_look_names_up_needs_dns(tmp_path: Path) -> None:
+    dns = [
+        workload("kube-dns", namespace="kube-system"),
+        service("kube-dns", 53, namespace="kube-system", protocol="UDP"),
+    ]
+    path = {"name": "buy", "source": "a test", "share": 1, "steps": ["shop/checkout", "shop/cart"]}
+    closed = policy(egress=[{"to": [{"podSelector": {}}]}])
+    stations = [{"step": "*", "serviceTime": "2ms", "servers": 50, "source": "a test"}]
+    result = played(tmp_path, [*SHOP, *dns], [closed], needs=[], paths=[path], stations=stations)
+    sentence = next(first_sentences(result.tables["failing"], result.case.model))
+    assert "need DNS (which the network policy shop/deny refuses)" in sentence
+
+
+# ---- Services that change in a run ----------------------------------------------------------------------------------
+
+
+def admitting(app: str, port: int) -> Object:
+    return policy(app, {"app": app}, ingress=[{"ports": [{"port": port}]}])
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        (cart_at(7070), cart_at(9999), [("shop/cart", "TCP 9999", 60, None)]),
+        (cart_at(9999), cart_at(7070), [("shop/cart", "TCP 9999", 0, 60)]),
+        (cart_at(7070), cart_at(7071, "green"), []),
+        (cart_at(7071), cart_at(7071, "green"), [("shop/cart", "TCP 7071", 0, 60)]),
+        (cart_at(7070), cart_at(7070, "green"), [("shop/green", "TCP 7070", 60, None)]),
+    ],
+)
+def test_a_need_is_judged_with_the_service_as_it_is_at_each_time(
+    tmp_path: Path, before: Object, after: Object, expected: list
+) -> None:
+    objects = [*SHOP[:-1], workload("green"), before, admitting("cart", 7070), admitting("green", 7071)]
+    result = played(tmp_path, objects, [after])
+    rows = result.tables["refused_connections"].rows()
+    assert [(row["target"], row["port"], row["from_s"], row["to_s"]) for row in rows] == expected
+    assert states(result) == [("fails", from_s, to_s or 600) for *_, from_s, to_s in expected]
+
+
 # ---- from the start -------------------------------------------------------------------------------------------------
 
 
@@ -310,6 +410,24 @@ def test_lose_shows_a_caller_on_the_host_network_that_comes_back_elsewhere(tmp_p
 def test_an_ip_block_of_the_pod_network_of_a_node_ends_with_that_node(tmp_path: Path) -> None:
     block = policy(pods=CART, ingress=[{"from": [{"ipBlock": {"cidr": "10.42.1.0/24"}}]}])
     assert lasting(tmp_path, [*SHOP, block], "n1") == ("fails", "shop/NetworkPolicy/deny")
+
+
+def test_what_a_policy_refuses_after_a_drain_outlasts_the_uncordon(tmp_path: Path) -> None:
+    block = policy(pods=CART, ingress=[{"from": [{"ipBlock": {"cidr": "10.42.1.0/24"}}]}])
+    paths = files(tmp_path, [*SHOP, block])
+    assert failing(gxsim.drain(paths, "n1", advise=False).failing)["first_cause"] == "shop/NetworkPolicy/deny"
+    output = CliRunner().invoke(app, ["drain", "n1", "-f", str(paths[0]), "-f", str(paths[1])]).output
+    assert "shop/checkout after uncordon, too" in output
+    assert "until uncordon" not in output
+
+
+def test_a_refused_standby_matters_until_the_uncordon_brings_the_primary_back(tmp_path: Path) -> None:
+    primary = workload("cart", labels={**CART, "role": "primary"}, nodeSelector={"kubernetes.io/hostname": "n2"})
+    standby = workload("standby", "n3", labels={**CART, "role": "standby"})
+    objects = [*SHOP[:5], primary, standby, service("cart"), policy(pods={"role": "standby"})]
+    plan = gxsim.drain(files(tmp_path, objects), "n2", advise=False)
+    assert failing(plan.failing)["to_s"] is None
+    assert not plan.still_refused
 
 
 def test_a_standby_with_other_labels_is_no_way_out(tmp_path: Path) -> None:

@@ -11,6 +11,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.dependencies.voter_links import largest_part
+from gxsim.report.footer import input_lines
 from gxsim.study.quorum import quorum
 from gxsim.study.result import Result
 from tests import small_runs, stock_cluster
@@ -77,7 +78,7 @@ def test_members_that_may_not_connect_on_their_peer_port_lose_quorum_and_leader(
     assert history.writable[-1]
     assert refused(result, "consensus") == {("default/store", "default/store", "TCP 2380")}
     causes = gxsim.explain(tmp_path / "scenario.yaml", "svc/store").tables["causes"]
-    assert "as NetworkPolicy default/store-ingress admits no ingress" in str(causes.columns)
+    assert "as NetworkPolicy default/store-ingress (policies.yaml:1) admits no ingress" in str(causes.columns)
 
 
 @pytest.mark.parametrize(("allowed", "group", "lost"), [(2380, {}, False), (2380, {"peerPort": 7000}, True)])
@@ -134,6 +135,15 @@ def test_quorum_names_the_policy_that_keeps_members_apart(tmp_path):
     assert answer.tables["refused_connections"].columns["policy"] == ["NetworkPolicy default/store-ingress"]
 
 
+@pytest.mark.parametrize("answer", [gxsim.lose, gxsim.drain])
+def test_a_majority_that_a_policy_prevents_is_said_to_fail_from_the_start(tmp_path, answer):
+    objects = [*NODES, *workload("store", 2380, replicas=3, image="etcd:3.6"), policy("store", "ingress", on(2379))]
+    (tmp_path / "cluster.yaml").write_text(yaml.safe_dump_all(objects))
+    line = input_lines(answer(tmp_path / "cluster.yaml", "a").beginning)[0]
+    assert line.startswith("Fails from the start: default/store has no majority: store-0 may not connect to store-1")
+    assert "NetworkPolicy default/store-ingress (cluster.yaml:" in line
+
+
 def test_followers_that_reach_only_their_leader_count_together():
     star = np.eye(3, dtype=bool)
     star[1] = star[:, 1] = True
@@ -161,20 +171,33 @@ def from_app(name: str) -> Object:
     ],
 )
 def test_a_channel_stalls_while_a_link_that_it_uses_is_refused(tmp_path, broadcast, refusing, link):
+    result = with_channel(tmp_path, broadcast, [], [refusing])
+    assert refused(result, "ledger") == (
+        {(f"default/{link[0]}", f"default/{link[1]}", f"TCP {link[2]}")} if link else set()
+    )
+    bins = result.tables["ledger"].rows()
+    assert (sum(row["committed"] for row in bins if 420 < row["time_s"] <= 780) == 0) == bool(link)
+
+
+def test_chaincode_is_called_at_the_port_that_its_service_has_at_each_time(tmp_path):
+    later = [sending_to(7777, "chaincode", 9999), policy("unrelated")]
+    result = with_channel(tmp_path, "gateway", [policy("chaincode", "ingress", on(9999))], later)
+    assert spans(result, "ledger") == {("TCP 7777", 300, None)}
+    committing = [row["time_s"] for row in result.tables["ledger"].rows() if row["committed"]]
+    assert 200 < max(committing) < 420
+
+
+def with_channel(folder: Path, broadcast: str, from_the_start: list[Object], later: list[Object]) -> Result:
     ports = {"store": 7050, "peer1": 7051, "peer2": 7051, "couchdb": 5984, "chaincode": 9999, "client": 80}
     ledger = {"name": "main", "rate": 1, "orderers": "store", "broadcast": broadcast, "source": "test"}
     ledger |= {"endorsers": {"one": ["default/peer1"], "two": ["default/peer2"]}, "eventPeer": "default/peer1"}
     ledger |= {"submitter": "default/client", "chaincode": "default/chaincode"}
     ledger |= {"stateDatabases": {"default/peer2": "default/couchdb"}}
     objects = [one for name, port in ports.items() for one in workload(name, port)]
-    path = written(tmp_path, objects, [refusing], consensusGroups=[GROUP | {"protocol": "fabric"}], ledgers=[ledger])
+    group = GROUP | {"protocol": "fabric"}
+    path = written(folder, [*objects, *from_the_start], later, consensusGroups=[group], ledgers=[ledger])
     path.write_text(path.read_text() + "  dataPlane: [ledger]\n")
-    result = gxsim.simulate(path)
-    assert refused(result, "ledger") == (
-        {(f"default/{link[0]}", f"default/{link[1]}", f"TCP {link[2]}")} if link else set()
-    )
-    bins = result.tables["ledger"].rows()
-    assert (sum(row["committed"] for row in bins if 420 < row["time_s"] <= 780) == 0) == bool(link)
+    return gxsim.simulate(path)
 
 
 # ---- scrapes and notifications --------------------------------------------------------------------------------------
@@ -190,8 +213,8 @@ ROUTES = "{route: {receiver: pager}, receivers: [{name: pager, pagerduty_configs
 DNS = on(53, protocol="UDP")
 
 
-def alerts_under(folder: Path, *policies: Object) -> Any:
-    data = {"prometheus.yml": PROMETHEUS, "rules.yml": RULES, "alertmanager.yml": ROUTES}
+def alerts_under(folder: Path, *policies: Object, config: str = PROMETHEUS) -> Any:
+    data = {"prometheus.yml": config, "rules.yml": RULES, "alertmanager.yml": ROUTES}
     objects = [stock_cluster.named("v1", "ConfigMap", "default/monitoring", data=data), *workload("web", 8080)]
     for name, port in (("prometheus", 9090), ("alertmanager", 9093)):
         server, service = workload(name, port, image=f"prom/{name}:v3.5.0")
@@ -210,6 +233,27 @@ def test_a_refused_scrape_gives_up_0_until_the_policy_is_taken_back(tmp_path):
     assert 600 <= alert["ends_after_s"] <= 630
     assert alert["notified_after_s"] < 150
     assert refused(answer, "scrape") == {("default/prometheus", "default/web", "TCP 8080")}
+
+
+def sending_to(target_port: int, name: str, port: int) -> Object:
+    """The Service of the workload *name*, with another port at its pods."""
+    service = workload(name, port)[1]
+    service["spec"]["ports"][0]["targetPort"] = target_port
+    return service
+
+
+def spans(answer: Any, kind: str) -> set[tuple[str, float, float]]:
+    rows = answer.tables["refused_connections"].rows()
+    return {(row["port"], row["from_s"], row["to_s"]) for row in rows if row["kind"] == kind}
+
+
+def test_a_scrape_goes_to_the_port_that_the_service_has_at_each_time(tmp_path):
+    relabel = "{source_labels: [__meta_kubernetes_service_name], regex: web, action: keep}"
+    discovered = f"kubernetes_sd_configs: [{{role: endpoints}}], relabel_configs: [{relabel}]"
+    config = PROMETHEUS.replace('static_configs: [{targets: ["web:8080"]}]', discovered)
+    answer = alerts_under(tmp_path, policy("web", "ingress", on(8080)), sending_to(9999, "web", 8080), config=config)
+    assert spans(answer, "scrape") == {("TCP 9999", *TEN_MINUTES)}
+    assert all(row["fires_after_s"] >= 60 for row in answer.alerts.rows())
 
 
 def test_a_policy_that_allows_the_scrape_changes_nothing(tmp_path):

@@ -228,6 +228,32 @@ def test_a_policy_that_is_applied_and_deleted_makes_three_phases(tmp_path: Path)
     assert (row["caller"], row["called"], row["from_s"], row["to_s"]) == (CHECKOUT, CART, 600, 1200)
 
 
+def cart_service(port: int | str, part: str) -> Object:
+    return service("cart", selector={"part": part}, ports=[{"port": 80, "targetPort": port}])
+
+
+@pytest.mark.parametrize(
+    ("port", "part", "refused_s"),
+    [(9999, "cart-1", [(600, 1200)]), (9090, "cart-2", []), (8080, "cart-2", [(600, 1200)])],
+)
+def test_calls_go_to_the_pods_and_ports_that_the_service_has_at_each_time(
+    tmp_path: Path, port: int, part: str, refused_s: list
+) -> None:
+    blue, green = (policy({"part": f"cart-{n}"}, rules=[{"ports": [{"port": p}]}]) for n, p in ((1, 8080), (2, 9090)))
+    green["metadata"]["name"] = "green"
+    first = cart_service(8080, "cart-1")
+    versions = {"10m": cart_service(port, part), "20m": first}
+    for at, version in versions.items():
+        (tmp_path / f"{at}.yaml").write_text(yaml.safe_dump(version))
+    faults = [
+        {"kind": "Operation", "action": "apply", "at": at, "parameters": {"file": f"{at}.yaml"}} for at in versions
+    ]
+    answer = paths(shop(tmp_path, blue, green, first, faults=faults, horizon="30m"))
+    rows = answer.tables["denied_calls"].rows() if "denied_calls" in answer.tables else ()
+    assert sorted({(row["from_s"], row["to_s"]) for row in rows}) == refused_s
+    assert failed(answer)["browse"] == pytest.approx(len(refused_s) / 3, abs=0.02)
+
+
 def test_a_run_counts_refused_requests_of_pods_that_came_later(tmp_path: Path) -> None:
     restart = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["cart-1"]}, "at": "10s"}
     case = shop(tmp_path, ONLY_WEB, faults=[restart])

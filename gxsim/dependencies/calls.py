@@ -27,7 +27,7 @@ from gxsim.dependencies.graph import (
     service_vertex,
 )
 from gxsim.dependencies.paths import caller_of, looked_up
-from gxsim.dependencies.refusals import ANY_PORT, EndsOfState, Port, ports_of
+from gxsim.dependencies.refusals import ANY_PORT, EndsOfState, Period, Port, ports_of
 from gxsim.dependencies.states import DEGRADED, FAILS, MAY_FAIL, WORKS
 from gxsim.model.model import Model
 from gxsim.model.paths import Path
@@ -67,11 +67,15 @@ def _path(model: Model, vertex: Vertex) -> Path:
 
 
 class Calls:
-    """The connections of the dependencies of *graph*, between the pods and nodes of *state*."""
+    """The connections of the dependencies of *graph*, between the pods and nodes of *state*.
 
-    def __init__(self, state: ClusterState, graph: Graph, model: Model):
+    Its Services are as they are now, or as they were in *period*.
+    """
+
+    def __init__(self, state: ClusterState, graph: Graph, model: Model, period: Period | None = None):
         self.state, self.graph, self.model, self.end_of = state, graph, model, EndsOfState(state)
         self.services = {service.key: service for service in state.cluster.services}
+        self.services |= period.services if period else {}
 
     def callers(self, dependency: Dependency) -> list[Vertex]:
         """Who connects for *dependency*: a workload, the pods of a Service, a proxy, the API servers, or ``USERS``."""
@@ -188,7 +192,7 @@ class Calls:
         called += "" if port is None else f":{port}" if protocol == "TCP" else f":{port}/{protocol}"
         verb = {FAILS: "cannot reach", MAY_FAIL: "may not reach", DEGRADED: "does not always reach"}[state]
         policy = verdict.policies[0]
-        sentence = f"{calling} {verb} {called}: {_with_sources(verdict)}"
+        sentence = f"{calling} {verb} {called}: {with_sources(verdict)}"
         return RefusedNeed(
             state,
             sentence,
@@ -211,7 +215,7 @@ def _by_template(ends: Sequence[End]) -> dict[End, list[int]]:
     return positions
 
 
-def _with_sources(verdict: Verdict) -> str:
+def with_sources(verdict: Verdict) -> str:
     """The reason of *verdict* with file and line after each policy that it names."""
     why = verdict.why
     for policy in verdict.policies:

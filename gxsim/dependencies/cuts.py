@@ -31,7 +31,6 @@ from gxsim.dependencies.states import (
 )
 from gxsim.model.model import Model
 from gxsim.state import PENDING
-from gxsim.state.applied_objects import AppliedObjects
 from gxsim.state.degradation import OUTSIDE, Degradation
 from gxsim.state.selection import members_of
 
@@ -104,13 +103,12 @@ class Restriction:
 
     def __init__(self, own: OwnStates, calls: Calls, period: Period, refusable: Collection[Dependency]):
         self.own, self.calls, self._policies = own, calls, period.policies
-        selectors_s = [change.seen_s for change in own.state.records.take(AppliedObjects).services]
         self._above = dict.fromkeys(own.graph.above(dependency.source for dependency in refusable))
         self._needs = [need for source in self._above for need in own.graph.needs(source) if calls.callers(need)]
         ends = {end for need in self._needs for end in (*calls.callers(need), own.graph.called(need)[0])}
         pods = [pod for end in ends for pod in own.pods(end)]
         changes = map(own.timeline.changes, ("pod_serving", "pod_endpoint", "pod_terminating", "pod_node"))
-        changes_s = [*(one.times_s[np.isin(one.rows, pods)] for one in changes), np.array(selectors_s)]
+        changes_s = [one.times_s[np.isin(one.rows, pods)] for one in changes]
         self._span = _Span(own, period.from_s, period.to_s, changes_s)
         moments = self._span.moments._replace(listed=self._listed)
         workloads = [vertex for vertex in self._above if vertex in own.graph.workloads]
@@ -198,7 +196,7 @@ def refused_dependencies(own: OwnStates, model: Model, refusals: Refusals) -> It
         refusable = frozenset(filter(calls.callers, own.graph.dependencies))
     for period in refusals.periods if refusable else ():
         if period.policies:
-            yield from Restriction(own, calls, period, refusable).severed()
+            yield from Restriction(own, Calls(own.state, own.graph, model, period), period, refusable).severed()
 
 
 def cut_from_dns(cuts: Sequence[Partition], pod: int) -> Steps:

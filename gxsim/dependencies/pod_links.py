@@ -1,5 +1,6 @@
 """Connections from some pods to others over a run: when network policies leave one, and which they refuse."""
 
+import math
 from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import NamedTuple
@@ -13,11 +14,13 @@ from gxsim.timeline import Timeline
 
 
 class Link(NamedTuple):
-    """Each of the pods *callers* connects to *port* of the pods *targets*."""
+    """Each of the pods *callers* connects to *port* of the pods *targets*, from *from_s* to *to_s*."""
 
     callers: Sequence[int]
     targets: Sequence[int]
     port: Port
+    from_s: float = 0.0
+    to_s: float = math.inf
 
 
 class Refused(NamedTuple):
@@ -30,8 +33,16 @@ class Refused(NamedTuple):
 
 
 def allowed_windows(timeline: Timeline, refusals: Refusals, link: Link) -> Windows:
-    """When some caller of *link* may connect to some target; of each side those count that serve, if any does."""
-    matrices = [refusals.matrix(link.callers, link.targets, *link.port, one.from_s) for one in refusals.periods]
+    """When some caller of *link* may connect to some target; of each side those count that serve, if any does.
+
+    The link begins and ends with a period of *refusals*, and nothing is refused outside that time.
+    """
+    matrices = [
+        refusals.matrix(link.callers, link.targets, *link.port, one.from_s)
+        if link.from_s <= one.from_s < link.to_s
+        else np.ones((len(link.callers), len(link.targets)), bool)
+        for one in refusals.periods
+    ]
     if all(matrix.all() for matrix in matrices):
         return ALWAYS
     changes = timeline.changes("pod_serving")
@@ -52,10 +63,16 @@ def refused_on(timeline: Timeline, refusals: Refusals, link: Link) -> Iterator[R
     """
     state = timeline.state
     for callers, targets in product(_alike(timeline, link.callers), _alike(timeline, link.targets)):
-        if found := refusals.between(callers[0], targets[-1], *link.port):
+        if found := clipped(refusals.between(callers[0], targets[-1], *link.port), link.from_s, link.to_s):
             source, target = workload_of(state, callers[0]), workload_of(state, targets[-1])
             for refusal in while_placed(timeline, found, callers, targets):
                 yield Refused(source, target, link.port, refusal)
+
+
+def clipped(refusals: Sequence[Refusal], from_s: float, to_s: float) -> list[Refusal]:
+    """The parts of *refusals* from *from_s* to *to_s*."""
+    parts = (one._replace(from_s=max(one.from_s, from_s), to_s=min(one.to_s, to_s)) for one in refusals)
+    return [part for part in parts if part.from_s < part.to_s]
 
 
 def while_placed(timeline: Timeline, refusals: Sequence[Refusal], *sides: Sequence[int]) -> Iterator[Refusal]:

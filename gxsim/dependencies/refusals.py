@@ -2,7 +2,9 @@
 
 import math
 from bisect import bisect_right
-from collections.abc import Callable, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -13,6 +15,7 @@ from gxsim.model.pod import PodTemplate
 from gxsim.security.connections import Policies, Verdict, policies_of
 from gxsim.security.ends import End, end_of_node, end_of_pod, end_of_template, outside
 from gxsim.state import ClusterState
+from gxsim.state.applied_objects import AppliedObjects, spans_of
 from gxsim.state.degradation import OUTSIDE
 from gxsim.timeline import Timeline
 
@@ -32,12 +35,16 @@ class Refusal(NamedTuple):
 
 
 class Period(NamedTuple):
-    """The network policies and the labels of namespaces are those of *cluster* from *from_s* to *to_s*."""
+    """The *policies* that hold from *from_s* to *to_s*, and by key those *services* that are others at other times."""
 
     from_s: float
     to_s: float
-    cluster: Cluster
     policies: Policies
+    services: Mapping[str, Service]
+
+    def version_of(self, service: Service) -> Service:
+        """*service* as it is in this period."""
+        return self.services.get(service.key, service)
 
 
 class EndsOfState:
@@ -61,20 +68,12 @@ class EndsOfState:
 class Refusals:
     """What the policies of the run of *timeline* refuse; falsy where nothing ever is.
 
-    ``periods`` follow each other from 0 on, and ``change_times_s`` are the times between them.
+    ``periods`` follow each other from 0 on, and ``change_times_s`` are the times between them: those at which policies,
+    labels of namespaces, or the selector or ports of a Service change.
     """
 
     def __init__(self, timeline: Timeline):
-        changes = [(0.0, timeline.state.cluster)] if not timeline.objects.policies else []
-        for time_s, (cluster, _) in timeline.objects.policies:
-            if not changes or not have_same_policies(changes[-1][1], cluster):
-                changes.append((time_s if changes else 0.0, cluster))
-        ends_s = [*(time_s for time_s, _ in changes[1:]), math.inf]
-        self.periods = [
-            Period(from_s, to_s, cluster, policies_of(cluster))
-            for (from_s, cluster), to_s in zip(changes, ends_s, strict=True)
-            if from_s < to_s
-        ]
+        self.periods = list(_periods(timeline))
         self.change_times_s = np.array([period.from_s for period in self.periods[1:]])
         self.end_of = EndsOfState(timeline.state)
 
@@ -83,7 +82,22 @@ class Refusals:
 
     def at(self, time_s: float) -> Policies:
         """The policies that hold at *time_s*."""
-        return self.periods[bisect_right(self.change_times_s, time_s)].policies
+        return self.period_at(time_s).policies
+
+    def period_at(self, time_s: float) -> Period:
+        """The period that has *time_s*."""
+        return self.periods[bisect_right(self.change_times_s, time_s)]
+
+    def spans(self, keys: Collection[str]) -> list[Period]:
+        """The periods, joined where neither the policies change nor one of the Services with these *keys*."""
+        spans = self.periods[:1]
+        for period in self.periods[1:]:
+            last = spans[-1]
+            if period.policies is last.policies and all(period.services.get(k) is last.services.get(k) for k in keys):
+                spans[-1] = last._replace(to_s=period.to_s)
+            else:
+                spans.append(period)
+        return spans
 
     def between(
         self,
@@ -118,13 +132,30 @@ class Refusals:
 
     def _refusals(self, ask: Callable[[Policies], Verdict]) -> list[Refusal]:
         refusals = list[Refusal]()
-        for from_s, to_s, _, policies in self.periods:
+        for from_s, to_s, policies, _ in self.periods:
             if not policies or ((verdict := ask(policies)).allowed and verdict.is_certain):
                 continue
             if refusals and (refusals[-1].to_s, refusals[-1].verdict) == (from_s, verdict):
                 from_s = refusals.pop().from_s
             refusals.append(Refusal(from_s, to_s, verdict))
         return refusals
+
+
+def _periods(timeline: Timeline) -> Iterator[Period]:
+    state, changes = timeline.state, list[tuple[float, Cluster]]()
+    for time_s, (cluster, _) in timeline.objects.policies:
+        if not changes or not have_same_policies(changes[-1][1], cluster):
+            changes.append((time_s if changes else 0.0, cluster))
+    policies_from = {time_s: policies_of(cluster) for time_s, cluster in changes or [(0.0, state.cluster)]}
+    changed = {change.after.key: change.after for change in state.records.take(AppliedObjects).services}
+    services_from = defaultdict[float, dict[str, Service]](dict)
+    for key, service in changed.items():
+        for from_s, _, version in spans_of(state, service):
+            services_from[from_s][key] = version
+    policies, services = policies_from[0.0], dict[str, Service]()
+    for from_s, to_s in pairwise([*sorted({*policies_from, *services_from}), math.inf]):
+        policies, services = policies_from.get(from_s, policies), services | services_from[from_s]
+        yield Period(from_s, to_s, policies, services)
 
 
 def have_same_policies(one: Cluster, other: Cluster) -> bool:
@@ -134,13 +165,9 @@ def have_same_policies(one: Cluster, other: Cluster) -> bool:
     )
 
 
-def port_of(cluster: Cluster, service: Service | str, template: PodTemplate, service_port: int = 0) -> Port:
-    """Where a call of *service* at *service_port* arrives at a pod of *template*; of several the likeliest.
-
-    *service* may be the key of one of *cluster*.
-    """
-    found = service if isinstance(service, Service) else next((s for s in cluster.services if s.key == service), None)
-    return ports_of(found, end_of_template(template), service_port)[0] if found else ANY_PORT
+def port_of(service: Service, template: PodTemplate) -> Port:
+    """Where a call of *service* arrives at a pod of *template*; of several the likeliest."""
+    return ports_of(service, end_of_template(template))[0]
 
 
 def ports_of(service: Service, target: End, service_port: int = 0) -> list[Port]:

@@ -4,12 +4,15 @@ import math
 from collections.abc import Iterator
 from itertools import pairwise, product
 
+import numpy as np
+
 from gxsim.dependencies.calls import USERS
-from gxsim.dependencies.graph import CONTROL_PLANE, Dependency, Graph, Vertex
+from gxsim.dependencies.graph import CONTROL_PLANE, SERVICE, Dependency, Vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.pod_links import Refused
 from gxsim.dependencies.refusals import Refusal
 from gxsim.dependencies.states import FAILS
+from gxsim.state.selection import selected
 
 NAMES = {USERS: "users", CONTROL_PLANE: "kube-apiserver"}
 
@@ -24,15 +27,19 @@ def refused_calls(health: Health) -> Iterator[tuple[Dependency, Refused]]:
         for (from_s, end_s), state in zip(pairwise([*times_s.tolist(), math.inf]), states.tolist(), strict=True):
             if state and (need := restriction.refused(dependency, caller, from_s)):
                 called = graph.called(dependency)[0]
+                spans = health.refusals.spans((caller.key, called.key))
                 stops = any(health.own(side).at(end_s) == FAILS for side in (caller, called))
-                to_s = next(one.to_s for one in health.refusals.periods if from_s < one.to_s) if stops else end_s
-                targets = _workloads(graph, called)
+                to_s = next(one.to_s for one in spans if from_s < one.to_s) if stops else end_s
+                targets = _workloads(health, called, from_s)
                 refused = [target for target in targets if target not in need.reached] or targets
-                for source, target in product(_workloads(graph, caller), refused):
+                for source, target in product(_workloads(health, caller, from_s), refused):
                     refusal = Refusal(from_s, to_s, need.verdict)
                     yield dependency, Refused(NAMES.get(source, source.key), target.key, need.port, refusal)
 
 
-def _workloads(graph: Graph, vertex: Vertex) -> list[Vertex]:
-    """Those behind *vertex* where it is a Service that has any; else itself."""
-    return [*graph.backends.get(vertex, ())] or [vertex]
+def _workloads(health: Health, vertex: Vertex, time_s: float) -> list[Vertex]:
+    """Those behind *vertex* at *time_s* where it is a Service that has any; else itself."""
+    if vertex.kind == SERVICE and (service := health.refusals.period_at(time_s).services.get(vertex.key)):
+        pods = np.flatnonzero(selected(health.timeline.state, service)).tolist()
+        return [*dict.fromkeys(health.own.pod_workloads[pod] for pod in pods)] or [vertex]
+    return [*health.graph.backends.get(vertex, ())] or [vertex]

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from gxsim.consensus.members import Members, member_pods, members
 from gxsim.consensus.peer_ports import Peering, peering_of
+from gxsim.dependencies.calls import with_sources
 from gxsim.dependencies.pod_links import Link, Refused, refused_on
 from gxsim.dependencies.refusals import Refusals
 from gxsim.model.model import ConsensusGroup
@@ -64,7 +65,7 @@ class VoterLinks:
             for port in self.ports if runs[caller] and runs[target] else ():
                 for from_s, _, verdict in self._refusals.between(caller, target, port):
                     if from_s == time_s and not verdict.allowed:
-                        return f"{names[caller]} may not connect to {names[target]}, as {verdict.why}"
+                        return f"{names[caller]} may not connect to {names[target]}, as {with_sources(verdict)}"
         return ""
 
     def refused(self) -> Iterator[Refused]:

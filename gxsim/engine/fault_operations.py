@@ -24,7 +24,7 @@ from gxsim.model.fault import Effect, Fault
 from gxsim.model.fields import spec
 from gxsim.model.pod import PodTemplate
 from gxsim.state import NO_OWNER, READY, ClusterState, Event, Owner, roots
-from gxsim.state.applied_objects import LastingChanges, Replaced, replaced_by, restore, store_objects
+from gxsim.state.applied_objects import LastingChanges, Replaced, replaced_by, restore, store_objects, take_back
 from gxsim.state.workloads import EarlierTemplates, Resize, Resized
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"  # defaultObjectRestarter in kubectl pkg/polymorphichelpers
@@ -185,7 +185,8 @@ def apply_manifests(context: FaultContext, _: int) -> None:
 def _for_a_while(kind: FaultKind, state: ClusterState, parameters: Apply) -> FaultKind:
     """*kind* with an end, where its file has what can be taken back: network policies, or labels of a namespace."""
     objects = state.cluster.later_manifests[parameters.file]
-    relabels = any(state.cluster.namespaces.get(name, own) != own for name, own in objects.namespaces.items())
+    others = (state.cluster, *state.cluster.later_manifests.values())
+    relabels = any(one.namespaces.get(name, own) != own for one in others for name, own in objects.namespaces.items())
     if not (objects.network_policies or relabels):
         return kind
     ends = "the network policies and namespace labels that were applied are taken back"
@@ -200,7 +201,7 @@ def _apply_for_a_while(context: FaultContext, row: int) -> None:
 
 
 def _take_back(context: FaultContext, _: int) -> None:
-    restore(context.state, context.state.records.take(LastingChanges).by_fault.pop(context.fault.name))
+    take_back(context.state, context.fault.name)
     context.components.admission.follow_policies(context.state, Cluster())
 
 

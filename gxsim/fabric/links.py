@@ -6,13 +6,16 @@ has no pods and no links. Gossip between peers is taken to pass.
 
 from collections.abc import Iterator, Sequence
 
+import numpy as np
+
 from gxsim.consensus.peer_ports import ORDERER_PORT, declared_ports
 from gxsim.dependencies.graph import group_vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.pod_links import Link, allowed_windows
-from gxsim.dependencies.refusals import port_of
+from gxsim.dependencies.refusals import Period, port_of
 from gxsim.kernels.uptime import ALWAYS, Windows, both
 from gxsim.model.ledger import GATEWAY, Ledger
+from gxsim.state.selection import selected
 
 PEER_PORT, COUCHDB_PORT = 7051, 5984  # peer.listenAddress and couchDBAddress in Fabric's core.yaml
 
@@ -28,9 +31,24 @@ def allowed_ways(ledger: Ledger, health: Health) -> dict[str, Windows]:
 
 def channel_links(ledger: Ledger, health: Health) -> Iterator[tuple[str, Link]]:
     """Each link with the way that needs it: those of ``Channel.open``, and ``state/PEER`` to the peer's CouchDB."""
+    endorsers = (peer for peers in ledger.endorsers.values() for peer in peers)
+    services = {ledger.event_peer, ledger.chaincode, *ledger.peers, *endorsers, *ledger.state_databases.values()}
+    for period in health.refusals.spans(services):
+        for way, link in _links(ledger, health, period):
+            yield way, link._replace(from_s=period.from_s, to_s=period.to_s)
+
+
+def _links(ledger: Ledger, health: Health, period: Period) -> Iterator[tuple[str, Link]]:
+    """The same with the Services as they are in *period*."""
+    state = health.timeline.state
+
+    def pods_of(service: str) -> list[int]:
+        if service in period.services:
+            return np.flatnonzero(selected(state, period.services[service])).tolist()
+        return health.own.pods(service_vertex(service))
 
     def behind(*services: str) -> list[int]:
-        return [pod for service in services for pod in health.own.pods(service_vertex(service))]
+        return [pod for service in services for pod in pods_of(service)]
 
     def of_workload(name: str) -> list[int]:
         return [pod for workload in health.graph.workloads_named(name) for pod in health.own.pods(workload)]
@@ -46,9 +64,9 @@ def channel_links(ledger: Ledger, health: Health) -> Iterator[tuple[str, Link]]:
     for way, callers, targets, usual in wanted:
         if callers and targets:
             yield way, Link(callers, targets, (_port(health, targets, usual), "TCP"))
-    state = health.timeline.state
     for name, peers in ledger.endorsers.items() if chaincode else ():
-        port = port_of(state.cluster, ledger.chaincode, state.templates[state.pod_template[chaincode[0]]])
+        service = period.version_of(health.own.services[ledger.chaincode])
+        port = port_of(service, state.templates[state.pod_template[chaincode[0]]])
         yield f"endorse/{name}", Link(behind(*peers), chaincode, port)
 
 

@@ -19,7 +19,7 @@ from gxsim.monitoring.exporter import NONE, Endpoint
 from gxsim.monitoring.processes import PORTS, Port, endpoints_of, ports_of
 from gxsim.monitoring.reachability import API_SERVICE
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.service_endpoints import documents_of, listed_pods, target_port
+from gxsim.monitoring.service_endpoints import documents_of, listed_pods, target_port, with_each_ports
 from gxsim.monitoring.signals import ALWAYS, Signal, all_of
 from gxsim.state import (
     ENDPOINT_NOT_READY,
@@ -251,11 +251,12 @@ def _of_endpoints(run: Run, number: int, role: str) -> list[Discovered]:
     service = run.once(_all_services)[number]
     if service.key == OF_API.key and not service.outside_endpoints:
         return list(_of_api_servers(run, role))
-    targets = list(_outside_of_pods(run, service, role))
+    targets, versions = list(_outside_of_pods(run, service, role)), with_each_ports(run, service)
     for condition in CONDITIONS if role == "endpointslice" else (ENDPOINT_READY, ENDPOINT_NOT_READY):
         for pod, listed in listed_pods(run, service, (condition,)).items():
-            if not listed.is_never:
-                targets += _of_endpoint(run, service, pod, role=role, condition=condition, listed=listed)
+            for version, holds in versions:
+                if not (both := all_of(listed, holds)).is_never:
+                    targets += _of_endpoint(run, version, pod, role=role, condition=condition, listed=both)
     return targets
 
 

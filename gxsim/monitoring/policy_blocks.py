@@ -11,13 +11,14 @@ import numpy as np
 from gxsim.api.syntax import is_address
 from gxsim.dependencies.build import asks_cluster_dns
 from gxsim.dependencies.graph import DNS, Dependency
+from gxsim.dependencies.pod_links import clipped
 from gxsim.dependencies.refusals import Port, Refusal
 from gxsim.model.prometheus import API_SERVER
 from gxsim.monitoring.addresses import template_of
 from gxsim.monitoring.exporter import NONE, Endpoint
 from gxsim.monitoring.processes import OF_CONTROL_PLANE, PORTS, endpoints_of, ports_of
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.signals import ALWAYS, Signal, combined, within
+from gxsim.monitoring.signals import ALWAYS, Signal, all_of, combined, within
 from gxsim.security.ends import End, outside
 from gxsim.state import workload_of
 
@@ -68,6 +69,14 @@ def blocks_to_dns(run: Run, pod: int) -> tuple[Block, ...]:
         port = DNS_PORT if DNS_PORT in declared or not declared else declared[0], "UDP"
         each.append(tuple(Block(pod, Endpoint(pod=server), port, one) for one in refusals.between(pod, server, *port)))
     return _fewest(run, each)
+
+
+def while_offered(run: Run, blocks: Sequence[Block], offered: Signal) -> Sequence[Block]:
+    """*blocks* without the periods in which their target is never *offered*, where Services change in the run."""
+    if not blocks or not (periods := run.health.refusals.periods)[0].services:
+        return blocks
+    spans_s = [period[:2] for period in periods if not all_of(offered, within([period[:2]])).is_never]
+    return [one._replace(refusal=part) for one in blocks for span in spans_s for part in clipped([one.refusal], *span)]
 
 
 def unblocked(blocks: Iterable[Block]) -> Signal:

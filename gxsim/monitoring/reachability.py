@@ -19,10 +19,17 @@ from gxsim.model.cluster import Service, ServicePort
 from gxsim.model.prometheus import API_SERVER, KUBE_PROXY, NODE_EXPORTER
 from gxsim.monitoring.addresses import node_ip, pod_ip, template_of
 from gxsim.monitoring.exporter import NONE, Endpoint
-from gxsim.monitoring.policy_blocks import Block, blocks_to, blocks_to_api_server, blocks_to_dns, unblocked
+from gxsim.monitoring.policy_blocks import (
+    Block,
+    blocks_to,
+    blocks_to_api_server,
+    blocks_to_dns,
+    unblocked,
+    while_offered,
+)
 from gxsim.monitoring.processes import ON_ALL_NODES, PORTS, endpoint_of, endpoints_of, nodes_of, ports_of
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.service_endpoints import documents_of, listed_pods, target_port
+from gxsim.monitoring.service_endpoints import documents_of, listed_pods, target_port, with_each_ports
 from gxsim.monitoring.signals import ALWAYS, Signal, all_of, any_of, combined, steps, within
 from gxsim.state import ENDPOINT_READY
 
@@ -230,9 +237,11 @@ def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int)
         return Destination(doubt="its externalName is that of another such Service, so it is taken as down")
     first = host.partition(".")[0]
     pod_name = "" if is_address(host) or first == service.name else first
-    ports = [ServicePort(name="", port=port, target_port=port)] if service.headless or pod_name else service.ports
-    called = next((one for one in ports if one.port == port and one.protocol == "TCP"), None)
-    if called is None:
+    called = [(ServicePort(name="", port=port, target_port=port), ALWAYS)]
+    if not (service.headless or pod_name):
+        ports = ((one, holds) for version, holds in with_each_ports(run, service) for one in version.ports)
+        called = [(one, holds) for one, holds in ports if one.port == port and one.protocol == "TCP"]
+    if not called:
         return Destination(doubt=f"Service {service.key} does not have this port, so it is taken as down")
     pods = listed_pods(run, service, (ENDPOINT_READY,))
     if not pods and run.health.own(service_vertex(service.key)).states[0] != FAILS:
@@ -242,11 +251,16 @@ def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int)
     if not named_pods:
         return Destination(doubt=f"Service {service.key} has no such pod, so it is taken as down" if pod_name else "")
     is_named = ALWAYS if is_address(host) else resolves(run, from_pod)
-    numbers = {pod: target_port(template_of(run, pod), called) for pod in named_pods}
-    choices = [(endpoint_of(run, pod, n), all_of(pods[pod], is_named)) for pod, n in numbers.items() if n]
-    destination = _kept(run, choices, from_pod)
+    offered = [
+        (endpoint_of(run, pod, number), all_of(pods[pod], holds))
+        for pod in named_pods
+        for one, holds in called
+        if (number := target_port(template_of(run, pod), one))
+    ]
+    destination = _kept(run, [(endpoint, all_of(signal, is_named)) for endpoint, signal in offered], from_pod)
+    blocks = (one for end, signal in offered for one in while_offered(run, blocks_to(run, from_pod, end), signal))
     lookups = () if is_address(host) else run.once(blocks_to_dns, from_pod)
-    return destination._replace(blocks=(*destination.blocks, *lookups))
+    return destination._replace(blocks=(*blocks, *lookups))
 
 
 def _names_of(run: Run, pod: int) -> tuple[str, ...]:

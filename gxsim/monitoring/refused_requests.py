@@ -7,7 +7,7 @@ from gxsim.model.prometheus import KUBE_STATE_METRICS, MonitoringSetup, Promethe
 from gxsim.monitoring.alertmanager_links import blocks_of_posts, needs
 from gxsim.monitoring.exporter import NONE
 from gxsim.monitoring.exporters.databases import blocks_of_exporter
-from gxsim.monitoring.policy_blocks import Block, blocks_to_api_server
+from gxsim.monitoring.policy_blocks import Block, blocks_to_api_server, while_offered
 from gxsim.monitoring.replicas import pods_of
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.targets import destination_of, listings
@@ -28,7 +28,7 @@ def _of_scrapes(run: Run, prometheus: Prometheus) -> Iterator[Block]:
     for pod in pods_of(run, prometheus.workload):
         for listing in (listing for job in prometheus.jobs for listing in listings(run, job)):
             destination = destination_of(run, listing, pod)
-            yield from destination.blocks
+            yield from while_offered(run, destination.blocks, listing.listed)
             yield from () if listing.is_static else run.once(blocks_to_api_server, pod)
             for endpoint, _ in destination.routes:
                 yield from blocks_of_exporter(run, endpoint)

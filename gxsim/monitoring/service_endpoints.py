@@ -1,6 +1,8 @@
 """What the API says of a Service over a run: its object as written, and when which pod is among its endpoints."""
 
+from collections import defaultdict
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
@@ -11,8 +13,9 @@ from gxsim.model.cluster import Service, ServicePort
 from gxsim.model.pod import PodTemplate
 from gxsim.monitoring.processes import ports_of
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.signals import ALWAYS, NEVER, Signal, all_of, steps
+from gxsim.monitoring.signals import ALWAYS, NEVER, Signal, all_of, steps, within
 from gxsim.state import ENDPOINT_NOT_READY, ENDPOINT_READY, ENDPOINT_SERVING, ENDPOINT_TERMINATING
+from gxsim.state.applied_objects import spans_of
 from gxsim.state.selection import Periods, ever, member_rows
 
 LISTED = (ENDPOINT_READY, ENDPOINT_NOT_READY, ENDPOINT_TERMINATING, ENDPOINT_SERVING)
@@ -30,6 +33,16 @@ def listed_pods(run: Run, service: Service, conditions: tuple[int, ...]) -> dict
     """
     periods = run.once(_members)[service.key]
     return {pod: all_of(_is_member(periods, pod), _has(run, service, pod, conditions)) for pod in ever(periods)}
+
+
+def with_each_ports(run: Run, service: Service) -> list[tuple[Service, Signal]]:
+    """*service* with each list of ports that it has in the run, and 1 while it has that."""
+    spans_s = defaultdict[tuple[ServicePort, ...], list[tuple[float, float]]](list)
+    for from_s, to_s, version in spans_of(run.state, service):
+        spans_s[version.ports].append((from_s or -np.inf, to_s))
+    if len(spans_s) == 1:
+        return [(replace(service, ports=ports), ALWAYS) for ports in spans_s]
+    return [(replace(service, ports=ports), within(own)) for ports, own in spans_s.items()]
 
 
 def target_port(template: PodTemplate, port: ServicePort) -> int:

@@ -106,6 +106,21 @@ def chain_of(row: Mapping[str, Any]) -> list[str]:
     return str(row["chain"]).split(LEADS_TO)
 
 
+def is_policy(written: str) -> bool:
+    """Whether *written*, such as ``shop/NetworkPolicy/deny``, is a network policy of any kind."""
+    return written.rpartition("/")[0].endswith("NetworkPolicy")
+
+
+def lasting_by_policies(health: Health, failing: Table) -> dict[Vertex, dict[str, Any]]:
+    """Those of *failing* that a network policy keeps so at the end of the run, with the columns that say why."""
+    if not health.refusals:
+        return {}
+    causes, lasting = FirstCauses(health), {(r["kind"], r["object"]) for r in failing.rows() if r["to_s"] is None}
+    vertices = (v for v in health.graph.vertices if (v.kind, v.key) in lasting and health.states.of(v).states[-1])
+    at_end = {vertex: _cause(causes, vertex, health.timeline.horizon_s) for vertex in vertices}
+    return {v: {"needs": needs, **cause} for v, (needs, cause) in at_end.items() if is_policy(cause["first_cause"])}
+
+
 def _of_interest(health: Health) -> Iterator[Vertex]:
     """What users or operators call, and the workloads without a Service that lack what they need."""
     graph = health.graph

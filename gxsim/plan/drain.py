@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from gxsim.dependencies.endpoints import service_series
+from gxsim.dependencies.graph import Vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import MAY_FAIL
 from gxsim.errors import ScenarioError
@@ -18,7 +19,7 @@ from gxsim.loader.targets import find_node
 from gxsim.model.fault import Fault, FaultSelector
 from gxsim.nodes.empty_dirs import empty_dirs
 from gxsim.observe.answer import Answer
-from gxsim.observe.health import FAILING, failing_table
+from gxsim.observe.health import FAILING, failing_table, lasting_by_policies
 from gxsim.observe.ranges import Figure
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.advice_changes import changes_of, with_changes
@@ -122,7 +123,8 @@ class DrainPlan(Answer):
     """``nodes``: one row per node in the order of the plan; ``pods``: what becomes of each pod, in order of eviction.
 
     ``obstacles``: pods that block the drain or do not come back before the nodes do; ``services`` are interrupted,
-    and ``failing`` has these with all that fails or may fail with them.
+    and ``failing`` has these with all that fails or may fail with them. ``still_refused`` are those of them that a
+    network policy keeps failing after uncordon, which moves no pod back.
     ``helped_s`` is how long a blocked plan takes once its blockers' remedies were applied; None where that is not it.
     ``away`` has the Services among these with their ranges, ``quorums`` the consensus groups; ``jobs`` fail for good.
     ``assumed`` says which times of pods are not given: ``stop``, ``start``, ``stop and start``, or none; ``is_drawn``
@@ -135,6 +137,7 @@ class DrainPlan(Answer):
     pods: Table
     services: Table
     failing: Table = field(default_factory=lambda: FAILING.table(()))
+    still_refused: frozenset[Vertex] = frozenset()
     helped_s: float | None = None
     beginning: Beginning | None = None
     assumed: str = ""
@@ -253,7 +256,9 @@ def _run(
         drains = _play_drains(start, order, most_s)
     pods, staying = evictions(drains.future, BEGIN_S), list[Obstacle]()
     health, uncordoned = Health(drains.future.timeline, case.model), None
-    if LONGER in pods.columns["until"] or has_waiting_voter(health):
+    failing = FAILING.table(_failing(health))
+    refused = lasting_by_policies(health, failing)
+    if LONGER in pods.columns["until"] or has_waiting_voter(health) or refused:
         uncordoned = _play_uncordon(start, order, drains, most_s)
     if uncordoned and LONGER in pods.columns["until"]:
         pods = evictions(drains.future, BEGIN_S, uncordoned)
@@ -279,9 +284,13 @@ def _run(
     started = beginning(case, state)
     started = with_missing_kinds(started, state, placed=placed, evicts=evicts, drains=True, interrupts=evicts)
     evicted = evicted_pods(drains.future)
-    failing = FAILING.table(_failing(health))
+    if uncordoned and refused:
+        after = Health(uncordoned.timeline, case.model).states
+        refused = {vertex: cause for vertex, cause in refused.items() if after.of(vertex).states[-1] >= MAY_FAIL}
+        causes = {(vertex.kind, vertex.key): cause for vertex, cause in refused.items()}
+        failing = FAILING.table(row | causes.get((row["kind"], row["object"]), {}) for row in failing.rows())
     plan = _plan(state, order, drains, pods, obstacles, _helped_s(start, order, most_s, blocking))
-    plan = replace(_with_outages(plan, start, drains.future, health), failing=failing)
+    plan = replace(_with_outages(plan, start, drains.future, health), failing=failing, still_refused=frozenset(refused))
     if advice_of:
         replay = partial(_replayed, order, most_s)
         plan = replace(plan, advice=advice_of(loss=drains.future.loss, health=health, from_s=BEGIN_S, replay=replay))
@@ -293,7 +302,7 @@ def _run(
         plan = replace(
             plan, jobs=with_longer_jobs(plan.jobs, start, lambda own: _play_drains(own, order, most_s).future)
         )
-    return replace(plan, beginning=started.with_needs(health.graph, has_outage=len(failing) + len(plan.away) > 0))
+    return replace(plan, beginning=started.with_run(health, has_outage=len(failing) + len(plan.away) > 0))
 
 
 def _replayed(order: Sequence[int], timeout_s: float, start: Start) -> Future:
@@ -353,6 +362,7 @@ def _wider(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan:
         plan,
         nodes=DRAINS.table(_wider_nodes(plan.nodes, other.nodes)),
         pods=EVICTIONS.table(pods),
+        still_refused=plan.still_refused | other.still_refused,
         services=INTERRUPTED.table(row | wider(row, own, "none_s") for row, own in services),
         **wider_fields(plan, other, services="away", is_run=is_run),
         fastest_helped_s=lower_s(plan.fastest_helped_s, helped.fastest_helped_s),

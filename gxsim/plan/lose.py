@@ -333,7 +333,7 @@ class _Answer:
             contending=self.loss.contending(),
             partly_evicted=self.loss.is_partly_evicted(),
             on_new_nodes=self._on_new_nodes(services, members) | self._on_new_nodes(workloads, alone),
-            beginning=beginning.with_needs(self.loss.health.graph, has_outage=len(failing) > 0),
+            beginning=beginning.with_run(self.loss.health, has_outage=len(failing) > 0),
             stopped=tuple(self._stopped()),
             starting=frozenset(starting),
         )

@@ -259,7 +259,7 @@ def _run(
     for number, end in enumerate(ends.starts):
         other = play(end, progress=partial(_share_of_ends, progress, number, len(ends.starts)))
         plan = _wider(plan, plan_of(end, other), is_run=False)
-    started = started.with_needs(played.health.graph, has_outage=len(plan.services) > 0)
+    started = started.with_run(played.health, has_outage=len(plan.services) > 0)
     started = with_missing_kinds(
         started, played.future.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
     )

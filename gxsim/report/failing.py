@@ -7,7 +7,7 @@ from gxsim.dependencies.first_causes import ONE_SIDE
 from gxsim.dependencies.graph import CHANNEL, DNS, GROUP, LINK, PATH, SERVICE, SLOW_DISK
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.model.model import Model
-from gxsim.observe.health import FAILING, RETRY, WAIT, chain_of
+from gxsim.observe.health import FAILING, RETRY, WAIT, chain_of, is_policy
 from gxsim.observe.ranges import MAY_FAIL_FOR
 from gxsim.observe.table import Table
 from gxsim.report.grid import Cell, Grid, heading, headings, row
@@ -119,16 +119,11 @@ def _lacking(rows: Sequence[Row]) -> str:
     return listed(list(dict.fromkeys(names)), 3)
 
 
-def is_policy(written: str) -> bool:
-    """Whether *written*, such as ``shop/NetworkPolicy/deny``, is a network policy of any kind."""
-    return written.rpartition("/")[0].endswith("NetworkPolicy")
-
-
 def _plain(written: str) -> str:
     """``shop/db`` for ``shop/Service/db``, ``a majority of etcd`` for ``ConsensusGroup/etcd``."""
     *namespace, kind, name = written.split("/", 2) if written.count("/") else ("", written)
     key = "/".join((*namespace, name))
-    return f"a majority of {key}" if kind == GROUP else key
+    return f"a majority of {key}" if kind == GROUP else "DNS" if kind == DNS.kind else key
 
 
 def dependents(failing: Table, state: int, kinds: Callable[[str], bool] = SERVICE.__eq__) -> list[dict[str, Any]]:
@@ -155,11 +150,11 @@ def more_services(failing: Table, *, beside: Collection[str]) -> str:
     return ", ".join(parts)
 
 
-def dependents_grid(failing: Table, *, lasting: str = "") -> Grid:
-    """What fails, or may, because something else does; *lasting* stands for a time that has no end."""
+def dependents_grid(failing: Table, *, lasting: Callable[[Row], str] = lambda failing: "") -> Grid:
+    """What fails, or may, because something else does; *lasting* words a time of a row that has no end."""
     alike: dict[tuple[str, ...], list[str]] = {}
     for one in (one for one in failing.rows() if one["needs"]):
-        lasts = _lasts(one, lasting)
+        lasts = _lasts(one, lasting(one))
         why = f"{one['why']}; of that time {one['other_causes']}" if one["other_causes"] else one["why"]
         alike.setdefault((one["kind"], one["state"], lasts, why, one["first_cause"]), []).append(one["object"])
     rows = tuple(

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from gxsim.dependencies.graph import service_vertex
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.observe.causes import text_of_cause
 from gxsim.observe.table import Table
@@ -45,7 +46,11 @@ def if_placed(verdict: str, beginning: Beginning | None) -> str:
 
 def drain_grids(plan: DrainPlan) -> list[Grid]:
     """What blocks the drain, the nodes in order where they are several, what else fails, and the commands."""
-    failing = [grid for grid in [dependents_grid(plan.failing, lasting=_lasting(plan))] if grid.rows]
+    refused, lasting = {(vertex.kind, vertex.key) for vertex in plan.still_refused}, _lasting(plan)
+    dependents = dependents_grid(
+        plan.failing, lasting=lambda one: UNTIL[LONGER] if (one["kind"], one["object"]) in refused else lasting
+    )
+    failing = [dependents] if dependents.rows else []
     return [
         *(of_first_run(grid, plan.runs) for grid in obstacle_grids(plan.obstacles)),
         *([_drains(plan)] if len(plan.nodes) > 1 else []),
@@ -66,6 +71,8 @@ def drain_details(plan: DrainPlan) -> list[Grid]:
 
 def _lasting(plan: DrainPlan, service: str = "") -> str:
     """Until when an outage of *service*, or of anything else, lasts that has no end in the plan."""
+    if service and service_vertex(service) in plan.still_refused:
+        return UNTIL[LONGER]
     until = dict(zip(plan.services.columns["service"], plan.services.columns["until"], strict=True))
     loses_voters = LOST_VOTER in plan.obstacles.columns["cause"]
     if until.get(service) and not (until[service] == UNCORDON and loses_voters and any(plan.quorums.columns["lasts"])):

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from itertools import pairwise
 from operator import attrgetter
 from typing import TypeVar
 
@@ -28,8 +29,8 @@ class ServiceChange:
 class AppliedObjects:
     """What was applied in the run; a record of the state.
 
-    ``services`` are the changes of which pods a Service has, in their order. ``has_defaults`` says that a LimitRange or
-    PriorityClass was applied, so that new pods may get other defaults than their templates have.
+    ``services`` are the changes of the pods or ports of a Service, in their order. ``has_defaults`` says that a
+    LimitRange or PriorityClass was applied, so that new pods may get other defaults than their templates have.
     """
 
     services: list[ServiceChange] = field(default_factory=list)
@@ -46,7 +47,7 @@ class Replaced:
 
 @dataclass(slots=True)
 class LastingChanges:
-    """What each fault that will be taken back has replaced; a record of the state."""
+    """What each fault that will be taken back has replaced, in the order of their begins; a record of the state."""
 
     by_fault: dict[str, Replaced] = field(default_factory=dict)
 
@@ -66,13 +67,27 @@ def restore(state: ClusterState, replaced: Replaced) -> None:
     state.cluster = replace(cluster, network_policies=tuple(filter(None, policies.values())), namespaces=namespaces)
 
 
+def take_back(state: ClusterState, fault: str) -> None:
+    """Restore what *fault* has replaced; where a later one has replaced that in turn, its end will."""
+    by_fault = state.records.take(LastingChanges).by_fault
+    later = list(by_fault)[list(by_fault).index(fault) + 1 :]
+    ended = by_fault.pop(fault)
+    policies, namespaces = dict(ended.policies), dict(ended.namespaces)
+    for name in later:
+        by_fault[name] = Replaced(
+            {title: policies.pop(title, policy) for title, policy in by_fault[name].policies.items()},
+            {key: namespaces.pop(key, labels) for key, labels in by_fault[name].namespaces.items()},
+        )
+    restore(state, Replaced(policies, namespaces))
+
+
 def store_objects(state: ClusterState, objects: Cluster) -> None:
     """Let ``state.cluster`` have those of *objects* that have no columns, in place of any of the same name."""
     cluster, record = state.cluster, state.records.take(AppliedObjects)
     services = {service.key: service for service in cluster.services}
     for service in objects.services:
         before = services.get(service.key)
-        if before is None or service.beside(before).live:
+        if before is None or service.beside(before).live or service.ports != before.ports:
             record.services.append(ServiceChange(before, service))
     record.has_defaults |= bool(objects.limit_ranges or objects.priority_classes)
     key = attrgetter("namespace", "name")
@@ -100,3 +115,11 @@ def versions_of(state: ClusterState, service: Service) -> list[tuple[float, Serv
     if not changes:
         return [(0.0, service)]
     return [(0.0, changes[0].before), *((change.seen_s, change.after) for change in changes)]
+
+
+def spans_of(state: ClusterState, service: Service) -> list[tuple[float, float, Service]]:
+    """From when to when *service* was what; the first begins at 0, also for one that was added later."""
+    versions = [(from_s, version) for from_s, version in versions_of(state, service) if version]
+    times_s = [0.0, *(from_s for from_s, _ in versions[1:]), math.inf]
+    spans = zip(pairwise(times_s), versions, strict=True)
+    return [(from_s, to_s, version) for (from_s, to_s), (_, version) in spans if from_s < to_s]

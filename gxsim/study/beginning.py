@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from gxsim.dependencies.graph import SERVICE, Graph, service_vertex
 from gxsim.dependencies.graph import UNKNOWN as UNKNOWN_NEEDS
+from gxsim.dependencies.health import Health
 from gxsim.dependencies.refused_needs import RefusedAtStart, refused_at_start
 from gxsim.dependencies.states import FAILS, failing_by_policies, failing_without
 from gxsim.dependencies.workloads import TO_AN_END
@@ -80,7 +81,8 @@ class Beginning:
     ``lacks_pods`` says that a snapshot has workloads, and not their pods, so that gxsim chose where these run.
     ``unknown_needs`` are so many of so many workloads, in answers where one of them may fail unseen;
     ``failing_services`` fail from the start with the unready ones. ``one_run`` is set where times are of a single run.
-    ``refused_needs`` are the stated ones that network policies refuse; ``refused_services`` fail by these.
+    ``refused_needs`` are the stated ones that network policies refuse, and the links within consensus groups;
+    ``refused_services`` fail by these.
     ``has_jobs`` says that the input has CronJobs, or Jobs that have not ended.
     """
 
@@ -138,6 +140,15 @@ class Beginning:
         refused = tuple(refused_at_start(graph))
         return replace(self.with_notes(graph.notes), refused_needs=refused, refused_services=services)
 
+    def with_run(self, health: Health, *, has_outage: bool = True) -> "Beginning":
+        """The same ``with_needs`` of the run of *health*, and with the groups whose members policies keep apart."""
+        own, graph = self.with_needs(health.graph, has_outage=has_outage), health.graph
+        apart = tuple(_apart_at_start(health))
+        states = failing_without(graph, [group.source for group in apart if group.fails]) if apart else {}
+        failing = (v.key for v, state in states.items() if (v.kind, state) == (SERVICE, FAILS))
+        services = tuple(dict.fromkeys((*own.refused_services, *failing)))
+        return replace(own, refused_needs=(*apart, *own.refused_needs), refused_services=services)
+
     def with_problems_of(self, namespace: str) -> "Beginning":
         """The same with only those Pending or refused pods and unready Services that are of *namespace*, if given."""
         if not namespace:
@@ -185,6 +196,14 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         namespaces=frozenset(state.cluster.namespaces),
         has_jobs=any(one.kind in TO_AN_END and not one.finished for one in state.cluster.workloads),
     )
+
+
+def _apart_at_start(health: Health) -> Iterator[RefusedAtStart]:
+    """The consensus groups and datastores of which a policy keeps one member from another at 0."""
+    for group, links in health.own.voter_links.items():
+        if (state := health.own(group).at(0.0)) and (why := links.why_apart(0.0)):
+            lacks = "no majority" if state == FAILS else "fewer members"
+            yield RefusedAtStart(group, f"{group.key} has {lacks}: {why}", bool(state == FAILS))
 
 
 def _incomplete(cluster: Cluster) -> frozenset[str]:

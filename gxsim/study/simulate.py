@@ -170,7 +170,7 @@ def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, 
     at_first = beginning(case, start.state).with_notes(notes_on_new_volumes(case.cluster, future.state))
     at_first = at_first.with_notes(notes_on_removed_members(future.state, case.model))
     at_first = at_first.with_notes(played.notes)
-    at_first = at_first.with_needs(run.health.graph, has_outage=len(run["failing"]) > 0)
+    at_first = at_first.with_run(run.health, has_outage=len(run["failing"]) > 0)
     at_first = replace(at_first, one_run=OneRun(seed, "run") if scenario.faults else None)
     tables = {table.name: table for table in (*(run[name] for name in NAMES), *at_start, *played.tables)}
     return Result(

@@ -16,7 +16,7 @@ from gxsim.dependencies.graph import DNS, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.kept_connections import unconnected
 from gxsim.dependencies.paths import is_known_to_look_up
-from gxsim.dependencies.refusals import Port, ports_of
+from gxsim.dependencies.refusals import Period, Port, ports_of
 from gxsim.dependencies.states import FAILS, WORKS, Steps
 from gxsim.model.cluster import Service
 from gxsim.model.model import Model
@@ -25,6 +25,7 @@ from gxsim.model.paths import Path
 from gxsim.security.connections import Policies, Verdict
 from gxsim.security.ends import USUAL_DNS, End, outside
 from gxsim.state.degradation import OUTSIDE
+from gxsim.state.selection import members_of
 from gxsim.traffic.endpoints import Replicas, service_endpoints
 from gxsim.traffic.hops import Ends
 from gxsim.traffic.kube_proxy import LOCAL
@@ -47,6 +48,7 @@ class Hop:
     """The step ``caller`` calls the ``replicas`` of a ``service``; ``lookups`` is what begins with one, if anything.
 
     ``callers`` are the replicas of that step, and of those that stand in for it; none where users call.
+    ``calling`` are the Services of these steps.
     """
 
     caller: str
@@ -54,6 +56,7 @@ class Hop:
     service: Service
     replicas: Replicas
     lookups: str = ""
+    calling: tuple[Service, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -92,10 +95,12 @@ class Denials:
     """The ``calls`` (epochs, callers, replicas) and ``lookups`` (epochs, callers) refused from each of ``times_s`` on.
 
     ``rows`` has the place among the ``callers`` of each of so many ``nodes``, and after these of each pod.
+    ``selected`` is like ``calls``, and False for a pair of which a Service has one pod only at other times.
     """
 
     times_s: NDArray
     calls: Mask
+    selected: Mask
     lookups: Mask
     callers: Lives
     replicas: Lives
@@ -130,7 +135,8 @@ class Denials:
     def share(self, time_s: float) -> float | None:
         """The share of the pairs of pods that answer at *time_s* which is refused; None where there is no pair."""
         epoch, callers = self.epochs(time_s), self.callers.at(time_s)
-        calls = self.calls[epoch][np.ix_(callers, self.replicas.at(time_s))] | self.lookups[epoch, callers][:, None]
+        pairs = np.outer(callers, self.replicas.at(time_s)) & self.selected[epoch]
+        calls = (self.calls[epoch] | self.lookups[epoch][:, None])[pairs]
         return float(calls.mean()) if calls.size else None
 
     def _row(self, callers: Ends) -> NDArray:
@@ -145,15 +151,18 @@ def denials_of(health: Health, hop: Hop) -> Denials | None:
     if not denials and not of_lookups:
         return None
     times_s = np.union1d(judge.times_s, lookup_times_s)
-    calls = calls[np.searchsorted(judge.times_s, times_s, side="right") - 1]
+    periods = np.searchsorted(judge.times_s, times_s, side="right") - 1
+    calls, selected = calls[periods], judge.selected[periods]
     lookups = lookups[np.searchsorted(lookup_times_s, times_s, side="right") - 1]
-    is_new = np.append(True, (calls[1:] != calls[:-1]).any(axis=(1, 2)) | (lookups[1:] != lookups[:-1]).any(axis=1))
+    differ = (calls[1:] != calls[:-1]) | (selected[1:] != selected[:-1])
+    is_new = np.append(True, differ.any(axis=(1, 2)) | (lookups[1:] != lookups[:-1]).any(axis=1))
     callers, nodes = judge.callers, len(health.timeline.node_names)
     rows = np.zeros(nodes + int(callers.pod.max(initial=0)) + 1, np.int64)
     rows[_keys(callers.node, callers.pod, nodes)] = np.arange(len(callers.pod))
     return Denials(
         times_s=times_s[is_new],
         calls=calls[is_new],
+        selected=selected[is_new],
         lookups=lookups[is_new],
         callers=callers,
         replicas=judge.replicas,
@@ -237,13 +246,19 @@ class _Judge:
         self.callers, own = _lives(hop.callers, len(self.state.nodes)), hop.replicas
         self.replicas = Lives(node=own.node, pod=own.pod, begin_s=own.begin_s, end_s=own.end_s)
         self.is_caller_unknown = not hop.callers and hop.service.type not in EXPOSED
+        self._calling = self._selected(hop.calling, self.callers.pod, self.times_s)
+        self._called = self._selected([hop.service], self.replicas.pod, self.times_s)
+        self.selected = self._calling[:, :, None] & self._called[:, None]
 
     def calls(self) -> tuple[Mask, list[Denial]]:
         """(periods, callers, replicas) the calls that are refused, and why."""
         targets = [self.refusals.end_of(pod) for pod in self.replicas.pod.tolist()]
-        ports = [self._ports(target) for target in targets]
+        ports = [self._ports(self.refusals.periods[0], target) for target in targets]
         refused, denials = list[Mask](), list[Denial]()
-        for from_s, to_s, _, policies in self.refusals.periods:
+        for period, called, selected in zip(self.refusals.periods, self._called, self.selected, strict=True):
+            from_s, to_s, policies, _ = period
+            for column in np.flatnonzero(called).tolist():  # calls that still go to a former pod go to its former port
+                ports[column] = self._ports(period, targets[column])
             closed, doubted = _closed(policies, self._sources, targets, ports)
             if self.is_caller_unknown:
                 shut = [not any(one.rules(INGRESS) for one in policies.selecting(end, INGRESS)) for end in targets]
@@ -251,8 +266,8 @@ class _Judge:
             refused.append(closed)
             begins_s = np.maximum.outer(self.callers.begin_s, self.replicas.begin_s).clip(min=from_s)
             ends_s = np.minimum.outer(self.callers.end_s, self.replicas.end_s).clip(max=to_s)
-            alike = self._alike(policies, targets)
-            for pairs in (closed & (begins_s < ends_s), doubted & ~closed & (begins_s < ends_s)):
+            alike, meet = self._alike(policies, targets), selected & (begins_s < ends_s)
+            for pairs in (closed & meet, doubted & ~closed & meet):
                 for kind in np.unique(alike[pairs]).tolist():
                     own = pairs & (alike == kind)
                     row, column = np.argwhere(own)[0].tolist()
@@ -281,10 +296,11 @@ class _Judge:
 
     def _cut_from_dns(self) -> tuple[NDArray, Mask, Mask]:
         """Times from 0 on; from each, (times, callers) which are kept from all name servers, and which may be."""
-        servers, ports, lives = self._name_servers
+        servers, lives, _ = self._name_servers
         times_s = np.unique(np.concatenate([self.times_s, lives.begin_s, lives.end_s[np.isfinite(lives.end_s)]]))
-        closed = np.array([_closed(one.policies, self._sources, servers, ports) for one in self.refusals.periods])
-        there = np.array([lives.at(time_s) for time_s in times_s.tolist()])
+        periods = self.refusals.periods
+        closed = np.array([_closed(one.policies, self._sources, servers, self._lookup_ports(one)) for one in periods])
+        there = self._answering_lookups(times_s)
         there[~there.any(axis=1)] = True
         period = np.searchsorted(self.times_s, times_s, side="right") - 1
         cut = np.logical_and.reduce(closed[period] | ~there[:, None, None], axis=3)
@@ -292,12 +308,16 @@ class _Judge:
 
     def _lookup_denials(self, row: int, steps: Steps) -> Iterator[Denial]:
         """The verdict for each time in which the caller in *row* answers, and *steps* say that its lookups fail."""
-        servers, ports, lives = self._name_servers
-        begins_s = steps.times_s.clip(min=self.callers.begin_s[row])
-        ends_s = np.append(steps.times_s[1:], np.inf).clip(max=self.callers.end_s[row])
-        for place in np.flatnonzero((steps.states == FAILS) & (begins_s < ends_s)).tolist():
+        servers = self._name_servers[0]
+        times_s = np.union1d(steps.times_s, self.times_s)
+        fails = (steps.at(times_s) == FAILS) & self._calling[np.searchsorted(self.times_s, times_s, "right") - 1, row]
+        begins_s = times_s.clip(min=self.callers.begin_s[row])
+        ends_s = np.append(times_s[1:], np.inf).clip(max=self.callers.end_s[row])
+        for place in np.flatnonzero(fails & (begins_s < ends_s)).tolist():
             span_s = float(begins_s[place]), float(ends_s[place])
-            policies, there = self.refusals.at(span_s[0]), np.flatnonzero(lives.at(span_s[0])).tolist() or [0]
+            period = self.refusals.period_at(span_s[0])
+            policies, ports = period.policies, self._lookup_ports(period)
+            there = np.flatnonzero(self._answering_lookups(begins_s[place : place + 1])).tolist() or [0]
             verdicts = (_verdict(policies, self._sources[row], servers[one], ports[one]) for one in there)
             port, verdict = max(verdicts, key=lambda one: one[1].allowed)
             is_assumed = servers[0] is USUAL_DNS and not _has_no_rule(verdict)
@@ -314,22 +334,46 @@ class _Judge:
         return Steps.of(times_s, np.maximum(gaps.at(times_s), np.minimum.accumulate(dns.at(times_s))))
 
     @cached_property
-    def _name_servers(self) -> tuple[list[End], list[list[Port]], Lives]:
-        """The pods that answer lookups, the ports at which they do, and when; after them the caches on nodes."""
-        servers, ports, spans_s = [USUAL_DNS, OPENSHIFT_DNS], [[LOOKUP], [OPENSHIFT_LOOKUP]], [(0.0, np.inf)] * 2
+    def _name_servers(self) -> tuple[list[End], Lives, list[Service]]:
+        """The pods that answer lookups and after them the caches on nodes, when each does, and their Service if any."""
+        servers, pods, spans_s, found = [USUAL_DNS, OPENSHIFT_DNS], [OUTSIDE] * 2, [(0.0, np.inf)] * 2, []
         services = (self.health.own.services.get(need.target.key) for need in self.health.graph.needs(DNS))
         for service in filter(None, services):
             own = service_endpoints(self.health.timeline, service).replicas
             if len(own.pod):
-                udp = replace(service, ports=tuple(port for port in service.ports if port.protocol == LOOKUP_PROTOCOL))
-                servers = [self.refusals.end_of(pod) for pod in own.pod.tolist()]
-                ports = [ports_of(udp, one, DNS_PORT) if udp.ports else [LOOKUP] for one in servers]
+                pods, found = own.pod.tolist(), [service]
+                servers = [self.refusals.end_of(pod) for pod in pods]
                 spans_s = list(zip(own.begin_s.tolist(), own.end_s.tolist(), strict=True))
         if any(template.labels.get("k8s-app") == NODE_CACHE for template in self.state.templates):
-            servers, ports = [*servers, outside(NODE_CACHE_ADDRESS)], [*ports, [LOOKUP]]
+            servers, pods = [*servers, outside(NODE_CACHE_ADDRESS)], [*pods, OUTSIDE]
             spans_s.append((0.0, np.inf))
         nowhere, (begin_s, end_s) = np.full(len(servers), OUTSIDE), np.array(spans_s).T
-        return servers, ports, Lives(node=nowhere, pod=nowhere, begin_s=begin_s, end_s=end_s)
+        return servers, Lives(node=nowhere, pod=np.array(pods), begin_s=begin_s, end_s=end_s), found
+
+    def _answering_lookups(self, times_s: NDArray) -> Mask:
+        """(times, name servers) True for those that are asked and answer."""
+        _, lives, services = self._name_servers
+        return np.array([lives.at(time_s) for time_s in times_s.tolist()]) & self._selected(
+            services, lives.pod, times_s
+        )
+
+    def _lookup_ports(self, period: Period) -> list[list[Port]]:
+        """The ports at which each name server answers in *period*."""
+        servers, lives, services = self._name_servers
+        ports = [[OPENSHIFT_LOOKUP if server is OPENSHIFT_DNS else LOOKUP] for server in servers]
+        for service in map(period.version_of, services):
+            udp = replace(service, ports=tuple(port for port in service.ports if port.protocol == LOOKUP_PROTOCOL))
+            for place in np.flatnonzero(lives.pod != OUTSIDE).tolist() if udp.ports else ():
+                ports[place] = ports_of(udp, servers[place], DNS_PORT)
+        return ports
+
+    def _selected(self, services: Sequence[Service], pods: NDArray, times_s: NDArray) -> Mask:
+        """(times, pods) False for those of *pods* that *services* have only at other times."""
+        now, ever = np.zeros((len(times_s), len(pods)), bool), np.zeros(len(pods), bool)
+        for members in (members_of(self.state, service) for service in services):
+            own = members.pods[:, pods] & (pods != OUTSIDE)
+            now, ever = now | own[members.period(times_s)], ever | own.any(axis=0)
+        return now | ~ever
 
     @cached_property
     def _sources(self) -> list[End]:
@@ -346,9 +390,10 @@ class _Judge:
         needs = (need for workload in workloads for need in graph.needs(workload) if need.target == called)
         return sorted({need.port for need in needs if need.port}) or [0]
 
-    def _ports(self, target: End) -> list[Port]:
-        """The ports of *target* at which the call may arrive: it is refused if all are."""
-        ports = (port for own in self._service_ports for port in ports_of(self.hop.service, target, own))
+    def _ports(self, period: Period, target: End) -> list[Port]:
+        """The ports of *target* at which the call may arrive in *period*: it is refused if all are."""
+        service = period.version_of(self.hop.service)
+        ports = (port for own in self._service_ports for port in ports_of(service, target, own))
         return list(dict.fromkeys(ports))
 
     def _alike(self, policies: Policies, targets: Sequence[End]) -> NDArray:

@@ -445,6 +445,7 @@ def _with_denials(health: Health, routes: Sequence[Route], stops: Sequence[Stop]
             service=stop.service,
             replicas=stop.endpoints.replicas,
             lookups=lookups,
+            calling=tuple(one.service for one in calling if one.service),
         )
         return denials_of(health, hop)
 
