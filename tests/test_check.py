@@ -1,5 +1,6 @@
 """``gxsim check``: powers, paths to cluster-admin and Pod Security; and what ``gxsim diff`` says of permissions."""
 
+import gzip
 import json
 from pathlib import Path
 
@@ -124,6 +125,23 @@ APPROVING = (f"create {CSR}.certificates.k8s.io", f"update {CSR}/approval.certif
         ("shop", ["create pods", "patch namespaces"], True),
         ("shop", ["patch namespaces"], False),
         ("shop", ["* *.*"], True),
+        ("ops", [f"bind clusterroles.{RBAC} edit", f"create rolebindings.{RBAC}"], True),
+        ("shop", [f"bind clusterroles.{RBAC} edit", f"create rolebindings.{RBAC}"], False),
+        ("", [f"bind clusterroles.{RBAC} admin", f"create rolebindings.{RBAC}"], True),
+        ("", [f"bind clusterroles.{RBAC} system:node-proxier", f"create rolebindings.{RBAC}"], False),
+        ("", [f"bind clusterroles.{RBAC} system:kubelet-api-admin", f"create rolebindings.{RBAC}"], False),
+        ("", [f"bind clusterroles.{RBAC} system:kubelet-api-admin", f"create clusterrolebindings.{RBAC}"], True),
+        ("", [f"bind clusterroles.{RBAC}", f"patch clusterrolebindings.{RBAC} cluster-admin"], True),
+        ("", [f"bind clusterroles.{RBAC}", f"patch clusterrolebindings.{RBAC} system:discovery"], False),
+        ("", [f"patch clusterrolebindings.{RBAC}"], False),
+        ("ops", [f"create,escalate,bind roles.{RBAC}", f"create rolebindings.{RBAC}"], True),
+        ("ops", [f"create,escalate roles.{RBAC}", f"create rolebindings.{RBAC}"], False),
+        ("ops", [f"create,bind roles.{RBAC}", f"create rolebindings.{RBAC}"], False),
+        ("", [f"* *.{RBAC}"], True),
+        ("ops", ["create secrets", "get secrets absent"], True),
+        ("ops", ["create,patch secrets"], True),
+        ("ops", ["create,patch deployments.apps absent"], True),
+        ("ops", ["create deployments.apps one", "patch deployments.apps other"], False),
     ],
 )
 def test_a_permission_is_a_path_only_within_its_scope_and_with_what_it_needs(tmp_path, where, rules, has_path):
@@ -193,6 +211,11 @@ def adding(capability: str) -> dict:
         (mounting("/var/run/docker.sock", readOnly=True), True),
         (mounting("/var/lib/kube"), False),
         (mounting("/opt/cni/bin/"), True),
+        (mounting("/dev"), True),
+        (mounting("/etc/kubernetes/pki/ca.key", readOnly=True), True),
+        (mounting("/etc/kubernetes/pki/ca.crt", readOnly=True), False),
+        (mounting("/run/containerd") | {"securityContext": {"runAsUser": 1000, "runAsGroup": 0}}, True),
+        (mounting("/run/containerd") | {"securityContext": {"runAsUser": 1000, "runAsGroup": 1000}}, False),
         (mounting("/opt/cni/bin", readOnly=True), False),
     ],
 )
@@ -213,6 +236,48 @@ def test_a_node_gives_the_tokens_of_its_own_pods_and_a_server_all(tmp_path, on, 
         assert through in path["message"]
         assert "depends on placement" in path["message"]
         assert line_of(path, tmp_path) == "privileged: true"
+
+
+def as_cron_job(workload: dict) -> dict:
+    template = workload["spec"]["template"]
+    template["spec"]["restartPolicy"] = "Never"
+    spec = {"schedule": "0 1 * * *", "jobTemplate": {"spec": {"template": template}}}
+    return workload | {"apiVersion": "batch/v1", "kind": "CronJob", "spec": spec}
+
+
+@pytest.mark.parametrize("row", [3, 4], ids=["agent", "admin"])
+@pytest.mark.parametrize(("on", "has_path"), [("a", True), ("b", False)])
+def test_pods_that_do_not_run_yet_count_on_the_nodes_that_they_may_get(tmp_path, row, on, has_path):
+    objects = agent_beside_admin(on)
+    objects[row] = as_cron_job(objects[row])
+    assert ("open/agent" in findings(gxsim.check(written(tmp_path, objects)), "escalation")) == has_path
+
+
+@pytest.mark.parametrize(("path", "has_path"), [("/", True), ("/mnt/data", False)])
+def test_a_folder_of_the_node_counts_behind_a_claim(tmp_path, path, has_path):
+    common, size = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}, {"storage": "1Gi"}
+    volume = obj("PersistentVolume", "disk", spec=common | {"capacity": size, "hostPath": {"path": path}})
+    claim = obj("PersistentVolumeClaim", "shop/data", spec=common | {"resources": {"requests": size}})
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    user = deployment("shop/db", {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}, volumes=volumes)
+    answer = gxsim.check(written(tmp_path, [node("a"), *BASE, volume, claim, user]))
+    assert ("shop/db" in findings(answer, "escalation")) == has_path
+
+
+@pytest.mark.parametrize(("name", "rules"), [("own", {"escalation", "power"}), ("metrics-server", {"power"})])
+def test_neither_kube_system_nor_a_priority_class_hides_what_the_user_adds(tmp_path, name, rules):
+    workload = deployment(f"kube-system/{name}", priorityClassName="system-cluster-critical")
+    answer = gxsim.check(written(tmp_path, [workload, binding(f"kube-system/{name}", "cluster-admin")]))
+    assert {row["rule"] for row in answer.findings.rows() if row["severity"] == "error"} == rules
+
+
+@pytest.mark.slow
+def test_a_token_that_a_snapshot_cannot_show_is_said_to_be_assumed(tmp_path):
+    snapshot = json.loads(gzip.decompress(SNAPSHOT.read_bytes()))
+    snapshot["items"] = [item for item in snapshot["items"] if item["kind"] != "ServiceAccount"]
+    (tmp_path / "cluster.json").write_text(json.dumps(snapshot))
+    answer = gxsim.check([tmp_path / "cluster.json", written(tmp_path, [namespace("ops"), *BASE[4:]])])
+    assert any("assumed that pods mount the token of" in text for text in answer.unknown)
 
 
 def test_without_nodes_it_is_unknown_which_pods_share_one(tmp_path):
@@ -258,7 +323,7 @@ def test_a_grant_to_all_or_to_a_default_account_is_a_finding(tmp_path, subject, 
 
 
 def test_what_is_shipped_is_no_finding_but_a_path_through_it_is(tmp_path):
-    shipped = [deployment("kube-system/coredns"), binding("kube-system/coredns", "cluster-admin")]
+    shipped = [deployment("kube-system/coredns"), binding("kube-system/coredns", "edit")]
     objects = [*shipped, deployment("shop/web"), *granted("shop/web", "kube-system", "create pods/exec")]
     answer = gxsim.check(written(tmp_path, objects))
     assert set(answer.findings.columns["object"]) == {"shop/web"}
@@ -325,6 +390,13 @@ def test_diff_reports_a_new_rule_with_its_path_and_not_what_was_there(tmp_path):
         ("shop/web", "escalation", "error", "- apiGroups:"),
         ("shop/web", "power", "warning", "- apiGroups:"),
     ]
+
+
+@pytest.mark.parametrize(("container", "on"), [({}, "server"), (PRIVILEGED, "a")])
+def test_diff_reports_a_new_path_where_no_side_has_a_binding(tmp_path, container, on):
+    server = node("server", is_server=True)
+    old, new = deployment("open/agent", container, on), deployment("open/agent", PRIVILEGED, "server")
+    assert ("open/agent", "escalation", "error") in [row[:3] for row in changed(tmp_path, [server, old], [server, new])]
 
 
 def test_diff_reports_a_pod_that_takes_a_powerful_account(tmp_path):

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 
+from gxsim.gate.edits import at_path
 from gxsim.gate.findings import ERROR, WARNING, Finding
 from gxsim.gate.inspection import Inspection
 from gxsim.model.notes import ASSUMED, UNKNOWN, Note
@@ -10,8 +11,9 @@ from gxsim.model.rbac import ACCOUNT, ACCOUNTS, BUILT_IN, Binding, Subject
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.security.escalation import Path, Step
 from gxsim.security.permissions import Grant
-from gxsim.security.pod_groups import Place
+from gxsim.security.pod_groups import Place, PodGroup
 from gxsim.security.powers import (
+    BIND,
     EVERYTHING,
     POWERS,
     SECRETS,
@@ -219,11 +221,40 @@ def unknown_access(inspection: Inspection) -> Iterator[str]:
         yield "The input has no binding, so what the cluster allows its accounts is unknown"
     elif roles := sorted({one.role for one in permissions.bindings if _lacks_role(inspection, one)}):
         yield f"What {listed(roles, 3)} allow{'s' * (not roles[1:])} is unknown: bound, and not in the input"
-    loose = [one for one in inspection.groups if one.access and not one.nodes]
+    if accounts := _assumed_tokens(inspection):
+        yield f"It is assumed that pods mount the token of {listed(accounts, 3)}: the snapshot has no ServiceAccounts"
+    loose = [one for one in inspection.groups if one.access and not (one.nodes or inspection.possible_nodes.get(one))]
     loose += [] if inspection.cluster.nodes else inspection.escalation.reaching_any_node()
     if names := [*dict.fromkeys(one.name for one in loose if not (one.is_shipped or one.workload in paths))]:
-        why = "they have no node now" if inspection.cluster.nodes else "the input has no nodes"
+        why = "no node allows them now" if inspection.cluster.nodes else "the input has no nodes"
         yield f"Pods of {listed(names, 3)} can get at a node; which pods share it is unknown, as {why}"
+
+
+def _assumed_tokens(inspection: Inspection) -> list[str]:
+    """The accounts on the user's paths whose ``automountServiceAccountToken`` decides and is not in the snapshot."""
+    paths = (path for path in inspection.escalation.paths.values() if not path.group.is_shipped)
+    groups = (one for path in paths for one in (path.group, *(step.target for step in path.steps)))
+    pairs = ((one, one.account) for one in groups if isinstance(one, PodGroup) and one.has_token and one.account)
+    return sorted(
+        {
+            account.key
+            for group, account in (pairs if inspection.cluster.lacks(ACCOUNT) else ())
+            if (ACCOUNT, account.namespace, account.name) not in inspection.accounts
+            and (group.template.manifest.get("spec") or {}).get("automountServiceAccountToken") is None
+        }
+    )
+
+
+def _notes_on_absent(inspection: Inspection, grants: Iterable[Grant]) -> Iterator[Note]:
+    """The notes on roles that *grants* allow to bind and the input lacks, and on local volumes without a path."""
+    names = {name for grant in Holder(grants).may(*BIND.actions) for name in grant.rule.resource_names}
+    if absent := sorted(names - {name for _, _, name in inspection.permissions.roles}):
+        reason = "may be bound, and not in the input; taken to allow nothing"
+        yield Note(category=ASSUMED, subject=f"role {listed(absent, 3)}", reason=reason)
+    local = (volume for volume in inspection.cluster.volumes if "local" in volume.spec)
+    if pathless := sorted(volume.name for volume in local if not at_path(dict(volume.spec), ("local", "path"))):
+        reason = "its local path is not in the input; taken to give no access to the node"
+        yield Note(category=ASSUMED, subject=f"PersistentVolume {listed(pathless, 3)}", reason=reason)
 
 
 def _lacks_role(inspection: Inspection, binding: Binding) -> bool:
@@ -242,6 +273,7 @@ def access_notes(inspection: Inspection) -> Iterator[Note]:
     if inspection.cluster.lacks(ACCOUNT) and not inspection.accounts:
         reason = "taken as true where a template does not say"
         yield Note(category=UNKNOWN, subject="automountServiceAccountToken", reason=reason, missing=(ACCOUNT,))
+    yield from _notes_on_absent(inspection, grants)
     if any(one.power is SECRETS for one in Holder(grants).holdings()) and not escalation.has_old_tokens:
         reason = "only those in the input; one that was made by hand, or before v1.24, may open a path"
         yield Note(category=ASSUMED, subject="Secrets with the token of an account", reason=reason)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 
+from gxsim.controllers.named_node import allowed_nodes
 from gxsim.gate.edits import at_path
 from gxsim.gate.findings import Finding, Key
 from gxsim.loader.documents import Document
@@ -13,10 +14,11 @@ from gxsim.loader.releases import release_of
 from gxsim.model.rbac import ACCOUNT, USER, Subject, subject_of_user
 from gxsim.plan.place import Placed
 from gxsim.plan.server_nodes import server_nodes
+from gxsim.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.security.escalation import Escalation
 from gxsim.security.permissions import Grant, permissions_of
-from gxsim.security.pod_groups import Place, PodGroup, pod_groups
-from gxsim.security.powers import is_shipped
+from gxsim.security.pod_groups import SHIPPED_LABELS, SYSTEM_NAMESPACE, Place, PodGroup, pod_groups
+from gxsim.security.powers import is_shipped, makes_account_admin
 from gxsim.security.standards import Failed, failures_by_workload
 
 # kubernetes.io/docs/concepts/configuration/secret, "ServiceAccount token Secrets"
@@ -56,7 +58,23 @@ class Inspection:
             servers={self.state.nodes[row].name for row in server_nodes(self.state, self.case.model)},
             token_secrets=dict(self._token_secrets()),
             has_old_tokens=self.minor < NO_TOKEN_SECRETS_SINCE,
+            secrets={key[1:] for key in self.documents if key[0] == "Secret"},
+            possible_nodes=self.possible_nodes,
         )
+
+    @cached_property
+    def possible_nodes(self) -> dict[PodGroup, frozenset[str]]:
+        """The nodes that selectors, node affinity and tolerations allow, for CronJobs and groups without a node."""
+        nodes, by_rules = self.cluster.nodes, dict[object, frozenset[str]]()
+        groups = [group for group in self.groups if not group.nodes or group.workload[0] == "CronJob"]
+        for template, rules in ((group.template, group.node_rules) for group in groups):
+            if rules not in by_rules:
+                by_rules[rules] = frozenset(
+                    nodes[row].name
+                    for row in allowed_nodes(template, nodes)
+                    if template.node_name or not first_untolerated(nodes[row].taints, template.tolerations)
+                )
+        return {group: by_rules[group.node_rules] for group in groups}
 
     @cached_property
     def users(self) -> Mapping[Subject, list[PodGroup]]:
@@ -83,10 +101,23 @@ class Inspection:
         return failures_by_workload(self.cluster, self.groups, self.minor)
 
     def is_shipped(self, grant: Grant) -> bool:
-        """Whether *grant* is of Kubernetes or its distribution: by its names, or as only their pods use it."""
-        users = self.users.get(grant.subject, ())
-        is_of_component = bool(users) and grant.subject.name != "default" and all(one.is_shipped for one in users)
-        return is_of_component or is_shipped(grant)
+        """Whether *grant* is of Kubernetes or its distribution.
+
+        Its names tell, or the labels of its binding, or that the binding is named after the shipped workloads that
+        alone use it. The last does not hold for cluster-admin, which only OpenShift gives to its components.
+        """
+        subject, binding = grant.subject, grant.binding
+        document = self.documents.get(binding.full_key)
+        labels = (at_path(document.value, ("metadata", "labels")) if document else None) or {}
+        if is_shipped(grant) or (
+            subject.namespace == SYSTEM_NAMESPACE and any(one in labels for one in SHIPPED_LABELS)
+        ):
+            return True
+        users = self.users.get(subject, ())
+        if not users or subject.name == "default" or not all(group.is_shipped for group in users):
+            return False
+        is_named_so = any(name in binding.name for name in (subject.name, *(group.workload[2] for group in users)))
+        return subject.namespace != SYSTEM_NAMESPACE or (is_named_so and not makes_account_admin(grant))
 
     def located(self, finding: Finding, places: Iterable[Place]) -> Finding:
         """*finding* with the file and the line that ``locate`` gives."""

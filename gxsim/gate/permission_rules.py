@@ -5,12 +5,13 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import product
 
+from gxsim.gate.access_edits import PATH_KINDS
 from gxsim.gate.access_rules import POWER, by_power, described, is_open, open_finding, path_finding, power_finding
 from gxsim.gate.change import Change
 from gxsim.gate.edits import at_path, differing_path
 from gxsim.gate.findings import WARNING, Finding, Key
 from gxsim.gate.inspection import Inspection
-from gxsim.model.rbac import ACCOUNT, RBAC_KINDS, Request
+from gxsim.model.rbac import RBAC_KINDS, Request
 from gxsim.security.escalation import Path
 from gxsim.security.permissions import Grant
 from gxsim.security.pod_groups import Place
@@ -27,15 +28,19 @@ def permission_findings(change: Change) -> Iterator[Finding]:
         Inspection(change.old.placed, change.sides.old.objects),
         Inspection(change.new.placed, change.sides.new.objects),
     )
-    causes = {key for key in change.edits if key[0] in (*RBAC_KINDS, ACCOUNT, "Namespace", "Secret")}
+    causes = {key for key in change.edits if key[0] in PATH_KINDS}
     if any(key[0] in RBAC_KINDS for key in causes):
         yield from _new_powers(change, old, new)
         yield from _lost_permissions(change, old, new)
-    before = {(group.workload, group.traits) for group in old.groups}
-    changed = {one.workload for one in new.groups if (change.old_key(one.workload), one.traits) not in before}
+    before = {(group.workload, group.traits, group.node_rules) for group in old.groups}
+    changed = {
+        one.workload for one in new.groups if (change.old_key(one.workload), one.traits, one.node_rules) not in before
+    }
     if causes := causes | (changed & change.edits.keys()):
         yield from _new_users(change, old, new)
         for key, path in new.escalation.paths.items():
+            if key[0] == "Job" and key not in new.documents:  # made while the change was played; its CronJob is judged
+                continue
             if change.old_key(key) not in old.escalation.paths and (key in causes or not path.group.is_shipped):
                 yield from _new_path(change, path, causes)
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
+from gxsim.gate.access_edits import concerns_access
 from gxsim.gate.bench_suite import Policy, has_policy, is_suite, read_policy
 from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes, headroom_findings, rooms_of
 from gxsim.gate.change import Change, played_change
@@ -40,7 +41,6 @@ from gxsim.loader.updates import said_once
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.names import namespace_in
 from gxsim.model.notes import NO_EFFECT, Note
-from gxsim.model.rbac import BINDING_KINDS
 from gxsim.observe.table import Table
 from gxsim.plan.diff import Difference, difference, moves_between, pending_by_node, survival_table
 from gxsim.plan.place import Placed
@@ -208,9 +208,8 @@ def _findings(
 
 
 def _permission_findings(change: Change) -> list[Finding]:
-    """The findings on permissions; none where neither side has a binding, or nothing is edited."""
-    objects = (obj for case in (change.sides.old, change.sides.new) for obj, _ in case.cluster.access_objects)
-    if not change.edits or not any(obj["kind"] in BINDING_KINDS for obj in objects):
+    """The findings on permissions and paths to cluster-admin; none where no edit concerns them."""
+    if not concerns_access(change.edits):
         return []
     from gxsim.gate.permission_rules import permission_findings  # start-up time
 

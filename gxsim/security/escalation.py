@@ -9,15 +9,18 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import product
 from typing import NamedTuple
 
 from gxsim.api.pod_security import standard_of
 from gxsim.model.cluster import Cluster
 from gxsim.model.rbac import ACCOUNT, GROUP, MASTERS, USER, Key, Subject, subject_of_user
 from gxsim.security import powers
+from gxsim.security.host_access import HostAccess
 from gxsim.security.permissions import Grant, Permissions
 from gxsim.security.pod_groups import SYSTEM_NAMESPACE, Place, PodGroup
-from gxsim.security.powers import Holder, covers, is_shipped, places_of, together
+from gxsim.security.powers import Holder, common_names, covers, holds_for_cluster, is_shipped, places_of, together
+from gxsim.security.self_grants import SelfGrants
 from gxsim.units import listed
 
 Vertex = Hashable
@@ -26,6 +29,8 @@ ADMIN, ANY_NODE = "cluster-admin", "any node"
 # With a namespace, or "" for all: any account there, any running pod, a new pod, any token Secret, every permission.
 ACCOUNTS, PODS, NEW_POD, SECRETS, OWNER = "accounts", "pods", "new pod", "secrets", "owner"
 NODE, KUBELET, HOST = "node", "kubelet", "host"
+# With a set of nodes: any of them, and the pods that may run on each.
+ONE_OF, GUESTS = "one of", "guests"
 CONTROLLER_MANAGER = Subject(USER, "system:kube-controller-manager")
 STEP_COST = 1000  # of equally long paths, that with the fewest steps that depend on placement is taken
 MOST_TRIALS = 40  # searches for the change that cuts most paths
@@ -74,6 +79,7 @@ class Escalation:
 
     *servers* are the nodes of the control plane. *token_secrets* has the accounts whose token is in a Secret, by the
     Secret's namespace and name. With *has_old_tokens* every account has such a Secret, whose name is not known.
+    *secrets* are all that the input has. *possible_nodes* has the nodes that pods which do not run yet may get.
     """
 
     cluster: Cluster
@@ -82,6 +88,8 @@ class Escalation:
     servers: Collection[str] = ()
     token_secrets: Mapping[tuple[str, str], Subject]
     has_old_tokens: bool = False
+    secrets: Collection[tuple[str, str]] = ()
+    possible_nodes: Mapping[PodGroup, frozenset[str]]
 
     @cached_property
     def paths(self) -> dict[Key, Path]:
@@ -186,7 +194,7 @@ class Escalation:
     def _of_pods(self) -> Iterator[tuple[Vertex, Step]]:
         for group in self.groups:
             subject, is_own = f"{group.workload[0]} {group.name}", not group.is_shipped
-            if group.pods or not self.cluster.nodes or group.workload[0] in ("CronJob", "Job"):
+            if group.pods or not self.cluster.nodes or self.possible_nodes.get(group):
                 yield (PODS, group.namespace), Step(group)
             if group.has_token:
                 places = group.token_places
@@ -195,10 +203,14 @@ class Escalation:
             for name in sorted(name for name in group.secrets if (group.namespace, name) in self.token_secrets):
                 sentence = f"{subject} uses Secret {group.namespace}/{name}"
                 yield group, Step((SECRETS, group.namespace, name), sentence, (Place(group.source, group.spec_path),))
-            if group.access and (group.pods or not self._is_guarded(group.namespace)):
-                place = Place(group.source, (*group.spec_path, *group.access.path))
-                cut = Cut(2, f"give {subject} no access to its node", place)
-                yield group, Step((HOST, group), f"in {subject}, {group.access.how}", (place,), (cut,) * is_own)
+            if group.access and (group.pods or group.access.through or not self._is_guarded(group.namespace)):
+                places = _access_places(group, group.access)
+                cut = Cut(2, f"give {subject} no access to its node", places[0])
+                yield group, Step((HOST, group), f"in {subject}, {group.access.how}", places, (cut,) * is_own)
+            if nodes := self.possible_nodes.get(group):
+                sentence = f"the selectors and tolerations of {subject} allow its pods on that node"
+                yield (GUESTS, nodes), Step(group, sentence, (Place(group.source),))
+                yield (HOST, group), Step((ONE_OF, nodes))
             for node, is_real in group.nodes.items():
                 is_chosen = not is_real and group.workload[0] != "DaemonSet"
                 yield (KUBELET, node), Step(group, f"node {node} runs {subject}", (Place(group.source),), (), is_chosen)
@@ -207,6 +219,11 @@ class Escalation:
 
     def _of_nodes(self) -> Iterator[tuple[Vertex, Step]]:
         yield ANY_NODE, Step((PODS, ""))
+        for nodes in dict.fromkeys(self.possible_nodes.values()):
+            for name in sorted(nodes):
+                place = Place(("Node", "", name))
+                yield (ONE_OF, nodes), Step((NODE, name), f"its pods may get node {name}", (place,))
+                yield (KUBELET, name), Step((GUESTS, nodes))
         for name in (node.name for node in self.cluster.nodes):
             yield (NODE, name), Step((KUBELET, name))
             if name in self.servers:
@@ -215,34 +232,25 @@ class Escalation:
                 yield (NODE, name), Step(ADMIN, sentence, (Place(("Node", "", name)),))
 
     def _of_subject(self, subject: Subject) -> Iterator[Step]:
-        holder = Holder(self.permissions.grants(subject))
-        for uses in (self._to_roles, self._to_identities, self._to_pods, self._to_nodes):
-            for target, words, grants in uses(holder):
+        own = SelfGrants(subject, self.permissions)
+        for uses in (self._to_roles, self._to_identities, self._to_secrets, self._to_pods, self._to_nodes):
+            for target, words, used in uses(own.holder):
+                first, grants = own.origin_of(used)
                 bindings = listed([*dict.fromkeys(_binding_of(grant, subject) for grant in grants)])
                 places = tuple(place for grant in grants for place in places_of(grant))
                 cuts = tuple(_without(grant) for grant in grants if not is_shipped(grant))
-                yield Step(target, f"{subject} {words} by {bindings}", places, cuts)
+                sentence = f"{subject} {words} by {bindings}"
+                if first:
+                    sentence = f"{subject} {listed(first)} by {bindings}, and then {words.rstrip(',')}"
+                yield Step(target, sentence, places, cuts)
 
     def _to_roles(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in all permissions, of the cluster or of a namespace."""
         for grant in holder.may(*powers.EVERYTHING.actions):
-            words = f"may do everything in {grant.namespace}" if grant.namespace else "is cluster-admin"
-            yield (OWNER, grant.namespace) if grant.namespace else ADMIN, words, (grant,)
-        binds = [grant for grant in holder.may(powers.BIND_CLUSTER_ROLES) if covers(grant, [ADMIN])]
-        for namespace, grants in together(binds, holder.may(powers.WRITE_CLUSTER_BINDINGS)):
-            yield from [] if namespace else [(ADMIN, "may bind cluster-admin to itself", grants)]
-        for namespace, grants in together(binds, holder.may(powers.WRITE_BINDINGS)):
-            yield (OWNER, namespace), f"may bind cluster-admin to itself {_in(namespace)}", grants
-        for namespace, grants in together(holder.may(powers.ESCALATE_ROLES), holder.may(powers.CHANGE_ROLES)):
-            own = [one.binding for one in holder.grants if one.binding.role_kind == "Role"]
-            for binding in dict.fromkeys(one for one in own if namespace in ("", one.namespace)):
-                if all(covers(grant, [binding.role_name]) for grant in grants):
-                    yield (OWNER, binding.namespace), f"may add any permission to its {binding.role}", grants
-        choices = holder.may(powers.ESCALATE_CLUSTER_ROLES), holder.may(powers.CHANGE_CLUSTER_ROLES)
-        for _, grants in together(*choices):
-            roles = {one.binding.role_name for one in holder.grants if not one.namespace}
-            if any(all(covers(grant, [role]) for grant in grants) for role in roles):
-                yield ADMIN, "may add any permission to a ClusterRole of its own", grants
+            if holds_for_cluster(grant):
+                yield ADMIN, "is cluster-admin", (grant,)
+            else:
+                yield (OWNER, grant.namespace), f"may do everything {_in(grant.namespace)}", (grant,)
 
     def _to_identities(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in the credentials of another subject."""
@@ -265,15 +273,30 @@ class Escalation:
         choices = holder.may(*powers.APPROVE.actions), holder.signers(), holder.may(powers.REQUEST_CERTIFICATES)
         for _, grants in together(*choices):  # admission refuses certificates for system:masters
             yield CONTROLLER_MANAGER, f"may issue itself a certificate as {CONTROLLER_MANAGER.name}", grants
-        for grant in holder.may(*powers.SECRETS.actions):
+
+    def _to_secrets(self, holder: Holder) -> Iterator[Use]:
+        """The uses of grants that end in a Secret with a token, old or new."""
+        for grant in holder.may(powers.SEE_SECRETS):
             if not grant.rule.resource_names:
                 yield (SECRETS, grant.namespace), f"may read Secrets {_in(grant.namespace)}", (grant,)
             for namespace, name in self.token_secrets if grant.rule.resource_names else ():
                 if grant.namespace in ("", namespace) and covers(grant, [name]):
                     yield (SECRETS, namespace, name), f"may read Secret {namespace}/{name}", (grant,)
-        reads = [grant for grant in holder.may(*powers.SECRETS.actions) if not grant.rule.resource_names]
-        for namespace, grants in together(reads, holder.may(powers.CREATE_SECRETS)):
-            yield (ACCOUNTS, namespace), f"may create and read a token Secret of any account {_in(namespace)}", grants
+        choices = holder.may(powers.SEE_SECRETS), holder.may(powers.CREATE_SECRETS)
+        for namespace, grants in together(*choices):
+            if (names := common_names(grants)) is None:
+                yield (
+                    (ACCOUNTS, namespace),
+                    f"may create and read a token Secret of any account {_in(namespace)}",
+                    grants,
+                )
+            for own, name in product([namespace] if namespace else self._namespaces, sorted(names or ())):
+                words = f"may create and read Secret {own}/{name} with the token of any account there"
+                if (own, name) not in self.secrets:
+                    yield (ACCOUNTS, own), words, grants
+                for delete in holder.may(powers.DELETE_SECRETS) if (own, name) in self.secrets else ():
+                    if delete.namespace in ("", own) and covers(delete, [name]):
+                        yield (ACCOUNTS, own), words, (*grants, delete)
 
     def _to_pods(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in a pod, new or running."""
@@ -343,6 +366,15 @@ class Escalation:
         for kind, namespace, name in dict.fromkeys(group.workload for group in self.groups):
             names[kind].setdefault(namespace, []).append(name)
         return names
+
+
+def _access_places(group: PodGroup, access: HostAccess) -> tuple[Place, ...]:
+    """The field that gives *group* its node, and then the volume and the claim that it has that through."""
+    field = Place(group.source, (*group.spec_path, *access.path))
+    if not access.through:
+        return (field,)
+    volume = Place(("PersistentVolume", "", access.through.volume))
+    return field, volume, Place(("PersistentVolumeClaim", group.namespace, access.through.claim))
 
 
 def _in(namespace: str) -> str:

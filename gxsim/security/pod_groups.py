@@ -1,6 +1,7 @@
 """The pods of each workload as a review of security sees them: account, token, Secrets, host access and nodes."""
 
-from collections.abc import Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -9,22 +10,34 @@ import numpy as np
 from gxsim.loader.applied import HASH_LABEL, REVISION_LABEL
 from gxsim.loader.pod_security import template_path
 from gxsim.loader.pods import MIRROR
+from gxsim.model.cluster import Claim, Volume
 from gxsim.model.pod import PodTemplate
 from gxsim.model.rbac import ACCOUNT, Key, Subject
-from gxsim.security.host_access import FieldPath, HostAccess, host_access, lasting_containers
+from gxsim.security.host_access import FieldPath, HostAccess, NodeFolder, host_access, is_sensitive, lasting_containers
 from gxsim.security.permissions import account_of
 from gxsim.state import NO_OWNER, PENDING, ClusterState, roots
 from gxsim.state.columns import ORIGIN_SNAPSHOT
+from gxsim.state.storage import Storage
 
 Object = Mapping[str, Any]
+Claimed = tuple[tuple[str, NodeFolder], ...]  # folders of the node behind claims, by the names of their mounts
 SYSTEM_NAMESPACE = "kube-system"
-# Labels that the add-on managers of kubeadm, GKE, AKS, EKS, K3s and RKE2 put on what they install.
+# Labels that the add-on managers of GKE, AKS, EKS, K3s and RKE2 put on what they install.
 SHIPPED_LABELS = (
-    *("k8s-app", "addonmanager.kubernetes.io/mode", "kubernetes.io/cluster-service", "kubernetes.azure.com/managedby"),
-    *("eks.amazonaws.com/component", "objectset.rio.cattle.io/hash", "svccontroller.k3s.cattle.io/svcname"),
-    "helmcharts.helm.cattle.io/chart",
+    *("addonmanager.kubernetes.io/mode", "kubernetes.io/cluster-service", "kubernetes.azure.com/managedby"),
+    *("eks.amazonaws.com/component", "svccontroller.k3s.cattle.io/svcname", "kubernetes.io/bootstrapping"),
 )
-SHIPPED_NAMES = ("coredns", "kube-proxy", "local-path-provisioner", "metrics-server", "traefik", "rke2-", "svclb-")
+# K3s marks the user's own manifests and charts as it marks those that it ships, so that only their names tell.
+SHIPPED_NAMES = (
+    *("coredns", "kube-dns", "kube-proxy", "local-path-provisioner", "metrics-server", "traefik", "kindnet"),
+    *("aws-node", "konnectivity-agent", "helm-install-traefik", "helm-install-traefik-crd"),
+)
+SHIPPED_PREFIXES = ("rke2-", "helm-install-rke2-", "svclb-")
+# Static pods, whose names end with that of their node.
+STATIC_PREFIXES = (
+    *("etcd-", "kube-apiserver-", "kube-controller-manager-", "kube-scheduler-", "kube-proxy-"),
+    "cloud-controller-manager-",
+)
 
 
 class Place(NamedTuple):
@@ -77,6 +90,13 @@ class PodGroup:
         """What decides where a path from or through these pods leads."""
         return self.account, self.has_token, self.secrets, self.access and self.access.how
 
+    @property
+    def node_rules(self) -> tuple[object, ...]:
+        """What decides which nodes these pods may have."""
+        template = self.template
+        selector = tuple(sorted(template.node_selector.items()))
+        return template.node_name, selector, template.node_affinity, template.tolerations, template.pod_affinity
+
     def is_like(self, other: "PodGroup") -> bool:
         """Whether *other* has the same traits and the same containers."""
         mine, others = (
@@ -92,27 +112,31 @@ def pod_groups(state: ClusterState, accounts: Mapping[Key, Object]) -> list[PodG
     """
     known = {workload.full_key: workload for workload in state.cluster.workloads}
     groups: dict[Key, list[PodGroup]] = {}
+    folders = _node_folders(state.storage)
 
-    def group_of(workload: Key, source: Key, template: PodTemplate) -> PodGroup:
+    def group_of(workload: Key, source: Key, template: PodTemplate, claimed: Claimed) -> PodGroup:
         labels = known[workload].labels if workload in known else {}
-        new, others = _group(workload, source, template, labels, accounts), groups.setdefault(workload, [])
+        new = _group(workload, source, template, labels=labels, accounts=accounts, claimed=claimed)
+        others = groups.setdefault(workload, [])
         same = next((other for other in others if other.is_like(new)), None)
         others += [] if same else [new]
         return same or new
 
     for key, workload in known.items():
         if workload.owner_key not in known and not workload.finished:
-            group_of(key, key, workload.template)
+            group_of(key, key, workload.template, _claimed(workload.template, "", folders))
     alike: dict[object, PodGroup] = {}
     for workload_key, name, template, node, is_real in _pods(state):
         spec = template.manifest.get("spec") or {}
         revision = [template.labels.get(label) for label in (REVISION_LABEL, HASH_LABEL)]
         shape = (workload_key, *revision, spec.get("serviceAccountName"), len(spec), len(template.containers))
-        if shape not in alike:
-            alike[shape] = group_of(workload_key, ("Pod", template.namespace, name), template)
-        alike[shape].pods.append(name)
+        claimed = _claimed(template, name, folders)
+        if (shape, claimed) not in alike:
+            alike[shape, claimed] = group_of(workload_key, ("Pod", template.namespace, name), template, claimed)
+        group = alike[shape, claimed]
+        group.pods.append(name)
         if node:
-            alike[shape].nodes[node] = is_real or alike[shape].nodes.get(node, False)
+            group.nodes[node] = is_real or group.nodes.get(node, False)
     return [group for key in sorted(groups, key=lambda key: (*key[1:], key[0])) for group in groups[key]]
 
 
@@ -127,8 +151,52 @@ def _pods(state: ClusterState) -> Iterator[tuple[Key, str, PodTemplate, str, boo
         yield workload, name, template, "" if node == PENDING else state.nodes[node].name, is_real
 
 
+def _node_folders(storage: Storage) -> dict[str, list[NodeFolder]]:
+    """The folders of nodes behind claims, by their keys; for one that is not bound, all that it may get."""
+    free = defaultdict[str | None, list[Volume]](list)
+    for volume in storage.unclaimed.values():
+        free[volume.storage_class] += [volume] * is_sensitive(_folder_of(volume))
+
+    def volumes_of(claim: Claim) -> Sequence[Volume]:
+        if claim.volume:
+            return [storage.volumes[claim.volume]] if claim.volume in storage.volumes else []
+        return storage.volumes_of(claim.key) or free[claim.storage_class or ""]
+
+    folders = defaultdict[str, list[NodeFolder]](list)
+    for key, claim in storage.claims.items():
+        for volume in (volume for volume in volumes_of(claim) if is_sensitive(_folder_of(volume))):
+            folders[key].append(NodeFolder(_folder_of(volume), claim.name, volume.name))
+    return dict(folders)
+
+
+def _folder_of(volume: Volume) -> str:
+    """The path of a hostPath or local *volume*; empty for others."""
+    return str((volume.spec.get("hostPath") or volume.spec.get("local") or {}).get("path") or "")
+
+
+def _claimed(template: PodTemplate, pod: str, folders: Mapping[str, list[NodeFolder]]) -> Claimed:
+    """The *folders* behind the claims of *pod*, also those of a StatefulSet's templates and of ephemeral volumes."""
+    if not folders:
+        return ()
+    spec = template.manifest.get("spec") or {}
+    written = {one.get("name"): one.get("persistentVolumeClaim") or {} for one in spec.get("volumes") or ()}
+    mounts = (mount for _, container in lasting_containers(spec) for mount in container.get("volumeMounts") or ())
+    return tuple(
+        (name, folder)
+        for name in dict.fromkeys(str(mount.get("name")) for mount in mounts)
+        for claim in dict.fromkeys((written.get(name, {}).get("claimName"), f"{name}-{pod}", f"{pod}-{name}"))
+        for folder in folders.get(f"{template.namespace}/{claim}", ())
+    )
+
+
 def _group(
-    workload: Key, source: Key, template: PodTemplate, labels: Mapping[str, str], accounts: Mapping[Key, Object]
+    workload: Key,
+    source: Key,
+    template: PodTemplate,
+    *,
+    labels: Mapping[str, str],
+    accounts: Mapping[Key, Object],
+    claimed: Claimed,
 ) -> PodGroup:
     spec, is_static = template.manifest.get("spec") or {}, MIRROR in template.annotations
     account = account_of(template)
@@ -139,7 +207,7 @@ def _group(
         account=None if is_static else account,
         has_token=not is_static and _has_token(spec, accounts.get((ACCOUNT, account.namespace, account.name), {})),
         secrets=frozenset(_secrets(spec)),
-        access=host_access(spec),
+        access=host_access(spec, claimed),
         is_shipped=_is_shipped(workload, template, labels),
     )
 
@@ -177,6 +245,6 @@ def _is_shipped(workload: Key, template: PodTemplate, labels: Mapping[str, str])
     _, namespace, name = workload
     if namespace != SYSTEM_NAMESPACE:
         return namespace.startswith("openshift-")
-    is_critical = MIRROR in template.annotations or template.priority_class_name.startswith("system-")
+    prefixes = SHIPPED_PREFIXES + STATIC_PREFIXES * (MIRROR in template.annotations)
     is_labelled = any(label in labels or label in template.labels for label in SHIPPED_LABELS)
-    return is_critical or is_labelled or name.startswith(SHIPPED_NAMES)
+    return is_labelled or name in SHIPPED_NAMES or name.startswith(prefixes)

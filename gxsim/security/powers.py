@@ -5,17 +5,22 @@ Source: kubernetes.io/docs/concepts/security/rbac-good-practices, "Least privile
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from functools import cache, lru_cache
 from itertools import product
 from typing import NamedTuple
 
 from gxsim.loader.rbac import bootstrap_policy
 from gxsim.model.rbac import (
+    ACCOUNT,
+    ACCOUNT_PREFIX,
     ACCOUNTS,
     ANONYMOUS,
     ANY,
     AUTHENTICATED,
     GROUP,
+    RBAC_KINDS,
+    ROLE_KINDS,
     UNAUTHENTICATED,
     Key,
     Request,
@@ -32,6 +37,7 @@ CONNECT = ("create", "get")  # a WebSocket begins with GET
 CLIENT_SIGNERS = ("kubernetes.io/kube-apiserver-client", "kubernetes.io/*")
 # The beginnings of the names of bindings, users and groups of Kubernetes and its distributions.
 SHIPPED = ("system:", "kubeadm:", "eks:", "k3s-", "rke2-", "kube-apiserver", "gce:", "aks-")
+SHIPPED_ADMINS = ("helm-kube-system-",)  # the Jobs that install the charts of K3s and RKE2 are cluster-admin
 
 
 class Action(NamedTuple):
@@ -71,20 +77,23 @@ _CREATED = (Action(CREATE, "", "pods"), Action(CREATE, "batch", "jobs"))
 MUTATE = Action(CREATE + CHANGE, ADMISSION, "mutatingwebhookconfigurations", True)
 AS_USER, AS_GROUP = (Action(("impersonate",), "", resource, True) for resource in ("users", "groups"))
 AS_ACCOUNT = Action(("impersonate",), "", "serviceaccounts")
-BIND_CLUSTER_ROLES = Action(("bind",), RBAC, "clusterroles")
-ESCALATE_ROLES = Action(("escalate",), RBAC, "roles")
-ESCALATE_CLUSTER_ROLES = Action(("escalate",), RBAC, "clusterroles", True)
+# By the kinds of RBAC.
+CREATE_RBAC, CHANGE_RBAC = (
+    {kind: Action(verbs, RBAC, f"{kind.lower()}s", kind.startswith("Cluster")) for kind in RBAC_KINDS}
+    for verbs in (CREATE, CHANGE)
+)
+ESCALATE_ROLES = {kind: CREATE_RBAC[kind]._replace(verbs=("escalate",)) for kind in ROLE_KINDS}
+BIND_ROLES = {kind: Action(("bind",), RBAC, f"{kind.lower()}s") for kind in ROLE_KINDS}
 # What a power needs beside it to lead anywhere.
 CREATE_SECRETS, CREATE_CLAIMS = Action(CREATE, "", "secrets"), Action(CREATE, "", "persistentvolumeclaims")
-CHANGE_ROLES, CHANGE_CLUSTER_ROLES = Action(CHANGE, RBAC, "roles"), Action(CHANGE, RBAC, "clusterroles", True)
-WRITE_BINDINGS = Action(CREATE, RBAC, "rolebindings")
-WRITE_CLUSTER_BINDINGS = Action(CREATE, RBAC, "clusterrolebindings", True)
+DELETE_SECRETS = Action(("delete",), "", "secrets")
+SEE_SECRETS = Action((*READ, "patch"), "", "secrets")  # the answer to a patch is the whole object
 REQUEST_CERTIFICATES = Action(CREATE, CERTIFICATES, "certificatesigningrequests", True)
 SIGN_FOR_CLIENTS = Action(("approve",), CERTIFICATES, "signers", True)
 
 EVERYTHING = Power("everything", "do everything", (Action((ANY,), ANY, ANY),))
-ESCALATE = Power("escalate", "give roles any permission (escalate)", (ESCALATE_CLUSTER_ROLES, ESCALATE_ROLES))
-BIND = Power("bind", "bind roles that it does not have", (BIND_CLUSTER_ROLES, Action(("bind",), RBAC, "roles")))
+ESCALATE = Power("escalate", "give roles any permission (escalate)", tuple(ESCALATE_ROLES.values()))
+BIND = Power("bind", "bind roles that it does not have", tuple(BIND_ROLES.values()))
 IMPERSONATE = Power("impersonate", "impersonate others", (AS_USER, AS_GROUP, AS_ACCOUNT))
 APPROVE = Power(
     "certificates",
@@ -119,8 +128,8 @@ POWERS = (
 )
 _ACTIONS = (
     *(action for power in POWERS for action in power.actions),
-    *(CREATE_SECRETS, CREATE_CLAIMS, CHANGE_ROLES, CHANGE_CLUSTER_ROLES, WRITE_BINDINGS, WRITE_CLUSTER_BINDINGS),
-    *(REQUEST_CERTIFICATES, SIGN_FOR_CLIENTS),
+    *(*CREATE_RBAC.values(), *CHANGE_RBAC.values()),
+    *(CREATE_SECRETS, DELETE_SECRETS, SEE_SECRETS, CREATE_CLAIMS, REQUEST_CERTIFICATES, SIGN_FOR_CLIENTS),
 )
 
 
@@ -131,9 +140,20 @@ class Holder:
         self.grants = list(grants)
         self._by_action = defaultdict[Action, list[Grant]](list)
         for grant in self.grants:
-            for action in _actions_of(grant.rule):
-                if not (action.is_of_cluster and grant.namespace):
+            applied = (action for action in _named_creations(grant.rule) if self._may_apply(grant, action))
+            for action in dict.fromkeys((*_actions_of(grant.rule), *applied)):
+                if not action.is_of_cluster or holds_for_cluster(grant):
                     self._by_action[action].append(grant)
+
+    def _may_apply(self, grant: Grant, action: Action) -> bool:
+        """Whether an object that *grant* names can be created by server-side apply, which is a patch with its name.
+
+        Source: kubernetes.io/docs/reference/access-authn-authz/rbac, "Referring to resources".
+        """
+        request = Request(verb="patch", group=action.group, resource=action.resource)
+        patches = [replace(request, name=name) for name in grant.rule.resource_names]
+        near = (other for other in self.grants if not grant.namespace or other.namespace in ("", grant.namespace))
+        return any(other.rule.allows(patch) for other in near for patch in patches)
 
     def may(self, *actions: Action) -> list[Grant]:
         """The grants that allow any of *actions*, for some names at least."""
@@ -172,9 +192,33 @@ def covers(grant: Grant, names: Iterable[str]) -> bool:
     return not grant.rule.resource_names or not set(grant.rule.resource_names).isdisjoint(names)
 
 
+def common_names(grants: Iterable[Grant]) -> set[str] | None:
+    """The names that all *grants* hold for; None where they hold for any."""
+    names = [set(grant.rule.resource_names) for grant in grants if grant.rule.resource_names]
+    return set.intersection(*names) if names else None
+
+
+def holds_for_cluster(grant: Grant) -> bool:
+    """Whether *grant* holds for objects without a namespace, too."""
+    return grant.binding.kind == "ClusterRoleBinding"
+
+
+@lru_cache(maxsize=4096)
+def _named_creations(rule: Rule) -> tuple[Action, ...]:
+    """The actions that create an object, and that *rule* allows only for its names."""
+    creations = (action for action in _ACTIONS if action.verbs == CREATE and "/" not in action.resource)
+    return tuple(
+        action
+        for action in (creations if rule.resource_names else ())
+        if rule.allows(
+            Request(verb="create", group=action.group, resource=action.resource, name=rule.resource_names[0])
+        )
+    )
+
+
 @lru_cache(maxsize=4096)
 def _actions_of(rule: Rule) -> tuple[Action, ...]:
-    """The actions that *rule* allows; a request to create an object has no name that a rule could be limited to."""
+    """The actions that *rule* allows; a POST that creates an object has no name that a rule could be limited to."""
     name = next(iter(rule.resource_names), "")
 
     def allows(verb: str, action: Action) -> bool:
@@ -235,9 +279,15 @@ def is_broad(subject: Subject) -> bool:
     return subject.name in (AUTHENTICATED, UNAUTHENTICATED, ACCOUNTS) or subject.name.startswith(f"{ACCOUNTS}:")
 
 
+def makes_account_admin(grant: Grant) -> bool:
+    """Whether *grant* lets a ServiceAccount do everything in the cluster."""
+    is_of_account = grant.subject.kind == ACCOUNT or grant.subject.name.startswith(ACCOUNT_PREFIX)
+    return is_of_account and holds_for_cluster(grant) and EVERYTHING.actions[0] in _actions_of(grant.rule)
+
+
 def is_shipped(grant: Grant) -> bool:
     """Whether Kubernetes or its distribution makes *grant* for a part of itself, as far as the names tell."""
     subject = grant.subject
     is_own = subject.namespace == SYSTEM_NAMESPACE or (not subject.namespace and subject.name.startswith(SHIPPED))
-    is_named_so = is_own and not is_broad(subject) and grant.binding.name.startswith(SHIPPED)
-    return is_named_so or grant.is_built_in
+    prefixes = SHIPPED_ADMINS if makes_account_admin(grant) else SHIPPED
+    return (is_own and not is_broad(subject) and grant.binding.name.startswith(prefixes)) or grant.is_built_in

@@ -1,0 +1,41 @@
+"""Whether the edits of a change can give a permission or open a path to cluster-admin."""
+
+from typing import Any
+
+from gxsim.gate.edits import Edits, at_path, pod_spec_path
+from gxsim.loader.documents import Document
+from gxsim.model.rbac import ACCOUNT, RBAC_KINDS
+
+# The kinds without pods that steps of a path rest on.
+PATH_KINDS = (*RBAC_KINDS, ACCOUNT, "Namespace", "Secret", "Node", "PersistentVolume", "PersistentVolumeClaim")
+POD_FIELDS = (
+    *("serviceAccountName", "serviceAccount", "automountServiceAccountToken", "securityContext", "hostPID"),
+    *("hostUsers", "volumes", "nodeName", "nodeSelector", "affinity", "tolerations", "runtimeClassName"),
+)
+CONTAINER_FIELDS = ("securityContext", "volumeMounts", "envFrom", "restartPolicy")
+
+
+def concerns_access(edits: Edits) -> bool:
+    """Whether *edits* concern accounts, roles, Secrets, security contexts, volumes, or the nodes that pods may have."""
+    return any(
+        kind in PATH_KINDS or (pod_spec_path(kind) and _access_fields(kind, old) != _access_fields(kind, new))
+        for (kind, _, _), (old, new) in edits.items()
+    )
+
+
+def _access_fields(kind: str, document: Document | None) -> list[Any]:
+    """What a path can rest on in the pods of *document*; nothing where there is none."""
+    if document is None:
+        return []
+    spec = at_path(document.value, pod_spec_path(kind))
+    fields = [at_path(spec, (name,)) for name in POD_FIELDS]
+    for group in ("containers", "initContainers", "ephemeralContainers"):
+        for container in _items(spec, group):
+            secrets = (at_path(variable, ("valueFrom", "secretKeyRef")) for variable in _items(container, "env"))
+            fields += [group, *(at_path(container, (name,)) for name in CONTAINER_FIELDS), *filter(None, secrets)]
+    return [*fields, at_path(document.value, ("spec", "volumeClaimTemplates"))]
+
+
+def _items(value: Any, name: str) -> list[Any]:
+    items = at_path(value, (name,))
+    return items if isinstance(items, list) else []
