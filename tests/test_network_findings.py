@@ -157,3 +157,67 @@ def test_closing_the_links_of_orderers_is_an_error_and_their_scrapes_a_warning()
         ("error", "fabric/orderer"),
         ("warning", "monitoring/prometheus"),
     }
+
+
+def on_nodes(*cidrs: str, selector: Object | None = None) -> Review:
+    """The review of a change from the first to the second of the *cidrs* that cart admits; web runs on a."""
+    nodes, apps = deepcopy(NODES), deepcopy(APPS)
+    for number, one in enumerate(nodes):
+        one["spec"], one["metadata"]["labels"] = {"podCIDR": f"10.42.{number}.0/24"}, {"name": one["metadata"]["name"]}
+    term = {"weight": 100, "preference": {"matchExpressions": [{"key": "name", "operator": "In", "values": ["a"]}]}}
+    preferring = {"affinity": {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}}}
+    apps[0]["spec"]["template"]["spec"] |= {"nodeSelector": selector} if selector else preferring
+    apps[2]["spec"]["template"]["spec"]["nodeSelector"] = {"name": "b"}
+    common = [*nodes, *apps, model(needs=[{"from": "shop/Deployment/web", "to": "Service/cart"}])]
+    old, new = ([*common, policy("cart", "cart", ingress=[rule("from", cidr)])] for cidr in cidrs)
+    return gxsim.diff(written(Path("old.yaml"), old), written(Path("new.yaml"), new))
+
+
+def test_a_policy_that_admits_one_node_makes_its_loss_last_until_repaired():
+    rows = list(on_nodes("10.42.0.0/16", "10.42.0.0/24").findings.rows())
+    assert [(row["severity"], row["rule"], row["object"], row["after"]) for row in rows] == [
+        ("error", "node-loss", "shop/web", "until repaired"),
+        ("warning", "connection", "shop/web", "may be denied"),
+    ]
+    assert all("10.42.0.0/24" in line_of(row) for row in rows)
+
+
+def test_admitting_the_only_node_that_takes_the_caller_cuts_nothing():
+    assert findings(on_nodes("10.42.0.0/16", "10.42.0.0/24", selector={"name": "a"})) == []
+
+
+def test_admitting_more_nodes_cuts_nothing():
+    assert {one[1] for one in findings(on_nodes("10.42.0.0/24", "10.42.0.0/23"))} <= {"isolation"}
+
+
+def test_a_raised_pod_security_level_is_said_once_with_the_loss_that_it_prolongs():
+    old, new = (
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "batch", "labels": labels}}
+        for labels in ({}, {"pod-security.kubernetes.io/enforce": "restricted"})
+    )
+    assert findings(reviewed([*SHOP, old], [*SHOP, new])) == [
+        ("error", name, "batch/job", "Namespace batch") for name in ("node-loss", "pod-security")
+    ]
+
+
+def without_services(old_port: int, new_port: int, *others: Object) -> Review:
+    common = [*(one for one in APPS if one["kind"] != "Service"), *others]
+    return reviewed(
+        *([*common, policy("db", "db", ingress=[rule("from", "web", one)])] for one in (old_port, new_port))
+    )
+
+
+def test_closing_a_declared_port_to_a_caller_that_a_rule_named_is_a_warning():
+    assert findings(without_services(8080, 8081)) == [("warning", "connection", "shop/web", "NetworkPolicy shop/db")]
+
+
+def test_closing_a_port_that_is_not_declared_is_no_finding_and_is_said_to_be_not_judged():
+    review = without_services(8081, 8082)
+    [note] = [one for one in review.beginning.notes if one.first and "not judged" in one.reason]
+    assert (findings(review), "add the Services" in note.reason) == ([], True)
+
+
+def test_the_cut_with_failing_requests_comes_first():
+    denying = [policy("egress", namespace=name, egress=[]) for name in ("batch", "shop")]
+    first = next(reviewed([*APPS, PURCHASES], [*APPS, PURCHASES, *denying]).findings.rows())
+    assert first["summary"].endswith("of the requests of purchase fail")

@@ -1,12 +1,11 @@
 """The connections that something needs, and that network policies refuse after a change and did not before."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
 
-from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.entries import EXPOSED, Entries
 from gxsim.dependencies.graph import (
     ALL_STATED,
@@ -17,15 +16,18 @@ from gxsim.dependencies.graph import (
     NONE_FOUND,
     PATH,
     SERVICE,
-    Graph,
+    Dependency,
     Vertex,
     service_vertex,
 )
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
 from gxsim.errors import ScenarioError
-from gxsim.gate.findings import ERROR, WARNING
+from gxsim.gate.connection_changes import Block
+from gxsim.gate.findings import ERROR, WARNING, Key
+from gxsim.gate.named_callers import closed_to_named
 from gxsim.gate.network_sides import NetworkSide, NetworkSides
+from gxsim.gate.placed_needs import placed_needs
 from gxsim.loader.ingresses import Backend, backends_of
 from gxsim.model.needs import TELEMETRY
 from gxsim.model.network_policy import INGRESS, NAMESPACED
@@ -52,7 +54,8 @@ OF_LINKS = {  # the severity of each kind, and what is lost with it
 class Cut:
     """*source* cannot reach *target* any more, or *may* not; *why* says so in a sentence, *purpose* what it is for.
 
-    *shares* has the part of the requests of each path that fails for it.
+    *shares* has the part of the requests of each path that fails for it. Nothing shows that a call is made
+    unless it *is_used*. It depends on where the pods of the workloads *placed* run.
     """
 
     source: Party
@@ -62,13 +65,15 @@ class Cut:
     why: str
     may: bool = False
     shares: tuple[tuple[str, float], ...] = ()
+    is_used: bool = True
+    placed: tuple[Key, ...] = ()
 
     @property
     def pair(self) -> tuple[Vertex, Vertex]:
         return self.source.vertex, self.target.vertex
 
 
-def cuts_of(sides: NetworkSides, *, of_links: bool) -> tuple[list[Cut], list[Note]]:
+def cuts_of(sides: NetworkSides, blocks: Sequence[Block], *, of_links: bool) -> tuple[list[Cut], list[Note]]:
     """All cuts, one for each pair, and a note on what cannot be judged; those *of_links* take longer to find."""
     cuts, notes = dict[tuple[Vertex, Vertex], Cut](), list[Note]()
     for cut in (*_of_needs(sides), *_of_lookups(sides), *_of_entries(sides), *(_of_links(sides) if of_links else ())):
@@ -82,11 +87,16 @@ def cuts_of(sides: NetworkSides, *, of_links: bool) -> tuple[list[Cut], list[Not
     except ScenarioError as error:
         if sides.new.case.model.paths:
             notes.append(Note(category=UNKNOWN, subject="requests that network policies make fail", reason=str(error)))
+    reached = {(cut.source.vertex, one.vertex) for cut in cuts.values() for one in _workloads(sides.new, cut.target)}
+    others = [*_of_places(sides), *(cut for cut in _of_rules(sides, blocks) if cut.pair not in reached)]
+    for cut in others:
+        cuts.setdefault(cut.pair, cut)
     return list(cuts.values()), notes
 
 
-def _graph(side: NetworkSide) -> Graph:
-    return graph_of(side.state, side.case.model)
+def _workloads(side: NetworkSide, party: Party) -> list[Party]:
+    """Those behind the Service *party*, or itself."""
+    return side.parties.backends(party.vertex) or [party]
 
 
 def _party(side: NetworkSide, vertex: Vertex) -> Party:
@@ -96,11 +106,11 @@ def _party(side: NetworkSide, vertex: Vertex) -> Party:
 
 def _of_needs(sides: NetworkSides) -> Iterator[Cut]:
     """Those of the dependency graph; DNS, groups and paths have their own."""
-    old = _graph(sides.old).restrictions.refused
+    old = sides.old.graph.restrictions.refused
     before = defaultdict[tuple[Vertex, Vertex], set[int]](set)
     for need, refused in old.items():
         before[need.source, need.target].add(refused.state)
-    for need, refused in _graph(sides.new).restrictions.refused.items():
+    for need, refused in sides.new.graph.restrictions.refused.items():
         if need.target == DNS or need.target.kind == GROUP or need.source.kind == PATH:
             continue
         known = before[Vertex(*sides.change.old_key(need.source)), need.target]
@@ -110,17 +120,46 @@ def _of_needs(sides: NetworkSides) -> Iterator[Cut]:
                 source=_party(sides.new, need.source),
                 target=_party(sides.new, need.target),
                 severity=ERROR if is_needed and refused.state == FAILS else WARNING,
-                purpose="a stated need" if need.is_certain else "an inferred need",
+                purpose=_purpose(need),
                 why=refused.why,
                 may=refused.state != FAILS,
             )
+
+
+def _purpose(need: Dependency) -> str:
+    return "a stated need" if need.is_certain else "an inferred need"
+
+
+def _of_places(sides: NetworkSides) -> Iterator[Cut]:
+    """The needs that are met until pods move."""
+    for need, source, target in placed_needs(sides):
+        is_lookup = need.target == DNS
+        name = "DNS" if is_lookup else target.vertex.name
+        why = "the policies admit only some of the nodes and addresses that these may get"
+        yield Cut(
+            source=source,
+            target=sides.new.connections.dns if is_lookup else target,
+            severity=WARNING,
+            purpose="" if is_lookup else _purpose(need),
+            why=f"{source.vertex.name} may not reach {name} once a rollout or a loss replaces pods: {why}",
+            may=True,
+            placed=tuple(one.vertex for one in (source, *_workloads(sides.new, target))),
+        )
+
+
+def _of_rules(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Cut]:
+    """What no known need uses, and a rule was written for."""
+    for one in closed_to_named(sides, blocks):
+        why = f"{one.source.vertex.name} cannot reach {one.target.vertex.name} on {one.asked}: {one.why}"
+        purpose = "a declared port, which a rule opened to it"
+        yield Cut(source=one.source, target=one.target, severity=WARNING, purpose=purpose, why=why, is_used=False)
 
 
 def _of_lookups(sides: NetworkSides) -> Iterator[Cut]:
     """Only a warning for a workload that is known to call nothing by name."""
     old, new = ([*side.parties.workloads.values()] for side in (sides.old, sides.new))
     before = {old[row].vertex for row in np.flatnonzero(sides.old.connections.refused_by_dns(old)).tolist()}
-    graph, dns = _graph(sides.new), sides.new.connections.dns
+    graph, dns = sides.new.graph, sides.new.connections.dns
     for party in (new[row] for row in np.flatnonzero(sides.new.connections.refused_by_dns(new)).tolist()):
         earlier = Vertex(*sides.change.old_key(party.vertex))
         removed = (need for need in graph.restrictions.removed if need.source == party.vertex)
@@ -129,14 +168,15 @@ def _of_lookups(sides: NetworkSides) -> Iterator[Cut]:
         if earlier not in before and (calls or not is_new) and (one := sides.new.connection(party, dns, LOOKUPS)):
             is_harmless = not calls and graph.known.get(party.vertex) in (NONE_FOUND, ALL_STATED)
             why = f"{party.vertex.name} cannot reach DNS: {one.why}"
-            yield Cut(source=party, target=dns, severity=WARNING if is_harmless else ERROR, purpose="", why=why)
+            severity = WARNING if is_harmless else ERROR
+            yield Cut(source=party, target=dns, severity=severity, purpose="", why=why, is_used=calls)
 
 
 def _of_entries(sides: NetworkSides) -> Iterator[Cut]:
     """From ingress controllers to their backends, and from outside to the Services that are there for it."""
     new = sides.new
     routes = backends_of(sides.change.sides.new.objects)
-    for entry in (one for one in Entries(new.state, _graph(new), routes).found() if one.route) if routes else ():
+    for entry in (one for one in Entries(new.state, new.graph, routes).found() if one.route) if routes else ():
         assert entry.route is not None
         target, purpose = _party(new, service_vertex(entry.service)), f"the backend of {entry.why}"
         for controller in new.parties.backends(service_vertex(entry.proxy)):

@@ -53,7 +53,9 @@ class Edits(dict[Key, Edit]):
             return finding
         cause, path = finding.cause, finding.path
         if cause not in self:
-            others = (by_workload[key] for key in finding.workloads if key in by_workload)
+            others = [by_workload[key] for key in finding.workloads if key in by_workload]
+            if others and others[0].file:
+                return replace(finding, cause=others[0].cause, file=others[0].file, line=others[0].line)
             cause, path = next(((other.cause, other.path) for other in others), (self.first(finding.workloads), ()))
         far = [key for kind in FAR_REACHING for key in self if key[0] == kind]
         cause = cause or min(far, key=lambda key: key[0] == "Node" and self[key].old is None, default=None)

@@ -82,6 +82,7 @@ class Finding:
 
     A rule names the changed object that is the *cause*, and the *path* of the field in it, as far as it knows them;
     ``Edits.located`` adds what is missing, and *file* and *line*. *workloads* are those that the finding is about.
+    Of the findings of one rule and severity, that with the most *weight* is listed first.
     """
 
     object: str
@@ -98,6 +99,7 @@ class Finding:
     line: int | None = None
     reason: str = ""
     last_day: str = ""
+    weight: float = 0.0
 
 
 def name_of(key: Key) -> str:
@@ -135,7 +137,9 @@ def check_fail_on(fail_on: str) -> None:
 def findings_table(findings: Iterable[Finding], *, by_rule: bool = True) -> Table:
     """*findings* as a table, the worst first; those of one severity *by rule* and object, or else as they come."""
     rules = list(RULES)
-    ordered = sorted(findings, key=lambda one: (rules.index(one.rule), one.object)) if by_rule else findings
+    ordered = (
+        sorted(findings, key=lambda one: (rules.index(one.rule), -one.weight, one.object)) if by_rule else findings
+    )
     ordered = sorted(ordered, key=lambda one: SEVERITIES.index(one.severity))
     names = [column.name for column in FINDINGS.columns]
     rows = (asdict(one) | {"cause": f"{one.cause[0]} {name_of(one.cause)}" if one.cause else ""} for one in ordered)

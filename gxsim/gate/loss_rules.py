@@ -5,7 +5,7 @@ from functools import cached_property
 from math import inf
 from typing import NamedTuple
 
-from gxsim.dependencies.graph import SERVICE
+from gxsim.dependencies.graph import SERVICE, service_vertex
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.gate.change import Change, Side
 from gxsim.gate.control_plane_rules import control_plane_findings, leader_of, servers_of
@@ -28,6 +28,7 @@ POD_RUNS, FEWEST_LOSSES = 20_000, 4  # pods of all losses of the new side togeth
 # The same pod is back later on a node whose lease is renewed at other times, or that leads the control plane.
 OTHER_NODE_S = 90.0
 BY_CHANCE = "its pods land there by the scheduler's scores, as no rule forbids it"
+CUT_OFF = "its new pods cannot reach what they need"
 LACKS = {SERVICE: "without an endpoint", MAJORITY: "without a majority"}
 
 
@@ -89,12 +90,23 @@ class Losses(Spread):
         down = [key for subject in outages.lasting_s for key in outages.workloads(subject)]
         for row in failing_table(outages.health, BEGIN_S).rows() if found else ():
             subject, lasts_s = Subject(SERVICE, row["object"]), inf if row["to_s"] is None else row["failing_s"]
-            if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS]) and subject not in found:
+            if (row["kind"], row["state"]) != (SERVICE, STATES[FAILS]):
+                continue
+            if subject in found and lasts_s > self._needs_down_s(subject, outages) + OTHER_NODE_S:
+                found[subject] = found[subject]._replace(lasts_s=lasts_s, why=CUT_OFF)
+            elif subject not in found:
                 workloads, needed = tuple(outages.workloads(subject)), tuple(dict.fromkeys(down))
                 found[subject] = stop._replace(lasts_s=lasts_s, workloads=workloads, why=row["why"], needed=needed)
         groups = self.side.placed.case.model.consensus_groups
         etcd = [Subject(MAJORITY, group.name) for group in groups if group.control_plane]  # which has its own rule
         return {subject: stop for subject, stop in found.items() if subject not in etcd}
+
+    def _needs_down_s(self, service: Subject, outages: Outages) -> float:
+        """The longest outage of *service* or of what it needs; inf where no policy can make it fail for longer."""
+        if not self.side.state.cluster.network_policies:
+            return inf
+        below = {vertex.key for vertex in self.graph.below(service_vertex(service.name))}
+        return max((down_s for subject, down_s in outages.lasting_s.items() if subject.name in below), default=inf)
 
 
 def loss_findings(
@@ -107,8 +119,8 @@ def loss_findings(
 ) -> tuple[list[Finding], list[Note]]:
     """The findings, and a note if not all losses that may matter were played.
 
-    *findings* are those of the rules about workloads, *moved* the workloads with pods that come, go or move, *crowded*
-    the nodes whose loss leaves more pods Pending than before.
+    *findings* are those of the rules about workloads and connections, *moved* the workloads with pods that come, go
+    or move, *crowded* the nodes whose loss leaves more pods Pending than before.
     """
     if change.is_restart or not (change.edits or change.has_other_model or moved):
         return [], []
@@ -178,13 +190,14 @@ class Comparison:
     def findings(self) -> Iterator[Finding]:
         """For each subject the longest stop of those played that is worse than before; by a node, else by a zone."""
         stops = [(subject, stop) for played in self.new.played.values() for subject, stop in played.items()]
-        seen, named = set[tuple[Subject, str]](), set[Subject]()
+        seen, named = set[tuple[Subject, str, bool]](), set[Subject]()
         for subject, stop in sorted(stops, key=lambda item: (item[1].area.kind, -item[1].lasts_s)):
-            if subject in named or (subject, stop.area.kind) in seen or not self._may_differ(stop):
+            kind = subject, stop.area.kind, stop.why == CUT_OFF
+            if subject in named or kind in seen or not self._may_differ(stop):
                 continue
             if self._was_down(subject, stop):
                 continue
-            seen.add((subject, stop.area.kind))
+            seen.add(kind)
             before = self._worst_before(subject, stop)
             if self._is_longer(stop, before):
                 named.add(subject)
@@ -221,6 +234,8 @@ class Comparison:
         for old in self.olds:
             for area in self._areas_before(old, stop):
                 before = _stop_of(old.play(area), subject, stop.workloads)
+                if before and before.needed and stop.why == CUT_OFF:
+                    continue  # the loss of what it needs is another weakness than that of its own pods
                 if before and (worst is None or before.lasts_s > worst.lasts_s):
                     worst = before
                 if not self._is_longer(stop, worst):

@@ -4,13 +4,14 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.dependencies import graph
 from gxsim.gate.change import Change
 from gxsim.gate.connection_changes import Block, changed_blocks, changes_table, common_workloads, ports_text
 from gxsim.gate.cut_connections import Cut, cuts_of
 from gxsim.gate.findings import ERROR, WARNING, Finding, idle_selector
 from gxsim.gate.network_sides import Cause, NetworkSide, NetworkSides, key_of_policy
 from gxsim.model.network_policy import EGRESS, INGRESS, OF_PLUGIN, NetworkPolicy
-from gxsim.model.notes import Note, unknown_without
+from gxsim.model.notes import UNKNOWN, Note, unknown_without
 from gxsim.model.prometheus import OPERATOR_KINDS
 from gxsim.observe.table import Table
 from gxsim.plan.one_connection import lacks_policies
@@ -27,7 +28,9 @@ def network_findings(change: Change) -> tuple[list[Finding], Table, list[Note]]:
     is_seen_differently = _as_policies_see(sides.old) != _as_policies_see(sides.new)
     blocks = changed_blocks(sides) if is_seen_differently else []
     has_other_links = change.has_other_model or any(key[0] in ("ConfigMap", *OPERATOR_KINDS) for key in change.edits)
-    cuts, notes = cuts_of(sides, of_links=is_seen_differently or has_other_links) if sides.new.policies else ([], [])
+    of_links = is_seen_differently or has_other_links
+    cuts, notes = cuts_of(sides, blocks, of_links=of_links) if sides.new.policies else ([], [])
+    notes += _unjudged_closings(sides, blocks)
     findings = [*_of_cuts(sides, cuts), *_idle_policies(sides)]
     findings += _of_openings(sides, [block for block in blocks if block.opens])
     if (
@@ -40,6 +43,16 @@ def network_findings(change: Change) -> tuple[list[Finding], Table, list[Note]]:
             taken = "those of the manifests are taken to be all, though others may allow what these refuse"
             notes.append(unknown_without("NetworkPolicy", "NetworkPolicies", taken))
     return findings, changes_table(sides, blocks), notes
+
+
+def _unjudged_closings(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Note]:
+    """That connections close for callers of which it is not known what they call."""
+    sources = dict.fromkeys(one.vertex for block in blocks if not block.opens for one in block.sources)
+    if names := [one.key for one in sources if sides.new.graph.known.get(one) == graph.UNKNOWN]:
+        services = "" if sides.new.parties.services else "add the Services, which the input lacks, or "
+        how = f"{services}state them in a Model, which gxsim graph -o yaml begins"
+        reason = f"not judged, as the needs of {listed(names, MOST_NAMED)} are unknown; {how}"
+        yield Note(category=UNKNOWN, subject="whether the connections that close are needed", reason=reason, first=True)
 
 
 def _as_policies_see(side: NetworkSide) -> object:
@@ -59,14 +72,19 @@ def _located(finding: Finding, cause: Cause) -> Finding:
 
 def _of_cuts(sides: NetworkSides, cuts: Sequence[Cut]) -> Iterator[Finding]:
     """One finding for all targets that one edit takes from a source, and one for all of a namespace that lose DNS."""
-    groups = defaultdict[tuple[Cause, str, str, bool], list[Cut]](list)
+    groups = defaultdict[tuple[Cause, str, str, bool, bool, bool], list[Cut]](list)
     for cut in cuts:
         is_lookup = cut.target is sides.new.connections.dns
         name = cut.source.vertex.namespace if is_lookup else _about(cut).vertex.key
-        groups[_cause_of(sides, cut), cut.severity, name, is_lookup].append(cut)
-    for (cause, severity, _, is_lookup), own in groups.items():
-        own.sort(key=lambda cut: -max((share for _, share in cut.shares), default=0.0))
+        groups[_cause_of(sides, cut), cut.severity, name, is_lookup, cut.may, is_lookup or cut.is_used].append(cut)
+    for (cause, severity, _, is_lookup, *_), own in groups.items():
+        own.sort(key=_weight, reverse=True)
         yield _of_group(sides, cause, own, is_lookup=is_lookup, severity=severity)
+
+
+def _weight(cut: Cut) -> float:
+    """The largest share of a path that fails, and 1 more where calls are known to be made."""
+    return cut.is_used + max((share for _, share in cut.shares), default=0.0)
 
 
 def _about(cut: Cut) -> Party:
@@ -100,6 +118,8 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
         after="may be denied" if first.may else "denied",
         message=". ".join(filter(None, (head + likewise + purpose, why[:1].upper() + why[1:], shares))),
         summary=f"{subject} {'may cut' if first.may else 'cuts'} {pair}{f': {shares}' if shares else ''}",
+        workloads=tuple(dict.fromkeys(key for cut in cuts for key in cut.placed)),
+        weight=_weight(first),
     )
     return _located(finding, cause)
 

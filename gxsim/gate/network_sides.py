@@ -4,6 +4,8 @@ from collections.abc import Iterable
 from functools import cached_property
 from typing import NamedTuple
 
+from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.graph import Graph
 from gxsim.gate.change import Change, Side
 from gxsim.gate.edits import at_path, differing_path
 from gxsim.gate.findings import FieldPath, Key
@@ -29,6 +31,11 @@ class NetworkSide:
     def __init__(self, side: Side):
         self.case, self.state, self.parties = side.placed.case, side.state, Parties(side.state)
         self.policies, self.connections = self.parties.policies, Connections(self.parties)
+
+    @cached_property
+    def graph(self) -> Graph:
+        """What needs what."""
+        return graph_of(self.state, self.case.model)
 
     def own(self, party: Party) -> Party | None:
         """The *party* of the other side as this one has it; None for a workload or Service that it lacks."""

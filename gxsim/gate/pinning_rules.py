@@ -103,18 +103,19 @@ def pinning_findings(change: Change) -> Iterator[Finding]:
             yield from _pinned(pair, old, new, is_unready=pair.key in unready and pair.key[0] != "CronJob")
     for pair in new_jobs(change):
         causes = new.of_template(pair.templates[1])
-        if not _left(causes).any():
+        if not nodes_left(causes).any():
             why = min(causes, key=lambda cause: causes[cause].sum())
             yield pair.finding("pinned", ERROR, ("", "none"), f"no node takes its pods ({why})", path=())
 
 
-def _left(causes: dict[str, np.ndarray]) -> np.ndarray:
+def nodes_left(causes: dict[str, np.ndarray]) -> np.ndarray:
+    """Whether all *causes* leave each node to a pod."""
     return np.logical_and.reduce([*causes.values()])
 
 
 def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator[Finding]:
     before, after = old.of_pods(pair.old_key, pair.templates[0]), new.of_pods(pair.key, pair.templates[1])
-    had, has = [nodes for nodes in map(_left, before) if nodes.any()], [*map(_left, after)]
+    had, has = [nodes for nodes in map(nodes_left, before) if nodes.any()], [*map(nodes_left, after)]
     stranded = [causes for causes, nodes in zip(after, has, strict=True) if not nodes.any()]
     if had and len(stranded) > len(before) - len(had):
         if not is_unready:  # else it is said of the rollout

@@ -162,12 +162,12 @@ def _reviewed(
     found = difference(before, after, [change.rollout], [*change.refused.values()], pending=known)
     moves = found.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
     moved = _workloads_in(moves)
-    findings, notes = _findings(change, losses, moved, _survival_beside_restart(change, found.survival))
+    of_network, connections, doubts = _of_network(change)
+    findings, notes = _findings(change, losses, moved, _survival_beside_restart(change, found.survival), of_network)
     notes += found.notes_on_outages
     references = References(change)
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
     findings += _permission_findings(change)
-    of_network, connections, doubts = _of_network(change)
     findings, notes = [*findings, *of_network], [*notes, *doubts]
     has_effect, of_suite = bool(findings or moved or gain or len(connections)), dict[str, Any]()
     if policy:
@@ -196,12 +196,13 @@ def _reviewed(
 
 
 def _findings(
-    change: Change, losses: tuple[Losses, Losses], moved: set[Key], survival: Table
+    change: Change, losses: tuple[Losses, Losses], moved: set[Key], survival: Table, of_network: Sequence[Finding]
 ) -> tuple[list[Finding], list[Note]]:
     """What the rules find: first in the objects, then by the losses and the rollout that these findings point to."""
     rules = (workload_findings, removal_findings, placement_findings, policy_findings, service_findings)
     findings = [finding for rule in (*rules, pod_security_findings) for finding in rule(change)]
-    stopped, notes = loss_findings(change, losses, findings=findings, moved=moved, crowded=crowded_nodes(survival))
+    pointing = [*findings, *of_network]
+    stopped, notes = loss_findings(change, losses, findings=pointing, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
     others = [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *costs]
     return [*findings, *others, *waiting_findings(change, others)], notes + prices

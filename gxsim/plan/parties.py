@@ -16,6 +16,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.targets import Target, choose, targets
 from gxsim.model.cluster import Service
+from gxsim.model.pod import PodTemplate
 from gxsim.security.connections import policies_of
 from gxsim.security.ends import End, end_of_node, end_of_pod, end_of_template, outside
 from gxsim.state import ORIGIN_SNAPSHOT, ClusterState
@@ -79,6 +80,10 @@ class Parties:
     def backends(self, service: Vertex) -> list[Party]:
         """The workloads behind *service*."""
         return [self.workloads[one] for one in self._workloads.backends.get(service, ()) if one in self.workloads]
+
+    def templates(self, workload: Vertex) -> Sequence[PodTemplate]:
+        """Those of *workload*, the one of its next pods first."""
+        return self._workloads.templates[workload]
 
     def pod(self, row: int) -> Party:
         """The pod in that *row*."""
