@@ -75,7 +75,7 @@ def test_a_peer_commits_nothing_while_its_state_database_on_another_node_is_full
 
 def test_nobody_submits_while_the_pods_of_the_submitter_are_away(lost: Result) -> None:
     (ledger,) = lost.case.model.ledgers
-    model = replace(lost.case.model, ledgers=(replace(ledger, submitter="fabric/peer0-org1"),))
+    model = replace(lost.case.model, ledgers=(replace(ledger, submitter="fabric/peer0-org1", outbox=""),))
     (_, gone_s), (back_s, _) = channel(replace(lost, case=replace(lost.case, model=model))).submitter.tolist()
     assert gone_s == 300.0
     assert back_s > 600.0

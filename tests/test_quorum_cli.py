@@ -49,7 +49,14 @@ def test_json_has_every_table_and_the_same_bytes_each_time() -> None:
     one, other = (CliRunner().invoke(app, ["quorum", "gx/node-loss", "-o", "json"]).output for _ in range(2))
     assert one == other
     tables = json.loads(one)["tables"]
-    assert set(tables) == {"consensus_groups", "quorum_subsets", "commit_latency", "round_trips", "failover"}
+    assert set(tables) == {
+        "consensus_groups",
+        "quorum_subsets",
+        "commit_latency",
+        "round_trips",
+        "failover",
+        "refused_connections",
+    }
     assert tables["round_trips"]["columns"]["network"][:4] == ["as modelled", "1ms", "5ms", "by links"]
 
 

@@ -663,7 +663,11 @@ def test_a_run_does_not_write_through_a_link_in_its_folder(result: Result, tmp_p
 @pytest.mark.parametrize(
     ("option", "unneeded"),
     [
-        ("--no-report", ("gxsim.traffic.routes", "gxsim.fabric", "gxsim.monitoring", "gxsim.promql")),
+        # Its network policies are held against the links of its channel and the targets of its Prometheus.
+        (
+            "--no-report",
+            ("gxsim.fabric.pipeline", "gxsim.monitoring.rules", "gxsim.promql.engine"),
+        ),
         ("--report", ()),  # the dashboards of a ledger need its channel and its paths
     ],
 )

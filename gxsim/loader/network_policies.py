@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from gxsim.api.context import namespace_of
+from gxsim.api.default_values import DEFAULTS
 from gxsim.api.kinds import kind_of
 from gxsim.api.syntax import network
 from gxsim.loader import plugin_policies
@@ -101,7 +102,7 @@ def _selection(peer: Object, namespace: str) -> PodSelection:
 
 
 def _port(written: Object) -> PolicyPort:
-    protocol, port = written.get("protocol") or "TCP", written.get("port")
+    protocol, port = written.get("protocol") or DEFAULTS["NetworkPolicyPort"]["protocol"], written.get("port")
     if protocol not in PROTOCOLS:
         raise ValueError(f"expected one of the protocols {', '.join(PROTOCOLS)}, got {protocol!r}")
     if isinstance(port, str):

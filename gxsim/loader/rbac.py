@@ -8,6 +8,7 @@ from typing import Any
 
 from msgspec import field
 
+from gxsim.api.context import namespace_of
 from gxsim.api.kinds import KINDS, kind_of
 from gxsim.loader.kubernetes import Fields, LabelSelector, ObjectMeta, fields_of
 from gxsim.loader.precedence import is_returned
@@ -77,7 +78,7 @@ def bootstrap_policy() -> tuple[Role | Binding, ...]:
 def _read(obj: Mapping[str, Any], lines: Lines | None) -> Role | Binding:
     kind = obj["kind"]
     read: _Role | _Binding = fields_of(_Role, obj) if kind in ROLE_KINDS else fields_of(_Binding, obj)
-    name, namespace = read.metadata.name, (read.metadata.namespace or "default") if KINDS[kind].namespaced else ""
+    name, namespace = read.metadata.name, namespace_of(obj) if KINDS[kind].namespaced else ""
     named: dict[str, Any] = {"kind": kind, "name": name, "namespace": namespace, "is_live": is_returned(obj)}
     named["source"] = lines.source if lines else BUILT_IN
     if isinstance(read, _Binding):
