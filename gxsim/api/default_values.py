@@ -8,6 +8,7 @@ from typing import Any
 from gxsim.api.schema import pointers
 
 DEFAULT_NAMESPACE = "default"  # of a request that names none
+DEFAULT_PROTOCOL = "TCP"  # of a port that names none
 _FILE_MODE = 0o644
 
 DEFAULTS: dict[str, dict[str, Any]] = {
@@ -19,7 +20,7 @@ DEFAULTS: dict[str, dict[str, Any]] = {
         "terminationGracePeriodSeconds": 30,
     },
     "Container": {"terminationMessagePath": "/dev/termination-log", "terminationMessagePolicy": "File"},
-    "ContainerPort": {"protocol": "TCP"},
+    "ContainerPort": {"protocol": DEFAULT_PROTOCOL},
     "Probe": {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3},
     "HTTPGetAction": {"path": "/", "scheme": "HTTP"},
     "GRPCAction": {"service": ""},
@@ -68,9 +69,9 @@ DEFAULTS: dict[str, dict[str, Any]] = {
     "HPAScalingRules": {"selectPolicy": "Max"},
     # Services, storage, classes, RBAC
     "ServiceSpec": {"sessionAffinity": "None", "type": "ClusterIP"},
-    "ServicePort": {"protocol": "TCP"},
+    "ServicePort": {"protocol": DEFAULT_PROTOCOL},
     "ClientIPConfig": {"timeoutSeconds": 10_800},
-    "NetworkPolicyPort": {"protocol": "TCP"},
+    "NetworkPolicyPort": {"protocol": DEFAULT_PROTOCOL},
     "PersistentVolumeClaimSpec": {"volumeMode": "Filesystem"},
     "PersistentVolumeSpec": {"persistentVolumeReclaimPolicy": "Retain", "volumeMode": "Filesystem"},
     "StorageClass": {"reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"},

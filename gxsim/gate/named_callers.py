@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from functools import cache
 
+from gxsim.api.default_values import DEFAULT_PROTOCOL
 from gxsim.dependencies.graph import ALL_STATED, Vertex
 from gxsim.gate.connection_changes import Block
 from gxsim.gate.network_sides import NetworkSide, NetworkSides
@@ -35,7 +36,9 @@ def _declared_ports(sides: NetworkSides, workload: Vertex) -> PortSet:
     specs = (template.manifest.get("spec") or {} for template in templates)
     containers = (one for spec in specs for name in ("containers", "initContainers") for one in spec.get(name) or ())
     ports = (port for container in containers for port in container.get("ports") or () if port.get("containerPort"))
-    return PortSet.union(PortSet.of(port.get("protocol") or "TCP", int(port["containerPort"])) for port in ports)
+    return PortSet.union(
+        PortSet.of(port.get("protocol") or DEFAULT_PROTOCOL, int(port["containerPort"])) for port in ports
+    )
 
 
 def _selections(rule: PolicyRule | None) -> list[PodSelection]:

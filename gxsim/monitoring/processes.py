@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
+from gxsim.api.default_values import DEFAULT_PROTOCOL
 from gxsim.consensus.members import member_nodes
 from gxsim.model.pod import Container, PodTemplate
 from gxsim.model.prometheus import (
@@ -65,7 +66,7 @@ def ports_of(template: PodTemplate) -> tuple[Port, ...]:
             containers[written["name"]],
             int(port["containerPort"]),
             port.get("name") or "",
-            port.get("protocol") or "TCP",
+            port.get("protocol") or DEFAULT_PROTOCOL,
             int(port.get("hostPort") or 0),
         )
         for written in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))

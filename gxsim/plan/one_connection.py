@@ -8,6 +8,7 @@ from itertools import product
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from gxsim.api.default_values import DEFAULT_PROTOCOL
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, steps
@@ -44,7 +45,7 @@ def read_ports(text: str) -> PortSet:
     for part in text.split(","):
         match = _PORTS.fullmatch(part.strip())
         first, last = (int(match[1]), int(match[2] or match[1])) if match else (0, 0)
-        protocol = ((match and match[3]) or "TCP").upper()
+        protocol = ((match and match[3]) or DEFAULT_PROTOCOL).upper()
         if not 1 <= first <= last <= LAST_PORT or protocol not in PROTOCOLS:
             raise ValueError(
                 f"expected ports from 1 to {LAST_PORT}, such as 443, 53/UDP or 3001-3007, got {text!r:.60}"
@@ -89,7 +90,11 @@ class Written:
         """The nodePort that a Service states for each of its ports, by number and protocol."""
         document = self.document("Service", namespace, name)
         ports = ((document.value.get("spec") or {}).get("ports") or ()) if document else ()
-        return {(one["port"], one.get("protocol") or "TCP"): one["nodePort"] for one in ports if one.get("nodePort")}
+        return {
+            (one["port"], one.get("protocol") or DEFAULT_PROTOCOL): one["nodePort"]
+            for one in ports
+            if one.get("nodePort")
+        }
 
 
 class Ruling(NamedTuple):

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
+from gxsim.api.default_values import DEFAULT_PROTOCOL
 from gxsim.api.syntax import is_address
 from gxsim.model.cluster import ServicePort
 from gxsim.model.node import Node
@@ -101,7 +102,7 @@ def _named_ports(template: PodTemplate) -> Iterator[NamedPort]:
     spec, open_names = template.manifest.get("spec") or {}, set(template.named_ports)
     for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
         for port in container.get("ports") or ():
-            key = port.get("name"), port.get("protocol") or "TCP"
+            key = port.get("name"), port.get("protocol") or DEFAULT_PROTOCOL
             if key in open_names and port.get("containerPort"):
                 open_names.remove(key)
                 yield *key, int(port["containerPort"])
