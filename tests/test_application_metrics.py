@@ -123,11 +123,51 @@ def test_the_durations_are_those_of_the_played_requests(storm):
         ("fabric_chaincode_execution_duration_seconds_bucket", False),
         ("ledger_block_processing_time_bucket", True),
         ('pg_stat_activity_count{state="idle"}', False),
+        ("fabric_peer_gossip_messages_sent_total", True),
+        ("gossip_comm_messages_received", False),
+        ("fabric_orderer_raft_data_persistence_duration_seconds_bucket", True),
+        ("pg_replication_lag_seconds", True),
+        ("pg_replication_last_replay_seconds", False),
+        ("pg_replication_slots_active", False),
     ],
 )
 def test_a_rule_is_not_judged_that_asks_for_what_is_not_simulated_of_a_metric(calm, expression, is_known):
     rule = replace(calm.scraped.prometheus.groups[0].rules[0], expr=expression)
     assert (why_unknown(calm, rule) == "") == is_known
+
+
+@pytest.mark.slow
+def test_the_documented_name_for_the_phase_of_claims_leads_to_the_real_one(calm):
+    rule = replace(calm.scraped.prometheus.groups[0].rules[0], expr="kube_pvc_status_phase")
+    assert "meant to be kube_persistentvolumeclaim_status_phase, the rule never fires" in why_unknown(calm, rule)
+
+
+@pytest.fixture(scope="module")
+def troubled(tmp_path_factory):
+    slow = {"kind": "IOChaos", "action": "disk-slow", "selector": {"pods": {"fabric": ["orderer1-0"]}}}
+    faults = slow | {"name": "slow", "parameters": {"latency": "100ms"}}, pod_failure(pods={"fabric": ["peer1-org2-0"]})
+    return replica_of(documented_run(tmp_path_factory.mktemp("troubled"), *faults, horizon="30m"))
+
+
+@pytest.mark.slow
+def test_a_peer_gossips_with_the_peers_that_work(troubled):
+    [blocks] = values(troubled, "max(rate(fabric_ledger_height[5m]))", 9)
+    in_organisation = 2 / 4 + blocks  # a pull and its answer, and each block, for the one other peer
+    with_three, with_two = (spread / 5 + spread / 4 + 3 * 2 * others / 4 for others, spread in ((3, 9), (2, 4)))
+    sent = values(troubled, "max(rate(gossip_comm_messages_sent[5m]))", 9, 25)
+    assert sent == pytest.approx([with_three + in_organisation, with_two + in_organisation])
+    assert values(troubled, "min(rate(gossip_comm_messages_sent[5m]))", 25) == pytest.approx([with_two])
+
+
+@pytest.mark.slow
+def test_a_slow_disk_shows_in_the_writes_of_blocks_at_its_orderer_alone(troubled):
+    rate = "rate(consensus_etcdraft_data_persist_duration_%s[5m])"
+    [blocks] = values(troubled, "max(rate(fabric_ledger_height[5m]))", 9)
+    slow = "sum({} - ignoring (le) {})".format(rate % "count", rate % 'bucket{le="0.1"}')
+    assert values(troubled, slow, 9, 25) == pytest.approx([0, blocks], abs=1e-6)
+    assert values(troubled, f"max({rate % 'count'})", 9) == pytest.approx([2 * blocks + 10])  # ten heartbeats
+    before_s, after_s = values(troubled, f"sum({rate % 'sum'})", 9, 25)
+    assert after_s - before_s == pytest.approx(0.1 * blocks)
 
 
 @pytest.mark.slow

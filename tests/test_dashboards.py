@@ -86,7 +86,8 @@ def test_the_first_scrapes_of_a_prometheus_that_is_back_are_no_gap(without_prome
 
 def test_a_ledger_has_six_dashboards_which_name_what_is_not_simulated(without_prometheus: Result) -> None:
     boards = dashboard_section(without_prometheus).boards
-    assert [board.missing[-1].startswith("Not simulated: ") for board in boards] == [True] * 6
+    assert [panel.title for panel in boards[0].panels] == [panel.title for panel in OF_A_LEDGER[0].panels]
+    assert [board.missing[-1].startswith("Not simulated: ") for board in boards[1:]] == [True] * 5
 
 
 def graphs_of(result: Result) -> dict[str, Graph]:

@@ -19,6 +19,8 @@ from gxsim.promql.vectors import QueryError
 OF_PROMETHEUS = ("up", "ALERTS", "ALERTS_FOR_STATE")  # it writes these itself
 OF_ANY_PROGRAM = ("http_", "process_")  # beginnings of the names that client libraries give to every application
 MISSPELT = 0.95  # likeness from which two names differ by a letter or two
+# Names in §8.1 of the report on the documented cluster that kube-state-metrics does not have, with those that it has
+MISNAMED = {"kube_pvc_status_phase": "kube_persistentvolumeclaim_status_phase"}
 # Every cluster has these metrics; gxsim has them only where the input gives this
 FROM_INPUT = {"node_filesystem_*": "the size of the nodes' disks", "kube_*_created": "when objects were created"}
 
@@ -110,7 +112,7 @@ def _unfollowed(replica: Replica, selector: Selector) -> str:
 def _if_misspelt(replica: Replica, name: str) -> str:
     """A clause with the known metric whose name is nearly *name*; empty where there is none."""
     known = sorted({*replica.recording_rules, *(metric for one in EXPORTERS for metric in one.metrics)})
-    near = get_close_matches(name, known, n=1, cutoff=MISSPELT)
+    near = [MISNAMED[name]] if name in MISNAMED else get_close_matches(name, known, n=1, cutoff=MISSPELT)
     return f"; if that is meant to be {near[0]}, the rule never fires" if near else ""
 
 

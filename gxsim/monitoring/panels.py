@@ -133,6 +133,13 @@ CONNECTIONS = Panel(
 )
 COMMITS = Panel("Transaction count", "per second", f"sum by (pod, instance) ({_rate('pg_stat_database_xact_commit')})")
 DATABASE_SIZE = Panel("Database size", "bytes", "sum by (pod, instance) (pg_database_size_bytes)")
+REPLICATION_LAG = Panel(
+    "Replication lag of standbys",
+    "seconds",
+    "max by (pod, instance) (pg_replication_lag_seconds and pg_replication_is_replica == 1)",
+    "highest",
+    needs="a postgres-exporter of a standby, and a store with `replicas` in the Model",
+)
 QUERY_TIME = Panel(
     "Query latency (mean)",
     "seconds",
@@ -238,6 +245,9 @@ LEADER = Panel(
     "Orderer is the leader", "yes or no", "max by (channel, pod, instance) (fabric_orderer_consensus_state)", "highest"
 )
 THROUGHPUT = Panel("Transaction throughput", "per second", f"max by (channel) ({_rate('ledger_transaction_count')})")
+GOSSIP = Panel(
+    "Peer gossip messages", "per second", f"sum by (pod, instance) ({_rate('fabric_peer_gossip_messages_sent_total')})"
+)
 CHAINCODE = Panel(
     "Chaincode execution time (mean, as at an idle peer)",
     "seconds",
@@ -253,7 +263,7 @@ WITH_A_FOCUS = {PHASES: NOT_RUNNING}  # what takes the place of a panel that nee
 OF_ANY_CLUSTER = (
     Dashboard("Cluster", (NODES, PHASES, NOT_READY, RESTARTS, TARGETS, ETCD)),
     Dashboard("Services", (ENDPOINTS, UNAVAILABLE, REQUESTS, ERRORS, P95)),
-    Dashboard("Databases", (DATABASES, CONNECTIONS, QUERY_TIME, CACHE_HITS, STATEFUL_SETS, VOLUMES)),
+    Dashboard("Databases", (DATABASES, CONNECTIONS, QUERY_TIME, REPLICATION_LAG, CACHE_HITS, STATEFUL_SETS, VOLUMES)),
     Dashboard("Queues and lag", (UNSCHEDULED, JOBS)),
     Dashboard("Capacity", (CPU_REQUESTS, MEMORY_REQUESTS, CPU, MEMORY, DISKS, AUTOSCALERS)),
 )
@@ -261,17 +271,13 @@ OF_ANY_CLUSTER = (
 # §8.2 of the report on the documented cluster; TARGETS, DATABASES, STATEFUL_SETS and ENDPOINTS are not in it.
 _NETWORK = "the traffic of nodes in bytes"
 OF_A_LEDGER = (
-    Dashboard(
-        "Blockchain overview",
-        (HEIGHT, LEADER, THROUGHPUT, BLOCK_TIME, CHAINCODE),
-        {"Peer gossip messages": "the messages of gossip"},
-    ),
+    Dashboard("Blockchain overview", (HEIGHT, LEADER, THROUGHPUT, BLOCK_TIME, GOSSIP, CHAINCODE)),
     Dashboard(
         "Cluster health", (NODES, PHASES, CPU, POD_CPU, MEMORY, DISKS, VOLUMES, TARGETS), {"Network I/O": _NETWORK}
     ),
     Dashboard(
         "Database performance",
-        (DATABASES, CONNECTIONS, QUERY_TIME, COMMITS, DATABASE_SIZE, CACHE_HITS, STATEFUL_SETS),
+        (DATABASES, CONNECTIONS, QUERY_TIME, COMMITS, DATABASE_SIZE, REPLICATION_LAG, CACHE_HITS, STATEFUL_SETS),
         {"Quantiles of the query latency": "single queries"},
     ),
     Dashboard(

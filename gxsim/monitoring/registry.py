@@ -16,6 +16,7 @@ from gxsim.monitoring.exporters.node_exporter import NODE
 from gxsim.monitoring.exporters.prometheus import PROMETHEUS_SERVER
 from gxsim.monitoring.exporters.prometheus_operator import CONFIG_RELOADER, OPERATOR
 from gxsim.monitoring.exporters.queries import QUERIES
+from gxsim.monitoring.exporters.replication import REPLICATION
 from gxsim.monitoring.exporters.requests import REQUESTS
 
 EXPORTERS: tuple[Exporter, ...] = (
@@ -37,6 +38,7 @@ EXPORTERS: tuple[Exporter, ...] = (
     ETCD_METRICS,
     COREDNS_METRICS,
     *DATABASE_EXPORTERS,
+    REPLICATION,
     *LEDGER_EXPORTERS,
     REQUESTS,
     QUERIES,

@@ -71,7 +71,7 @@ class ReplicationSlots:
         serving, released = state.pod_serving, False
         for replication, slot in zip(self.replications, self.slots, strict=True):
             serves = [self._serves(state, member, serving) for member in replication.members]
-            _promote(replication, slot, serves, now)
+            promote(replication, slot, serves, now)
             self._keep(state, replication, slot, serves, now)
             for number, member in enumerate(replication.members):
                 keeps = number == slot.primary and math.isfinite(slot.keeps_s)
@@ -158,7 +158,7 @@ def drops_s(replication: Replication, slot: Slot, disks: Disks, *, row: int, now
     return min(slot.keeps_s + replication.timeout_s, reached_s)
 
 
-def _promote(replication: Replication, slot: Slot, serves: Sequence[bool], now: float) -> None:
+def promote(replication: Replication, slot: Slot, serves: Sequence[bool], now: float) -> None:
     """Make the first standby that serves the primary, once that was away for as long as a failover takes."""
     slot.primary_away_s = math.inf if serves[slot.primary] else min(slot.primary_away_s, now)
     if any(serves) and now >= slot.primary_away_s + replication.failover_s - TOLERANCE_S:

@@ -23,15 +23,16 @@ UNIT_BYTES = {"kB": 2**10, "MB": 2**20, None: 2**20, "GB": 2**30, "TB": 2**40}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SlottedStore:
-    """A store with replication slots: its members, the primary first, and the growth that is the primary's WAL.
+class ReplicatedStore:
+    """A store with standbys: its members, the primary first, and the growth that is the primary's WAL.
 
-    A slot is given up when it keeps *most_bytes*; inf: never.
+    If it *has_slots*, a slot is given up when it keeps *most_bytes*; inf: never.
     """
 
     store: Store
     members: tuple[Place, ...]
     wal: tuple[Growth, ...]
+    has_slots: bool
     most_bytes: float
 
     @property
@@ -71,8 +72,13 @@ class SlottedStore:
         )
 
 
-def slotted_stores(state: ClusterState, model: Model, *, from_traffic: bool = False) -> list[SlottedStore]:
+def slotted_stores(state: ClusterState, model: Model, *, from_traffic: bool = False) -> list[ReplicatedStore]:
     """The stores in force with standbys that use slots: those that say so, and those of PostgreSQL that do not say."""
+    return [store for store in replicated_stores(state, model, from_traffic=from_traffic) if store.has_slots]
+
+
+def replicated_stores(state: ClusterState, model: Model, *, from_traffic: bool = False) -> list[ReplicatedStore]:
+    """The stores in force of which the cluster has a primary and standbys."""
     stores = [store for store in model.stores if store.in_force]
     if not any(store.replicas for store in stores):
         return []
@@ -85,15 +91,16 @@ def slotted_stores(state: ClusterState, model: Model, *, from_traffic: bool = Fa
     all_logs = cache(lambda: [growth for growth in coupled(model, every=from_traffic).growth if growth.is_wal])
     for number, by_pod in by_store.items():
         store, members = stores[number], [place for place in by_pod.values() if place.template]
-        if len(members) < 2 or not _has_slots(store, members[0]):
+        if len(members) < 2:
             continue
         logs = [growth for growth in all_logs() if growth.namespace == store.namespace]
         members.sort(key=lambda place: _rank(place, logs))
         result.append(
-            SlottedStore(
+            ReplicatedStore(
                 store=store,
                 members=tuple(members[: store.replicas + 1]),
                 wal=tuple(growth for growth in logs if members[0].grows(growth)),
+                has_slots=_has_slots(store, members[0]),
                 most_bytes=_most_bytes(store, members[0].template),
             )
         )

@@ -1,6 +1,6 @@
 """Exporters of databases: they answer a scrape while their database does not, and say so in a metric."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 import numpy as np
@@ -21,6 +21,7 @@ from gxsim.monitoring.signals import (
     HISTORY_S,
     Signal,
     any_of,
+    combined,
     constant,
     counter,
     product,
@@ -53,21 +54,20 @@ class Database(NamedTuple):
         return any(word in one.image_name for one in template.containers if not one.is_observer for word in self.words)
 
 
+POSTGRESQL = Database(
+    "pg",
+    ("postgres-exporter", "postgresql-exporter"),
+    ("postgres", "postgis", "timescaledb", "spilo"),
+    5432,
+    {
+        "pg_stat_database_[bcdht]*": "the rows and caches within a database",
+        "pg_stat_database_xact_rollback": "transactions that are rolled back",
+        "pg_stat_[bsu]*": "the statements, tables and checkpoints within a database",
+        "pg_locks_*": "locks within a database",
+    },
+)
 DATABASES = (
-    Database(
-        "pg",
-        ("postgres-exporter", "postgresql-exporter"),
-        ("postgres", "postgis", "timescaledb", "spilo"),
-        5432,
-        {
-            "pg_replication_*": "the lag of a standby and what its slot keeps, over time",
-            "pg_stat_replication_*": "the lag of a standby and what its slot keeps, over time",
-            "pg_stat_database_[bcdht]*": "the rows and caches within a database",
-            "pg_stat_database_xact_rollback": "transactions that are rolled back",
-            "pg_stat_[bsu]*": "the statements, tables and checkpoints within a database",
-            "pg_locks_*": "locks within a database",
-        },
-    ),
+    POSTGRESQL,
     Database(
         "redis",
         ("redis-exporter",),
@@ -250,16 +250,23 @@ SOURCES = (
 )
 
 
-def _of_server(database: Database, value: OfServer) -> Metric:
-    """The metric with the *value* of the pod that answers the exporter."""
+def of_servers(database: Database, series: Callable[[Run, Endpoint, int], Iterable[Exposed]]) -> Metric:
+    """The metric with the *series* of the pod that answers the exporter, which they get by its row."""
 
     def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        destination = _destination(run, endpoint, database) or Destination()
-        values = [(value(run, server.pod), answers) for server, answers in destination.routes if server.pod != NONE]
-        if parts := [signal.during(answers) for signal, answers in values if signal is not None]:
-            yield Exposed({}, total(parts).during(destination.answered))
+        parts: dict[tuple[tuple[str, str], ...], list[Signal]] = {}
+        for server, answers in (_destination(run, endpoint, database) or Destination()).routes:
+            for labels, signal in series(run, endpoint, server.pod) if server.pod != NONE else ():
+                parts.setdefault(tuple(labels.items()), []).append(signal.during(answers))
+        for key, own in parts.items():
+            yield Exposed(dict(key), total(own).during(any_of(*(combined(np.isfinite, part) for part in own))))
 
     return metric
+
+
+def _of_server(database: Database, value: OfServer) -> Metric:
+    """The metric with the *value* of the pod that answers the exporter."""
+    return of_servers(database, lambda run, _, pod: [] if (one := value(run, pod)) is None else [Exposed({}, one)])
 
 
 def _exporter(database: Database) -> Exporter:

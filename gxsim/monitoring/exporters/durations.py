@@ -1,4 +1,4 @@
-"""Classic histograms of durations, of which all that are observed at one moment are equal."""
+"""Classic histograms of durations, from how many of each duration are observed per second."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -8,7 +8,7 @@ import numpy as np
 
 from gxsim.monitoring.exporter import Endpoint, Exposed, Metric
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.signals import Signal, combined, counter
+from gxsim.monitoring.signals import Signal, combined, counter, product, total
 from gxsim.promql.series import Floats
 
 
@@ -29,19 +29,22 @@ def bucket_label(bound_s: float) -> dict[str, str]:
 def histogram(
     name: str, bounds_s: Sequence[float], observed: Callable[[Run, Endpoint], Iterable[Observed]]
 ) -> dict[str, Metric]:
-    """The metrics ``_bucket``, ``_sum`` and ``_count`` of the histogram *name*."""
+    """The metrics ``_bucket``, ``_sum`` and ``_count`` of the histogram *name*; those with equal labels add up."""
 
-    def buckets(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        for labels, rate, duration_s, resets_s in observed(run, endpoint):
-            for bound_s in (*bounds_s, np.inf):
-                within = rate.during(combined(partial(np.greater_equal, bound_s), duration_s), 0.0)
-                yield Exposed({**labels, **bucket_label(bound_s)}, counter(within, resets_s))
+    def counters(run: Run, endpoint: Endpoint, rates: Callable[[Observed], Iterable[Exposed]]) -> Iterator[Exposed]:
+        alike: dict[tuple[tuple[str, str], ...], list[Signal]] = {}
+        for one in observed(run, endpoint):
+            for labels, rate in rates(one):
+                alike.setdefault((*one.labels.items(), *labels.items()), []).append(counter(rate, one.resets_s))
+        return (Exposed(dict(labels), total(own) if own[1:] else own[0]) for labels, own in alike.items())
 
-    def sums(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        for labels, rate, duration_s, resets_s in observed(run, endpoint):
-            yield Exposed(labels, counter(combined(np.multiply, rate, duration_s), resets_s))
+    def buckets(one: Observed) -> Iterator[Exposed]:
+        for bound_s in (*bounds_s, np.inf):
+            is_within = combined(partial(np.greater_equal, bound_s), one.duration_s)
+            yield Exposed(bucket_label(bound_s), one.rate.during(is_within, 0.0))
 
-    def counts(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        return (Exposed(one.labels, counter(one.rate, one.resets_s)) for one in observed(run, endpoint))
-
-    return {f"{name}_bucket": buckets, f"{name}_sum": sums, f"{name}_count": counts}
+    return {
+        f"{name}_bucket": partial(counters, rates=buckets),
+        f"{name}_sum": partial(counters, rates=lambda one: [Exposed({}, product(one.rate, one.duration_s))]),
+        f"{name}_count": partial(counters, rates=lambda one: [Exposed({}, one.rate)]),
+    }

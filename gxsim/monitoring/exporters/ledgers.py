@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from gxsim.consensus.profiles import profile_of
 from gxsim.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
 from gxsim.model.ledger import Ledger
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
@@ -18,7 +19,9 @@ from gxsim.monitoring.exporters.durations import Observed, histogram
 from gxsim.monitoring.exporters.played_calls import BOUNDS_S
 from gxsim.monitoring.exporters.requests import is_application
 from gxsim.monitoring.run import Run
-from gxsim.monitoring.signals import NEVER, Signal, combined, constant, counter, steps, total
+from gxsim.monitoring.signals import NEVER, Signal, combined, constant, counter, steps, total, within
+from gxsim.state.degradation import change_times
+from gxsim.state.links import write_delays
 
 if TYPE_CHECKING:
     from gxsim.monitoring.exporters.channel_flow import Flow
@@ -135,6 +138,34 @@ def _commits(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
         yield Observed({"channel": part.ledger.name}, blocks, _work(run, part).commit_s, run.starts_s(part.pod))
 
 
+def _gossip(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    from gxsim.monitoring.exporters.gossip import messages_sent  # start-up time: most clusters have no channel
+
+    parts = run.once(_parts)[PEER, endpoint.pod]
+    rate = messages_sent([(_flow(run, part), list(part.ledger.peers)[part.peer]) for part in parts])
+    yield Exposed({}, counter(rate, run.starts_s(endpoint.pod)))
+
+
+def _write_delay_s(run: Run, pod: int) -> Signal:
+    """What slow disks add to a synchronous write of *pod*."""
+    degradations, pods = run.timeline.degradations, np.array([pod])
+    times_s = change_times(degradations)
+    return steps(times_s, [write_delays(degradations, time_s, run.state.pod_node[pods], pods)[0] for time_s in times_s])
+
+
+def _log_writes(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+    """An orderer times each Ready of Raft, also those without a block (run in orderer/consensus/etcdraft/node.go)."""
+    for part in run.once(_parts)[ORDERER, endpoint.pod]:
+        flow, costs = _flow(run, part), part.ledger.costs
+        labels, starts_s, terms = {"channel": part.ledger.name}, run.starts_s(part.pod), flow.channel.leader_terms
+        block_s = flow.block_size.scaled(costs.transaction_bytes / costs.write_rate_bytes, costs.write_s)
+        yield Observed(labels, flow.blocks, total([block_s, _write_delay_s(run, part.pod)]), starts_s)
+        profile = profile_of(next(one for one in run.case.model.consensus_groups if one.name == part.ledger.orderers))
+        has_leader = within(zip(terms.from_s, terms.to_s, strict=True))
+        heartbeats = has_leader.scaled(1 / (profile.tick_s * profile.heartbeat_ticks))
+        yield Observed(labels, total([heartbeats, flow.blocks]), constant(0.0), starts_s)
+
+
 def _serves(role: str) -> Callable[[Run, Endpoint], bool]:
     return lambda run, endpoint: (role, endpoint.pod) in run.once(_parts) and is_application(run, endpoint)
 
@@ -170,7 +201,23 @@ LEDGER_EXPORTERS = (
             "ledger_blockchain_height": _peer_height,
             "ledger_transaction_count": _peer_transactions,
         },
-        {"*gossip_*": "the messages of gossip"},
+        {},
+    ),
+    Exporter(
+        name="Fabric gossip",
+        serves=_serves(PEER),
+        metrics={"gossip_comm_messages_sent": _gossip, "fabric_peer_gossip_messages_sent_total": _gossip},
+        not_simulated={
+            "gossip_comm_[!m]*": "the buffers of gossip",
+            "gossip_comm_messages_received": "which peer gets each message of gossip",
+            "gossip_[!c]*": "the inner state of gossip",
+        },
+        in_part={"*gossip_*": "it has no labels"},
+        assumptions={
+            "*gossip_*": "the peers of a channel that work all know and reach each other, and forward each message "
+            "once, with the intervals and fan-out of Fabric's core.yaml; private data, state transfer and the "
+            "election of leading peers are left out"
+        },
     ),
     Exporter(
         name="Fabric endorser and committer",
@@ -210,9 +257,20 @@ LEDGER_EXPORTERS = (
             "ledger_blockchain_height": lambda run, part: _last_block(run, part).scaled(1, 1),
         },
         {
-            "*_data_persist*": "single writes of an orderer's log",
             "broadcast_*": "the transactions that each orderer is sent",
             "blockcutter_*": "the time in which each block is filled",
+        },
+    ),
+    Exporter(
+        name="Fabric orderer's log",
+        serves=_serves(ORDERER),
+        metrics={
+            **histogram("consensus_etcdraft_data_persist_duration", BOUNDS_S[:-1], _log_writes),
+            **histogram("fabric_orderer_raft_data_persistence_duration_seconds", BOUNDS_S[:-1], _log_writes),
+        },
+        assumptions={
+            "*_data_persist*": "every orderer writes each block once, in the Model's `write`, its bytes at "
+            "`writeRate`, and what disk-slow adds; each commit and heartbeat counts too, and takes no time"
         },
     ),
     _exporter(SUBMITTER, {"outbox_command_queue_depth": lambda run, part: _flow(run, part).outbox}, {}),
