@@ -202,3 +202,15 @@ def test_a_cron_job_has_a_last_success_from_the_start(answer, status):
     too_old = rule("time() - kube_cronjob_status_last_successful_time > 5400")
     result = answer([*cluster([too_old], PAGER), backup], stop("c"), date="2026-01-01", clock="00:00")
     assert only(result.alerts)["fires_after_s"] == pytest.approx(60 * (21 if status else 35), abs=60)
+
+
+def test_a_run_does_not_call_unmodelled_what_its_dashboards_read(tmp_path):
+    foreign = {**of_operator("Probe", "other", "shop"), "apiVersion": "example.com/v1"}
+    (tmp_path / "cluster.json").write_text(json.dumps([*operated(), foreign]))
+    spec = {"manifests": ["cluster.json"], "horizon": "1m"}
+    (tmp_path / "scenario.json").write_text(json.dumps(plain("gxsim/v1alpha1", "Scenario", "shop", spec=spec)))
+    result = gxsim.run(tmp_path / "scenario.json")
+    notes = {note.subject: note for note in result.beginning.notes}
+    assert {notes[name].category for name in ("PodMonitor shop/cart", "PrometheusRule shop/own")} == {"without effect"}
+    assert {one.kind for one in result.case.cluster.unmodelled} == {"Prometheus", "Alertmanager", "Probe"}
+    assert [name for name, note in notes.items() if note.reason == "kind not modelled"] == ["Probe other"]

@@ -10,9 +10,9 @@ from gxsim.gate.connection_changes import Block, changed_blocks, changes_table, 
 from gxsim.gate.cut_connections import Cut, cuts_of
 from gxsim.gate.findings import ERROR, WARNING, Finding, idle_selector
 from gxsim.gate.network_sides import Cause, NetworkSide, NetworkSides, key_of_policy
+from gxsim.loader.monitoring_files import OPERATOR_KINDS
 from gxsim.model.network_policy import EGRESS, INGRESS, OF_PLUGIN, NetworkPolicy
 from gxsim.model.notes import UNKNOWN, Note, unknown_without
-from gxsim.model.prometheus import OPERATOR_KINDS
 from gxsim.observe.table import Table
 from gxsim.plan.one_connection import lacks_policies
 from gxsim.plan.parties import OUTSIDE, Party

@@ -10,7 +10,12 @@ from gxsim.loader.documents import Document
 from gxsim.model.notes import NO_EFFECT, Note
 
 RULES, PROMETHEUS, ALERTMANAGER = "rule file", "configuration of Prometheus", "configuration of Alertmanager"
-ONLY_FOR_ALERTS = "only gxsim alerts reads it"
+ONLY_FOR_ALERTS = "except on gxsim alerts and the dashboards of a run"
+OPERATOR_GROUP = "monitoring.coreos.com"
+OPERATOR_KINDS = (
+    *("Prometheus", "PrometheusRule", "ServiceMonitor", "PodMonitor", "Probe", "ScrapeConfig"),
+    *("Alertmanager", "AlertmanagerConfig"),
+)
 # The fields of Config in prometheus config/config.go.
 OF_PROMETHEUS = (
     *("global", "runtime", "alerting", "rule_files", "scrape_config_files", "scrape_configs"),
@@ -70,6 +75,14 @@ def named_rule_files(documents: Iterable[Document]) -> Iterator[Path]:
         patterns = document.value.get("rule_files")
         for pattern in patterns if isinstance(patterns, list) else ():
             yield from files_beside(document, str(pattern))
+
+
+def is_of_operator(document: Document) -> bool:
+    """Whether *document* is an object of the Prometheus operator with its spec, of which a snapshot keeps nothing."""
+    if document.kind not in OPERATOR_KINDS or "spec" not in document.value:
+        return False
+    is_in_group = str(document.value.get("apiVersion")).startswith(f"{OPERATOR_GROUP}/")
+    return is_in_group and isinstance(document.value.get("metadata"), dict)
 
 
 def note_on(document: Document) -> Note:

@@ -12,12 +12,11 @@ from gxsim.api.context import name_of, namespace_of
 from gxsim.errors import ScenarioError
 from gxsim.loader.archives import decompressed
 from gxsim.loader.documents import Document, subject_of
-from gxsim.loader.monitoring_files import RULES, format_of, has_rules_outside_groups
+from gxsim.loader.monitoring_files import OPERATOR_KINDS, RULES, format_of, has_rules_outside_groups, is_of_operator
 from gxsim.loader.parts import Part
 from gxsim.loader.yaml_values import YamlError, yaml_documents
 from gxsim.model.cluster import CONFIGURING_KINDS, Cluster
 from gxsim.model.notes import LEFT_OUT, UNKNOWN, Note
-from gxsim.model.prometheus import OPERATOR_GROUP, OPERATOR_KINDS
 
 Key = tuple[str, str, str]  # kind, namespace and name
 _GZIP = b"\x1f\x8b"
@@ -163,10 +162,8 @@ class MonitoringObjects:
 
 def _is_needed(document: Document) -> bool:
     if document.kind in OPERATOR_KINDS:
-        has_spec = "spec" in document.value  # of which a snapshot keeps nothing
-        is_read = has_spec and str(document.value.get("apiVersion")).startswith(f"{OPERATOR_GROUP}/")
-    else:
-        is_read = document.kind in (*CONFIGURING_KINDS, "Service") and document.value.get("apiVersion") == "v1"
+        return is_of_operator(document)
+    is_read = document.kind in (*CONFIGURING_KINDS, "Service") and document.value.get("apiVersion") == "v1"
     return is_read and isinstance(document.value.get("metadata"), dict)
 
 

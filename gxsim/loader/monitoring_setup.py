@@ -8,7 +8,7 @@ from gxsim.loader.alertmanager_targets import alertmanagers_for
 from gxsim.loader.case import Case
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.model_monitoring import StatedMonitoring
-from gxsim.loader.monitoring_files import ALERTMANAGER, ONLY_FOR_ALERTS, PROMETHEUS, RULES, format_of
+from gxsim.loader.monitoring_files import ALERTMANAGER, ONLY_FOR_ALERTS, OPERATOR_KINDS, PROMETHEUS, RULES, format_of
 from gxsim.loader.monitoring_objects import MonitoringObjects
 from gxsim.loader.monitoring_programs import ALWAYS_RUNS, PROMETHEUS_SIGNS, Program, pods_of_operator, programs_of
 from gxsim.loader.operator_monitors import MONITORS, MonitorReader
@@ -40,7 +40,7 @@ from gxsim.model.alert_rules import RuleGroup
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.labels import labels_of
 from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
-from gxsim.model.prometheus import OPERATOR_KINDS, MonitoringSetup, Prometheus
+from gxsim.model.prometheus import MonitoringSetup, Prometheus
 from gxsim.units import counted, listed
 
 # Those that the operator has had since 0.43; kubectl writes nothing if the server lacks one.

@@ -16,11 +16,6 @@ KUBELET, API_SERVER, ETCD = "kubelet", "kube-apiserver", "etcd"
 SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY = "kube-scheduler", "kube-controller-manager", "kube-proxy"
 NODE_EXPORTER, KUBE_STATE_METRICS = "node-exporter", "kube-state-metrics"
 COREDNS, PROMETHEUS, ALERTMANAGER = "coredns", "prometheus", "alertmanager"
-OPERATOR_GROUP = "monitoring.coreos.com"
-OPERATOR_KINDS = (
-    *("Prometheus", "PrometheusRule", "ServiceMonitor", "PodMonitor", "Probe", "ScrapeConfig"),
-    *("Alertmanager", "AlertmanagerConfig"),
-)
 
 
 class WorkloadName(NamedTuple):

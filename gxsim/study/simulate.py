@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from gxsim.dependencies.stores import notes_on_removed_members
 from gxsim.loader.case import Case
+from gxsim.loader.monitoring_use import with_monitoring_read
 from gxsim.model.expectation import MEASURES, OF_ALERTS
 from gxsim.observe.answer import by_name
 from gxsim.observe.degradations import caveats
@@ -167,6 +168,7 @@ def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, 
     played = _with_alerts(start, run, data_plane.play(case, run.health, future.streams))
     played = _with_refusals(run, played)
     evicts = any(event.reason == EVICTED for event in future.timeline.events)
+    case = with_monitoring_read(case)
     at_first = beginning(case, start.state).with_notes(notes_on_new_volumes(case.cluster, future.state))
     at_first = at_first.with_notes(notes_on_removed_members(future.state, case.model))
     at_first = at_first.with_notes(played.notes)

@@ -1,0 +1,31 @@
+"""What a run says of the objects of the Prometheus operator, which change no pod and which its monitoring reads."""
+
+from dataclasses import replace
+
+from gxsim.loader.case import Case
+from gxsim.loader.documents import subject_of
+from gxsim.loader.monitoring_files import ONLY_FOR_ALERTS, is_of_operator
+from gxsim.model.cluster import KIND_NOT_MODELLED
+from gxsim.model.notes import NO_EFFECT, Note
+
+WITH_PODS = ("Prometheus", "Alertmanager")  # kinds for which the operator makes a StatefulSet
+NO_PODS = "the operator that makes its pods; gxsim alerts and the dashboards of a run read its settings"
+
+
+def with_monitoring_read(case: Case) -> Case:
+    """*case* in which the objects that its monitoring reads no longer count as of a kind that is not modelled."""
+    documents = [one for one in case.objects if is_of_operator(one)]
+    if not documents:
+        return case
+    read = {(one.kind, one.source) for one in documents}
+    listed = [one for one in case.cluster.unmodelled if (one.kind, one.source) in read]
+    outdated = {one.note for one in listed}
+    servers = [replace(one, reason=NO_PODS) for one in listed if one.kind in WITH_PODS]
+    settings = [
+        Note(category=NO_EFFECT, subject=subject_of(one), reason=ONLY_FOR_ALERTS, source=one.source)
+        for one in documents
+        if one.kind not in WITH_PODS
+    ]
+    unmodelled = (*(one for one in case.cluster.unmodelled if (one.kind, one.source) not in read), *servers)
+    notes = (*(note for note in case.notes if note.reason != KIND_NOT_MODELLED or note not in outdated), *settings)
+    return replace(case, cluster=replace(case.cluster, unmodelled=unmodelled), notes=notes)
