@@ -95,6 +95,7 @@ FLANNEL, AWS = agent("ghcr.io/flannel-io/flannel:v0.27"), agent("ecr.example/ama
             [True, True],
         ),
         ([DENY_ALL, FLANNEL], [True, True]),
+        ([DENY_ALL, FLANNEL, agent("quay.io/cilium/tetragon:v1.7.0")], [True, True]),
         ([DENY_ALL, FLANNEL, agent("quay.io/calico/node:v3")], [False, False]),
         ([DENY_ALL, AWS, agent("a/aws-network-policy-agent:v1", "--enable-network-policy=false")], [True, True]),
         ([DENY_ALL, AWS, agent("a/aws-network-policy-agent:v1", "--enable-network-policy=true")], [False, False]),
@@ -116,9 +117,10 @@ def test_k3s_enforces_policies_unless_that_is_disabled(flags: str, allowed: bool
 @pytest.mark.parametrize(
     ("version", "image", "doubt"),
     [
-        ("v1.33.5+k3s1", "a/b:1", "kube-router, which is also the controller of K3s, ignores it"),
-        ("v1.33.5", "cloudnativelabs/kube-router:v2", "ignores it"),
-        ("v1.33.5+k3s1", "quay.io/calico/node:v3", "depends on the release and the settings of calico"),
+        ("v1.33.5+k3s1", "quay.io/calico/node:v3", "the release and the settings of calico (v3.32 or later)"),
+        ("v1.33.5", "quay.io/cilium/cilium:v1.20.0@sha256:0a", "--enable-k8s-cluster-network-policy"),
+        ("v1.33.5", "docker.io/kubeovn/kube-ovn:v1.15.0", "kube-ovn (v1.15 or later)"),
+        ("v1.33.5", "ghcr.io/ovn-kubernetes/ovn-kubernetes/ovn-kube-ubuntu:master", "none that is known to"),
         ("v1.33.5", "antrea/antrea-agent-ubuntu:v2", "none that is known to"),
         ("v1.33.5", "a/b:1", "none that is known to"),
     ],
@@ -129,6 +131,37 @@ def test_a_note_says_what_speaks_for_the_effect_of_a_tier(version: str, image: s
     for read in (objects, anonymised(objects, Origin()).objects):
         (note,) = (note for note in policies_of(cluster(read)).notes if note.subject == "ClusterNetworkPolicy")
         assert doubt in note.reason
+        assert outcomes(read) == [False, False]
+
+
+@pytest.mark.parametrize(
+    ("version", "arguments", "agents", "is_ignored"),
+    [
+        ("v1.33.5+k3s1", '"server"', [], True),
+        ("v1.33.5+k3s1", '"agent"', [agent("a/b:1")], True),
+        ("v1.33.5", "", [agent("cloudnativelabs/kube-router:v2")], True),
+        ("v1.33.5+k3s1", '"agent"', [], False),
+        ("v1.33.5+k3s1", '"server","--flannel-backend","none"', [], False),
+        ("v1.33.5+k3s1", '"server"', [agent("registry.k8s.io/networking/kube-network-policies:v1")], False),
+    ],
+)
+def test_the_tiers_have_no_effect_where_the_plugin_is_known_to_ignore_them(
+    version: str, arguments: str, agents: list[Any], is_ignored: bool
+) -> None:
+    node = obj("Node", "n", "{}", "", status={"nodeInfo": {"kubeletVersion": version}})
+    node["metadata"]["annotations"] = {"k3s.io/node-args": f"[{arguments}]"}
+    denied, accepted = ([node, *BASE[1:], *agents, admin("a", action)] for action in ("Deny", "Accept"))
+    assert outcomes(denied) == outcomes(anonymised(denied, Origin()).objects) == [is_ignored] * 2
+    assert outcomes([*accepted, DENY_ALL]) == [not is_ignored] * 2
+    notes = [(note.category, note.subject) for note in policies_of(cluster(denied)).notes]
+    assert (("without effect", "ClusterNetworkPolicy a") in notes) == is_ignored
+    assert (("assumed", "ClusterNetworkPolicy") in notes) != is_ignored
+
+
+@pytest.mark.parametrize(("image", "is_noted"), [("quay.io/cilium/cilium:v1", True), ("calico/node:v3", False)])
+def test_a_note_says_that_cilium_reads_an_ip_block_in_another_way(image: str, is_noted: bool) -> None:
+    objects = [*BASE, admitting("{from: [{ipBlock: {cidr: 172.16.0.0/12}}]}"), agent(image)]
+    assert ("ipBlock" in [note.subject for note in policies_of(cluster(objects)).notes]) == is_noted
 
 
 def test_an_action_that_the_api_does_not_have_is_refused() -> None:

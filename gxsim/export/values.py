@@ -28,7 +28,7 @@ from gxsim.loader.pre_stop import pre_stop_of
 from gxsim.loader.servers import ETCD_SERVERS
 from gxsim.loader.storage_classes import PROVISIONER
 from gxsim.loader.webhooks import RULE_WORDS
-from gxsim.model.network_plugins import AWS_ENABLED, K3S_DISABLED, K3S_OTHER_PLUGIN, plugin_of
+from gxsim.model.network_plugins import AWS_ENABLED, K3S_DISABLED, K3S_OTHER_PLUGIN, K3S_SERVER, plugin_of
 from gxsim.model.node import WITHOUT_CLOUD
 from gxsim.model.pod import SAVED_NEEDS
 from gxsim.model.storage_systems import SYSTEMS
@@ -257,7 +257,8 @@ def _k3s_flags(value: Any, context: Context) -> Any:
     """Arguments of a K3s node: the flags of the control plane that gxsim reads, in the same JSON list."""
     flags = [flag for flag in K3S_FLAG.findall(value) if any(known == flag.partition("=")[0] for known in FLAGS)]
     of_network = [match[0] for pattern in (K3S_DISABLED, K3S_OTHER_PLUGIN) if (match := pattern.search(value))]
-    return "[" + ",".join([*(f'"--kube-controller-manager-arg","{flag}"' for flag in flags), *of_network]) + "]"
+    role = ['"server"'] * bool(K3S_SERVER.match(value))
+    return "[" + ",".join([*role, *(f'"--kube-controller-manager-arg","{flag}"' for flag in flags), *of_network]) + "]"
 
 
 def _saved_needs(value: Any, context: Context) -> Any:

@@ -14,7 +14,7 @@ from gxsim.model.network_policy import EGRESS, INGRESS, NetworkPolicy
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.security.end_classes import EndClass, EndClasses, Population
 from gxsim.security.ends import End
-from gxsim.security.enforcement import enforcement_note, namespace_notes, tier_notes
+from gxsim.security.enforcement import block_notes, enforcement_note, ignored_policies, namespace_notes, tier_notes
 from gxsim.security.port_tables import port_table
 from gxsim.security.ranges import ALL_PORTS, IPV4, Addresses, PortSet
 from gxsim.security.tiers import ALL_OPEN, OpenPorts, Side
@@ -36,7 +36,9 @@ class Policies:
     def __init__(self, cluster: Cluster):
         self._cluster = cluster
         self._enforcement = enforcement_note(cluster) if cluster.network_policies else None
-        enforced = () if self._enforcement and self._enforcement.category == NO_EFFECT else cluster.network_policies
+        self._enforces_none = self._enforcement is not None and self._enforcement.category == NO_EFFECT
+        ignored = set(map(id, cluster.network_policies if self._enforces_none else ignored_policies(cluster)))
+        enforced = (policy for policy in cluster.network_policies if id(policy) not in ignored)
         self.in_force = tuple(sorted(enforced, key=lambda one: (one.priority, one.key, one.kind)))
         self._restricts = any(policy.restricts(side) for policy in self.in_force for side in (INGRESS, EGRESS))
         self._selecting: dict[tuple[EndClass, str], list[NetworkPolicy]] = {}
@@ -48,9 +50,9 @@ class Policies:
     @cached_property
     def notes(self) -> tuple[Note, ...]:
         """What is assumed about the policies, and which of them have no effect."""
-        of_tiers = tier_notes(self._cluster) if self.in_force else ()
-        notes = (self._enforcement, *of_tiers, *(namespace_notes(self._cluster) if self else ()))
-        return tuple(note for note in notes if note)
+        of_tiers = () if self._enforces_none else tier_notes(self._cluster)
+        of_peers = (*namespace_notes(self._cluster), *block_notes(self._cluster)) if self else ()
+        return tuple(note for note in (self._enforcement, *of_tiers, *of_peers) if note)
 
     @cached_property
     def depends_on_place(self) -> bool:
@@ -63,7 +65,7 @@ class Policies:
     def verdict(self, source: End, target: End, port: int | None, protocol: str = "TCP") -> Verdict:
         """Whether *source* may open a connection to this *port* of *target*, and why."""
         if not self:
-            return NO_POLICY if self.in_force or not self._enforcement else NOT_ENFORCED
+            return NOT_ENFORCED if self._enforces_none else NO_POLICY
         if _is_same_pod(source, target):
             return ITSELF
         key = self._classes.of(source), self._classes.of(target), port, protocol

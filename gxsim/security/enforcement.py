@@ -1,6 +1,7 @@
 """Whether the network plugin of a cluster enforces network policies, and what else verdicts rest on."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from gxsim.loader.flags import K3S_ARGUMENTS
 from gxsim.model.cluster import Cluster
@@ -8,16 +9,18 @@ from gxsim.model.network_plugins import (
     AWS_AGENT,
     AWS_CNI,
     AWS_ENABLED,
+    CILIUM,
     ENFORCING,
     FLANNEL,
     K3S_DISABLED,
     K3S_OTHER_PLUGIN,
+    K3S_SERVER,
     KUBE_ROUTER,
     TIER_KINDS,
     WITH_OWN_KINDS,
     plugin_of,
 )
-from gxsim.model.network_policy import ADMIN, BASELINE, OF_PLUGIN
+from gxsim.model.network_policy import ADMIN, BASELINE, OF_PLUGIN, NetworkPolicy
 from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, Note, unknown_without
 from gxsim.model.origin import CLUSTER_NAMESPACE
 from gxsim.model.webhook import NAMESPACE_LABEL
@@ -32,7 +35,7 @@ def enforcement_note(cluster: Cluster) -> Note | None:
         return None
     plugins = set(_plugins(cluster))
     own_kinds = sorted(plugins & set(WITH_OWN_KINDS))
-    if own_kinds and not any(policy.tier == OF_PLUGIN for policy in cluster.network_policies):
+    if own_kinds and not _has_kinds_of_plugin(cluster):
         reason = f"the cluster is taken to have none of the kinds of {own_kinds[0].title()}, which a snapshot lacks"
         return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
     if not plugins.isdisjoint(ENFORCING) or AWS_AGENT in plugins:
@@ -52,23 +55,63 @@ def enforcement_note(cluster: Cluster) -> Note | None:
     return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
 
 
+def ignored_policies(cluster: Cluster) -> list[NetworkPolicy]:
+    """The policies of the tiers Admin and Baseline, where all that enforces policies is known to ignore these."""
+    tiered = _of_tiers(cluster)
+    if not tiered or _enforcing(cluster) != {KUBE_ROUTER} or _has_kinds_of_plugin(cluster):
+        return []
+    return tiered if _shows_all_agents(cluster) or _k3s_has_own_network(cluster) else []
+
+
 def tier_notes(cluster: Cluster) -> Iterator[Note]:
-    """A note for each kind of the tiers Admin and Baseline that *cluster* has: what speaks for its effect."""
-    kinds = sorted({policy.kind for policy in cluster.network_policies if policy.tier in (ADMIN, BASELINE)})
-    if not kinds:
+    """Which policies of the tiers Admin and Baseline have no effect; else for each kind what speaks for its effect."""
+    if ignored := ignored_policies(cluster):
+        who = "the controller of K3s" if _k3s_enforces(cluster) else KUBE_ROUTER
+        reason = f"{who} ignores this kind, and the input shows no other network plugin"
+        note = Note(category=NO_EFFECT, subject="", reason=reason, about=ABOUT_SERVICES, first=True)
+        yield from (replace(note, subject=policy.title, source=policy.source) for policy in ignored)
         return
-    plugins = set(_plugins(cluster)) & {*ENFORCING, AWS_AGENT}
-    if _k3s_enforces(cluster):
-        plugins.add(KUBE_ROUTER)
+    kinds = sorted({policy.kind for policy in _of_tiers(cluster)})
+    plugins = _enforcing(cluster) if kinds else set()
     for kind in kinds:
-        if able := sorted(plugin for plugin in plugins if kind in TIER_KINDS.get(plugin, ())):
-            doubt = f"that depends on the release and the settings of {able[0]}"
+        if able := min((plugin for plugin in plugins if kind in TIER_KINDS.get(plugin, ())), default=""):
+            needed = TIER_KINDS[able][kind]
+            doubt = f"that depends on the release and the settings of {able}{f' ({needed})' * bool(needed)}"
         elif plugins == {KUBE_ROUTER}:
-            doubt = "kube-router, which is also the controller of K3s, ignores it, and the input shows no other plugin"
+            doubt = "kube-router, which is also the controller of K3s, ignores it, but the input may lack other plugins"
         else:
             doubt = "only some network plugins do, and the input shows none that is known to"
         reason = f"the cluster is taken to enforce this kind; {doubt}"
         yield Note(category=ASSUMED, subject=kind, reason=reason, about=ABOUT_SERVICES)
+
+
+def block_notes(cluster: Cluster) -> Iterator[Note]:
+    """That Cilium reads an ipBlock in another way: Documentation/network/kubernetes/policy.rst in cilium/cilium."""
+    rules = (rule for policy in cluster.network_policies for rule in (*(policy.ingress or ()), *(policy.egress or ())))
+    if any(rule.peers and rule.peers.blocks for rule in rules) and CILIUM in _plugins(cluster):
+        reason = "it is taken to match the addresses of pods and nodes; with Cilium's defaults it matches neither"
+        yield Note(category=ASSUMED, subject="ipBlock", reason=reason, about=ABOUT_SERVICES)
+
+
+def _of_tiers(cluster: Cluster) -> list[NetworkPolicy]:
+    return [policy for policy in cluster.network_policies if policy.tier in (ADMIN, BASELINE)]
+
+
+def _has_kinds_of_plugin(cluster: Cluster) -> bool:
+    return any(policy.tier == OF_PLUGIN for policy in cluster.network_policies)
+
+
+def _enforcing(cluster: Cluster) -> set[str]:
+    """The plugins of the input that enforce policies, with the one inside K3s."""
+    plugins = set(_plugins(cluster)) & {*ENFORCING, AWS_AGENT}
+    return plugins | {KUBE_ROUTER} if _k3s_enforces(cluster) else plugins
+
+
+def _k3s_has_own_network(cluster: Cluster) -> bool:
+    """Whether K3s runs its own flannel: by the arguments of a server, or by default for nodes written by hand."""
+    arguments = _k3s_arguments(cluster)
+    is_stated = cluster.taken_unix_s is None or any(map(K3S_SERVER.match, arguments))
+    return _k3s_enforces(cluster) and is_stated and not any(map(K3S_OTHER_PLUGIN.search, arguments))
 
 
 def _k3s_arguments(cluster: Cluster) -> list[str]:
@@ -91,7 +134,7 @@ def _plugins(cluster: Cluster) -> Iterator[str]:
 
 def _shows_all_agents(cluster: Cluster) -> bool:
     """Whether the input has the pods of all namespaces, and no policy of a plugin, which one would have to bring."""
-    if any(policy.tier == OF_PLUGIN for policy in cluster.network_policies) or cluster.exported_namespaces:
+    if _has_kinds_of_plugin(cluster) or cluster.exported_namespaces:
         return False
     namespaces = {pod.template.namespace for pod in cluster.pods}
     return cluster.has_all_pods or (CLUSTER_NAMESPACE in namespaces and len(namespaces) > 1)
