@@ -115,6 +115,18 @@ def test_a_member_that_may_only_be_called_stays_a_member_of_etcd_alone(tmp_path,
     assert min(with_store(tmp_path, store, [mute]).tables["quorum"].columns["up"]) == up
 
 
+@pytest.mark.parametrize(
+    ("labels", "allowed", "ready"),
+    [({}, 2380, 3), ({}, 2379, 0), ({"statefulset.kubernetes.io/pod-name": "store-0"}, 2379, 2)],
+)
+def test_probes_that_ask_the_group_fail_where_a_policy_takes_the_majority(tmp_path, labels, allowed, ready):
+    etcd = workload("store", 2379, 2380, replicas=3, image="etcd:3.6")
+    policies = [policy("store", side, on(allowed), **labels) for side in ("ingress", "egress")]
+    needs = [{"from": "StatefulSet/store", "to": "ConsensusGroup/store", "kind": "ready"}]
+    timeline = gxsim.simulate(written(tmp_path, etcd, policies, consensusGroups=[GROUP], needs=needs)).timeline
+    assert [timeline.at("pod_ready", time_s).sum() for time_s in (290.0, 600.0, 1200.0)] == [3, ready, 3]
+
+
 def test_a_datastore_without_a_model_needs_all_its_peer_ports(tmp_path):
     store = workload("zk", 2181, 2888, 3888, replicas=3, image="zookeeper:3.9")
     result = gxsim.simulate(written(tmp_path, store, [policy("zk", "ingress", on(2181, 2888))]))

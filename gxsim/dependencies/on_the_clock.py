@@ -31,6 +31,7 @@ from gxsim.dependencies.graph import (
 from gxsim.dependencies.reach import Barrier, Cut, Firewall, Moments, Places, Reach, Voters, are_listed, outside_pods
 from gxsim.dependencies.states import FAILING, FAILS, PROPAGATING, WORKING, States
 from gxsim.dependencies.stores import member_count, stores, voting_groups
+from gxsim.dependencies.voter_links import members_apart
 from gxsim.dependencies.workloads import TO_AN_END, by_owner, workload_of_pod
 from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
@@ -99,6 +100,8 @@ class NeedsOfPods:
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._severed, self._reaches = list[Dependency](), list[Reach]()
         self._states = States(graph, lambda _: WORKING, ())
+        self._apart: dict[Vertex, frozenset[int]] = {}  # members that policies keep from the largest part of a group
+        self._linked: dict[Vertex, tuple[list[int], list[int]]] = {}  # the pods and nodes for which that was found
         refusable, watching = graph.restrictions.refusable, {*self._watched, *self._acting}
         self._firewall: Firewall | None = None
         if any(d.source in watching or d.source.kind == WEBHOOK for d in refusable):
@@ -134,6 +137,7 @@ class NeedsOfPods:
         if self._pod_count != len(state.pod_names):
             self._find_pods(state)
         serving = state.pod_serving
+        self._find_apart(state, serving)
         failing = {vertex for vertex in self._watched if self._fails(state, vertex, serving, now)}
         has_cut = self._names_pods or bool(self._firewall) or any(cut.is_partial for cut in state.degradations.open)
         if not (
@@ -142,6 +146,7 @@ class NeedsOfPods:
             or self._failing
             or self._severed
             or has_cut
+            or any(self._apart.values())
             or state.details.pod_lacks.any()
             or self.ends
             or self.unconnected
@@ -167,6 +172,14 @@ class NeedsOfPods:
         self._failing, self._lookups = failing, lookups
         counting, cuts = [*self._below, *lookups], dict.fromkeys(self._severed, FAILING)
         self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, counting, cuts)
+
+    def _find_apart(self, state: ClusterState, serving: NDArray[np.bool_]) -> None:
+        groups = (*self._groups, *self._stores) if policies_of(state.cluster) else ()
+        for group in filter(self._watched.__contains__, groups):
+            pods = self._pods[group][serving[self._pods[group]]]
+            if (linked := (pods.tolist(), state.pod_node[pods].tolist())) != self._linked.get(group):
+                self._linked[group] = linked
+                self._apart[group] = members_apart(state, linked[0], self._groups.get(group))
 
     def _find_unconnected(self, state: ClusterState, now: float) -> None:
         """What runs at 0 is taken to have its connections."""
@@ -209,7 +222,7 @@ class NeedsOfPods:
 
     def _fails(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_], now: float) -> bool:
         """Whether *vertex* fails by itself now, by the rules that ``OwnStates`` has for a whole run."""
-        pods = self._pods[vertex]
+        pods, apart = self._pods[vertex], len(self._apart.get(vertex, ()))
         if vertex.kind == SERVICE:
             service = self._services.get(vertex.key)
             if service is None or service.outside_endpoints or (service.selector is None and not len(pods)):
@@ -223,9 +236,9 @@ class NeedsOfPods:
             group = self._groups[vertex]
             up, voters = members_up(state, group)
             has_timers = group in self.model.consensus_groups
-            return bool(voters > 0 and up < majority(voters)) or (has_timers and is_too_slow(state, group, now))
+            return bool(voters > 0 and up - apart < majority(voters)) or (has_timers and is_too_slow(state, group, now))
         if vertex in self._stores:  # members that wait for their majority are not Ready, and vote
-            return bool(serving[pods].sum() < majority(member_count(state, self._stores[vertex])))
+            return bool(serving[pods].sum() - apart < majority(member_count(state, self._stores[vertex])))
         if vertex in self.graph.workloads and vertex.kind not in TO_AN_END:
             return not len(_answering(state, pods, serving))
         return False
@@ -270,7 +283,7 @@ class NeedsOfPods:
     def _is_lost(self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
         """Whether *pod* does not reach the target, or DNS where it has to look the target up."""
         needs = [dependency]
-        if self._lacks_named_pods(state, dependency, serving):
+        if pod in self._apart.get(dependency.target, ()) or self._lacks_named_pods(state, dependency, serving):
             return True
         if dependency.source in self._looking_up and dependency.target.kind in (SERVICE, *HOSTS):
             needs += [] if self._has_connection(state, pod, dependency) else [LOOKUP]

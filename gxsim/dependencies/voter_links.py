@@ -17,7 +17,10 @@ from gxsim.dependencies.pod_links import Link, Refused, refused_on
 from gxsim.dependencies.refusals import Refusals
 from gxsim.model.model import ConsensusGroup
 from gxsim.model.notes import ASSUMED, UNKNOWN, Note
+from gxsim.security.connections import Policies, policies_of
+from gxsim.security.ends import End, end_of_pod
 from gxsim.security.ranges import ALL_PORTS
+from gxsim.state import ClusterState
 from gxsim.state.degradation import OUTSIDE
 from gxsim.timeline import Timeline
 
@@ -90,10 +93,26 @@ class VoterLinks:
     def _among_all(self, time_s: float) -> NDArray[np.bool_]:
         period = int(np.searchsorted(self._refusals.change_times_s, time_s, side="right"))
         if period not in self._periods:
-            each = [self._refusals.matrix(self.pods, self.pods, port, "TCP", time_s) for port in self.ports]
-            connects = np.all(each, axis=0) | np.eye(len(self.pods), dtype=bool)
-            self._periods[period] = connects | connects.T if self.peering.one_way_is_enough else connects
+            ends = [self._refusals.end_of(int(pod)) for pod in self.pods]
+            self._periods[period] = _passes_among(self._refusals.at(time_s), ends, self.peering)
         return self._periods[period]
+
+
+def _passes_among(policies: Policies, ends: Sequence[End], peering: Peering) -> NDArray[np.bool_]:
+    """(members, members) whether messages of the row get to the column."""
+    each = [policies.matrix(ends, ends, port) for port in peering.ports or (None,)]
+    connects = np.all(each, axis=0) | np.eye(len(ends), dtype=bool)
+    return np.asarray(connects | connects.T if peering.one_way_is_enough else connects)
+
+
+def members_apart(state: ClusterState, pods: Sequence[int], group: ConsensusGroup | None) -> frozenset[int]:
+    """Those of *pods*, the members that are up now, which the policies keep out of the largest part."""
+    if len(pods) < 2 or not (policies := policies_of(state.cluster)):
+        return frozenset()
+    peering = peering_of(state.templates[state.pod_template[pods[0]]], state.cluster.services, group)
+    passes = _passes_among(policies, [end_of_pod(state, pod) for pod in pods], peering)
+    together = largest_part(np.ones((1, len(pods)), bool), passes[None])[0]
+    return frozenset(pod for pod, is_in in zip(pods, together, strict=True) if not is_in)
 
 
 def linked_members(timeline: Timeline, group: ConsensusGroup) -> Members:
