@@ -14,6 +14,8 @@ from gxsim.export.snapshot_file import write_file
 from gxsim.model.origin import Origin
 from gxsim.plan.replacements import refused_replacements
 from gxsim.recordings.pod_security import FAMILY
+from gxsim.report.commands.size import size_answer
+from gxsim.report.lose import headline
 from tests.test_apply_in_run import played
 
 Object = dict
@@ -212,6 +214,27 @@ def test_a_label_that_is_applied_in_a_run_holds_for_the_next_pod(tmp_path: Path,
     cluster = [node("a"), namespace(), web(spec(PRIVILEGED))]
     state = played(tmp_path, cluster, *([namespace(level)] for level in levels), kill=KILL).state
     assert (state.pod_active & state.pod_ready).sum() == ready
+
+
+def test_size_says_that_no_node_brings_back_a_pod_that_is_refused(tmp_path: Path) -> None:
+    path = saved(tmp_path, snapshot(namespace("baseline"), spec(PRIVILEGED)))
+    answer = gxsim.size(path, survive="node")
+    assert (answer.passed, gxsim.size(path).passed) == (False, True)
+    assert (
+        size_answer(answer)
+        .sentences[0]
+        .startswith("Lost pods of shop/web do not come back on any number of nodes: Pod Security baseline:latest")
+    )
+    assert gxsim.size(saved(tmp_path, snapshot(namespace("baseline"), spec())), survive="node").passed
+
+
+def test_lose_says_first_that_all_pods_are_refused(tmp_path: Path) -> None:
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"}}
+    service["spec"] = {"selector": LABELS, "ports": [{"port": 80}]}
+    path = saved(tmp_path, [node("a"), node("b"), namespace("baseline"), web(spec(PRIVILEGED)), service])
+    answer = gxsim.lose(path, "a")
+    assert headline(answer).endswith(": nothing runs, as Pod Security refuses the pods of shop/web.")
+    assert answer.is_outage
 
 
 def test_a_label_among_the_manifests_beside_a_snapshot_keeps_lost_pods_away(tmp_path: Path) -> None:

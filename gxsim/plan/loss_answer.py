@@ -143,8 +143,9 @@ class LossAnswer(Answer):
 
     @property
     def runs_nothing(self) -> bool:
-        """Whether all pods and workloads of the input are left out or not modelled, so that nothing survives."""
-        return not (self.case.cluster.pods or self.case.cluster.workloads)
+        """Whether all pods and workloads of the input are left out, not modelled or refused: nothing survives."""
+        is_all_refused = len(self.beginning.refused) > 0 and not self.beginning.pods
+        return is_all_refused or not (self.case.cluster.pods or self.case.cluster.workloads)
 
     def __repr__(self) -> str:
         names = listed([row["service"] for row in self.lost])

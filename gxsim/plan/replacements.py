@@ -11,12 +11,14 @@ from gxsim.api.pod_security_enforcement import enforced_in
 from gxsim.controllers.admission import Admission
 from gxsim.controllers.admitted_pods import admitted
 from gxsim.controllers.new_defaults import with_defaults
-from gxsim.model.denial import Denial
+from gxsim.loader.targets import top_controller
+from gxsim.model.denial import POD_SECURITY, Denial
 from gxsim.model.pod import PodTemplate
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.refusals import who_refuses
 from gxsim.state import NO_OWNER, PENDING, ClusterState, kind_of, workload_of
 from gxsim.state.control_plane import QuotaBounds
+from gxsim.study.beginning import refused_pods
 
 REFUSED_REPLACEMENTS = TableSchema(
     "refused_replacements",
@@ -54,6 +56,17 @@ def refused_replacements(state: ClusterState, *, but: Container[_Replacement] = 
     }
     pods = np.flatnonzero(_running(state) & np.isin(state.pod_owner, list(denials)))
     return {pod: denials[int(state.pod_owner[pod])] for pod in pods.tolist()}
+
+
+def refused_by_pod_security(state: ClusterState) -> dict[str, bool]:
+    """For each workload that lacks pods because admission refused them, whether Pod Security did."""
+    refused = {(row["kind"], row["workload"]) for row in refused_pods(state).rows()}
+    admission, answers = Admission(state), dict[str, bool]()
+    for row, owner in enumerate(state.owners):
+        if (owner.kind, f"{owner.namespace}/{owner.name}") in refused:
+            denial, top = admission.refusal(state, admitted(state, row, owner.template), row), top_controller(owner)
+            answers[f"{top.namespace}/{top.name}"] = denial is not None and denial.rule == POD_SECURITY
+    return answers
 
 
 def newly_refused_replacements(old: ClusterState, new: ClusterState) -> Iterator[dict[str, Any]]:

@@ -35,7 +35,9 @@ from gxsim.plan.headroom import without_stranded
 from gxsim.plan.mix_search import Counts, Findings, MixSearch
 from gxsim.plan.place import TO_AN_END, Placed, place_case
 from gxsim.plan.pools import Pool, Pools, pools_of, shapes_with, with_network_disks, without_nodes
+from gxsim.plan.refusals import who_refuses
 from gxsim.plan.repacking import unbound
+from gxsim.plan.replacements import refused_replacements
 from gxsim.plan.revisions import Revision, changed_case
 from gxsim.plan.scale_down import belongs_to_node
 from gxsim.plan.scheduled import Shortage, losses_of, shortage_of, unattached_pods, waits_for
@@ -116,13 +118,16 @@ class Sizing(Answer):
     blocking_budgets: tuple[str, ...] = ()  # of pods on the nodes that can go; they allow no eviction
     grown: tuple[int, int] | None = None  # replicas of the workloads that growth changes, before and after it
     keeps_room: bool = False  # whether the bound asks room after a loss for some of the ``waiting_pods``
+    not_replaced: Mapping[str, str] = field(default_factory=dict)  # workloads whose lost pods stay away, and why
+    is_loss_asked: bool = False  # else ``survive`` is only what the nodes that can go leave room for
     resilience: Table | None = None
     levels: Mapping[str, "Sizing"] = field(default_factory=dict, repr=False)
 
     @property
     def passed(self) -> bool:
         """Whether nodes were found on which the scheduler places every pod, and admission or a volume stops none."""
-        return self.state is not None and not len(self.beginning.refused) and not self.unattached
+        is_refused = len(self.beginning.refused) or (self.is_loss_asked and self.not_replaced)
+        return self.state is not None and not is_refused and not self.unattached
 
     @property
     def unattached(self) -> list[str]:
@@ -208,7 +213,7 @@ def size(
     question = _Question(replace(case, notes=(*case.notes, *notes)), texts, new_nodes=new_nodes)
     if (answer := question.answer(loss)) is None:
         raise ScenarioError(Argument("survive", "zone"), f"{NO_ZONE}; give one, such as zone=a")
-    answer = replace(answer, grown=_replicas_changed(scaled, grown))
+    answer = replace(answer, grown=_replicas_changed(scaled, grown), is_loss_asked=any(loss))
     return _with_levels(answer, question) if resilience and not answer.is_interrupted else answer
 
 
@@ -261,7 +266,7 @@ class _Market:
         if loss not in answers:
             answer = find(loss, [*self._notes, *_nodes_without_zone(self._case, loss)])
             overused = overuse(answer.state, self._case.model.usage) if answer.state else None
-            answers[loss] = replace(answer, overuse=overused)
+            answers[loss] = replace(answer, overuse=overused, not_replaced=_not_replaced(answer.state))
         return answers[loss]
 
     @cached_property
@@ -306,6 +311,14 @@ class _Market:
         return replace(answer, limit=limit, keeps_room=keeps_room)
 
 
+def _not_replaced(state: ClusterState | None) -> dict[str, str]:
+    """Who refuses the pods that would take the places of lost ones, by workload."""
+    if state is None:
+        return {}
+    denials = ((pod, denial) for pod, denial in refused_replacements(state).items() if not belongs_to_node(state, pod))
+    return dict(sorted((workload_of(state, pod), who_refuses(denial)) for pod, denial in denials))
+
+
 def _notes_on_disks(pools: Sequence[Pool], probe: Waiting) -> list[Note]:
     """What shapes without ``storage`` are taken to have, where pods request some."""
     is_asked = any(group.template.requests.get("ephemeral-storage") for group in probe.groups)
@@ -339,7 +352,7 @@ def _with_levels(answer: Sizing, question: _Question) -> Sizing:
         if level is None:
             rows.append(unreached_row(name, "the search was stopped" if is_interrupted else NO_ZONE))
         else:
-            levels[name], is_interrupted = level, level.is_interrupted
+            levels[name], is_interrupted = replace(level, is_loss_asked=any(loss)), level.is_interrupted
             rows.append(_level_row(name, level))
     notes = dict.fromkeys(note for level in levels.values() for note in level.notes if note not in answer.notes)
     return replace(

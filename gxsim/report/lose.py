@@ -25,6 +25,7 @@ from gxsim.observe.ranges import (
 )
 from gxsim.observe.table import Table
 from gxsim.plan.lose import LossAnswer
+from gxsim.plan.replacements import refused_by_pod_security
 from gxsim.report.advice import advice_lists, in_documents
 from gxsim.report.advice_text import AdviceList, advice_lines, advice_markdown
 from gxsim.report.failing import dependents, first_sentences, is_service_or_workload, more_services
@@ -69,14 +70,16 @@ def headline(answer: LossAnswer) -> str:
     where = " of the manifests" if lacking else " in the input" if _lacks_some_services(answer) else ""
     where += f" in {answer.namespace}" if answer.namespace else ""
     known = " with known endpoints" if _has_unknown(answer) else ""
-    if answer.runs_nothing:
+    if answer.runs_nothing and (refusal := _refusal(answer)):
+        meant = f"nothing runs, as {refusal}"
+    elif answer.runs_nothing:
         meant = "nothing runs, as the input has no pod or workload that gxsim can use"
     elif lacking and not lost:
         meant = f"{_minority(answer)}; {lacking}" if answer.without_majority else lacking
     elif not len(answer.services) and known:
         meant = f"no Service{where} has known endpoints"
     elif not len(answer.services):
-        meant = f"no Service{where} selects a pod"
+        meant = f"no Service{where} selects a pod" + (f"; {refusal}" if (refusal := _refusal(answer)) else "")
     elif not had:
         meant = f"no Service{where}{known} had a ready endpoint before"
     elif not lost and answer.without_majority:
@@ -213,6 +216,16 @@ def _minority(answer: LossAnswer) -> str:
     if len(rows) == 1:
         return f"{rows[0]['workload']} loses the majority of its members"
     return f"{len(rows)} stores lose the majority of their members"
+
+
+def _refusal(answer: LossAnswer) -> str:
+    """``Pod Security refuses the pods of shop/web``; empty where admission has refused none."""
+    refused = refused_by_pod_security(answer.state) if len(answer.beginning.refused) else {}
+    names = [name for name in refused if answer.runs_nothing or is_in_namespace(name, answer.namespace)]
+    if not names:
+        return ""
+    who = "Pod Security" if all(refused[name] for name in names) else "admission"
+    return f"{who} refuses the pods of {listed(names, 2)}"
 
 
 def _lacking_services(answer: LossAnswer) -> str:

@@ -32,7 +32,13 @@ STAY = ": servers, and those with a pod that cannot leave"
 def size_answer(answer: Sizing) -> Answer:
     """The nodes to add or to remove, how far that is from the best packing, and what limits it."""
     first = _fewer if answer.is_enough else _not_enough if answer.state is None else _more
-    sentences = [*_unattached(answer), *first(answer), *_lost_domains(answer), *_in_one_zone(answer)]
+    sentences = [
+        *_unattached(answer),
+        *_not_replaced(answer),
+        *first(answer),
+        *_lost_domains(answer),
+        *_in_one_zone(answer),
+    ]
     sentences += [*overuse_sentences(answer.overuse), *_refused(answer)]
     sentences += [resilience_sentence(answer)] if answer.resilience else []
     sentences += ["The search was stopped; this is the best answer so far."] * answer.is_interrupted
@@ -89,6 +95,13 @@ def _unattached(answer: Sizing) -> Iterator[str]:
         verb = "does not start, as its" if len(names) == 1 else "do not start, as their"
         yield f"Not all pods run: {pods} {verb} ReadWriteOnce volume is attached to another node."
         yield "More nodes do not help: pods that share such a volume need the same node. The plan has room for them."
+
+
+def _not_replaced(answer: Sizing) -> Iterator[str]:
+    """That room does not bring back pods which admission refuses, where the answer is about a loss."""
+    if (names := list(answer.not_replaced)) and (any(answer.survive) or answer.resilience):
+        why = f"in {names[0]}, " * bool(names[1:]) + answer.not_replaced[names[0]]
+        yield f"Lost pods of {listed(names, MOST_NAMED)} do not come back on any number of nodes: {why}."
 
 
 def _in_one_zone(answer: Sizing) -> Iterator[str]:
@@ -204,7 +217,7 @@ def _lines(answer: Sizing) -> Iterator[str]:
     running = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
     waiting, after = answer.waiting_pods, _after(answer)
     if after and not (answer.is_enough and answer.most_saved is None):
-        limited += f"; {after} every {'other ' * bool(waiting)}pod still has a place"
+        limited += f"; {after} every {'other ' * bool(waiting or answer.not_replaced)}pod still has a place"
     yield f"{limited}."
     pods = int(np.count_nonzero(state.pod_active))
     have = f"{len(running)} of {pods} pods" if len(running) < pods else f"All {pods} pods" if pods > 1 else "The pod"
