@@ -212,9 +212,64 @@ def test_wrong_arguments_are_refused(shop, arguments, message):
 
 
 def test_a_pattern_that_matches_nothing_is_refused_with_its_line(shop):
-    Path("expected.txt").write_text("\nshop/* -> tests/* denied\n")
-    with pytest.raises(ScenarioError, match=r"^expected.txt:2: no workload matches 'tests/\*'"):
+    Path("expected.txt").write_text("\nshop/* -> batch/x* denied\n")
+    with pytest.raises(ScenarioError, match=r"^expected.txt:2: no workload matches 'batch/x\*'"):
         gxsim.reach(shop, expect="expected.txt")
+
+
+def test_lines_on_namespaces_that_the_input_lacks_are_unknown_and_the_others_are_judged(shop):
+    lines = ("deploy/web -> svc/cart allowed", "shop/* <-> test/* denied", "test/svc/a, shop/web -> db allowed")
+    Path("expected.txt").write_text("\n".join([*lines, "*-dev/*, batch/*, 192.0.2.0/24 -> db denied"]))
+    answer = gxsim.reach(shop, expect="expected.txt")
+    assert answer.expected.columns["verdict"] == ["holds", "unknown", "fails", "unknown"]
+    text = typed("reach -f shop.yaml --expect expected.txt")
+    assert "Lines 2, 3 and 4 name namespaces in which the input has no workload: test, *-dev." in text
+    assert text.endswith("[exit code 1]\n")
+
+
+def with_pod_networks(*objects: Object) -> Path:
+    """Only the pods of node a may connect to cart."""
+    nodes = [
+        node(name, f"192.0.2.{row + 1}") | {"spec": {"podCIDR": f"10.1.{row}.0/24"}} for row, name in enumerate("abc")
+    ]
+    for one in nodes:
+        one["metadata"]["labels"] = {"rack": "1" if one["metadata"]["name"] == "a" else "2", "os": "linux"}
+    admitted = policy("cart", "cart", ingress=[rule("from", "10.1.0.0/24")])
+    return written(Path("pinned.yaml"), [*nodes, *workload("cart"), admitted, *objects])
+
+
+@pytest.mark.parametrize("is_bare", [False, True])
+@pytest.mark.parametrize(
+    ("pin", "allowed"),
+    [
+        ({"nodeName": "a"}, True),
+        ({"nodeName": "b"}, False),
+        ({"nodeSelector": {"rack": "1"}}, True),
+        ({"nodeSelector": {"rack": "2"}}, False),
+        ({"nodeSelector": {"os": "linux"}}, None),
+        ({"nodeSelector": {"rack": "3"}}, None),
+    ],
+)
+def test_a_pod_has_an_address_of_the_nodes_that_it_is_pinned_to(shop, pin, allowed, is_bare):
+    web, _ = workload("web")
+    spec = web["spec"]["template"]["spec"]
+    spec |= pin
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": web["metadata"], "spec": spec}
+    assert gxsim.reach(with_pod_networks(pod if is_bare else web), "web", "cart", 8080).allowed is allowed
+
+
+def names_diff(file: Path, **changes: str) -> bool:
+    return any("gxsim diff says" in note.reason for note in gxsim.whatif(file, **changes).notes)
+
+
+def test_whatif_names_diff_where_a_change_touches_what_policies_see(shop):
+    file = written(Path("nodes.yaml"), [*NODES, *SHOP])
+    assert names_diff(file, set="deploy/web:spec.template.metadata.labels.tier=front")
+    assert not names_diff(file, scale="deploy/web=3")
+    assert not names_diff(file, remove_node="a")
+    by_place = with_pod_networks(*workload("web"))
+    assert names_diff(by_place, scale="deploy/web=3")
+    assert names_diff(by_place, remove_node="a")
 
 
 def test_a_cluster_in_a_notebook_answers_as_the_command_does(shop):

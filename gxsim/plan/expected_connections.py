@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import product
+from itertools import chain, product
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -24,8 +24,9 @@ from gxsim.plan.one_connection import (
     verdict_on,
 )
 from gxsim.plan.open_ports import Connections, is_proxied, matrix_of
-from gxsim.plan.parties import Party
+from gxsim.plan.parties import Parties, Party
 from gxsim.security.connections import PortSet
+from gxsim.units import listed
 
 HOLDS, FAILS = "holds", "fails"
 EXPECTED_CONNECTIONS = TableSchema(
@@ -39,6 +40,7 @@ EXPECTED_CONNECTIONS = TableSchema(
         Column("pairs", int, "Pairs of a source and a target that it is about", "Pairs"),
         Column("failing", int, "Those for which it does not hold, or may not"),
         Column("why", str, "The first of these, and what decides on it", "Why"),
+        Column("lacking", str, "Namespaces that it names and in which the input has no workload; empty: none"),
     ),
     given_by=("gxsim reach --expect",),
 )
@@ -68,13 +70,31 @@ def _verdict(connections: Connections, written: Written, text: str, where: str) 
         asked = read_ports(match[4]) if match[4] else None
     except ValueError as error:
         raise ScenarioError(where, str(error)) from None
-    left, right = (_parties(connections, names, where) for names in (match[1], match[3]))
+    parties, patterns = connections.parties, [[name.strip() for name in match[side].split(",")] for side in (1, 3)]
+    lacking = [*dict.fromkeys(filter(None, map(parties.lacking_namespace, chain(*patterns))))]
+    left, right = (_parties(parties, own, where) for own in patterns)
     directions = [(left, right), (right, left)] if match[2] == "<->" and left != right else [(left, right)]
+    row = _judged(connections, written, directions, expected=match[5], asked=asked, where=where)
+    if lacking and row["verdict"] == HOLDS:
+        row |= {"verdict": UNKNOWN, "why": f"the input has no workload in {listed(lacking, len(lacking))}"}
+    return row | {"lacking": ", ".join(lacking)}
+
+
+def _judged(
+    connections: Connections,
+    written: Written,
+    directions: Sequence[tuple[Sequence[Party], Sequence[Party]]],
+    *,
+    expected: str,
+    asked: PortSet | None,
+    where: str,
+) -> dict[str, Any]:
+    """Whether all pairs of the sources and targets of *directions* have the *expected* verdict."""
     pairs = sum(len(sources) * len(targets) for sources, targets in directions)
-    if lacks_policies(connections.parties.state.cluster, (*left, *right)):
+    if pairs and lacks_policies(connections.parties.state.cluster, [*chain(*directions[0])]):
         return {"verdict": UNKNOWN, "pairs": pairs, "failing": pairs, "why": NOT_IN_SNAPSHOT}
     groups = (one for sides in directions for one in _by_verdict(connections, written, sides, asked=asked, where=where))
-    wrong = sorted((one for one in groups if one.verdict != match[5]), key=lambda one: one.verdict == UNKNOWN)
+    wrong = sorted((one for one in groups if one.verdict != expected), key=lambda one: one.verdict == UNKNOWN)
     if not wrong:
         return {"verdict": HOLDS, "pairs": pairs, "failing": 0, "why": ""}
     _, source, target, ports, _ = wrong[0]
@@ -87,8 +107,9 @@ def _verdict(connections: Connections, written: Written, text: str, where: str) 
     }
 
 
-def _parties(connections: Connections, names: str, where: str) -> list[Party]:
-    found = (party for name in names.split(",") for party in connections.parties.matching(name.strip(), where))
+def _parties(parties: Parties, patterns: Sequence[str], where: str) -> list[Party]:
+    """What *patterns* match, but for those of namespaces that the input lacks."""
+    found = (party for one in patterns if not parties.lacking_namespace(one) for party in parties.matching(one, where))
     return list({party.vertex: party for party in found}.values())
 
 

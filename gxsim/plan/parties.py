@@ -9,12 +9,13 @@ from functools import cached_property
 
 import numpy as np
 
+from gxsim.controllers.named_node import allowed_nodes
 from gxsim.dependencies.build import asks_cluster_dns
 from gxsim.dependencies.graph import NODE, SERVICE, Vertex, service_vertex
 from gxsim.dependencies.workloads import POD, by_owner, workload_of_pod, workloads_of
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.fields import unknown_name
-from gxsim.loader.targets import Target, choose, targets
+from gxsim.loader.targets import KINDS, Target, choose, is_kind, targets
 from gxsim.model.cluster import Service
 from gxsim.model.pod import PodTemplate
 from gxsim.security.connections import policies_of
@@ -52,11 +53,12 @@ OUTSIDE = party_outside()
 
 
 class Parties:
-    """The parties of *state*. Where a pod runs counts only if a snapshot says so, as it may get any node."""
+    """The parties of *state*. The node of a pod counts if a snapshot says it; else it may get any that it selects."""
 
     def __init__(self, state: ClusterState):
         self.state, self.policies = state, policies_of(state.cluster)
         self._workloads = workloads_of(state)
+        self._possible_nodes: dict[tuple[object, ...], tuple[str, ...]] = {}
 
     @cached_property
     def workloads(self) -> dict[Vertex, Party]:
@@ -67,7 +69,7 @@ class Parties:
         templates = self._workloads.templates
         present = (one for one in templates if one in of_pods or self._exists(one))
         return {
-            vertex: Party(vertex, self._distinct(of_pods.get(vertex) or [end_of_template(templates[vertex][0])]))
+            vertex: Party(vertex, self._distinct(of_pods.get(vertex) or [self._unplaced(templates[vertex][0])]))
             for vertex in sorted(present, key=lambda one: (one.namespace, one.name, one.kind))
         }
 
@@ -88,7 +90,9 @@ class Parties:
     def pod(self, row: int) -> Party:
         """The pod in that *row*."""
         end = end_of_pod(self.state, row)
-        return Party(Vertex(POD, end.namespace, end.pod), (end if self._is_seen(row) else replace(end, node=""),))
+        if not (self._is_seen(row) and end.node):
+            end = replace(end, node="", possible_nodes=self._unplaced(self._template(row)).possible_nodes)
+        return Party(Vertex(POD, end.namespace, end.pod), (end,))
 
     def asks_dns(self, party: Party) -> bool:
         """Whether the pods of *party* send their lookups to the cluster's DNS."""
@@ -133,6 +137,19 @@ class Parties:
             where, f"no workload matches {pattern!r}; write NAMESPACE/NAME, such as shop/* or shop/web*"
         )
 
+    def lacking_namespace(self, pattern: str) -> str:
+        """The namespace that *pattern* names or matches, where no workload or Service is in it; else empty."""
+        namespace, slash, _ = pattern.partition("/")
+        is_kind_and_name = pattern.count("/") == 1 and any(is_kind(namespace, kind) for kind in KINDS)
+        if not slash or is_kind_and_name or _is_network(pattern):
+            return ""
+        return "" if any(fnmatchcase(name, namespace) for name in self.namespaces) else namespace
+
+    @cached_property
+    def namespaces(self) -> list[str]:
+        """Those with a workload or a Service."""
+        return sorted({vertex.namespace for vertex in (*self.workloads, *self.services)})
+
     @cached_property
     def _nodes(self) -> dict[Vertex, Party]:
         nodes = (Party(Vertex(NODE, "", node.name), (end_of_node(node),)) for node in self.state.nodes)
@@ -144,10 +161,26 @@ class Parties:
     def _is_seen(self, pod: int) -> bool:
         return bool(self.state.pod_origin[pod] == ORIGIN_SNAPSHOT)
 
+    def _template(self, pod: int) -> PodTemplate:
+        return self.state.templates[self.state.pod_template[pod]]
+
     def _end_in_workload(self, pod: int) -> End:
         if self.policies.depends_on_place and self._is_seen(pod):
-            return replace(end_of_pod(self.state, pod), pod="", node="")
-        return end_of_template(self.state.templates[self.state.pod_template[pod]])
+            end = end_of_pod(self.state, pod)
+            if end.address or end.node:
+                return replace(end, pod="", node="", possible_nodes=() if end.address else (end.node,))
+        return self._unplaced(self._template(pod))
+
+    def _unplaced(self, template: PodTemplate) -> End:
+        """Any pod of *template*, on the nodes that its nodeName, nodeSelector and node affinity leave to it."""
+        end, nodes = end_of_template(template), self.state.nodes
+        key = template.node_name, template.node_affinity, *template.node_selector.items()
+        if not (any(key) and self.policies.depends_on_place):
+            return end
+        if key not in self._possible_nodes:
+            rows = sorted(allowed_nodes(template, nodes))
+            self._possible_nodes[key] = tuple(nodes[row].name for row in rows) if len(rows) < len(nodes) else ()
+        return replace(end, possible_nodes=self._possible_nodes[key])
 
     def _distinct(self, ends: Iterable[End]) -> tuple[End, ...]:
         """One of *ends* for all that neither a policy nor the port of a Service tells apart."""

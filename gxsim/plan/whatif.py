@@ -11,7 +11,6 @@ from gxsim.controllers.disruption import budget_status
 from gxsim.dependencies.refusals import have_same_policies
 from gxsim.loader.inputs import items_of
 from gxsim.loader.servers import without_nodes
-from gxsim.model.cluster import Cluster
 from gxsim.model.model import Model
 from gxsim.model.notes import UNKNOWN, Note
 from gxsim.observe.answer import Answer, by_name
@@ -26,6 +25,8 @@ from gxsim.plan.revisions import Revision
 from gxsim.plan.rollouts import in_the_end
 from gxsim.plan.scale_down import keeps_node
 from gxsim.scheduler import DEFAULT_PROFILE, Profile
+from gxsim.security.connections import policies_of
+from gxsim.security.ends import end_of_pod, end_of_template
 from gxsim.state import PENDING, ClusterState, kind_of
 from gxsim.state.usage import PodUsage, UsageCoverage, host_usage, usage_coverage
 from gxsim.study.arguments import takes_case
@@ -139,14 +140,29 @@ def whatif(
     first = Revision.first(case, strict=strict)
     answer = compared_revisions(first, first.edited(edits(changes, variables)))
     notes = notes_on_growth(items_of(changes.get("grow", ())), answer.after.case.cluster)
-    return replace(answer, notes_on_changes=(*notes, *_notes_on_policies(case.cluster, answer.after.state.cluster)))
+    return replace(answer, notes_on_changes=(*notes, *_notes_on_policies(answer.before.state, answer.after.state)))
 
 
-def _notes_on_policies(before: Cluster, after: Cluster) -> list[Note]:
-    """That connections are not compared, where the network policies differ or the labels of namespaces for them."""
+def _notes_on_policies(before: ClusterState, after: ClusterState) -> list[Note]:
+    """That connections are not compared, where the network policies differ or what they judge."""
     reason = "gxsim diff says what the change opens, closes and cuts"
     note = Note(category=UNKNOWN, subject="connections that network policies refuse", reason=reason, first=True)
-    return [] if have_same_policies(before, after) else [note]
+    is_same = have_same_policies(before.cluster, after.cluster) and _judged_by_policies(before) == _judged_by_policies(
+        after
+    )
+    return [] if is_same else [note]
+
+
+def _judged_by_policies(state: ClusterState) -> object:
+    """What the policies of *state* see of its pods and Services; where they tell nodes apart, also of those."""
+    if not (policies := policies_of(state.cluster)):
+        return None
+    if policies.depends_on_place:
+        ends = {replace(end_of_pod(state, pod), pod="") for pod in np.flatnonzero(state.pod_active).tolist()}
+    else:
+        ends = {end_of_template(state.templates[row]) for row in set(state.pod_template[state.pod_active].tolist())}
+    services = {(one.key, one.type, one.selector, one.ports) for one in state.cluster.services}
+    return ends, services, policies.depends_on_place and {node.name: node.labels for node in state.nodes}
 
 
 def compared_revisions(first: Revision, last: Revision) -> WhatIf:

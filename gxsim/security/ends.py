@@ -23,7 +23,8 @@ class End:
 
     ``pod`` is the name of one pod; without it two equal Ends are two pods of one template. ``host_network`` holds for a
     node, and for a pod that uses the network of its node. An End without either that or a ``namespace`` is outside the
-    cluster; its ``address`` may be a CIDR or a range ``first-last``.
+    cluster; its ``address`` may be a CIDR or a range ``first-last``. A pod without a ``node`` runs on one of
+    ``possible_nodes``, or without these on any.
     """
 
     namespace: str = ""
@@ -33,6 +34,7 @@ class End:
     node: str = ""
     host_network: bool = False
     pod: str = ""
+    possible_nodes: tuple[str, ...] = ()
 
     @property
     def is_on_pod_network(self) -> bool:

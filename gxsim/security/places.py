@@ -1,6 +1,6 @@
 """Which addresses an End may have, and which nodes it may be, where it does not say so itself."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 
 from gxsim.model.cluster import Cluster
@@ -11,6 +11,12 @@ from gxsim.security.ranges import IPV4, IPV6, Addresses
 # What --cluster-cidr is unless it is set, by the suffix of the kubelet's version: docs.k3s.io/cli/server, and
 # docs.rke2.io/reference/server_config.
 DEFAULT_POD_NETWORKS = {"+k3s": "10.42.0.0/16", "+rke2": "10.42.0.0/16"}
+
+
+def _of_all(parts: Iterable[Addresses]) -> Addresses:
+    """All addresses of *parts*; none where those of one are not known."""
+    each = list(parts)
+    return Addresses.union(each) if all(each) else Addresses()
 
 
 class Places:
@@ -24,12 +30,13 @@ class Places:
         """The addresses of which *end* has one."""
         if given := Addresses.of(end.address):
             return given
-        node = self._nodes.get(end.node)
         if end.is_outside:
             return (self._version - self._pod_network - self._of_nodes) or self._version
+        nodes = self._named_by(end)
         if end.host_network:
-            return (node and self._of_node(node)) or self._of_nodes or (self._version - self._pod_network)
-        return self._pod_ranges.get(end.node) or self._pod_network or (self._version - self._of_nodes)
+            return _of_all(map(self._of_node, nodes)) or self._of_nodes or (self._version - self._pod_network)
+        ranges = (self._pod_ranges.get(node.name, Addresses()) for node in nodes)
+        return _of_all(ranges) or self._pod_network or (self._version - self._of_nodes)
 
     def nodes_of(self, end: End) -> Sequence[Node] | None:
         """The nodes of which *end* is one; None where it is no node, and none where the input does not have it."""
@@ -37,7 +44,12 @@ class Places:
             return None
         if end.is_outside:
             return [node for node in self._cluster.nodes if end.address in node.addresses] or None
-        return [self._nodes[end.node]] if end.node in self._nodes else self._cluster.nodes
+        return self._named_by(end) or self._cluster.nodes
+
+    def _named_by(self, end: End) -> list[Node]:
+        """The node of *end*, else its possible ones; none unless the input has them all."""
+        names = (end.node,) if end.node else end.possible_nodes
+        return [self._nodes[name] for name in names] if all(name in self._nodes for name in names) else []
 
     def _of_node(self, node: Node) -> Addresses:
         return next(filter(None, map(Addresses.of, node.addresses)), Addresses())
@@ -45,8 +57,7 @@ class Places:
     @cached_property
     def _of_nodes(self) -> Addresses:
         """The addresses of all nodes; none unless each has one."""
-        each = [self._of_node(node) for node in self._cluster.nodes]
-        return Addresses.union(each) if all(each) else Addresses()
+        return _of_all(map(self._of_node, self._cluster.nodes))
 
     @cached_property
     def _of_pods(self) -> list[tuple[str, Addresses]]:

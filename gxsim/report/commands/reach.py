@@ -1,7 +1,7 @@
 """What ``reach`` shows."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby, islice
 from typing import Any
@@ -136,6 +136,7 @@ def _of_expectations(shown: Answer, expected: Table) -> Answer:
         f"Line {one['line']}: {one['expectation']}: {one['verdict']} for {one['failing']} of "
         f"{counted(one['pairs'], 'pair')}; {one['why']}."
         for one in wrong
+        if one["failing"]
     ]
     grid = Grid(
         name=expected.name,
@@ -147,7 +148,16 @@ def _of_expectations(shown: Answer, expected: Table) -> Answer:
     )
     held = len(rows) - len(wrong)
     sentence = f"{held} of {counted(len(rows), 'expectation')} {'holds' if held == 1 else 'hold'}{others}."
-    return replace(shown, sentences=[sentence], lines=lines, grids=lambda: [grid])
+    return replace(shown, sentences=[sentence, *_lacking_namespaces(rows)], lines=lines, grids=lambda: [grid])
+
+
+def _lacking_namespaces(rows: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+    """The lines that are not judged in full, as the input lacks the workloads of their namespaces."""
+    if own := [one for one in rows if one["lacking"]]:
+        numbers = listed([str(one["line"]) for one in own], len(own))
+        names = dict.fromkeys(name for one in own for name in one["lacking"].split(", "))
+        lines = f"Lines {numbers} name" if own[1:] else f"Line {numbers} names"
+        yield f"{lines} namespaces in which the input has no workload: {', '.join(names)}. Add their manifests with -f."
 
 
 # ---- many pairs -----------------------------------------------------------------------------------------------------
