@@ -1,17 +1,27 @@
 """``gxsim alerts``: what fires for a failure, who is notified, why a rule is silent, and what to write instead."""
 
+import gc
+import io
 import json
+import math
 import xml.etree.ElementTree as ET
 from pathlib import Path
 
 import pytest
+from rich.console import Console
 from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
 from gxsim.loader.alertmanager_configuration import routing_of
 from gxsim.monitoring.missed_routes import missed_receivers
+from gxsim.monitoring.watch import Watch
+from gxsim.report.commands.alerts import alerts_answer
 from gxsim.report.document import plain
+from gxsim.report.fitted import FittedGrid
+from gxsim.study.alert_runs import AlertRuns
+from gxsim.study.case import case_of
+from gxsim.study.play import Start
 
 TRANSCRIPTS = Path(__file__).parent / "testdata" / "alerts"
 NOT_READY = 'kube_node_status_condition{condition="Ready", status="true"} == 0'
@@ -46,18 +56,20 @@ def config_map(name, files):
     }
 
 
-def cluster(rules, routing):
+def cluster(rules, routing, limit=0, exporter_labels=None):
     """Prometheus on the node a, Alertmanager on b, and the shop on c."""
     by_service = [
         {"source_labels": ["__meta_kubernetes_service_name"], "regex": "cart|postgres-exporter", "action": "keep"},
         {"source_labels": ["__meta_kubernetes_service_name"], "target_label": "job"},
     ]
+    objects = {"targets": ["kube-state-metrics.monitoring:8080"], "labels": exporter_labels or {}}
+    group = {"name": "own", "rules": rules, "limit": limit}
     prometheus = {
         "global": {"scrape_interval": "30s", "evaluation_interval": "30s"},
         "rule_files": ["rules.yml"],
         "alerting": {"alertmanagers": [{"static_configs": [{"targets": ["alertmanager.monitoring:9093"]}]}]},
         "scrape_configs": [
-            {"job_name": "objects", "static_configs": [{"targets": ["kube-state-metrics.monitoring:8080"]}]},
+            {"job_name": "objects", "static_configs": [objects]},
             {"job_name": "shop", "kubernetes_sd_configs": [{"role": "endpoints"}], "relabel_configs": by_service},
         ],
     }
@@ -76,9 +88,7 @@ def cluster(rules, routing):
             }
             for name in "abc"
         ),
-        config_map(
-            "prometheus", {"prometheus.yml": prometheus, "rules.yml": {"groups": [{"name": "own", "rules": rules}]}}
-        ),
+        config_map("prometheus", {"prometheus.yml": prometheus, "rules.yml": {"groups": [group]}}),
         config_map("alertmanager", {"alertmanager.yml": routing | {"receivers": receivers}}),
         *workload("prometheus", "prom/prometheus:v3.1.0", "a", port=9090),
         *workload(
@@ -124,8 +134,8 @@ def scale(name):
 
 @pytest.fixture
 def scenario(tmp_path):
-    def write(rules, *faults, routing=PAGER, expect=()):
-        (tmp_path / "cluster.json").write_text(json.dumps(cluster(rules, routing)))
+    def write(rules, *faults, routing=PAGER, expect=(), **more):
+        (tmp_path / "cluster.json").write_text(json.dumps(cluster(rules, routing, **more)))
         faults = [{"name": f"fault-{number}", **fault} for number, fault in enumerate(faults)]
         spec = {"manifests": ["cluster.json"], "horizon": "1h", "faults": faults, "expect": list(expect)}
         document = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "shop"}, "spec": spec}
@@ -229,6 +239,135 @@ def test_an_alert_is_not_due_to_a_later_fault_without_which_it_fires_too(scenari
     alert = only(gxsim.alerts(scenario([late], scale("db"), fail("cart", at="15m", duration="10s"))).alerts)
     assert alert["failure"] == "scaling of shop/db"
     assert alert["fires_after_s"] > 8 * 60
+
+
+SLOW = "count(avg_over_time(pg_up[20m]) < 0.2)"  # 16m after the database ends
+BRIEF = fail("cart", at="22m", duration="10s")
+
+
+def workflow(*steps):
+    return {"kind": "Workflow", "action": "parallel", "steps": steps}
+
+
+def test_a_cause_that_no_replay_shows_is_a_guess_in_table_text_and_footer(scenario):
+    file = scenario([rule(SLOW)], workflow(scale("db"), BRIEF))
+    answer = gxsim.alerts(file)
+    alert, text = only(answer.alerts), " ".join(invoke("alerts", file).stdout.split())
+    assert (alert["failure"], alert["is_cause_shown"]) == ("pod-failure of shop/cart", False)
+    assert alert["other_causes_from_s"] == pytest.approx((600,))
+    assert [*answer.alert_failures.columns["possible_alerts"]] == [("Own",), ()]
+    assert "It may be due to the scaling of shop/db instead." in text
+    assert "cause of Own" in [note.subject for note in answer.beginning.notes]
+
+
+@pytest.mark.parametrize("ask", [gxsim.alerts, gxsim.simulate])
+def test_only_an_expectation_that_depends_on_a_guess_is_unknown(scenario, ask):
+    expected = {
+        "fires(Own) <= 10m": "unknown",
+        "fires(Own) >= 10m": "unknown",
+        "fires(Own) <= 30m": True,
+        "fires(Own) <= 1m": False,
+        "fires(Own) == never": False,
+        "notified(pager) >= 10m": "unknown",
+        "notified(pager) >= 1m": True,
+    }
+    verdicts = ask(scenario([rule(SLOW)], workflow(scale("db"), BRIEF), expect=expected)).verdicts
+    assert {one.expectation.text: "unknown" if one.why_unknown else one.holds for one in verdicts} == expected
+
+
+def test_a_time_until_a_notification_is_unknown_if_it_depends_on_a_guess(scenario):
+    steps = fail("cart"), fail("search", at="10m20s")
+    file = scenario([rule(NO_REPLICA, "5m")], workflow(*steps), expect=["notified(pager) <= 30m"])
+    assert gxsim.alerts(file).verdicts[0].observed == "unknown"  # both alerts may be due to one of the two
+
+
+@pytest.mark.parametrize(("replays", "others"), [(1, ()), (0, ("scaling of shop/db",))])
+def test_a_cause_is_a_guess_beyond_the_last_replay(scenario, monkeypatch, replays, others):
+    monkeypatch.setattr("gxsim.study.alert_runs.MOST_REPLAYS", replays)
+    assert only(gxsim.alerts(scenario([rule(SLOW)], scale("db"), BRIEF)).alerts)["other_causes"] == others
+
+
+def test_a_replay_rules_out_a_fault_between_two_steps_of_a_workflow(scenario):
+    faults = workflow(scale("db"), BRIEF), fail("search", at="15m")
+    assert only(gxsim.alerts(scenario([rule(SLOW)], *faults)).alerts)["other_causes"] == ("scaling of shop/db",)
+
+
+@pytest.mark.parametrize("first", [fail("search", duration="2m"), fail("search", action="pod-kill")])
+def test_a_failure_that_is_long_over_is_assumed_not_to_be_the_cause(scenario, first):
+    alert = only(gxsim.alerts(scenario([rule(NOT_READY)], workflow(first, stop("c", at="40m")))).alerts)
+    assert (alert["failure"], alert["is_cause_shown"], alert["other_causes"]) == ("node-stop of c", False, ())
+
+
+def test_no_replay_is_kept_with_its_series(scenario):
+    gc.collect()
+    before = sum(isinstance(one, Watch) for one in gc.get_objects())
+    case = case_of(scenario([rule(SLOW)], scale("db"), BRIEF), (), None)
+    runs = AlertRuns(Start(case), case.scenario.horizon_s)
+    runs.outcomes(runs.run(case.scenario.faults))
+    gc.collect()
+    assert sum(isinstance(one, Watch) for one in gc.get_objects()) == before + 1  # the run without faults
+
+
+def test_that_the_receiver_is_unknown_is_said_once(scenario):
+    file = scenario([rule(NO_REPLICA)], fail("cart"), fail("search", at="30m"))
+    manifests = file.with_name("cluster.json")
+    objects = json.loads(manifests.read_text())
+    manifests.write_text(json.dumps([one for one in objects if "alertmanager.yml" not in one.get("data", ())]))
+    assert " ".join(invoke("alerts", file).stdout.split()).count("who is notified is unknown") == 1
+
+
+def test_an_alert_is_of_its_object_and_not_of_the_pod_of_kube_state_metrics(scenario):
+    subjects = {
+        'kube_node_info{exported_node="c"}': "c",
+        'kube_service_info{exported_service="cart"}': "shop/cart",
+        'kube_endpoint_info{endpoint="cart"}': "shop/cart",
+        'kube_pod_info{exported_pod="db-0"}': "shop/db-0",
+        'kube_deployment_spec_replicas{deployment="cart"}': "shop/cart",
+        'up{job="objects"}': "monitoring/exporter",
+    }
+    labels = {"namespace": "monitoring", "pod": "exporter", "container": "main", "service": "objects", "node": "a"}
+    rules = [rule(expr, name=f"Own{number}") for number, expr in enumerate(subjects)]
+    alerts = gxsim.alerts(scenario(rules, exporter_labels=labels), matrix=False).alerts
+    assert [row["subject"] for row in sorted(alerts.rows(), key=lambda row: row["alert"])] == [*subjects.values()]
+
+
+def test_the_limit_of_a_group_is_why_an_alert_ends_or_is_late(scenario):
+    faults = fail("cart", duration="10m"), fail("search", at="15m")
+    cart, search = gxsim.alerts(scenario([rule(NO_REPLICA, "2m")], *faults, limit=1)).alerts.rows()
+    assert "more alerts than limit: 1 of the group own" in cart["why_ends"]
+    assert "more alerts than limit: 1 of the group own" in search["why_late"]
+
+
+def test_a_rule_misses_only_the_failure_in_which_it_exceeds_its_limit(scenario):
+    faults = fail("db", at="2m", duration="3m"), fail("cart"), fail("search", at="20m")
+    own = rule(f'{NO_REPLICA} or kube_statefulset_status_replicas_ready{{namespace="shop"}} < 0', "2m")
+    answer = gxsim.alerts(scenario([own], *faults, limit=1, expect=["fires(Own) <= 10m"]))
+    assert {row["from_s"]: "limit: 1" in row["why"] for row in answer.silent_rules.rows()} == {120: False, 1200: True}
+    assert not answer.passed
+
+
+def test_a_recording_rule_is_named_that_exceeds_its_limit(scenario):
+    rules = [{"record": "shop:down", "expr": NO_REPLICA}, rule("count(shop:down)", "2m")]
+    silent = only(gxsim.alerts(scenario(rules, stop("c"), limit=1)).silent_rules)
+    assert "shop:down has more series than limit: 1" in silent["why"]
+
+
+def test_only_a_bound_on_restarts_that_a_lasting_crash_loop_stays_below_is_corrected(scenario):
+    restarts = "increase(kube_pod_container_status_restarts_total[10m])"
+    rules = [rule(f"{restarts} > {bound}", name=f"Above{bound}") for bound in (2, 5)]
+    answer = gxsim.alerts(scenario(rules, fail("cart", action="crash-loop")))
+    last_end_s = {row["alert"]: row["ends_after_s"] or math.inf for row in answer.alerts.rows()}
+    assert last_end_s["Above5"] < 15 * 60 < 45 * 60 < last_end_s["Above2"]
+    assert [row["problem"].startswith("it can hold only early") for row in answer.alert_rules.rows()] == [False, True]
+
+
+def test_the_matrix_stays_a_table_in_a_narrow_terminal(scenario):
+    rules = [rule(NO_REPLICA, f"{10 + number}m", f"Own{number}") for number in range(8)]
+    answer = gxsim.alerts(scenario(rules).with_name("cluster.json"), namespace="shop")
+    for width, heading in ((80, "Alert=fires"), (140, " 8 ")):
+        console = Console(width=width, record=True, file=io.StringIO())
+        console.print(FittedGrid(alerts_answer(answer).grids()[0]))
+        assert heading in next(line for line in console.export_text().splitlines() if line.startswith("Failure "))
 
 
 def test_a_rule_on_objects_misses_what_fails_while_the_api_server_is_away(scenario):

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import Labels
+from gxsim.promql.series import Ints
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -32,8 +33,10 @@ class Evaluated:
     """The *activations* by rule, then by time, and the first error of each rule that failed at some evaluation.
 
     *unsupported* has the rules that gxsim cannot evaluate, with the feature: whether they fire is unknown.
+    *crowded_ms* has the evaluations at which a rule exceeds the limit of its group, for those that ever do.
     """
 
     activations: tuple[Activation, ...]
     errors: Mapping[Rule, str] = field(default_factory=dict)
     unsupported: Mapping[Rule, str] = field(default_factory=dict)
+    crowded_ms: Mapping[Rule, Ints] = field(default_factory=dict)

@@ -1,8 +1,8 @@
 """The tables of ``gxsim alerts``: alerts, failures, silent rules, and a verdict on each rule."""
 
 import math
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from gxsim.model.alert_verdicts import (
@@ -19,22 +19,20 @@ from gxsim.model.alert_verdicts import (
     WITHOUT_NEED,
 )
 from gxsim.model.labels import labels_text
+from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.prometheus import ALERTMANAGER, PROMETHEUS
+from gxsim.monitoring.causes import RECOVERY_S
 from gxsim.monitoring.delivery import Delivery
 from gxsim.monitoring.known_metrics import scraped_selectors
 from gxsim.monitoring.outcomes import MOST_EXPLAINED, Calm, Outcome
 from gxsim.monitoring.silence import Silence, number
+from gxsim.monitoring.subjects import subject_of
 from gxsim.monitoring.watch import Firing
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.units import human_duration, listed
 
 Row = dict[str, Any]
 GIVEN_BY = ("gxsim alerts",)
-# The first of these that an alert has says what it is about; kube-state-metrics puts its own pod on each series.
-SUBJECT_LABELS = (
-    *("deployment", "statefulset", "daemonset", "cronjob", "job_name", "horizontalpodautoscaler"),
-    *("poddisruptionbudget", "resourcequota", "persistentvolumeclaim", "persistentvolume", "exported_pod"),
-)
 FAILURE = Column("failure", str, "What fails", "Failure")
 ALERT = Column("alert", str, "Name of the alert", "Alert")
 BEGIN = Column("from_s", float, "When the failure begins")
@@ -58,6 +56,10 @@ ALERTS = TableSchema(
         Column("resolved_after_s", float, "When it is notified that the alert is resolved", "Resolved"),
         Column("notifications", int, "Notifications that have the alert; empty: unknown"),
         Column("why_not", str, "Why there is no notification, or why it is late", "Why"),
+        Column("why_ends", str, "Why it ends although its expression holds"),
+        Column("is_cause_shown", bool, "Whether a replay shows that it is due to its failure, or no other has begun"),
+        Column("other_causes", tuple, "Failures that it may be due to instead", "Or due to"),
+        Column("other_causes_from_s", tuple, "When each of these begins"),
     ),
     given_by=GIVEN_BY,
 )
@@ -77,6 +79,7 @@ FAILURES = TableSchema(
         Column("why_not", str, "Why no alert fires, or no notification is sent", "Why not"),
         Column("prometheus_doubt", str, "That Prometheus, whose pods the input lacks, may be lost with it"),
         Column("alertmanager_doubt", str, "The same of Alertmanager"),
+        Column("possible_alerts", tuple, "Alerts that are counted for another failure and may be due to this one"),
     ),
     given_by=GIVEN_BY,
 )
@@ -133,27 +136,35 @@ RECEIVERS = TableSchema(
 def alert_tables(calm: Calm, outcomes: Sequence[Outcome], *, is_matrix: bool = False) -> list[Table]:
     """The tables; in a matrix, the run without faults also says why a rule never fires."""
     fired = ((outcome, firing) for outcome in outcomes for firing in outcome.firings)
+    possible = _possible_alerts(calm, outcomes)
     return [
         ALERTS.table(
             row
             for outcome, firing in (*fired, *((None, firing) for firing in calm.firings))
             for row in _alert_rows(calm, outcome, firing)
         ),
-        FAILURES.table(_failure_row(calm, outcome) for outcome in outcomes),
+        FAILURES.table(_failure_row(calm, outcome, possible[outcome.failure.from_s]) for outcome in outcomes),
         SILENT.table(row for outcome in outcomes for row in _silent_rows(calm, outcome)),
         RULES.table(_rule_row(calm, at, outcomes, is_matrix=is_matrix) for at in range(len(calm.watch.rules))),
         RECEIVERS.table(_receiver_rows(calm, outcomes)),
     ]
 
 
-def subject_of(labels: Mapping[str, str]) -> str:
-    """What an alert with *labels* is about, such as ``shop/cart``; empty where they do not say."""
-    is_of_node = "node" in labels and ("container" not in labels or "condition" in labels or "key" in labels)
-    names = (*SUBJECT_LABELS, *["node"] * is_of_node, "pod", "kubernetes_pod_name", "service", "instance", "job")
-    name = next((name for name in names if name in labels), "")
-    namespace = labels.get("exported_namespace") or labels.get("namespace")
-    is_namespaced = namespace and name not in ("", "node", "instance", "job", "persistentvolume")
-    return f"{namespace}/{labels[name]}" if is_namespaced else labels.get(name, namespace or "")
+def notes_on_causes(alerts: Table) -> Iterator[Note]:
+    """What the causes in the table *alerts* rest on that no replay shows."""
+    guessed = [row for row in alerts.rows() if row["failure"] and not row["is_cause_shown"]]
+    if names := list(dict.fromkeys(row["alert"] for row in guessed)):
+        reason = (
+            "steps of a workflow, faults by chance and many faults are not replayed one by one; an alert goes to the "
+            "last failure that its labels name, else to the last one, and not to one that is over "
+            f"{human_duration(RECOVERY_S)} before the time that its rule reads"
+        )
+        yield Note(category=ASSUMED, subject=f"cause of {listed(names, 3)}", reason=reason)
+
+
+def _subject(calm: Calm, firing: Firing) -> str:
+    rule = calm.watch.rules[firing.rule]
+    return subject_of(calm.watch.replicas_of(rule), rule, dict(firing.labels))
 
 
 def _after_s(calm: Calm, unix_ms: int | None, from_s: float) -> float | None:
@@ -162,12 +173,14 @@ def _after_s(calm: Calm, unix_ms: int | None, from_s: float) -> float | None:
 
 def _alert_rows(calm: Calm, outcome: Outcome | None, firing: Firing) -> Iterator[Row]:
     from_s, lasts = outcome.failure.from_s if outcome else 0.0, math.isinf(firing.ended_s)
+    guess, subject = outcome.guesses.get(firing) if outcome else None, _subject(calm, firing)
+    others = guess.others if guess else ()
     for delivery in firing.deliveries or (Delivery(receiver="", notified_ms=None),):
         yield {
             "failure": outcome.failure.name if outcome else "",
             "from_s": from_s,
             "alert": calm.watch.rules[firing.rule].name,
-            "subject": subject_of(dict(firing.labels)),
+            "subject": subject,
             "labels": labels_text(firing.labels),
             "value": firing.value,
             "fires_after_s": max(0.0, firing.firing_s - from_s),
@@ -179,10 +192,23 @@ def _alert_rows(calm: Calm, outcome: Outcome | None, firing: Firing) -> Iterator
             "resolved_after_s": _after_s(calm, delivery.resolved_ms, from_s),
             "notifications": None if delivery.is_unknown else delivery.notifications,
             "why_not": delivery.why_not,
+            "why_ends": outcome.dropped.get(firing, "") if outcome else "",
+            "is_cause_shown": guess is None,
+            "other_causes": tuple(other.name for other in others),
+            "other_causes_from_s": tuple(other.from_s for other in others),
         }
 
 
-def _failure_row(calm: Calm, outcome: Outcome) -> Row:
+def _possible_alerts(calm: Calm, outcomes: Sequence[Outcome]) -> defaultdict[float, list[str]]:
+    """By the beginning of a failure, the alerts of other failures that may be due to it."""
+    names = defaultdict[float, list[str]](list)
+    for firing, guess in (pair for outcome in outcomes for pair in outcome.guesses.items()):
+        for other in guess.others:
+            names[other.from_s].append(calm.watch.rules[firing.rule].name)
+    return names
+
+
+def _failure_row(calm: Calm, outcome: Outcome, possible: Sequence[str]) -> Row:
     failure, rules = outcome.failure, calm.watch.rules
     sent = [delivery for firing in outcome.firings for delivery in firing.deliveries]
     first = min(
@@ -202,6 +228,7 @@ def _failure_row(calm: Calm, outcome: Outcome) -> Row:
         "why_not": "" if first else why_not,
         "prometheus_doubt": outcome.doubts.get(PROMETHEUS, ""),
         "alertmanager_doubt": outcome.doubts.get(ALERTMANAGER, ""),
+        "possible_alerts": tuple(dict.fromkeys(possible)),
     }
 
 
@@ -251,7 +278,9 @@ def _rule_row(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bo
     if needless := [firing for firing in calm.firings if firing.rule == at]:
         verdict, why = _needless(calm, at, needless)
     elif after_s:
-        verdict, why = FIRES, _ends_early(at, outcomes)
+        verdict, why = FIRES, _why_dropped(at, outcomes) or _ends_early(at, outcomes)
+        if any(one.rule == at and guess.others for outcome in outcomes for one, guess in outcome.guesses.items()):
+            why = "; ".join(filter(None, ("which failure it is due to is a guess", why)))
     elif at in calm.unknown:
         verdict, why = UNKNOWN, calm.unknown[at]
     else:
@@ -270,6 +299,11 @@ def _rule_row(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: bo
         "corrected_failures": correction and sum(at in outcome.corrected_s for outcome in outcomes),
         "corrected_without_need": correction and any(firing.rule == at for firing in calm.corrected_firings),
     }
+
+
+def _why_dropped(at: int, outcomes: Sequence[Outcome]) -> str:
+    whys = (why for outcome in outcomes for firing, why in outcome.dropped.items() if firing.rule == at)
+    return next((f"it ends when {why}" for why in whys), "")
 
 
 def _ends_early(at: int, outcomes: Sequence[Outcome]) -> str:
@@ -296,7 +330,7 @@ def _needless(calm: Calm, at: int, firings: Sequence[Firing]) -> tuple[str, str]
     """The verdict on a rule that fires while nothing fails, and its reason."""
     if _is_watchdog(calm, at):
         return ALWAYS, "it reads no series, as a watchdog does"
-    subjects = list(filter(None, dict.fromkeys(subject_of(dict(firing.labels)) for firing in firings)))
+    subjects = list(filter(None, dict.fromkeys(_subject(calm, firing) for firing in firings)))
     when = "all the time" if any(one.firing_s <= 0 and math.isinf(one.ended_s) for one in firings) else "at times"
     of = f" for {listed(subjects, 2)}" if subjects else ""
     return WITHOUT_NEED, f"it fires {when}{of} while nothing fails, with the value {number(firings[0].value)}"

@@ -2,11 +2,14 @@
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from gxsim.model.labels import Labels
 from gxsim.monitoring.failures import Failure
+from gxsim.monitoring.known_metrics import expressions_of
 from gxsim.monitoring.lateness import first_pending_s
+from gxsim.monitoring.rule_order import reach_ms
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.watch import Firing, Watch
 from gxsim.state import kind_of, workload_of
@@ -15,6 +18,7 @@ from gxsim.state import kind_of, workload_of
 OF_ONE_POD = frozenset({"instance", "uid", "id", "name", "node", "container_id", "pod_ip", "host_ip"})
 POD_LABELS = ("pod", "exported_pod", "kubernetes_pod_name")
 SAME_TIME_S = 120.0  # chosen: by so much the phases of scrapes and evaluations move an alert
+RECOVERY_S = 900.0  # chosen: the eviction from a lost node, the longest back-off and the lookback, 5m each
 
 
 class Fired:
@@ -35,38 +39,82 @@ class Fired:
         return any(one.firing_s - later_s <= firing.firing_s < one.ended_s for one in same)
 
 
-def by_cause(
-    watch: Watch, firings: Iterable[Firing], failures: Sequence[Failure], before: Callable[[float], Fired | None]
-) -> list[list[Firing]]:
-    """The *firings* of *watch* that are due to each of its *failures*.
+class Replay(NamedTuple):
+    """What is kept of a run with fewer faults: the names of its *failures* by their beginning, and what *fired*."""
 
-    *before* gives what fires with only the faults that begin before a time, None where that is not known. An alert is
-    not due to a failure without which it fires as well.
+    failures: Mapping[float, str]
+    fired: Fired
+
+
+class Guess(NamedTuple):
+    """That no replay shows the cause of an alert; it may be one of the *others* as well.
+
+    Without any, all others were over for RECOVERY_S when the time began that its rule reads.
     """
-    caused: list[list[Firing]] = [[] for _ in failures]
+
+    others: tuple[Failure, ...]
+
+
+def by_cause(
+    watch: Watch, firings: Iterable[Firing], failures: Sequence[Failure], before: Callable[[float], Replay | None]
+) -> list[dict[Firing, Guess | None]]:
+    """The *firings* of *watch* that are due to each of its *failures*, with a Guess where that is not shown.
+
+    *before* gives the replay with only the faults that begin before a time, None where there is none. An alert is not
+    due to a failure without which it fires as well.
+    """
+    caused: list[dict[Firing, Guess | None]] = [{} for _ in failures]
+    positions = {failure.from_s: position for position, failure in enumerate(failures)}
     for firing in firings:
         rule = watch.rules[firing.rule]
-        pending_s = first_pending_s(watch.replicas_of(rule), rule, firing)
-        begun = _begun(failures, max(pending_s, 0.0)) or _begun(failures, firing.firing_s)
-        if not begun:
-            continue
-        cause = _likeliest(firing, failures[:begun])
-        while cause and (without := before(failures[cause].from_s)):
-            if not without.has(watch.run, firing, later_s=SAME_TIME_S, is_exact=_names(firing, failures[cause])):
-                break
-            cause = _likeliest(firing, failures[:cause])
-        caused[cause].append(firing)
+        replicas = watch.replicas_of(rule)
+        pending_s = first_pending_s(replicas, rule, firing)
+        possible = failures[: _begun(failures, max(pending_s, 0.0)) or _begun(failures, firing.firing_s)]
+        while fewer := next(_narrowed(watch.run, firing, possible, before), None):
+            possible = fewer
+        if len(possible) > 1:
+            reads_from_s = pending_s - sum(map(reach_ms, expressions_of(replicas[0], rule))) / 1000
+            recent = [failure for failure in possible if failure.over_s + RECOVERY_S > reads_from_s] or possible
+            cause = _likeliest(firing, recent)
+            caused[positions[cause.from_s]][firing] = Guess(tuple(one for one in recent if one is not cause))
+        elif possible:
+            caused[positions[possible[0].from_s]][firing] = None
     return caused
+
+
+def _narrowed(
+    run: Run, firing: Firing, possible: Sequence[Failure], before: Callable[[float], Replay | None]
+) -> Iterator[list[Failure]]:
+    """Those of the *possible* causes of *firing* that a replay leaves, for each replay that rules some out.
+
+    The replays next to the likeliest cause come first. One that its labels name is not ruled out because the alert
+    needs a later fault, too: that may only change its time or its labels.
+    """
+    if len(possible) < 2:
+        return
+    likeliest = _likeliest(firing, possible)
+    at = possible.index(likeliest)
+    for cut in (*possible[max(at, 1) :], *reversed(possible[1:at])):
+        if (replay := before(cut.from_s)) is None:
+            continue
+        if replay.fired.has(run, firing, later_s=SAME_TIME_S, is_exact=_names(firing, cut)):
+            left = [one for one in possible if one.from_s in replay.failures]
+        else:
+            left = [one for one in possible if replay.failures.get(one.from_s) != one.name]
+            if likeliest not in left and _names(firing, likeliest):
+                continue
+        if 0 < len(left) < len(possible):
+            yield left
 
 
 def _begun(failures: Sequence[Failure], time_s: float) -> int:
     return bisect_right(failures, time_s, key=lambda failure: failure.from_s)
 
 
-def _likeliest(firing: Firing, failures: Sequence[Failure]) -> int:
-    """The position of the last of the *failures* that lasts and that the labels of *firing* name, else of the last."""
-    lasting = (at for at in reversed(range(len(failures))) if failures[at].to_s > failures[-1].from_s)
-    return next((at for at in lasting if _names(firing, failures[at])), len(failures) - 1)
+def _likeliest(firing: Firing, failures: Sequence[Failure]) -> Failure:
+    """The last of the *failures* that lasts and that the labels of *firing* name, else the last."""
+    lasting = (one for one in reversed(failures) if one.to_s > failures[-1].from_s)
+    return next((one for one in lasting if _names(firing, one)), failures[-1])
 
 
 def _names(firing: Firing, failure: Failure) -> bool:

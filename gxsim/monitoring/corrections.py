@@ -1,5 +1,6 @@
 """Rules that are broken in a known way, each with what to write instead."""
 
+import math
 import re
 from collections.abc import Callable
 from dataclasses import replace
@@ -25,11 +26,10 @@ from gxsim.promql.syntax import (
 )
 from gxsim.promql.templates import uses_value
 from gxsim.promql.vectors import QueryError
-from gxsim.units import human_duration
+from gxsim.units import counted, human_duration
 
 RATES = ("rate", "irate", "increase", "delta", "idelta", "deriv")  # they need two samples
 SCRAPES_IN_WINDOW = 4  # robustperception.io/what-range-should-i-use-with-rate; Grafana's $__rate_interval
-LONGEST_BACK_OFF_S = 300  # MaxCrashLoopBackOff in kubernetes pkg/kubelet/kubelet.go
 CPU, MEMORY_LIMIT = "container_cpu_usage_seconds_total", "container_spec_memory_limit_bytes"
 RESTARTS, OUTBOX = "kube_pod_container_status_restarts_total", "outbox_command_queue_depth"
 HEIGHTS = ("fabric_ledger_height", "ledger_blockchain_height")
@@ -108,7 +108,7 @@ def _value_in_label(rule: Rule) -> Correction | None:
 def _short_window(replica: Replica, rule: Rule, expression: Expression) -> Correction | None:
     for call in (one for one in walk(expression) if isinstance(one, Call) and one.function in RATES):
         if isinstance(window := call.arguments[0], Range):
-            interval_s = max((one.job.interval_s for one in targets_of(replica, window.selector)), default=0.0)
+            interval_s = _scrape_interval_s(replica, window)
             if window.range_ms < 2000 * interval_s:
                 wider = replace(window, range_ms=round(1000 * SCRAPES_IN_WINDOW * interval_s))
                 text = str(expression).replace(str(window), str(wider))
@@ -118,6 +118,10 @@ def _short_window(replica: Replica, rule: Rule, expression: Expression) -> Corre
                 )
                 return Correction(problem, replace(rule, expr=text), f"expr: {text}")
     return None
+
+
+def _scrape_interval_s(replica: Replica, window: Range) -> float:
+    return max((one.job.interval_s for one in targets_of(replica, window.selector)), default=0.0)
 
 
 def _up_is_0(threshold: Threshold) -> Selector | None:
@@ -140,12 +144,12 @@ def _exporter_for_database(threshold: Threshold) -> Correction | None:
 
 def _target_disappears(threshold: Threshold) -> Correction | None:
     value = threshold.value
-    counted = value.expression if isinstance(value, Aggregation) else value
-    if not threshold.waits_for_0 or [one.name for one in selectors(counted)] != ["up"]:
+    up = value.expression if isinstance(value, Aggregation) else value
+    if not threshold.waits_for_0 or [one.name for one in selectors(up)] != ["up"]:
         return None
     problem = "a target that discovery no longer lists has no up at all"
-    problem = problem if isinstance(counted, Selector) else "a sum or count of no series is empty, not 0"
-    return threshold.corrected(problem, f"{value} {threshold.comparison} or absent({counted})", is_plain=False)
+    problem = problem if isinstance(up, Selector) else "a sum or count of no series is empty, not 0"
+    return threshold.corrected(problem, f"{value} {threshold.comparison} or absent({up})", is_plain=False)
 
 
 def _cores_for_share(threshold: Threshold) -> Correction | None:
@@ -200,13 +204,16 @@ def _too_many_restarts(threshold: Threshold) -> Correction | None:
     window = threshold.rate("increase", "delta")
     if not window or window.selector.name != RESTARTS or not threshold.operator.startswith(">"):
         return None
-    if (most := window.range_ms / 1000 / LONGEST_BACK_OFF_S) > threshold.bound or most < 1:
+    range_s, back_off_s = window.range_ms / 1000, threshold.replica.run.case.model.kubelet.crash_backoff_cap_s
+    most, interval_s = math.ceil(range_s / back_off_s), _scrape_interval_s(threshold.replica, window)
+    sampled_s = (range_s // interval_s - 1) * interval_s if interval_s else range_s
+    if range_s < back_off_s or most * range_s >= threshold.bound * sampled_s:  # it extrapolates to the whole window
         return None
     reason = Matcher("reason", "=", "CrashLoopBackOff")
     waiting = _renamed(window.selector, "kube_pod_container_status_waiting_reason", reason)
     problem = (
-        f"the back-off grows to {human_duration(LONGEST_BACK_OFF_S)}, so that a lasting crash loop has only "
-        f"{most:.3g} restarts in {duration_text(window.range_ms)}"
+        f"it can hold only early in a crash loop: once the back-off has grown to {human_duration(back_off_s)}, "
+        f"a container has at most {counted(most, 'restart')} in {duration_text(window.range_ms)}"
     )
     return threshold.corrected(problem, f"max_over_time({waiting}[5m]) >= 1")
 

@@ -11,6 +11,7 @@ import numpy as np
 
 from gxsim.dependencies.graph import SERVICE
 from gxsim.dependencies.states import FAILS
+from gxsim.model.fault import Effect
 from gxsim.monitoring.run import Run
 from gxsim.state import workload_of
 from gxsim.timeline import FaultEvent
@@ -25,7 +26,8 @@ class Failure(NamedTuple):
     """The faults that begin at one time, with their repeats; *to_s* is infinite where one lasts or has no end.
 
     *services* begin to fail before the next failure. *subjects* are the names, without namespaces, of these and of the
-    nodes, pods and workloads that it strikes.
+    nodes, pods and workloads that it strikes. From *over_s* on none of its faults acts; one that deletes pods is over
+    at once.
     """
 
     name: str
@@ -33,6 +35,7 @@ class Failure(NamedTuple):
     to_s: float
     services: tuple[str, ...] = ()
     subjects: frozenset[str] = frozenset()
+    over_s: float = math.inf
 
 
 def failures_of(run: Run) -> list[Failure]:
@@ -57,6 +60,7 @@ def failures_of(run: Run) -> list[Failure]:
             to_s=max(end_s(event) for event in own if event.time_s == own[-1].time_s),
             services=tuple(sorted(failing[position])),
             subjects=frozenset(name.rpartition("/")[2] for name in (*_struck(run, own, pods), *failing[position])),
+            over_s=max(event.time_s if event.effect is Effect.DELETES_PODS else end_s(event) for event in own),
         )
         for position, own in enumerate(at_once)
     ]

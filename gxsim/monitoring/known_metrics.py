@@ -32,19 +32,26 @@ class Assumption(NamedTuple):
     reason: str
 
 
-def _expressions(replica: Replica, rule: Rule) -> Iterator[Expression]:
-    """The expression of *rule*, then those of the recording rules that it reads."""
+def rules_behind(replica: Replica, rule: Rule) -> list[Rule]:
+    """*rule*, then the recording rules that it reads."""
     rules = [rule]
     for one in rules:
         with suppress(QueryError):
-            yield (expression := parse(one.expr))
-            for selector in selectors(expression):
+            for selector in selectors(parse(one.expr)):
                 rules += (other for other in replica.recording_rules.get(selector.name, ()) if other not in rules)
+    return rules
+
+
+def expressions_of(replica: Replica, rule: Rule) -> Iterator[Expression]:
+    """The expression of *rule*, then those of the recording rules that it reads."""
+    for one in rules_behind(replica, rule):
+        with suppress(QueryError):
+            yield parse(one.expr)
 
 
 def scraped_selectors(replica: Replica, rule: Rule) -> list[Selector]:
     """The selectors of *rule*, with those of the recording rules that it reads in place of theirs."""
-    every = (selector for expression in _expressions(replica, rule) for selector in selectors(expression))
+    every = (selector for expression in expressions_of(replica, rule) for selector in selectors(expression))
     return list(dict.fromkeys(selector for selector in every if selector.name not in replica.recording_rules))
 
 
@@ -62,7 +69,7 @@ def fires_for_absence(replica: Replica, rule: Rule) -> bool:
         is_default = isinstance(part, Binary) and part.operator == "or" and not _filters(part.right)
         return is_default and is_unknown(children(part)[0])
 
-    return any(stands_in(part) for whole in _expressions(replica, rule) for part in walk(whole))
+    return any(stands_in(part) for whole in expressions_of(replica, rule) for part in walk(whole))
 
 
 def _filters(part: Expression) -> bool:

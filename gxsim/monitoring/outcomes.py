@@ -1,21 +1,22 @@
 """What the monitoring makes of each failure of a run, held against the same time without faults."""
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, cached_property
 from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.model.alert_rules import Rule
-from gxsim.model.alert_verdicts import FIRING, PROMETHEUS_AWAY, VALUE
+from gxsim.model.alert_verdicts import ERROR, FIRING, MISSES, PROMETHEUS_AWAY, VALUE
 from gxsim.model.expectation import OF_ALERTS
 from gxsim.model.labels import Labels
-from gxsim.monitoring.causes import Fired, by_cause
+from gxsim.monitoring.causes import Fired, Guess, Replay, by_cause
 from gxsim.monitoring.corrections import Correction, correction_of
 from gxsim.monitoring.failures import Failure, failures_of
 from gxsim.monitoring.known_metrics import fires_for_absence, scraped_selectors, why_unknown
 from gxsim.monitoring.lateness import why_late
+from gxsim.monitoring.limits import why_dropped, why_over_limit
 from gxsim.monitoring.silence import Silence, reads_stale_objects, why_silent
 from gxsim.monitoring.watch import Firing, Replica, Watch
 from gxsim.promql.syntax import Selector
@@ -35,7 +36,8 @@ class Outcome(NamedTuple):
     *corrected_s* is when the correction of a rule first fires for it. Rules are positions in ``alerting_rules``.
     *late* says of some rules why they fire late. *away* says that no Prometheus runs for most of it. Unless it
     *is_explained*, its silent rules were not looked into. *doubts* say of Prometheus or Alertmanager that
-    it may be lost too, although it is taken to run.
+    it may be lost too, although it is taken to run. *guesses* has the firings of which no replay shows that they are
+    due to it. *dropped* says of some why they end although their rule holds.
     """
 
     failure: Failure
@@ -44,8 +46,17 @@ class Outcome(NamedTuple):
     corrected_s: Mapping[int, float]
     late: Mapping[int, str]
     doubts: Mapping[str, str]
+    guesses: Mapping[Firing, Guess]
+    dropped: Mapping[Firing, str]
     is_explained: bool = False
     away: str = ""
+
+
+class Replays(NamedTuple):
+    """A run with fewer faults under the *rules* as they are, and under their *corrections*."""
+
+    rules: Replay
+    corrections: Replay
 
 
 class Calm:
@@ -85,30 +96,40 @@ class Calm:
             return None
         return why_silent(self._replicas[rule], self.watch.rules[rule], 0.0, self.watch.run.timeline.horizon_s)
 
-    def outcomes(self, watch: Watch, before: Callable[[float], Watch | None]) -> list[Outcome]:
+    def replays(self, watch: Watch) -> Replays:
+        """What ``outcomes`` needs of a *watch* with fewer faults; that has none of its series."""
+        failures = {failure.from_s: failure.name for failure in failures_of(watch.run)}
+        both = watch.firings, watch.tried(self._corrected_rules)
+        return Replays(*(Replay(failures, Fired(watch.run, firings)) for firings in both))
+
+    def outcomes(self, watch: Watch, before: Callable[[float], Replays | None]) -> list[Outcome]:
         """That of each failure of *watch*, whose run has the same start and horizon.
 
-        *before* gives the same with only the faults that begin before a time; None where it cannot.
+        *before* gives the ``replays`` with only the faults that begin before a time; None where it cannot.
         """
         failures = failures_of(watch.run)
 
-        def caused(firings_of: Callable[[Watch], list[Firing]], usual: Fired) -> list[list[Firing]]:
-            @cache
-            def fired_before(time_s: float) -> Fired | None:
-                other = before(time_s)
-                return Fired(other.run, firings_of(other)) if other else None
+        def caused(
+            firings: Sequence[Firing], usual: Fired, choose: Callable[[Replays], Replay]
+        ) -> list[dict[Firing, Guess | None]]:
+            news = (firing for firing in firings if not usual.has(watch.run, firing))
+            return by_cause(watch, news, failures, lambda time_s: choose(both) if (both := before(time_s)) else None)
 
-            news = (firing for firing in firings_of(watch) if not usual.has(watch.run, firing))
-            return by_cause(watch, news, failures, fired_before)
-
-        fired = caused(lambda one: one.firings, self._usual[0])
-        corrected = caused(lambda one: one.tried(self._corrected_rules), self._usual[1])
+        fired = caused(watch.firings, self._usual[0], lambda both: both.rules)
+        corrected = caused(watch.tried(self._corrected_rules), self._usual[1], lambda both: both.corrections)
         is_judged = any(expectation.measure in OF_ALERTS for expectation in watch.run.case.scenario.expect)
         outcomes = []
         for position, (failure, own, others) in enumerate(zip(failures, fired, corrected, strict=True)):
-            corrected_s = {firing.rule: firing.firing_s for firing in reversed(others)}
-            late = _late(watch, own, failure)
-            outcome = Outcome(failure, tuple(own), {}, corrected_s, late, _doubts(watch, failure))
+            outcome = Outcome(
+                failure=failure,
+                firings=tuple(own),
+                silences={},
+                corrected_s={firing.rule: firing.firing_s for firing in reversed(others)},
+                late=_late(watch, [*own], failure),
+                doubts=_doubts(watch, failure),
+                guesses={firing: guess for firing, guess in own.items() if guess is not None},
+                dropped=_dropped(watch, own),
+            )
             outcomes.append(self._explained(watch, outcome) if is_judged or position < MOST_EXPLAINED else outcome)
         return outcomes
 
@@ -124,7 +145,9 @@ class Calm:
         failure, horizon_s = outcome.failure, watch.run.timeline.horizon_s
         span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + SHORTEST_S))
         firing = {one.rule for one in watch.firings if one.pending_s < span_s[1] and span_s[0] < one.ended_s}
-        others = self._replicas.keys() - {one.rule for one in outcome.firings}
+        guessed = {one.rule for one, guess in outcome.guesses.items() if guess.others}
+        certain = {one.rule for one in outcome.firings if not outcome.guesses.get(one, Guess(())).others}
+        others = self._replicas.keys() - certain
         samples, silences = cache(_samples), dict[int, Silence]()
         for at in sorted(others) if span_s[0] < span_s[1] else ():
             rule = watch.rules[at]
@@ -132,12 +155,16 @@ class Calm:
             is_concerned = at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas)
             if not (is_concerned or all(reads_stale_objects(one, rule, *span_s) for one in replicas)):
                 continue
-            if at in firing:
+            if crowded := why_over_limit(replicas, rule, *span_s):
+                silences[at] = Silence(ERROR, crowded)
+            elif at in firing:
                 silences[at] = Silence(FIRING, "it fires for another failure or without one, so it is no news")
             else:
                 found = min((why_silent(one, rule, *span_s) for one in replicas), key=lambda one: one.rank)
                 is_corrected = found.cause == VALUE and at in outcome.corrected_s
                 silences[at] = found._replace(why=self.corrections[at].problem, distance=0.0) if is_corrected else found
+            if at in guessed and silences[at].cause not in MISSES:  # a miss counts if the guess is wrong
+                del silences[at]
         aways = [one.why for one in silences.values() if one.cause == PROMETHEUS_AWAY]
         is_away = {one.cause for one in silences.values()} - {FIRING} == {PROMETHEUS_AWAY}
         return outcome._replace(silences=silences, is_explained=True, away=aways[0] if is_away else "")
@@ -154,8 +181,17 @@ class Calm:
 def _late(watch: Watch, firings: Sequence[Firing], failure: Failure) -> dict[int, str]:
     """Why the first of the *firings* of a rule is late, for the rules of which it is."""
     firsts = ((at, watch.rules[at], one) for at, one in {one.rule: one for one in reversed(firings)}.items())
-    whys = ((at, why_late(watch.replicas_of(rule), rule, one, failure.from_s)) for at, rule, one in firsts)
+    whys = ((at, _why_late(watch.replicas_of(rule), rule, one, failure.from_s)) for at, rule, one in firsts)
     return {at: why for at, why in whys if why}
+
+
+def _why_late(replicas: Sequence[Replica], rule: Rule, firing: Firing, from_s: float) -> str:
+    return why_over_limit(replicas, rule, from_s, firing.pending_s) or why_late(replicas, rule, firing, from_s)
+
+
+def _dropped(watch: Watch, firings: Iterable[Firing]) -> dict[Firing, str]:
+    rules = ((one, watch.rules[one.rule]) for one in firings)
+    return {one: why for one, rule in rules if (why := why_dropped(watch.replicas_of(rule), rule, one))}
 
 
 def _doubts(watch: Watch, failure: Failure) -> dict[str, str]:

@@ -36,7 +36,7 @@ class Outcome:
         results = results.failing(results.runs.overlaps_ms(placed.interval_ms), error)
         crowded_ms = results.runs.crowded_ms(results.schedule, placed.limit) if placed.limit else np.empty(0, np.int64)
         self.results = results.failing(crowded_ms, f"exceeded limit of {placed.limit}")
-        self.error = self.results.error
+        self.error, self.crowded_ms = self.results.error, crowded_ms
         self._states = (
             AlertStates(rule, self.results, cleared_ms=crowded_ms, restore=restore) if rule.is_alert else None
         )

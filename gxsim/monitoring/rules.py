@@ -18,7 +18,7 @@ from gxsim.monitoring.run import Run
 from gxsim.monitoring.scraped import Scraped
 from gxsim.monitoring.signals import HISTORY_S
 from gxsim.promql.engine import Engine
-from gxsim.promql.series import Series
+from gxsim.promql.series import Ints, Series
 from gxsim.promql.store import Store
 from gxsim.promql.syntax import parse
 from gxsim.promql.templates import render
@@ -118,6 +118,7 @@ def evaluate_groups(
         activations=activations,
         errors={rule: str(problem) for rule, problem in problems if not isinstance(problem, NotSupported)},
         unsupported={rule: str(problem) for rule, problem in problems if isinstance(problem, NotSupported)},
+        crowded_ms=evaluation.crowded_ms(),
     )
 
 
@@ -180,6 +181,10 @@ class _Evaluation:
         """Why the rule cannot be evaluated, or failed at some evaluation so far."""
         outcome = self._outcomes.get(placed)
         return QueryError(outcome.error) if outcome and outcome.error else self._refusals.get(placed.rule)
+
+    def crowded_ms(self) -> dict[Rule, Ints]:
+        """The evaluations at which a rule exceeds its limit, of the rules so far that have any."""
+        return {placed.rule: one.crowded_ms for placed, one in self._outcomes.items() if one and len(one.crowded_ms)}
 
     def written(self, name: str) -> list[Series]:
         """The series that all rules write under *name*."""

@@ -26,6 +26,7 @@ from gxsim.monitoring.activation import Activation
 from gxsim.monitoring.exporter import NONE
 from gxsim.monitoring.exporters.kube_state.server import OBJECTS
 from gxsim.monitoring.known_metrics import exporters_of, is_exposed, scraped_selectors, targets_of
+from gxsim.monitoring.limits import why_over_limit
 from gxsim.monitoring.policy_blocks import why_blocked
 from gxsim.monitoring.reachability import reaches_api_server
 from gxsim.monitoring.signals import any_of
@@ -56,7 +57,9 @@ class Silence(NamedTuple):
 
 def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Silence:
     """Why *rule* does not fire on *replica* between these times of its run."""
-    if rule in replica.evaluated.errors:
+    if crowded := why_over_limit([replica], rule, from_s, to_s):
+        return Silence(ERROR, crowded)
+    if rule in replica.evaluated.errors and rule not in replica.evaluated.crowded_ms:
         return Silence(ERROR, f"Prometheus cannot evaluate it: {replica.evaluated.errors[rule]}")
     times_s = _times_s(replica, rule, from_s, to_s)
     runs = _runs(replica, times_s)

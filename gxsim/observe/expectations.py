@@ -6,6 +6,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Se
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
+from operator import itemgetter
 from typing import Any
 
 from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE
@@ -16,6 +17,7 @@ from gxsim.loader.fields import unknown_name
 from gxsim.model.alert_verdicts import ALWAYS, MISSES, PENDING, WITHOUT_NEED
 from gxsim.model.expectation import MEASURES, NEVER, Expectation
 from gxsim.model.notes import UNKNOWN
+from gxsim.observe.alert_delays import causes_s, longest_bounds_s, soonest_bounds_s, with_misses
 from gxsim.observe.causes import REFUSERS
 from gxsim.observe.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.observe.nodes import GIVE_DISK_SIZE
@@ -517,9 +519,23 @@ def _fires(tables: Tables, expectation: Expectation) -> float:
     if not alerts and (unknown := [row for row in rules if row["verdict"] == UNKNOWN]):
         raise NotKnown(f"{unknown[0]['alert']} reads what is {unknown[0]['why']}")
     if not is_upper_bound:
+        _need_causes(expectation, soonest_bounds_s(alerts, "fires_after_s"), alerts)
         return _soonest_s(alerts, "fires_after_s", silent)
+    bounds_s = with_misses(longest_bounds_s(alerts, "fires_after_s"), alerts, needed_s=_missed_s(silent))
+    _need_causes(expectation, bounds_s, alerts)
     is_missed = _missed_s(silent) - {row["from_s"] for row in alerts}
     return math.inf if is_missed else _if_sure(_longest_delay_s(alerts, "fires_after_s"), tables, "prometheus_doubt")
+
+
+def _need_causes(expectation: Expectation, bounds_s: Span, alerts: Iterable[Mapping[str, Any]]) -> None:
+    """Raise NotKnown if the causes that *alerts* may have give times, within *bounds_s*, with different verdicts."""
+    if not (guessed := next((row for row in alerts if row["other_causes"]), None)):
+        return
+    least_s, most_s = bounds_s
+    is_between = isinstance(expectation.value, int | float) and least_s < expectation.value < most_s
+    if is_between or expectation.holds(least_s) != expectation.holds(most_s):
+        causes = f"the {guessed['failure']} or to the {guessed['other_causes'][-1]}"
+        raise NotKnown(f"{guessed['alert']} may be due to {causes}; a Scenario with one of them tells")
 
 
 def _if_sure(delay_s: float, tables: Tables, *doubts: str) -> float:
@@ -543,12 +559,29 @@ def _notified(tables: Tables, expectation: Expectation) -> float:
     _matching(tables["receivers"], "receiver", expectation)
     rows = [row for row in alerts if fnmatchcase(row["receiver"], expectation.argument)]
     if not _is_upper_bound(expectation):
+        _need_causes(expectation, soonest_bounds_s(rows, "notified_after_s"), rows)
         return _soonest_s(rows, "notified_after_s", silent)
     missed_s = _missed_s(silent)
+    _need_causes(expectation, _notified_bounds_s(tables, rows, missed_s), alerts)
     unsent = (row for row in tables["alert_failures"].rows() if row["notified_after_s"] is None)
     if any(row["alerts"] or row["services"] or row["from_s"] in missed_s for row in unsent):
         return math.inf
     return _if_sure(_longest_delay_s(rows, "notified_after_s"), tables, "prometheus_doubt", "alertmanager_doubt")
+
+
+def _notified_bounds_s(tables: Tables, routed: Sequence[Mapping[str, Any]], missed_s: set[float]) -> Span:
+    """The bounds of ``_notified`` for a receiver with the alerts *routed*, whichever failure each alert is due to."""
+    alerts = [row for row in tables["alerts"].rows() if row["failure"]]
+    sent = [row for row in alerts if row["notified_after_s"] is not None]
+    key = itemgetter("from_s", "labels", "fires_after_s")
+    sent_keys = set(map(key, sent))
+    outages_s = {row["from_s"] for row in tables["alert_failures"].rows() if row["services"]}
+    return with_misses(
+        longest_bounds_s([row for row in routed if row["failure"]], "notified_after_s"),
+        sent,
+        needed_s=missed_s | outages_s | {row["from_s"] for row in alerts if not row["other_causes"]},
+        may_need_s=(from_s for row in alerts if key(row) not in sent_keys for from_s in causes_s(row)),
+    )
 
 
 def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterable[Mapping[str, Any]]) -> float:

@@ -11,7 +11,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.expectation import OF_ALERTS
 from gxsim.model.limits import TIMES, at_most
-from gxsim.monitoring.alert_tables import alert_tables
+from gxsim.monitoring.alert_tables import alert_tables, notes_on_causes
 from gxsim.monitoring.outcomes import Outcome
 from gxsim.monitoring.run import Run
 from gxsim.observe.answer import Answer, by_name
@@ -130,4 +130,6 @@ def _outcome(runs: AlertRuns, failure: StandardFailure) -> Outcome:
 
 def _beginning(runs: AlertRuns, tables: Mapping[str, Table]) -> Beginning:
     doubts = notes_on_doubts(tables["refused_connections"]) if "refused_connections" in tables else ()
-    return monitored_beginning(runs.start, runs.setup).with_notes([*runs.notes, *doubts])
+    return monitored_beginning(runs.start, runs.setup).with_notes(
+        [*notes_on_causes(tables["alerts"]), *runs.notes, *doubts]
+    )

@@ -52,6 +52,9 @@ def sentences(answer: Alerting) -> Iterator[str]:
     doubts = (row[name] for row in failures for name in ("prometheus_doubt", "alertmanager_doubt") if row["alerts"])
     if doubt := next(filter(None, doubts), ""):
         yield f"That is not certain: {doubt}."
+    if guessed := [row for row in answer.alerts.rows() if row["other_causes"]]:
+        names = list(dict.fromkeys(row["alert"] for row in guessed))
+        yield f"Which failure {listed(names, MOST_NAMED)} {'are' if names[1:] else 'is'} due to is a guess."
     if failed := [one for one in answer.verdicts if not one.holds]:
         texts = [f"{one.expectation.text} ({one.why_unknown or f'it is {one.observed_text}'})" for one in failed]
         yield f"{len(failed)} of {counted(len(answer.verdicts), 'expectation')} failed: {listed(texts)}."
@@ -65,10 +68,12 @@ def lines(answer: Alerting) -> Iterator[str]:
     if answer.kinds:
         yield from _unseen_outages(failures)
     else:
-        yield from _at_most((_of_one(answer, one) for one in failures if failures[1:]), "failure")
+        yield from _at_most(_of_each(answer, failures) if failures[1:] else (), "failure")
         yield from _at_most(_silent(answer), "silent rule")
         late = (f"{row['alert']} fires late: {row['why_late']}." for row in answer.alerts.rows() if row["why_late"])
         yield from _at_most(late, "late alert")
+    dropped = (f"{row['alert']} ends early: {row['why_ends']}." for row in answer.alerts.rows() if row["why_ends"])
+    yield from _at_most(dropped, "alert that ends early")
     yield from _at_most(_not_notified(answer), "alert that is not sent")
     yield from _at_most(_late(answer), "late notification") if not answer.kinds else ()
     if outlasting := list(dict.fromkeys(row["alert"] for row in answer.alerts.rows() if row["outlasts"])):
@@ -134,8 +139,27 @@ def _of_rules(answer: Alerting) -> str:
     return f"Of {counted(len(answer.alert_rules), 'rule')}, {listed(parts, len(parts))}{corrected}."
 
 
-def _of_one(answer: Alerting, failure: Row) -> str:
+def _of_each(answer: Alerting, failures: Sequence[Row]) -> Iterator[str]:
+    """A sentence on each of several *failures*; ``_of_all`` has the first reason for an unknown receiver."""
+    said = {row["why_not"] for row in [row for row in failures if row["is_unknown"]][:1]}
+    guessed = {row["from_s"]: row["other_causes"] for row in reversed([*answer.alerts.rows()]) if row["failure"]}
+    for failure in failures:
+        text = _of_one(answer, failure, is_unknown_said=failure["why_not"] in said)
+        said |= {failure["why_not"]} if failure["is_unknown"] else set()
+        others = list(dict.fromkeys(guessed.get(failure["from_s"], ())))
+        names = [f"{'another' if name == failure['failure'] else 'the'} {name}" for name in others]
+        yield text + f" It may be due to {_either(names)} instead." * bool(names)
+
+
+def _either(names: Sequence[str]) -> str:
+    return " or ".join(names if len(names) <= 2 else [*names[-1:], f"one of {len(names) - 1} more"])
+
+
+def _of_one(answer: Alerting, failure: Row, *, is_unknown_said: bool = False) -> str:
     """``NodeDown fires 6m10s after the node-stop of worker-2; pager is notified after 6m40s.``"""
+    if not failure["alerts"] and failure["possible_alerts"]:
+        possible = listed(failure["possible_alerts"], MOST_NAMED)
+        return f"Whether an alert fires for the {failure['failure']} is unknown: {possible} may be due to it."
     if not failure["alerts"]:
         is_said = any(row["from_s"] == failure["from_s"] for row in _worth_a_line(answer))
         why = "" if is_said else f": {failure['why_not']}"
@@ -147,6 +171,8 @@ def _of_one(answer: Alerting, failure: Row) -> str:
         sent = [row["alert"] for row in answer.alerts.rows() if key(row) == key(failure)]
         of = "" if failure["alerts"][0] in sent else f" of {sent[0]}"
         return f"{fires}; {failure['receiver']} is notified{of} after {duration(failure['notified_after_s'])}."
+    if failure["is_unknown"] and is_unknown_said:
+        return f"{fires}."
     outcome = "who is notified is unknown" if failure["is_unknown"] else "it is never sent"
     return f"{fires}; {outcome}: {failure['why_not']}."
 

@@ -38,6 +38,9 @@ class FittedGrid:
         rows = [[Cell(printable_line(text), tone) for text, tone in cells] for cells in grid.rows[: self.most_rows]]
         width = sys.maxsize if self.wide else options.max_width
         columns = _with_room(grid.columns, rows, width) if rows else {}
+        if grid.narrow and not fits_well(list(columns.values()), width):
+            yield FittedGrid(grid.narrow, self.most_rows, brief=self.brief)
+            return
         shown = replace(grid, columns=tuple(grid.columns[place] for place in columns))
         paragraphs = (_brief(shown, options.max_width) if self.brief else shown).paragraphs
         yield text_line(grid.title, "bold underline")

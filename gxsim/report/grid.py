@@ -45,6 +45,7 @@ class Grid:
 
     ``name`` is that of the result's table with the figures behind it. ``note`` has the verdict, if there is one,
     ``missing`` the lines on what the input lacks for it, ``legend`` how to read it beside the meanings of its columns.
+    ``narrow`` says the same in fewer columns, for a terminal in which these do not fit.
     """
 
     name: str
@@ -54,6 +55,7 @@ class Grid:
     legend: str = ""
     columns: tuple[Heading, ...]
     rows: tuple[tuple[Cell, ...], ...]
+    narrow: "Grid | None" = None
 
     @property
     def whole_legend(self) -> str:

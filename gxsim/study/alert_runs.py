@@ -12,7 +12,7 @@ from gxsim.model.fault import Fault
 from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note
 from gxsim.model.prometheus import MonitoringSetup
 from gxsim.monitoring.known_metrics import assumptions_of
-from gxsim.monitoring.outcomes import Calm, Outcome
+from gxsim.monitoring.outcomes import Calm, Outcome, Replays
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.time_intervals import notes_on_clock
 from gxsim.monitoring.watch import Watch, alerting_rules
@@ -35,7 +35,8 @@ class AlertRuns:
         if version not in (None, 2, 3):
             raise ScenarioError(Argument("prometheus_version", str(version)), "expected 2 or 3")
         self.start, self.horizon_s, self.setup = start, horizon_s, monitoring_setup(start.case, version=version)
-        self._replays = dict[float, Watch]()
+        self._replays = dict[float, Replays]()
+        self._begins_s = {fault.at_s for fault in start.case.scenario.faults}
         if not alerting_rules(self.setup):
             error = ScenarioError("the input", NO_RULES)
             for line in _why_no_rules(self.setup):
@@ -55,18 +56,16 @@ class AlertRuns:
         """That of each failure of *run*."""
         return self.calm.outcomes(Watch(run, self.setup), self._before) if run.timeline.fault_events else []
 
-    def _before(self, time_s: float) -> Watch | None:
-        """The run of the Scenario without the faults that begin at *time_s* or later.
+    def _before(self, time_s: float) -> Replays | None:
+        """What fires in the run of the Scenario without the faults that begin at *time_s* or later.
 
         None where what begins then is part of an earlier fault, such as a step of a workflow, or past MOST_REPLAYS.
         """
-        faults = self.start.case.scenario.faults
-        if time_s not in self._replays and len(self._replays) < MOST_REPLAYS:
-            if not any(fault.at_s == time_s for fault in faults):
-                return None
+        if time_s in self._begins_s and time_s not in self._replays and len(self._replays) < MOST_REPLAYS:
+            faults = self.start.case.scenario.faults
             named = (replace(fault, name=fault_name(fault, at)) for at, fault in enumerate(faults))
             earlier = [fault for fault in named if fault.at_s < time_s]
-            self._replays[time_s] = Watch(self.run(earlier), self.setup)
+            self._replays[time_s] = self.calm.replays(Watch(self.run(earlier), self.setup))
         return self._replays.get(time_s)
 
     @property

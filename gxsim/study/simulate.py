@@ -138,13 +138,14 @@ def _with_alerts(start: Start, tables: RunTables, played: data_plane.Played) -> 
     case = start.case
     if not any(expectation.measure in OF_ALERTS for expectation in case.scenario.expect):
         return played
-    from gxsim.monitoring.alert_tables import alert_tables  # start-up time: most runs evaluate no rule
+    from gxsim.monitoring.alert_tables import alert_tables, notes_on_causes  # start-up time: most runs have no rule
     from gxsim.study.alert_runs import AlertRuns
     from gxsim.study.monitored import run_of
 
     runs = AlertRuns(start, case.scenario.horizon_s)
     of_alerts = alert_tables(runs.calm, runs.outcomes(run_of(case, tables, played)))
-    return replace(played, tables=(*played.tables, *of_alerts), notes=(*played.notes, *runs.notes))
+    notes = (*played.notes, *notes_on_causes(by_name(*of_alerts)["alerts"]), *runs.notes)
+    return replace(played, tables=(*played.tables, *of_alerts), notes=notes)
 
 
 def _with_refusals(tables: RunTables, played: data_plane.Played) -> data_plane.Played:

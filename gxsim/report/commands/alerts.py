@@ -1,6 +1,7 @@
 """What ``alerts`` shows."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from operator import itemgetter
 
 from gxsim.model.alert_verdicts import FIRES, NEVER, VERDICTS, WITHOUT_NEED
@@ -19,7 +20,7 @@ from gxsim.report.words import counted, duration, listed
 
 Choice = Callable[..., float | None]  # min or max
 MOST_RULES = 20  # that are all shown without -v
-MOST_COLUMNS = 8  # of the matrix, one for each alert
+MOST_COLUMNS = 8  # of the matrix, one for each alert; with more, a row has only its first alert
 TONES: dict[str, Tone] = {FIRES: "good", WITHOUT_NEED: "bad", NEVER: "warn"}
 
 
@@ -124,17 +125,27 @@ def _alerts_grid(answer: Alerting, *, verbose: bool) -> Grid:
             own[0]["receiver"] or "–",
             "earlier" if same(own[0]) in sent and not any(one["notifications"] for one in own) else _notified(min, own),
             "lasts" if any(one["ends_after_s"] is None for one in own) else _at(max, own, "ends_after_s"),
+            Cell(_first_of([*dict.fromkeys(name for one in own for name in one["other_causes"])] or ["–"]), "warn"),
         )
         for own in alike.values()
     )
-    names = ("failure", "alert", "subject", "fires_after_s", "receiver", "notified_after_s", "ends_after_s")
-    first = int(len({key[:2] for key in alike}) == 1)  # the sentence names the only failure
+    names: tuple[str, ...] = (
+        "failure",
+        "alert",
+        "subject",
+        "fires_after_s",
+        "receiver",
+        "notified_after_s",
+        "ends_after_s",
+    )
+    names += ("other_causes",) * any(answer.alerts.columns["other_causes"])
+    first = int(len({key[:2] for key in alike}) == 1 and "other_causes" not in names)  # the sentence names it
     return Grid(
         name=ALERTS.name,
         title="Alerts",
         legend="Times count from the beginning of the failure; a row has its first alert, and its last end.",
         columns=headings(ALERTS, *names[first:]),
-        rows=tuple(cells[first:] for cells in rows),
+        rows=tuple(cells[first : len(names)] for cells in rows),
     )
 
 
@@ -156,42 +167,42 @@ def _matrix_grid(answer: Alerting, *, verbose: bool) -> Grid:
         key = answer.kinds[one["failure"]], bool(one["services"]), alerts, _when_notified(one)
         alike.setdefault((*key, one["failure"] * verbose), []).append(one)
 
-    def latest_s(own: Sequence[Row], name: str) -> float | None:
-        return max((after_s[one["failure"], name] for one in own if name in one["alerts"]), default=None)
+    groups = sorted(alike.values(), key=lambda own: standard.KINDS.index(answer.kinds[own[0]["failure"]]))
 
-    def fires(own: Sequence[Row]) -> list[str]:
-        if len(names) <= MOST_COLUMNS:
-            return [duration(latest_s(own, name)) for name in names]
-        first = own[0]["alerts"][0] if own[0]["alerts"] else "–"
-        return [first, _at(max, own, "fires_after_s")]
+    def latest(own: Sequence[Row], name: str) -> str:
+        return duration(max((after_s[one["failure"], name] for one in own if name in one["alerts"]), default=None))
 
-    def outage(own: Sequence[Row]) -> Cell:
-        return Cell(str(max(len(one["services"]) for one in own)), "bad" if own[0]["services"] else "quiet")
-
-    rows = (
-        row(
-            _first_of([one["failure"] for one in own]),
-            outage(own),
-            *fires(own),
-            _notified(max, own) if own[0]["alerts"] else "–",
+    def grid(columns: Sequence[Heading], cells: Callable[[Sequence[Row]], Iterable[str]], legend: str = "") -> Grid:
+        rows = (
+            row(
+                _first_of([one["failure"] for one in own]),
+                Cell(str(max(len(one["services"]) for one in own)), "bad" if own[0]["services"] else "quiet"),
+                *cells(own),
+                _notified(max, own) if own[0]["alerts"] else "–",
+            )
+            for own in groups
         )
-        for own in sorted(alike.values(), key=lambda own: standard.KINDS.index(answer.kinds[own[0]["failure"]]))
-    )
-    numbered = [Heading(str(number), numeric=True, stays=True) for number in range(1, len(names) + 1)]
-    is_wide = len(names) <= MOST_COLUMNS
-    numbers = "; ".join(f"{number}: {name}" for number, name in enumerate(names, 1))
-    return Grid(
-        name=FAILURES.name,
-        title="Failures and alerts",
-        legend=f"When each alert fires at the latest. {numbers}." * (is_wide and bool(names)),
-        columns=(
-            Heading("Failure"),
-            Heading("Services down", numeric=True),
-            *(numbered if is_wide else (Heading("First alert"), Heading("Fires", numeric=True))),
-            Heading("Notified", numeric=True),
-        ),
-        rows=tuple(rows),
-    )
+        down, notified = Heading("Services down", numeric=True), Heading("Notified", numeric=True)
+        return Grid(
+            name=FAILURES.name,
+            title="Failures and alerts",
+            legend=legend * bool(names),
+            columns=(Heading("Failure"), down, *columns, notified),
+            rows=tuple(rows),
+        )
+
+    if len(names) > MOST_COLUMNS:
+        first = Heading("First alert"), Heading("Fires", numeric=True)
+        return grid(first, lambda own: (next(iter(own[0]["alerts"]), "–"), _at(max, own, "fires_after_s")))
+    numbers = {name: str(number) for number, name in enumerate(names, 1)}
+    legend = f"When each alert fires at the latest. {'; '.join(f'{numbers[name]}: {name}' for name in names)}."
+
+    def in_one_cell(own: Sequence[Row]) -> list[str]:
+        return [", ".join(f"{numbers[name]}={latest(own, name)}" for name in names if name in own[0]["alerts"]) or "–"]
+
+    numbered = [Heading(number, numeric=True, stays=True) for number in numbers.values()]
+    wide = grid(numbered, lambda own: (latest(own, name) for name in names), legend)
+    return replace(wide, narrow=grid([Heading("Alert=fires")], in_one_cell, legend))
 
 
 def _rules_grid(answer: Alerting, *, verbose: bool) -> Grid:
