@@ -36,6 +36,7 @@ RESOURCES = [
         replicationcontrollers    rc      v1                            true   ReplicationController
         resourcequotas            quota   v1                            true   ResourceQuota
         secrets                   -       v1                            true   Secret
+        serviceaccounts           sa      v1                            true   ServiceAccount
         services                  svc     v1                            true   Service
         daemonsets                ds      apps/v1                       true   DaemonSet
         deployments               deploy  apps/v1                       true   Deployment

@@ -189,7 +189,7 @@ TierPeer: namespaces:LabelSelector pods:Peer nodes:LabelSelector networks:[netwo
 TierPort: tcp:TierPort udp:TierPort sctp:TierPort destinationPort:TierPort range:TierPort portNumber:TierPort
   portRange:TierPort number start end port protocol destinationNamedPort:name namedPort:name
 
-ServiceAccount: metadata:AccessMeta automountServiceAccountToken
+ServiceAccount: metadata:AccessMeta automountServiceAccountToken secrets:[Named]
 AccessMeta: name:access_name namespace:name uid:uid creationTimestamp labels:labels
 Role: metadata:AccessMeta rules:[AccessRule]
 ClusterRole: metadata:AccessMeta rules:[AccessRule] aggregationRule:Aggregation

@@ -41,7 +41,7 @@ _QUORUMS = [datastore.quorum for datastore in DATASTORES if datastore.quorum]
 NAMES = (
     *("kube-system", "kube-public", "kube-node-lease", "default", "kubernetes"),
     *("system-cluster-critical", "system-node-critical", "default-scheduler", FARGATE_SCHEDULER),
-    *(KARPENTER, CLUSTER_AUTOSCALER, "operator", AUTOPILOT_NODE.rstrip("-"), "csi", "prepare"),
+    *(KARPENTER, CLUSTER_AUTOSCALER, "operator", AUTOPILOT_NODE.rstrip("-"), "csi", "prepare", "token"),
     *(system.pods.strip("-") for system in SYSTEMS.values() if system.pods),
     *(name for service in DNS_SERVICES for name in service.split("/")),
     *(quorum.deployments for quorum in _QUORUMS if quorum.deployments),

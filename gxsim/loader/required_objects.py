@@ -59,8 +59,7 @@ def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[s
         for document, obj in objects
         if obj["kind"] in IN_EACH_NAMESPACE
         and name_of(obj) == IN_EACH_NAMESPACE[obj["kind"]]
-        and is_returned(obj)
-        and not document.origin
+        and (obj["kind"] in document.origin.kinds if document.origin else is_returned(obj))
     )
 
 

@@ -116,6 +116,11 @@ EXPORTED_KINDS = (
     ),
     ExportedKind(MUTATING, "mutatingwebhookconfigurations", _WEBHOOKS),
     ExportedKind(VALIDATING, "validatingwebhookconfigurations", _WEBHOOKS),
+    ExportedKind(
+        "ServiceAccount",
+        "sa",
+        "an account that new pods name is taken to exist, and `check` takes pods to mount its token",
+    ),
     *(ExportedKind(kind, f"{kind.lower()}s", _PERMISSIONS) for kind in RBAC_KINDS),
     ExportedKind(
         "Lease",
