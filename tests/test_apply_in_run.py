@@ -10,10 +10,13 @@ import gxsim
 from gxsim.api.context import SYSTEM_PRIORITIES
 from gxsim.errors import ScenarioError
 from gxsim.kernels.intervals import at
+from gxsim.loader.later_changes import NOT_JUDGED
 from gxsim.model.pod import PodTemplate
 from gxsim.report.story import headline
+from gxsim.security.new_powers import NO_PATHS
 from gxsim.study.result import Result
 from gxsim.traffic.endpoints import service_endpoints
+from tests.test_check import granted
 from tests.test_horizontal_autoscalers import autoscaler, deployment, live, node, pod, requesting, saved
 
 Object = dict
@@ -359,3 +362,15 @@ def test_the_bounds_of_an_autoscaler_hold_for_the_operation_scale(tmp_path: Path
     assert len(ready_images(result)) == replicas
     said = f"HorizontalPodAutoscaler shop/web overrides the operation scale (New size: {replicas}; "
     assert headline(result).startswith(said) == (asked != replicas)
+
+
+def test_an_applied_role_or_binding_is_named_with_the_powers_that_it_adds(tmp_path: Path) -> None:
+    role, binding = granted("shop/web", "shop", "list secrets")
+    wider, _ = granted("shop/web", "shop", "list secrets", "create pods/exec")
+    result = played(tmp_path, MANIFESTS, [role, binding], [wider], [role, binding])
+    notes = [(note.subject, Path(note.source).name.partition(":")[0], note.reason) for note in result.case.notes]
+    assert [note for note in notes if note[0].startswith("Role")] == [
+        ("Role shop/of-web", "1.json", NOT_JUDGED),
+        ("RoleBinding shop/web-of-web", "1.json", f"ServiceAccount shop/web may read Secrets in shop; {NO_PATHS}"),
+        ("Role shop/of-web", "2.json", f"ServiceAccount shop/web may exec into or change pods in shop; {NO_PATHS}"),
+    ]

@@ -99,6 +99,14 @@ APPROVING = (f"create {CSR}.certificates.k8s.io", f"update {CSR}/approval.certif
         ("ops", ["patch deployments.apps admin"], True),
         ("ops", ["patch deployments.apps other"], False),
         ("ops", ["patch statefulsets.apps"], False),
+        ("ops", ["patch replicasets.apps"], True),
+        ("shop", ["patch replicasets.apps"], False),
+        ("open", ["patch replicasets.apps"], False),
+        ("ops", ["update replicasets.apps admin-5d8f7c9b6d"], True),
+        ("ops", ["update replicasets.apps admin"], False),
+        ("ops", ["create pods/exec admin-5d8f7c9b6d-x2x4z"], True),
+        ("ops", ["create pods/exec admin-console"], False),
+        ("ops", ["create,delete controllerrevisions.apps"], False),
         ("ops", ["create pods/exec"], True),
         ("shop", ["create pods/exec"], False),
         ("ops", ["patch pods/ephemeralcontainers"], True),
@@ -280,6 +288,84 @@ def test_a_token_that_a_snapshot_cannot_show_is_said_to_be_assumed(tmp_path):
     assert any("assumed that pods mount the token of" in text for text in answer.unknown)
 
 
+def path_of_web(folder: Path, objects: list[dict]) -> list[str]:
+    rows = gxsim.check(written(folder, objects)).escalation_paths.rows()
+    return [row["how"] for row in rows if row["workload"] == "shop/web"]
+
+
+def stateful_set(key: str, replicas: int) -> dict:
+    made = deployment(key, serviceAccountName="admin")
+    return made | {"kind": "StatefulSet", "spec": made["spec"] | {"replicas": replicas}}
+
+
+def cron_job(key: str) -> dict:
+    template = deployment(key, serviceAccountName="admin", restartPolicy="Never")["spec"]["template"]
+    return obj("CronJob", key, "batch/v1", spec={"schedule": "@daily", "jobTemplate": {"spec": {"template": template}}})
+
+
+def exported(*objects: dict) -> list[dict]:
+    uids = (f"{one['kind']}-{one['metadata']['name']}" for one in objects)
+    metadata = (one["metadata"] | {"uid": uid, "resourceVersion": "1"} for one, uid in zip(objects, uids, strict=True))
+    return [one | {"metadata": own} for one, own in zip(objects, metadata, strict=True)]
+
+
+@pytest.mark.parametrize(
+    ("rules", "has_path"),
+    [
+        (["create,delete controllerrevisions.apps"], True),
+        (["create controllerrevisions.apps", "patch statefulsets/status.apps db"], True),
+        (["create controllerrevisions.apps", "delete controllerrevisions.apps other-5d8f7c9b6d"], False),
+        (["create,patch,update controllerrevisions.apps"], False),
+        (["create pods/exec db-2"], True),
+        (["create pods/exec db-3"], False),
+        (["create pods/exec report-29000000-x2x4z"], True),
+        (["patch,update jobs.batch"], False),
+    ],
+)
+def test_what_controllers_make_counts_where_it_decides_what_runs(tmp_path, rules, has_path):
+    objects = [*BASE, stateful_set("ops/db", 3), cron_job("ops/report"), *granted("shop/web", "ops", *rules)]
+    assert bool(path_of_web(tmp_path, objects)) == has_path
+
+
+@pytest.mark.parametrize(("name", "has_path"), [("", True), ("admin-5d8f7c9b6d", True), ("admin-7777777777", False)])
+def test_a_snapshot_has_the_names_of_replica_sets(tmp_path, name, has_path):
+    owner = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "admin", "uid": "Deployment-admin"}
+    replica_set = obj("ReplicaSet", "ops/admin-5d8f7c9b6d", "apps/v1", spec=BASE[4]["spec"])
+    replica_set["metadata"]["ownerReferences"] = [owner | {"controller": True}]
+    objects = exported(node("a"), *BASE, replica_set, *granted("shop/web", "ops", f"patch replicasets.apps {name}"))
+    assert any("ReplicaSet ops/admin-5d8f7c9b6d," in how for how in path_of_web(tmp_path, objects)) == has_path
+
+
+def test_requests_of_one_step_may_be_made_as_several_subjects(tmp_path):
+    rules = *granted("shop/web", "shop", "create pods"), *granted("shop/labeller", "shop", "patch namespaces")
+    answer = gxsim.check(written(tmp_path, [*BASE, *rules]))
+    steps = [row["how"] for row in answer.escalation_paths.rows() if row["workload"] == "shop/web"]
+    assert steps[1:3] == [
+        "ServiceAccount shop/web may create pods in shop, under any account there, by RoleBinding shop/web-of-web",
+        "ServiceAccount shop/labeller and ServiceAccount shop/web together may take Pod Security off a namespace and "
+        "create pods there by RoleBinding shop/labeller-of-labeller and RoleBinding shop/web-of-web",
+    ]
+
+
+def test_a_namespace_without_workloads_has_the_account_default(tmp_path):
+    objects = [*BASE[:4], binding("system:serviceaccounts:ops", "cluster-admin")]
+    assert path_of_web(tmp_path, [*objects, *granted("shop/web", "ops", "create pods")])
+
+
+@pytest.mark.parametrize(
+    ("rules", "has_path"),
+    [
+        (["create pods", "create serviceaccounts/token admin"], False),
+        (["create pods", "create serviceaccounts"], True),
+        (["create serviceaccounts"], False),
+        (["impersonate serviceaccounts"], True),
+    ],
+)
+def test_a_bound_account_that_a_snapshot_lacks_has_to_be_created_or_impersonated(tmp_path, rules, has_path):
+    objects = node("a"), *BASE[:4], BASE[5], obj("ServiceAccount", "ops/default"), *granted("shop/web", "ops", *rules)
+    assert bool(path_of_web(tmp_path, exported(*objects))) == has_path
+
+
 def test_without_nodes_it_is_unknown_which_pods_share_one(tmp_path):
     answer = gxsim.check(written(tmp_path, agent_beside_admin("a")[3:]))
     assert "open/agent" not in findings(answer, "escalation")
@@ -397,6 +483,18 @@ def test_diff_reports_a_new_path_where_no_side_has_a_binding(tmp_path, container
     server = node("server", is_server=True)
     old, new = deployment("open/agent", container, on), deployment("open/agent", PRIVILEGED, "server")
     assert ("open/agent", "escalation", "error") in [row[:3] for row in changed(tmp_path, [server, old], [server, new])]
+
+
+def test_diff_reports_the_path_that_the_replica_set_of_a_new_deployment_opens(tmp_path):
+    old = [*BASE[:4], BASE[5], *granted("shop/web", "ops", "patch replicasets.apps")]
+    new = [*old, obj("Secret", "ops/other"), deployment("ops/tool")]
+    (row,) = (row for row in changed(tmp_path, old, new) if row[1] == "escalation")
+    assert row == ("shop/web", "escalation", "error", "apiVersion: apps/v1")
+
+
+def test_diff_reports_the_path_to_a_named_pod_that_more_replicas_bring(tmp_path):
+    old, new = ([*BASE, *granted("shop/web", "ops", "get pods/exec db-1"), stateful_set("ops/db", n)] for n in (1, 2))
+    assert ("shop/web", "escalation", "error", "replicas: 2") in changed(tmp_path, old, new)
 
 
 def test_diff_reports_a_pod_that_takes_a_powerful_account(tmp_path):

@@ -12,6 +12,7 @@ POD_FIELDS = (
     *("serviceAccountName", "serviceAccount", "automountServiceAccountToken", "securityContext", "hostPID"),
     *("hostUsers", "volumes", "nodeName", "nodeSelector", "affinity", "tolerations", "runtimeClassName"),
 )
+SET_FIELDS = ("volumeClaimTemplates", "replicas", "ordinals")  # the last two decide the names of its pods
 CONTAINER_FIELDS = ("securityContext", "volumeMounts", "envFrom", "restartPolicy")
 
 
@@ -33,7 +34,8 @@ def _access_fields(kind: str, document: Document | None) -> list[Any]:
         for container in _items(spec, group):
             secrets = (at_path(variable, ("valueFrom", "secretKeyRef")) for variable in _items(container, "env"))
             fields += [group, *(at_path(container, (name,)) for name in CONTAINER_FIELDS), *filter(None, secrets)]
-    return [*fields, at_path(document.value, ("spec", "volumeClaimTemplates"))]
+    of_set = SET_FIELDS if kind == "StatefulSet" else ()
+    return [*fields, *(at_path(document.value, ("spec", name)) for name in of_set)]
 
 
 def _items(value: Any, name: str) -> list[Any]:

@@ -11,7 +11,7 @@ from gxsim.gate.edits import at_path
 from gxsim.gate.findings import Finding, Key
 from gxsim.loader.documents import Document
 from gxsim.loader.releases import release_of
-from gxsim.model.rbac import ACCOUNT, USER, Subject, subject_of_user
+from gxsim.model.rbac import ACCOUNT, Subject
 from gxsim.plan.place import Placed
 from gxsim.plan.server_nodes import server_nodes
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
@@ -34,6 +34,7 @@ class Inspection:
         ordered = sorted(objects, key=lambda document: not document.is_live)
         self.documents = {identity[1:]: document for document in ordered if (identity := document.identity)}
         self.permissions = permissions_of(self.cluster)
+        self.own_grants = self.permissions.own_grants
         self.minor = release_of(self.case.model, self.cluster.nodes).release.minor
         self._lines: dict[Place, tuple[str, int]] = {}
 
@@ -84,16 +85,6 @@ class Inspection:
             if group.account:
                 users[group.account].setdefault(group.workload, group)
         return {account: [*groups.values()] for account, groups in users.items()}
-
-    @cached_property
-    def own_grants(self) -> Mapping[Subject, list[Grant]]:
-        """The grants of the bindings that name each subject itself, and not a group that it is in."""
-        grants = defaultdict[Subject, list[Grant]](list)
-        for binding in self.permissions.bindings:
-            for named in dict.fromkeys(binding.subjects):
-                subject = subject_of_user(named.name) if named.kind == USER else named
-                grants[subject] += [Grant(named, binding, rule) for rule in self.permissions.rules_of(binding)]
-        return dict(sorted(grants.items()))
 
     @cached_property
     def failures(self) -> list[list[Failed]]:

@@ -1,9 +1,8 @@
 """Findings on permissions that a change gives or takes: new powers, new paths to cluster-admin, lost rules."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
-from itertools import product
 
 from gxsim.gate.access_edits import PATH_KINDS
 from gxsim.gate.access_rules import POWER, by_power, described, is_open, open_finding, path_finding, power_finding
@@ -11,11 +10,13 @@ from gxsim.gate.change import Change
 from gxsim.gate.edits import at_path, differing_path
 from gxsim.gate.findings import WARNING, Finding, Key
 from gxsim.gate.inspection import Inspection
-from gxsim.model.rbac import RBAC_KINDS, Request
+from gxsim.model.rbac import RBAC_KINDS
 from gxsim.security.escalation import Path
+from gxsim.security.made_objects import MadeObjects
+from gxsim.security.new_powers import new_holdings, requests_of
 from gxsim.security.permissions import Grant
 from gxsim.security.pod_groups import Place
-from gxsim.security.powers import EVERYTHING, WILDCARD, Holder, Holding, phrase_of, places_of
+from gxsim.security.powers import Holder, Holding, phrase_of, places_of
 from gxsim.units import listed
 
 LOST = "lost-permission"
@@ -36,6 +37,7 @@ def permission_findings(change: Change) -> Iterator[Finding]:
     changed = {
         one.workload for one in new.groups if (change.old_key(one.workload), one.traits, one.node_rules) not in before
     }
+    changed |= {key for key, _ in _named_pods(new) - _named_pods(old)}
     if causes := causes | (changed & change.edits.keys()):
         yield from _new_users(change, old, new)
         for key, path in new.escalation.paths.items():
@@ -43,6 +45,14 @@ def permission_findings(change: Change) -> Iterator[Finding]:
                 continue
             if change.old_key(key) not in old.escalation.paths and (key in causes or not path.group.is_shipped):
                 yield from _new_path(change, path, causes)
+
+
+def _named_pods(inspection: Inspection) -> set[tuple[Key, str]]:
+    """The StatefulSets with a pod whose name is in a rule, each with that name."""
+    rules = (rule for role in inspection.permissions.roles.values() for rule in role.rules)
+    made = MadeObjects(inspection.cluster, [one for one in inspection.groups if one.workload[0] == "StatefulSet"])
+    names = {name for rule in rules for name in rule.resource_names}
+    return {(group.workload, name) for name in names for group, _ in made.pods("", name)}
 
 
 def _new_path(change: Change, path: Path, causes: set[Key]) -> Iterator[Finding]:
@@ -59,9 +69,9 @@ def _new_powers(change: Change, old: Inspection, new: Inspection) -> Iterator[Fi
         had = old.own_grants.get(subject, [])
         if not (added := [grant for grant in grants if grant not in had] if grants != had else []):
             continue
-        known, holdings = Holder(old.permissions.grants(subject)).holdings(), Holder(grants).holdings()
+        holdings = Holder(grants).holdings()
         by_place = defaultdict[Place, list[list[Holding]]](list)
-        for same in by_power(one for one in holdings if not _was_held(one, known)):
+        for same in by_power(new_holdings(old.permissions.grants(subject), grants)):
             by_place[_edited_places(change, same[0].grant)[0]].append(same)
         for place, powers in by_place.items():
             yield _located(change, power_finding(new, subject, *powers), [place])
@@ -70,18 +80,6 @@ def _new_powers(change: Change, old: Inspection, new: Inspection) -> Iterator[Fi
             if (grant.binding.role_key, grant.namespace) not in others:
                 finding = open_finding(new, subject, grant)
                 yield _located(change, finding, _edited_places(change, grant))
-
-
-def _was_held(holding: Holding, known: Iterable[Holding]) -> bool:
-    """Whether the *known* holdings gave the power of *holding* in its namespace and for all its names."""
-    wanted = holding.grant
-    same = (one for one in known if one.power in (holding.power, EVERYTHING))
-    rules = [one.grant.rule for one in same if one.grant.namespace in ("", wanted.namespace)]
-    if holding.power is WILDCARD:
-        return all(any(rule.allows(request) for rule in rules) for request in _requests(wanted))
-    names = {name for rule in rules for name in rule.resource_names}
-    is_named = bool(wanted.rule.resource_names) and names.issuperset(wanted.rule.resource_names)
-    return is_named or any(not rule.resource_names for rule in rules)
 
 
 def _new_users(change: Change, old: Inspection, new: Inspection) -> Iterator[Finding]:
@@ -132,24 +130,13 @@ def _lost_permissions(change: Change, old: Inspection, new: Inspection) -> Itera
 def _lost_words(grant: Grant, left: Collection[Grant]) -> list[str]:
     """What of *grant* none of those that are *left* allows: ``list/watch on pods in shop``."""
     verbs, targets = defaultdict[str, dict[str, None]](dict), defaultdict[str, list[str]](list)
-    for request in _requests(grant):
+    for request in requests_of(grant):
         if not any(other.allows(request) for other in left):
             verbs[request.url or f"{request.full_resource} {request.name}".rstrip()][request.verb] = None
     for target, own in verbs.items():
         targets["/".join(own)].append(target)
     where = f" in {grant.namespace}" if grant.namespace else ""
     return [f"{words} on {listed(names)}{where}" for words, names in targets.items()]
-
-
-def _requests(grant: Grant) -> Iterator[Request]:
-    """The requests that *grant* names; a wildcard stays one, which only another wildcard allows."""
-    rule = grant.rule
-    yield from (Request(verb=verb, url=url) for verb, url in product(rule.verbs, rule.urls))
-    for verb, group, full, name in product(rule.verbs, rule.api_groups, rule.resources, rule.resource_names or [""]):
-        resource, _, subresource = full.partition("/")
-        yield Request(
-            verb=verb, group=group, resource=resource, subresource=subresource, name=name, namespace=grant.namespace
-        )
 
 
 def _edited_places(change: Change, grant: Grant) -> list[Place]:

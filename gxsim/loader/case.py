@@ -325,6 +325,11 @@ def admitted_objects(
         network_policies=tuple(
             p for p in cluster.network_policies if p.source in sources or (p.kind, p.namespace, p.name) in keys
         ),
+        access_objects=tuple(
+            (obj, lines)
+            for obj, lines in cluster.access_objects
+            if lines.source in sources or (obj["kind"], namespace_of(obj), name_of(obj)) in keys
+        ),
     )
     return added, notes
 

@@ -21,6 +21,7 @@ from gxsim.model.cluster import CONFIGURING_KINDS, Cluster, Service
 from gxsim.model.network_policy import OF_PLUGIN
 from gxsim.model.notes import NOT_MODELLED, Note
 from gxsim.model.pod import UNCONFIGURED
+from gxsim.model.rbac import RBAC_KINDS
 from gxsim.model.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 
 Object = dict[str, Any]
@@ -34,6 +35,7 @@ FOLLOWED = (
 FIXED = ("Node", "PersistentVolume", "StorageClass", "CSINode", "CSIDriver", "CSIStorageCapacity", "RuntimeClass")
 ENDPOINTS = ("Endpoints", "EndpointSlice")
 NO_PART = "it is new or changed, and this kind has no part in a run"
+NOT_JUDGED = "it is new or changed, and permissions have no part in a run: gxsim diff judges them"
 FIRST_WEBHOOKS = "it is new or changed, and a run keeps the webhooks that it began with"
 
 
@@ -54,9 +56,10 @@ def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]
             kind = key[1] if key[1] not in KINDS or kind_of(document.value) else ""  # empty: of another group
             if what := _unfollowed(document.value, kind, present.get(key), case.cluster):
                 raise _refusal(document.source, subject_of(document), what)
-            if kind not in (*FOLLOWED, *NAMED_ONLY, *POLICIES) and document.source not in followed:
+            is_named = kind in RBAC_KINDS or kind not in (*FOLLOWED, *NAMED_ONLY, *POLICIES)
+            if is_named and document.source not in followed:
                 subject, source = subject_of(document), document.source
-                reason = FIRST_WEBHOOKS if kind in WEBHOOK_KINDS else NO_PART
+                reason = FIRST_WEBHOOKS if kind in WEBHOOK_KINDS else NOT_JUDGED if kind in RBAC_KINDS else NO_PART
                 yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source, first=True)
             present.setdefault(key, document.value)
         for before in clusters:

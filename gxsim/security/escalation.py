@@ -2,24 +2,36 @@
 
 The graph has groups of pods, subjects and nodes, and a vertex for each "any of a namespace", so that its size is that
 of the input. One search backwards from cluster-admin finds all paths. The steps are those of ``powers``.
+Where that leaves a pod without a path, steps of several requests are tried with all credentials that it can get.
 """
 
 import heapq
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import product
+from itertools import chain, product
 from typing import NamedTuple
 
 from gxsim.api.pod_security import standard_of
 from gxsim.model.cluster import Cluster
 from gxsim.model.rbac import ACCOUNT, GROUP, MASTERS, USER, Key, Subject, subject_of_user
 from gxsim.security import powers
+from gxsim.security.accounts import stated_accounts
 from gxsim.security.host_access import HostAccess
+from gxsim.security.made_objects import REVISION, MadeObjects
 from gxsim.security.permissions import Grant, Permissions
 from gxsim.security.pod_groups import SYSTEM_NAMESPACE, Place, PodGroup
-from gxsim.security.powers import Holder, common_names, covers, holds_for_cluster, is_shipped, places_of, together
+from gxsim.security.powers import (
+    Holder,
+    Holders,
+    common_names,
+    covers,
+    holds_for_cluster,
+    is_shipped,
+    places_of,
+    together,
+)
 from gxsim.security.self_grants import SelfGrants
 from gxsim.units import listed
 
@@ -28,10 +40,14 @@ Use = tuple[Vertex, str, tuple[Grant, ...]]  # where grants lead together, and t
 ADMIN, ANY_NODE = "cluster-admin", "any node"
 # With a namespace, or "" for all: any account there, any running pod, a new pod, any token Secret, every permission.
 ACCOUNTS, PODS, NEW_POD, SECRETS, OWNER = "accounts", "pods", "new pod", "secrets", "owner"
+BOUND = "bound"  # with a namespace: any account there, also one that a binding names and that does not exist
+TEMPLATE = "template"  # with a workload: that of its pods, or of an object that is made of it
+_SCOPED = (ACCOUNTS, BOUND, PODS, NEW_POD, SECRETS, OWNER)
 NODE, KUBELET, HOST = "node", "kubelet", "host"
 # With a set of nodes: any of them, and the pods that may run on each.
 ONE_OF, GUESTS = "one of", "guests"
 CONTROLLER_MANAGER = Subject(USER, "system:kube-controller-manager")
+_ANY_ACCOUNT = ", under any account there,"
 STEP_COST = 1000  # of equally long paths, that with the fewest steps that depend on placement is taken
 MOST_TRIALS = 40  # searches for the change that cuts most paths
 
@@ -47,7 +63,8 @@ class Cut(NamedTuple):
 class Step(NamedTuple):
     """An edge to *target*; one without a *sentence* only joins vertices. *places* allow it, and each of *cuts* ends it.
 
-    *by_placement* says that it needs a pod on a node that gxsim's scheduler chose.
+    *by_placement* says that it needs a pod on a node that gxsim's scheduler chose. The steps *before* it get the
+    credentials of the subjects that take it together.
     """
 
     target: Vertex
@@ -55,6 +72,15 @@ class Step(NamedTuple):
     places: tuple[Place, ...] = ()
     cuts: tuple[Cut, ...] = ()
     by_placement: bool = False
+    before: tuple["Step", ...] = ()
+
+    @property
+    def in_order(self) -> tuple["Step", ...]:
+        """The steps before it, and then itself."""
+        return *self.before, self._replace(before=())
+
+
+Edges = Mapping[Vertex, list[tuple[Vertex, Step]]]
 
 
 class Path(NamedTuple):
@@ -94,12 +120,12 @@ class Escalation:
     @cached_property
     def paths(self) -> dict[Key, Path]:
         """The shortest path of each workload that has one."""
-        first, paths = self._search(), dict[Key, Path]()
+        first, paths = self._first_steps(), dict[Key, Path]()
         for group in (group for group in self.groups if group in first):
             steps = [first[group]]
             while steps[-1].target != ADMIN:
                 steps.append(first[steps[-1].target])
-            path = Path(group, tuple(steps))
+            path = Path(group, tuple(dict.fromkeys(one for step in steps for one in step.in_order)))
             known = paths.setdefault(group.workload, path)
             paths[group.workload] = min(known, path, key=lambda one: len(one.sentences))
         return paths
@@ -115,7 +141,7 @@ class Escalation:
         for cut in sorted(bounds, key=lambda cut: (-bounds[cut], cut.rank, cut.advice))[:MOST_TRIALS]:
             if bounds[cut] <= most:
                 break
-            first = self._search(cut)
+            first = self._first_steps(cut)
             left = {group.workload for group in self.groups if group in first}
             if (count := sum(key not in left for key in workloads)) > most:
                 best, most = cut, count
@@ -123,18 +149,51 @@ class Escalation:
 
     def reaching_any_node(self) -> list[PodGroup]:
         """The groups whose pods can put a pod with access to its node on every node."""
-        first = self._search(goal=ANY_NODE)
+        first = self._first_steps(goal=ANY_NODE)
         return [group for group in self.groups if group in first]
 
-    def _search(self, without: Cut | None = None, goal: Vertex = ADMIN) -> dict[Vertex, Step]:
+    def _first_steps(self, without: Cut | None = None, goal: Vertex = ADMIN) -> dict[Vertex, Step]:
+        """The first step towards *goal* from each vertex that has a path, also one that needs several subjects."""
+        first, joint = self._search(without, goal, {}), defaultdict[Vertex, list[tuple[Vertex, Step]]](list)
+        for start in dict.fromkeys(self._start_of(group, without) for group in self.groups if group not in first):
+            for step in self._joint_steps(start, without):
+                joint[step.target].append((start, step))
+        return self._search(without, goal, joint) if joint else first
+
+    def _start_of(self, group: PodGroup, without: Cut | None) -> Vertex:
+        """The vertex that stands for *group*: many have nothing but the token of the same account."""
+        steps = [step for step in self._steps_from.get(group, ()) if without not in step.cuts]
+        return steps[0].target if len(steps) == 1 else group
+
+    def _joint_steps(self, start: Vertex, without: Cut | None) -> list[Step]:
+        """The steps that the subjects which *start* leads to can take together, and none of them alone."""
+        came_by: dict[Vertex, tuple[Vertex, Step] | None] = {start: None}
+        queue, joint = deque([start]), list[Step]()
+        while queue:
+            source = queue.popleft()
+            steps = self._steps_from.get(source, ())
+            for step in (step for step in steps if step.target not in came_by and without not in step.cuts):
+                came_by[step.target] = source, step
+                queue.append(step.target)
+            subjects = () if queue else tuple(one for one in came_by if isinstance(one, Subject))
+            for step, takers in self._of_subjects(subjects) if subjects[1:] else ():
+                if step.target not in came_by and without not in step.cuts:
+                    before = (one for subject in takers for one in _steps_until(subject, came_by))
+                    joint.append(step._replace(before=tuple(dict.fromkeys(before))))
+                    came_by[step.target] = start, joint[-1]
+                    queue.append(step.target)
+        return joint
+
+    def _search(self, without: Cut | None, goal: Vertex, joint: Edges) -> dict[Vertex, Step]:
         """The first step of the shortest path to *goal* from each vertex that has one, by Dijkstra's algorithm."""
         first, costs = dict[Vertex, Step](), dict[Vertex, int]({goal: 0})
         queue: list[tuple[int, int, Vertex]] = [(0, 0, goal)]
         pushed = 0
         while queue:
             cost, _, vertex = heapq.heappop(queue)
-            for source, step in self._steps_to.get(vertex, ()) if cost == costs[vertex] else ():
-                total = cost + STEP_COST * bool(step.sentence) + step.by_placement
+            edges = chain(self._steps_to.get(vertex, ()), joint.get(vertex, ()))
+            for source, step in edges if cost == costs[vertex] else ():
+                total = cost + _cost(step) + sum(map(_cost, step.before))
                 if total < costs.get(source, total + 1) and without not in step.cuts:
                     costs[source], first[source], pushed = total, step, pushed + 1
                     heapq.heappush(queue, (total, pushed, source))
@@ -149,11 +208,37 @@ class Escalation:
         return steps
 
     @cached_property
+    def _steps_from(self) -> dict[Vertex, list[Step]]:
+        steps = defaultdict[Vertex, list[Step]](list)
+        for source, step in chain.from_iterable(self._steps_to.values()):
+            steps[source].append(step)
+        return steps
+
+    @cached_property
+    def _self_grants(self) -> dict[Subject, SelfGrants]:
+        return {subject: SelfGrants(subject, self.permissions) for subject in self._subjects}
+
+    @cached_property
+    def _made(self) -> MadeObjects:
+        return MadeObjects(self.cluster, self.groups)
+
+    @cached_property
     def _subjects(self) -> list[Subject]:
-        """All that bindings name or pods run as; those of the user first, so that paths name them where they can."""
+        """All that bindings name, pods run as, or the input has as accounts, which may be bound through a group.
+
+        Those of the user stand first, so that paths name them where they can.
+        """
         named = (subject_of_user(one.name) if one.kind == USER else one for one in self.permissions.subjects)
         used = (group.account for group in self.groups if group.account)
-        return sorted({*named, *used}, key=lambda subject: (subject.namespace == SYSTEM_NAMESPACE, subject))
+        subjects = {*named, *used, *stated_accounts(self.cluster), *self.token_secrets.values()}
+        return sorted(subjects, key=lambda subject: (subject.namespace == SYSTEM_NAMESPACE, subject))
+
+    @cached_property
+    def _absent(self) -> Collection[Subject]:
+        """The accounts that bindings or pods name and that a snapshot shows not to exist, sorted."""
+        cluster, accounts = self.cluster, (subject for subject in self._subjects if subject.kind == ACCOUNT)
+        of_whole_lists = (one for one in accounts if (ACCOUNT, one.namespace) in cluster.whole_lists)
+        return dict.fromkeys(one for one in of_whole_lists if (one.namespace, one.name) not in cluster.accounts)
 
     @cached_property
     def _namespaces(self) -> list[str]:
@@ -166,9 +251,9 @@ class Escalation:
 
     def _of_namespaces(self) -> Iterator[tuple[Vertex, Step]]:
         for namespace in self._namespaces:
-            yield from (((kind, ""), Step((kind, namespace))) for kind in (ACCOUNTS, PODS, NEW_POD, SECRETS, OWNER))
+            yield from (((kind, ""), Step((kind, namespace))) for kind in _SCOPED)
             yield (NEW_POD, namespace), Step((ACCOUNTS, namespace))
-            yield (OWNER, namespace), Step((ACCOUNTS, namespace))
+            yield (OWNER, namespace), Step((BOUND, namespace))
             place = Place(("Namespace", "", namespace))
             if self._is_guarded(namespace):
                 sentence = f"that allows to take Pod Security off {namespace}, and to put a privileged pod on any node"
@@ -181,8 +266,8 @@ class Escalation:
             if self.has_old_tokens:
                 yield (SECRETS, namespace), Step((ACCOUNTS, namespace), "before 1.24 each account has a token Secret")
         for account in (subject for subject in self._subjects if subject.kind == ACCOUNT):
-            is_listed = (ACCOUNT, account.namespace) in self.cluster.whole_lists
-            if not is_listed or (account.namespace, account.name) in self.cluster.accounts:
+            yield (BOUND, account.namespace), Step(account)
+            if account not in self._absent:
                 yield (ACCOUNTS, account.namespace), Step(account)
         for (namespace, name), account in self.token_secrets.items():
             sentence = f"Secret {namespace}/{name} has the token of {account}"
@@ -192,6 +277,8 @@ class Escalation:
             yield (SECRETS, namespace, name), Step(account, sentence, (place,), (cut,))
 
     def _of_pods(self) -> Iterator[tuple[Vertex, Step]]:
+        for key in self._made.workloads:
+            yield (TEMPLATE, key), Step((NEW_POD, key[1]), places=(Place(key),))
         for group in self.groups:
             subject, is_own = f"{group.workload[0]} {group.name}", not group.is_shipped
             if group.pods or not self.cluster.nodes or self.possible_nodes.get(group):
@@ -232,17 +319,45 @@ class Escalation:
                 yield (NODE, name), Step(ADMIN, sentence, (Place(("Node", "", name)),))
 
     def _of_subject(self, subject: Subject) -> Iterator[Step]:
-        own = SelfGrants(subject, self.permissions)
-        for uses in (self._to_roles, self._to_identities, self._to_secrets, self._to_pods, self._to_nodes):
-            for target, words, used in uses(own.holder):
-                first, grants = own.origin_of(used)
-                bindings = listed([*dict.fromkeys(_binding_of(grant, subject) for grant in grants)])
-                places = tuple(place for grant in grants for place in places_of(grant))
-                cuts = tuple(_without(grant) for grant in grants if not is_shipped(grant))
-                sentence = f"{subject} {words} by {bindings}"
-                if first:
-                    sentence = f"{subject} {listed(first)} by {bindings}, and then {words.rstrip(',')}"
-                yield Step(target, sentence, places, cuts)
+        holder = self._self_grants[subject].holder
+        for uses in (self._to_roles, self._to_identities, self._to_secrets, self._to_pods, self._of_several_requests):
+            for target, words, used in uses(holder):
+                yield self._step(target, words, {subject: used})
+
+    def _of_subjects(self, subjects: Iterable[Subject]) -> Iterator[tuple[Step, list[Subject]]]:
+        """The steps whose requests *subjects* may share among them, each with those that take it."""
+        holders = {one: self._self_grants[one].holder for one in subjects if one in self._self_grants}
+        owners = {id(grant): subject for subject, holder in holders.items() for grant in holder.grants}
+        for target, words, grants in self._of_several_requests(Holders(holders.values())):
+            used = defaultdict[Subject, list[Grant]](list)
+            for grant in grants:
+                used[owners[id(grant)]].append(grant)
+            if len(used) > 1:
+                yield self._step(target, words, used), [*used]
+
+    def _step(self, target: Vertex, words: str, used: Mapping[Subject, Sequence[Grant]]) -> Step:
+        """The step to *target* that subjects take with the grants *used* by each; *words* follow them."""
+        origins = {subject: self._self_grants[subject].origin_of(own) for subject, own in used.items()}
+        first = [text for texts, _ in origins.values() for text in texts]
+        pairs = [(grant, subject) for subject, (_, grants) in origins.items() for grant in grants]
+        bindings = listed([*dict.fromkeys(_binding_of(*pair) for pair in pairs)])
+        places = tuple(place for grant, _ in pairs for place in places_of(grant))
+        cuts = tuple(_without(grant) for grant, _ in pairs if not is_shipped(grant))
+        who = f"{listed([*map(str, used)])}{' together' * (len(used) > 1)}"
+        if first:
+            return Step(target, f"{who} {listed(first)} by {bindings}, and then {words.rstrip(',')}", places, cuts)
+        return Step(target, f"{who} {words} by {bindings}", places, cuts)
+
+    def _of_several_requests(self, holder: Holder | Holders) -> Iterator[Use]:
+        """The uses of grants for several requests, which need not be made as the same subject."""
+        for approval, request in product(holder.approvals(), holder.may(powers.REQUEST_CERTIFICATES)):
+            words = f"may issue itself a certificate as {CONTROLLER_MANAGER.name}"
+            yield CONTROLLER_MANAGER, words, (*approval, request)  # admission refuses those for system:masters
+        yield from (use for _, use in self._new_secrets(holder))
+        for _, (target, words, grants) in self._revisions(holder):
+            yield target, f"{words}{_ANY_ACCOUNT}", grants
+        yield from self._to_new_accounts(holder)
+        yield from self._to_nodes(holder)
 
     def _to_roles(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in all permissions, of the cluster or of a namespace."""
@@ -254,12 +369,13 @@ class Escalation:
 
     def _to_identities(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in the credentials of another subject."""
-        for action, words in ((powers.AS_ACCOUNT, "impersonate"), (powers.TOKENS.actions[0], "create tokens of")):
+        ways = (powers.AS_ACCOUNT, BOUND, "impersonate"), (powers.TOKENS.actions[0], ACCOUNTS, "create tokens of")
+        for action, which, words in ways:
             for grant in holder.may(action):
                 if not grant.rule.resource_names:
-                    yield (ACCOUNTS, grant.namespace), f"may {words} any account {_in(grant.namespace)}", (grant,)
+                    yield (which, grant.namespace), f"may {words} any account {_in(grant.namespace)}", (grant,)
                 for account in (one for name in grant.rule.resource_names for one in self._accounts_named[name]):
-                    if grant.namespace in ("", account.namespace):
+                    if grant.namespace in ("", account.namespace) and (which == BOUND or account not in self._absent):
                         yield account, f"may {words} {account}", (grant,)
         for grant in holder.may(powers.AS_USER):
             for user in self._named(USER, grant):
@@ -270,74 +386,94 @@ class Escalation:
                 yield ADMIN, f"may impersonate the group {MASTERS}", grants
             else:
                 yield from ((group, f"may impersonate {group}", grants) for group in self._named(GROUP, grants[0]))
-        choices = holder.may(*powers.APPROVE.actions), holder.signers(), holder.may(powers.REQUEST_CERTIFICATES)
-        for _, grants in together(*choices):  # admission refuses certificates for system:masters
-            yield CONTROLLER_MANAGER, f"may issue itself a certificate as {CONTROLLER_MANAGER.name}", grants
 
     def _to_secrets(self, holder: Holder) -> Iterator[Use]:
-        """The uses of grants that end in a Secret with a token, old or new."""
+        """The uses of grants that end in a Secret with a token."""
         for grant in holder.may(powers.SEE_SECRETS):
             if not grant.rule.resource_names:
                 yield (SECRETS, grant.namespace), f"may read Secrets {_in(grant.namespace)}", (grant,)
             for namespace, name in self.token_secrets if grant.rule.resource_names else ():
                 if grant.namespace in ("", namespace) and covers(grant, [name]):
                     yield (SECRETS, namespace, name), f"may read Secret {namespace}/{name}", (grant,)
-        choices = holder.may(powers.SEE_SECRETS), holder.may(powers.CREATE_SECRETS)
-        for namespace, grants in together(*choices):
+
+    def _new_secrets(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
+        """Each namespace in which *holder* can read a new Secret, into which the control plane writes a token."""
+        for namespace, grants in together(holder.may(powers.SEE_SECRETS), holder.may(powers.CREATE_SECRETS)):
             if (names := common_names(grants)) is None:
-                yield (
-                    (ACCOUNTS, namespace),
-                    f"may create and read a token Secret of any account {_in(namespace)}",
-                    grants,
-                )
+                words = f"may create and read a token Secret of any account {_in(namespace)}"
+                yield namespace, ((ACCOUNTS, namespace), words, grants)
             for own, name in product([namespace] if namespace else self._namespaces, sorted(names or ())):
                 words = f"may create and read Secret {own}/{name} with the token of any account there"
                 if (own, name) not in self.secrets:
-                    yield (ACCOUNTS, own), words, grants
+                    yield own, ((ACCOUNTS, own), words, grants)
                 for delete in holder.may(powers.DELETE_SECRETS) if (own, name) in self.secrets else ():
                     if delete.namespace in ("", own) and covers(delete, [name]):
-                        yield (ACCOUNTS, own), words, (*grants, delete)
+                        yield own, ((ACCOUNTS, own), words, (*grants, delete))
+
+    def _to_new_accounts(self, holder: Holder | Holders) -> Iterator[Use]:
+        """The uses of grants that create an account which a binding names, and get its token."""
+        for create in holder.may(powers.CREATE_ACCOUNTS) if self._absent else ():
+            uses = (*self._new_pods(holder), *self._revisions(holder), *self._new_secrets(holder))
+            ways = [(namespace, "", grants) for namespace, (_, _, grants) in uses]
+            for grant in holder.may(*powers.TOKENS.actions):
+                ways += [(grant.namespace, name, (grant,)) for name in grant.rule.resource_names or [""]]
+            for account, (namespace, name, grants) in product(self._absent, ways):
+                is_near = {namespace, create.namespace} <= {"", account.namespace}
+                if is_near and name in ("", account.name) and covers(create, [account.name]):
+                    yield account, f"may create {account} and get its token", (create, *grants)
 
     def _to_pods(self, holder: Holder) -> Iterator[Use]:
         """The uses of grants that end in a pod, new or running."""
-        for namespace, words, grant in self._new_pods(holder):
-            yield (NEW_POD, namespace), f"{words}, under any account there,", (grant,)
+        for _, (target, words, grants) in self._new_pods(holder):
+            yield target, f"{words}{_ANY_ACCOUNT}", grants
         for grant in holder.may(powers.MUTATE):
             yield (NEW_POD, ""), "may rewrite any new pod with a mutating webhook", (grant,)
         for grant in holder.may(*powers.EXEC.actions):
             if not grant.rule.resource_names:
                 yield (PODS, grant.namespace), f"may exec into or change any pod {_in(grant.namespace)}", (grant,)
             for name in grant.rule.resource_names:
-                groups = (one for one in self._groups_of_pod[name] if grant.namespace in ("", one.namespace))
-                yield from ((one, f"may exec into or change pod {one.namespace}/{name}", (grant,)) for one in groups)
+                for group, pod in self._made.pods(grant.namespace, name):
+                    yield group, f"may exec into or change {pod}", (grant,)
         for grant in holder.may(*powers.NODE_PROXY.actions):
             if not grant.rule.resource_names:
                 yield (PODS, ""), "may run commands in any pod through nodes/proxy", (grant,)
             for name in grant.rule.resource_names:
                 yield (KUBELET, name), f"may run commands in the pods of node {name} through nodes/proxy", (grant,)
 
-    def _to_nodes(self, holder: Holder) -> Iterator[Use]:
+    def _to_nodes(self, holder: Holder | Holders) -> Iterator[Use]:
         """The uses of grants that get a new pod past Pod Security."""
         labels, volumes = holder.may(*powers.LABELS.actions), holder.may(*powers.VOLUMES.actions)
-        for namespace, _, pods in self._new_pods(holder) if labels or volumes else ():
+        if not (labels or volumes):
+            return
+        makers = [(own, use[2]) for own, use in chain(self._new_pods(holder), self._revisions(holder))]
+        for namespace, pods in (*makers, *(("", (grant,)) for grant in holder.may(powers.MUTATE))):
             for grant in labels:
                 names = [namespace or grant.namespace] if namespace or grant.namespace else self._namespaces
                 if grant.namespace in ("", names[0]) and covers(grant, names):
-                    yield ANY_NODE, "may take Pod Security off a namespace and create pods there", (grant, pods)
+                    yield ANY_NODE, "may take Pod Security off a namespace and create pods there", (grant, *pods)
             for own, grants in together(volumes, holder.may(powers.CREATE_CLAIMS)):
                 if not namespace or own in ("", namespace):
-                    yield ANY_NODE, "may mount any node's disk in a pod as a PersistentVolume", (*grants, pods)
+                    yield ANY_NODE, "may mount any node's disk in a pod as a PersistentVolume", (*grants, *pods)
 
-    def _new_pods(self, holder: Holder) -> Iterator[tuple[str, str, Grant]]:
-        """Each namespace in which *holder* decides what a new pod is like, with how, and the grant."""
+    def _new_pods(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
+        """Each namespace in which one request of *holder* decides what a new pod is like, with how."""
         for grant in holder.may(*powers.CREATE_PODS.actions):
-            yield grant.namespace, f"may create pods {_in(grant.namespace)}", grant
+            yield grant.namespace, ((NEW_POD, grant.namespace), f"may create pods {_in(grant.namespace)}", (grant,))
         for kind, action in powers.CHANGED.items():
             for grant in holder.may(action):
-                existing = self._workloads[kind]
-                for namespace in [grant.namespace] if grant.namespace else existing:
-                    if name := next((name for name in existing.get(namespace, ()) if covers(grant, [name])), None):
-                        yield namespace, f"may change the pods of {kind} {namespace}/{name}", grant
+                for key, words in self._made.objects(kind, grant.namespace, grant.rule.resource_names):
+                    yield key[1], ((TEMPLATE, key), f"may change the pods of {words}", (grant,))
+
+    def _revisions(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
+        """Each namespace in which *holder* can give a StatefulSet a ControllerRevision of its own, with how."""
+        creates = holder.may(powers.CREATE_REVISIONS)
+        for namespace, grants in together(creates, holder.may(powers.DELETE_REVISIONS)):
+            names = common_names(grants)
+            for key, words in self._made.objects(REVISION, namespace, sorted(names or ())) if names != set() else ():
+                yield key[1], ((TEMPLATE, key), f"may replace {words} and so change its pods", grants)
+        for namespace, grants in together(creates, holder.may(powers.NAME_REVISION)):
+            for key, words in self._made.objects("StatefulSet", namespace, grants[1].rule.resource_names):
+                yield key[1], ((TEMPLATE, key), f"may give {words} a {REVISION} and so change its pods", grants)
 
     def _named(self, kind: str, grant: Grant) -> Iterable[Subject]:
         """The users or groups with a binding that *grant* holds for."""
@@ -350,22 +486,18 @@ class Escalation:
             accounts[subject.name].append(subject)
         return accounts
 
-    @cached_property
-    def _groups_of_pod(self) -> Mapping[str, list[PodGroup]]:
-        """The groups by the names of their pods; the first pod of a StatefulSet is known before it runs."""
-        groups = defaultdict(list)
-        for group in self.groups:
-            for name in group.pods or [f"{group.workload[2]}-0"] * (group.workload[0] == "StatefulSet"):
-                groups[name].append(group)
-        return groups
 
-    @cached_property
-    def _workloads(self) -> Mapping[str, dict[str, list[str]]]:
-        """The names of the workloads by kind and namespace."""
-        names = defaultdict[str, dict[str, list[str]]](dict)
-        for kind, namespace, name in dict.fromkeys(group.workload for group in self.groups):
-            names[kind].setdefault(namespace, []).append(name)
-        return names
+def _cost(step: Step) -> int:
+    return STEP_COST * bool(step.sentence) + step.by_placement
+
+
+def _steps_until(vertex: Vertex, came_by: Mapping[Vertex, tuple[Vertex, Step] | None]) -> list[Step]:
+    """The steps of a search from its start to *vertex*; *came_by* has the last one to each, after its source."""
+    steps = list[Step]()
+    while edge := came_by[vertex]:
+        vertex, step = edge
+        steps[:0] = step.in_order
+    return steps
 
 
 def _access_places(group: PodGroup, access: HostAccess) -> tuple[Place, ...]:

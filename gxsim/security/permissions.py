@@ -19,12 +19,14 @@ from gxsim.model.rbac import (
     GROUP,
     MASTERS,
     RBAC_KINDS,
+    USER,
     Binding,
     Key,
     Request,
     Role,
     Rule,
     Subject,
+    subject_of_user,
 )
 from gxsim.security.aggregation import aggregated
 
@@ -116,6 +118,16 @@ class Permissions:
     def subjects(self) -> list[Subject]:
         """All that a binding names, sorted."""
         return sorted({subject for binding in self.bindings for subject in binding.subjects})
+
+    @cached_property
+    def own_grants(self) -> Mapping[Subject, list[Grant]]:
+        """The grants of the bindings that name each subject itself, and not a group that it is in."""
+        grants = defaultdict[Subject, list[Grant]](list)
+        for binding in self.bindings:
+            for named in dict.fromkeys(binding.subjects):
+                subject = subject_of_user(named.name) if named.kind == USER else named
+                grants[subject] += [Grant(named, binding, rule) for rule in self.rules_of(binding)]
+        return dict(sorted(grants.items()))
 
     def rules_of(self, binding: Binding) -> tuple[Rule, ...]:
         """The rules that *binding* gives; none where its role does not exist."""

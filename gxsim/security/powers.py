@@ -64,7 +64,8 @@ class Holding(NamedTuple):
     grant: Grant
 
 
-# Workloads whose template can be changed, by their kinds; that of a Job cannot.
+# Workloads whose template can be changed, by their kinds; that of a Job cannot (validatePodTemplateUpdate in
+# kubernetes pkg/apis/batch/validation).
 CHANGED = {
     "Deployment": Action(CHANGE, "apps", "deployments"),
     "StatefulSet": Action(CHANGE, "apps", "statefulsets"),
@@ -86,7 +87,12 @@ ESCALATE_ROLES = {kind: CREATE_RBAC[kind]._replace(verbs=("escalate",)) for kind
 BIND_ROLES = {kind: Action(("bind",), RBAC, f"{kind.lower()}s") for kind in ROLE_KINDS}
 # What a power needs beside it to lead anywhere.
 CREATE_SECRETS, CREATE_CLAIMS = Action(CREATE, "", "secrets"), Action(CREATE, "", "persistentvolumeclaims")
+CREATE_ACCOUNTS = Action(CREATE, "", "serviceaccounts")
 DELETE_SECRETS = Action(("delete",), "", "secrets")
+# The data of a ControllerRevision cannot be changed (ValidateControllerRevisionUpdate), but another can take its place:
+# a StatefulSet makes pods of the one that its status names (ApplyRevision, newVersionedStatefulSetPod).
+CREATE_REVISIONS, DELETE_REVISIONS = (Action((verb,), "apps", "controllerrevisions") for verb in ("create", "delete"))
+NAME_REVISION = Action(CHANGE, "apps", "statefulsets/status")
 SEE_SECRETS = Action((*READ, "patch"), "", "secrets")  # the answer to a patch is the whole object
 REQUEST_CERTIFICATES = Action(CREATE, CERTIFICATES, "certificatesigningrequests", True)
 SIGN_FOR_CLIENTS = Action(("approve",), CERTIFICATES, "signers", True)
@@ -130,6 +136,7 @@ _ACTIONS = (
     *(action for power in POWERS for action in power.actions),
     *(*CREATE_RBAC.values(), *CHANGE_RBAC.values()),
     *(CREATE_SECRETS, DELETE_SECRETS, SEE_SECRETS, CREATE_CLAIMS, REQUEST_CERTIFICATES, SIGN_FOR_CLIENTS),
+    *(CREATE_ACCOUNTS, CREATE_REVISIONS, DELETE_REVISIONS, NAME_REVISION),
 )
 
 
@@ -159,6 +166,10 @@ class Holder:
         """The grants that allow any of *actions*, for some names at least."""
         return [*{id(grant): grant for action in actions for grant in self._by_action.get(action, ())}.values()]
 
+    def approvals(self) -> list[tuple[Grant, ...]]:
+        """Each pair of grants that allows to approve a client certificate."""
+        return [grants for _, grants in together(self.may(*APPROVE.actions), self.signers())]
+
     def signers(self) -> list[Grant]:
         """The grants that allow to approve for the signer of client certificates."""
         return [grant for grant in self.may(SIGN_FOR_CLIENTS) if covers(grant, CLIENT_SIGNERS)]
@@ -177,6 +188,21 @@ class Holder:
                 is_idle = (power is SECRETS and grant.rule.resource_names) or (power is APPROVE and not self.signers())
                 holdings += [] if is_implied or is_idle else [Holding(power, grant)]
         return holdings
+
+
+class Holders:
+    """Several subjects whose credentials one caller has; each of its requests is made as one of them."""
+
+    def __init__(self, holders: Iterable[Holder]):
+        self._holders = list(holders)
+
+    def may(self, *actions: Action) -> list[Grant]:
+        """The grants that allow any of *actions* to one of them."""
+        return [grant for holder in self._holders for grant in holder.may(*actions)]
+
+    def approvals(self) -> list[tuple[Grant, ...]]:
+        """Each pair of grants that allows one of them to approve a client certificate."""
+        return [grants for holder in self._holders for grants in holder.approvals()]
 
 
 def together(*choices: Iterable[Grant]) -> Iterator[tuple[str, tuple[Grant, ...]]]:

@@ -38,7 +38,8 @@ def case_of(
         return inputs
     with step(LOAD):
         case = reading.case_of(inputs, node_shapes, variables, scheduler, strict=strict, former_nodes=former_nodes)
-        case = _with_notes_on_faults(with_later_manifests(case, variables or {}, strict=strict))
+        case = _with_applied_powers(with_later_manifests(case, variables or {}, strict=strict))
+        case = _with_notes_on_faults(case)
         return _rolled_out(case) if rolls_out else case
 
 
@@ -60,6 +61,15 @@ def load(
     if isinstance(path, str | Path) and str(path) != STDIN and not Path(path).exists():
         find_scenario(path)  # raises with the nearest name
     return case_of(path, node_shapes, variables, scheduler, strict=strict)
+
+
+def _with_applied_powers(case: Case) -> Case:
+    """*case* with notes that say what powers the roles and bindings of its ``apply`` operations add."""
+    if not any(later.access_objects for later in case.cluster.later_manifests.values()):
+        return case
+    from gxsim.security.new_powers import with_applied_powers  # start-up time
+
+    return replace(case, notes=with_applied_powers(case.cluster, case.notes))
 
 
 def _with_notes_on_faults(case: Case) -> Case:

@@ -36,19 +36,19 @@ def allowing(objects: list[Object], user: str, groups: list[str], request: dict[
                 "namespace": namespace,
             }:
                 rules = obj["rules"]
-        is_bound = any(_is_meant(subject, namespace, user, groups) for subject in binding["subjects"])
-        if is_bound and any(_covers(rule, request) for rule in rules):
+        is_bound = any(is_meant(subject, namespace, user, groups) for subject in binding["subjects"])
+        if is_bound and any(covers(rule, request) for rule in rules):
             names.add(binding["metadata"]["name"])
     return names
 
 
-def _is_meant(subject: Object, namespace: str | None, user: str, groups: list[str]) -> bool:
+def is_meant(subject: Object, namespace: str | None, user: str, groups: list[str]) -> bool:
     if subject["kind"] == "ServiceAccount":
         return user.split(":") == ["system", "serviceaccount", subject.get("namespace", namespace), subject["name"]]
     return subject["name"] in (groups if subject["kind"] == "Group" else [user])
 
 
-def _covers(rule: Object, request: dict[str, str]) -> bool:
+def covers(rule: Object, request: dict[str, str]) -> bool:
     if not {"*", request["verb"]} & set(rule["verbs"]):
         return False
     if "url" in request:
