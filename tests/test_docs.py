@@ -12,8 +12,6 @@ from gxsim.model.export_command import EXPORT, EXPORTED_KINDS
 
 ROOT = Path(__file__).parent.parent
 INPUT = ROOT / "docs" / "input.md"
-# Pods name their accounts.
-WITHOUT_EFFECT = {"ServiceAccount"}
 READ_BESIDE = {  # where a kind is read that is none of READERS
     "Namespace": "objects.cluster",
     "EndpointSlice": "endpoints",
@@ -52,7 +50,7 @@ def test_the_page_about_versions_is_current(generated: ModuleType) -> None:
 
 
 def test_a_snapshot_has_every_kind_that_decides_an_answer() -> None:
-    assert {kind.name for kind in EXPORTED_KINDS} == (READERS.keys() - WITHOUT_EFFECT) | READ_BESIDE.keys()
+    assert {kind.name for kind in EXPORTED_KINDS} == (READERS.keys()) | READ_BESIDE.keys()
 
 
 def test_the_prose_exports_what_the_help_says() -> None:

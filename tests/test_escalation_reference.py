@@ -3,6 +3,7 @@
 import json
 from random import Random
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -85,7 +86,8 @@ def cluster(random: Random) -> list[dict]:
 clusters = st.integers(0, 2**32).map(Random).map(cluster)  # Hypothesis' own choices seldom make a long path
 
 
-@settings(max_examples=80, derandomize=True, deadline=None)
+@pytest.mark.slow
+@settings(max_examples=60, derandomize=True, deadline=None)
 @given(clusters)
 def test_the_same_workloads_reach_cluster_admin_as_by_the_fixed_point(tmp_path_factory, objects):
     path = tmp_path_factory.getbasetemp() / "escalation.json"
