@@ -50,7 +50,7 @@ def test_the_page_about_versions_is_current(generated: ModuleType) -> None:
 
 
 def test_a_snapshot_has_every_kind_that_decides_an_answer() -> None:
-    assert {kind.name for kind in EXPORTED_KINDS} == (READERS.keys()) | READ_BESIDE.keys()
+    assert {kind.name for kind in EXPORTED_KINDS} == READERS.keys() | READ_BESIDE.keys()
 
 
 def test_the_prose_exports_what_the_help_says() -> None:

@@ -155,9 +155,13 @@ class Escalation:
     def _first_steps(self, without: Cut | None = None, goal: Vertex = ADMIN) -> dict[Vertex, Step]:
         """The first step towards *goal* from each vertex that has a path, also one that needs several subjects."""
         first, joint = self._search(without, goal, {}), defaultdict[Vertex, list[tuple[Vertex, Step]]](list)
+        without_path = set[Vertex]()  # what a start without a path leads to has none either
         for start in dict.fromkeys(self._start_of(group, without) for group in self.groups if group not in first):
-            for step in self._joint_steps(start, without):
-                joint[step.target].append((start, step))
+            if start not in without_path:
+                steps, reached = self._joint_steps(start, without)
+                without_path.update(() if goal in reached else reached)
+                for step in steps if goal in reached else ():
+                    joint[step.target].append((start, step))
         return self._search(without, goal, joint) if joint else first
 
     def _start_of(self, group: PodGroup, without: Cut | None) -> Vertex:
@@ -165,8 +169,8 @@ class Escalation:
         steps = [step for step in self._steps_from.get(group, ()) if without not in step.cuts]
         return steps[0].target if len(steps) == 1 else group
 
-    def _joint_steps(self, start: Vertex, without: Cut | None) -> list[Step]:
-        """The steps that the subjects which *start* leads to can take together, and none of them alone."""
+    def _joint_steps(self, start: Vertex, without: Cut | None) -> tuple[list[Step], Collection[Vertex]]:
+        """The steps that the subjects which *start* leads to can only take together, and all that it then leads to."""
         came_by: dict[Vertex, tuple[Vertex, Step] | None] = {start: None}
         queue, joint = deque([start]), list[Step]()
         while queue:
@@ -182,7 +186,7 @@ class Escalation:
                     joint.append(step._replace(before=tuple(dict.fromkeys(before))))
                     came_by[step.target] = start, joint[-1]
                     queue.append(step.target)
-        return joint
+        return joint, came_by
 
     def _search(self, without: Cut | None, goal: Vertex, joint: Edges) -> dict[Vertex, Step]:
         """The first step of the shortest path to *goal* from each vertex that has one, by Dijkstra's algorithm."""
