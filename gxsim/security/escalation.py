@@ -180,12 +180,12 @@ class Escalation:
                 came_by[step.target] = source, step
                 queue.append(step.target)
             subjects = () if queue else tuple(one for one in came_by if isinstance(one, Subject))
-            for step, takers in self._of_subjects(subjects) if subjects[1:] else ():
-                if step.target not in came_by and without not in step.cuts:
-                    before = (one for subject in takers for one in _steps_until(subject, came_by))
-                    joint.append(step._replace(before=tuple(dict.fromkeys(before))))
-                    came_by[step.target] = start, joint[-1]
-                    queue.append(step.target)
+            for target, words, used in self._of_subjects(subjects, without) if subjects[1:] else ():
+                if target not in came_by:
+                    before = (one for subject in used for one in _steps_until(subject, came_by))
+                    joint.append(self._step(target, words, used)._replace(before=tuple(dict.fromkeys(before))))
+                    came_by[target] = start, joint[-1]
+                    queue.append(target)
         return joint, came_by
 
     def _search(self, without: Cut | None, goal: Vertex, joint: Edges) -> dict[Vertex, Step]:
@@ -328,16 +328,23 @@ class Escalation:
             for target, words, used in uses(holder):
                 yield self._step(target, words, {subject: used})
 
-    def _of_subjects(self, subjects: Iterable[Subject]) -> Iterator[tuple[Step, list[Subject]]]:
-        """The steps whose requests *subjects* may share among them, each with those that take it."""
+    def _of_subjects(
+        self, subjects: Iterable[Subject], without: Cut | None
+    ) -> Iterator[tuple[Vertex, str, Mapping[Subject, Sequence[Grant]]]]:
+        """The uses whose requests *subjects* may share among them *without* a cut, with the grants of each."""
         holders = {one: self._self_grants[one].holder for one in subjects if one in self._self_grants}
         owners = {id(grant): subject for subject, holder in holders.items() for grant in holder.grants}
-        for target, words, grants in self._of_several_requests(Holders(holders.values())):
+
+        def is_kept(grant: Grant) -> bool:
+            _, needed = self._self_grants[owners[id(grant)]].origin_of([grant])
+            return without is None or all(is_shipped(one) or _without(one) != without for one in needed)
+
+        for target, words, grants in self._of_several_requests(Holders(holders.values(), is_kept)):
             used = defaultdict[Subject, list[Grant]](list)
             for grant in grants:
                 used[owners[id(grant)]].append(grant)
             if len(used) > 1:
-                yield self._step(target, words, used), [*used]
+                yield target, words, used
 
     def _step(self, target: Vertex, words: str, used: Mapping[Subject, Sequence[Grant]]) -> Step:
         """The step to *target* that subjects take with the grants *used* by each; *words* follow them."""

@@ -4,7 +4,7 @@ Source: kubernetes.io/docs/concepts/security/rbac-good-practices, "Least privile
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from functools import cache, lru_cache
 from itertools import product
@@ -191,18 +191,21 @@ class Holder:
 
 
 class Holders:
-    """Several subjects whose credentials one caller has; each of its requests is made as one of them."""
+    """Several subjects whose credentials one caller has; each of its requests is made as one of them.
 
-    def __init__(self, holders: Iterable[Holder]):
-        self._holders = list(holders)
+    Only the grants count of which *is_kept* holds.
+    """
+
+    def __init__(self, holders: Iterable[Holder], is_kept: Callable[[Grant], bool]):
+        self._holders, self._is_kept = list(holders), is_kept
 
     def may(self, *actions: Action) -> list[Grant]:
         """The grants that allow any of *actions* to one of them."""
-        return [grant for holder in self._holders for grant in holder.may(*actions)]
+        return [grant for holder in self._holders for grant in holder.may(*actions) if self._is_kept(grant)]
 
     def approvals(self) -> list[tuple[Grant, ...]]:
         """Each pair of grants that allows one of them to approve a client certificate."""
-        return [grants for holder in self._holders for grants in holder.approvals()]
+        return [grants for holder in self._holders for grants in holder.approvals() if all(map(self._is_kept, grants))]
 
 
 def together(*choices: Iterable[Grant]) -> Iterator[tuple[str, tuple[Grant, ...]]]:
