@@ -11,7 +11,7 @@ ERROR, WARNING, ACCEPTED = "error", "warning", "accepted"
 SEVERITIES = (ERROR, WARNING, ACCEPTED)  # the worst first
 FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail
 CLUSTER = "cluster"  # the object of a finding about all nodes together
-NOT_JUDGED = "not-judged"
+CUT, NOT_JUDGED = "connection", "not-judged"  # rules
 Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
 FieldPath = tuple[str | int, ...]
 

@@ -71,6 +71,11 @@ class Spread:
             return halves
         return {area: share for area, share in halves.items() if share == 1.0}
 
+    def zone_around(self, workload: Key) -> list[Area]:
+        """The zone that ``shares_of`` leaves out, as one node in it has all pods of *workload*; else none."""
+        nodes = (area.name for area, share in self.shares_of(workload).items() if area.kind == NODE and share == 1.0)
+        return [area for name in nodes for area in self._of_node[self.side.state.node_index[name]] if area.kind == ZONE]
+
     def _groups(self, workload: Vertex) -> list[Vertex]:
         return [need.target for need in self.graph.needs(workload) if need.target.kind == GROUP]
 

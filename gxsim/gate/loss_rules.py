@@ -9,7 +9,7 @@ from gxsim.dependencies.graph import SERVICE, service_vertex
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.gate.change import Change, Side
 from gxsim.gate.control_plane_rules import control_plane_findings, leader_of, servers_of
-from gxsim.gate.findings import ERROR, WARNING, Finding, Key, key_of
+from gxsim.gate.findings import CUT, ERROR, WARNING, Finding, Key, key_of
 from gxsim.gate.loss_areas import NODE, ZONE, Area, Spread, related_workloads
 from gxsim.gate.scarce_room import newly_stranded
 from gxsim.model.notes import ASSUMED, Note
@@ -153,6 +153,7 @@ class Comparison:
         self.old, self.new = losses
         self.olds = [self.old] if self.old.side is change.old else [self.old, Losses(change.old, is_as_given=True)]
         self.weakened = {key for one in findings if one.rule != "requests" for key in one.workloads}
+        self.cut_elsewhere = {key for one in findings if one.rule == CUT for key in one.workloads}
         edited = {key for one in findings for key in one.workloads} | {key for key in moved if key in change.edits}
         edited |= {key for key in change.replaced if not change.is_only_restarted(key)}
         self.related = related_workloads(change, self.old, self.new, edited)
@@ -174,6 +175,9 @@ class Comparison:
                 is_larger = all(share > old for other, old in before.items() if other.kind in (NODE, area.kind))
                 if is_larger or key in self.related or self.is_small:
                     rank(area, is_larger, key in self.related, share)
+        for key in self.cut_elsewhere:  # its pods may find an admitted node in their zone, and none beyond
+            for area in self.new.zone_around(key):
+                rank(area, False, True, 1.0)
         for name in self.stranded:
             rank(Area(NODE, name), True, False, 1.0)
         if self.has_other_servers:

@@ -8,7 +8,7 @@ from gxsim.dependencies import graph
 from gxsim.gate.change import Change
 from gxsim.gate.connection_changes import Block, changed_blocks, changes_table, common_workloads, ports_text
 from gxsim.gate.cut_connections import Cut, cuts_of
-from gxsim.gate.findings import ERROR, WARNING, Finding, idle_selector
+from gxsim.gate.findings import CUT, ERROR, WARNING, Finding, idle_selector
 from gxsim.gate.network_sides import Cause, NetworkSide, NetworkSides, key_of_policy
 from gxsim.loader.monitoring_files import OPERATOR_KINDS
 from gxsim.model.network_policy import EGRESS, INGRESS, OF_PLUGIN, NetworkPolicy
@@ -18,7 +18,7 @@ from gxsim.plan.one_connection import lacks_policies
 from gxsim.plan.parties import OUTSIDE, Party
 from gxsim.units import listed
 
-CUT, OPENED = "connection", "isolation"
+OPENED = "isolation"
 MOST_NAMED = 3
 
 
