@@ -62,6 +62,7 @@ from gxsim.study.node_loss_headroom import HEADROOM
 from gxsim.study.result import Result
 from gxsim.study.tables import NAMES, RunTables
 from gxsim.timeline import Timeline
+from tests.test_reach import NODES, SHOP, written
 
 GIB = 2**30
 HORIZON_S = 7200.0
@@ -661,33 +662,45 @@ def test_a_run_does_not_write_through_a_link_in_its_folder(result: Result, tmp_p
 
 
 @pytest.mark.parametrize(
-    ("option", "unneeded"),
+    ("scenario", "option", "unneeded"),
     [
+        ("shop.yaml", "--no-report", ("gxsim.traffic.routes", "gxsim.fabric", "gxsim.monitoring", "gxsim.promql")),
         # Its network policies are held against the links of its channel and the targets of its Prometheus.
         (
+            "gx/node-loss-srv1117946",
             "--no-report",
-            ("gxsim.fabric.pipeline", "gxsim.monitoring.rules", "gxsim.promql.engine"),
+            (
+                "gxsim.traffic.routes",
+                "gxsim.fabric.channel",
+                "gxsim.fabric.pipeline",
+                "gxsim.monitoring.rules",
+                "gxsim.promql.engine",
+            ),
         ),
-        ("--report", ()),  # the dashboards of a ledger need its channel and its paths
+        ("gx/node-loss-srv1117946", "--report", ()),  # the dashboards of a ledger need its channel and its paths
     ],
 )
 def test_a_run_without_requests_and_ledger_loads_no_more_than_it_needs(
-    option: str, unneeded: tuple[str, ...], tmp_path: Path
+    scenario: str, option: str, unneeded: tuple[str, ...], tmp_path: Path
 ) -> None:
+    spec = {"manifests": [written(tmp_path / "policies.yaml", [*NODES, *SHOP]).name], "horizon": "10m"}
+    shop = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "shop"}, "spec": spec}
+    scenario = scenario if scenario.startswith("gx/") else str(written(tmp_path / scenario, [shop]))
     program = f"""
 import sys
 from gxsim import cli
-sys.argv = ["gxsim", "run", "gx/node-loss-srv1117946", {option!r}, "--out", {str(tmp_path)!r}]
+sys.argv = ["gxsim", "run", {scenario!r}, {option!r}, "--out", {str(tmp_path / "out")!r}]
 try:
     cli.main()
 except SystemExit:
     pass
 heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", *{unneeded!r})
+assert "gxsim.study.refused_connections" in sys.modules  # the policies are judged
 print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
 """
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert ended.stderr.splitlines()[-1] == "[]"
-    assert (tmp_path / "report.html").exists() == (option == "--report")
+    assert (tmp_path / "out/report.html").exists() == (option == "--report")
 
 
 def test_dashboards_and_alerts_load_fabric_only_once_they_meet_a_channel() -> None:

@@ -221,7 +221,7 @@ def _of_network(change: Change) -> tuple[list[Finding], Table, list[Note]]:
     """As ``network_findings``, where a side has network policies."""
     if not (change.old.state.cluster.network_policies or change.new.state.cluster.network_policies):
         return [], CONNECTION_CHANGES.table(()), []
-    from gxsim.gate.network_rules import network_findings  # start-up time: it loads traffic and monitoring
+    from gxsim.gate.network_rules import network_findings  # start-up time: it loads traffic
 
     return network_findings(change)
 

@@ -1,21 +1,25 @@
 """The containers that run Prometheus, Alertmanager or an exporter: their options, and the files that they see."""
 
+from __future__ import annotations
+
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.api.context import name_of, namespace_of
 from gxsim.loader.applied import HASH_LABEL, workload_key
 from gxsim.loader.documents import Document, subject_of
-from gxsim.loader.monitoring_objects import Key, MonitoringObjects, StoredFile
 from gxsim.loader.pod_workloads import parents_of
 from gxsim.model.cluster import REPLACING_PODS, Cluster
 from gxsim.model.notes import ASSUMED
 from gxsim.model.pod import Container, PodTemplate
 from gxsim.model.prometheus import WorkloadName
+
+if TYPE_CHECKING:
+    from gxsim.loader.monitoring_objects import Key, MonitoringObjects, StoredFile
 
 Object = Mapping[str, Any]
 ALWAYS_RUNS = "taken to always run, so that the loss of its own pod or node is not seen"

@@ -6,7 +6,7 @@ from gxsim.dependencies.pod_links import Refused, while_placed
 from gxsim.model.prometheus import KUBE_STATE_METRICS, MonitoringSetup, Prometheus
 from gxsim.monitoring.alertmanager_links import blocks_of_posts, needs
 from gxsim.monitoring.exporter import NONE
-from gxsim.monitoring.exporters.databases import blocks_of_exporter
+from gxsim.monitoring.exporters.exported_databases import blocks_of_exporter
 from gxsim.monitoring.policy_blocks import Block, blocks_to_api_server, while_offered
 from gxsim.monitoring.replicas import pods_of
 from gxsim.monitoring.run import Run

@@ -1,6 +1,9 @@
 """What the network policies of a run refuse, gathered from all parts that make connections."""
 
+from __future__ import annotations
+
 from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
 
 from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, GROUP, PATH, Dependency
 from gxsim.dependencies.health import Health
@@ -8,12 +11,10 @@ from gxsim.dependencies.pod_links import Refused, refused_on
 from gxsim.dependencies.refused_calls import refused_calls
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.monitoring_setup import monitoring_setup
+from gxsim.loader.monitoring_programs import ALERTMANAGER_SIGNS, PROMETHEUS_SIGNS, programs_of
 from gxsim.model.model import Model
 from gxsim.model.notes import UNKNOWN, Note
 from gxsim.model.prometheus import MonitoringSetup
-from gxsim.monitoring.refused_requests import refused_notifications, refused_scrapes
-from gxsim.monitoring.run import Run
 from gxsim.observe.refused_connections import (
     CONSENSUS,
     KINDS,
@@ -26,16 +27,29 @@ from gxsim.observe.refused_connections import (
 )
 from gxsim.observe.table import Table
 
+if TYPE_CHECKING:
+    from gxsim.monitoring.run import Run
+
 
 def refused_connections(case: Case, health: Health) -> tuple[Table, list[Note]]:
     """The table ``refused_connections`` of the run of *health*, and notes on what it rests on or lacks."""
-    calls = [(_kind_of(dependency, health.model), one) for dependency, one in refused_calls(health)]
+    return _gathered(case, health, refused_calls(health))
+
+
+def refused_links(case: Case, health: Health) -> Table:
+    """The same table, which may lack the rows of needs and requests, as these take long to find."""
+    has_outbox = any(ledger.outbox for ledger in health.model.ledgers)
+    return _gathered(case, health, refused_calls(health) if has_outbox else ())[0]
+
+
+def _gathered(case: Case, health: Health, of_needs: Iterable[tuple[Dependency, Refused]]) -> tuple[Table, list[Note]]:
+    calls = [(_kind_of(dependency, health.model), one) for dependency, one in of_needs]
     calls += [(LEDGER, one) for one in _of_channels(health)]
     calls += [(CONSENSUS, one) for links in health.own.voter_links.values() for one in links.refused()]
     by_kind: dict[str, Iterable[Refused]] = {kind: [one for own, one in calls if own == kind] for kind in KINDS}
     notes = [note for group, links in health.own.voter_links.items() for note in links.notes(group.key)]
     try:
-        by_kind |= _of_monitoring(Run(case=case, health=health, tables={}), monitoring_setup(case))
+        by_kind |= _of_monitoring_pods(case, health)
     except ScenarioError:
         reason = "the configuration of the monitoring has an error, which gxsim alerts names"
         notes.append(Note(category=UNKNOWN, subject="scrapes and notifications that are refused", reason=reason))
@@ -63,7 +77,19 @@ def _kind_of(dependency: Dependency, model: Model) -> str:
     return "" if dependency.origin == FROM_PATHS or dependency.target.kind == GROUP else NEED
 
 
+def _of_monitoring_pods(case: Case, health: Health) -> dict[str, Iterable[Refused]]:
+    """Nothing unless a workload runs Prometheus or Alertmanager, as only the connections of their pods are judged."""
+    if not any(programs_of(case.cluster, signs) for signs in (PROMETHEUS_SIGNS, ALERTMANAGER_SIGNS)):
+        return {}
+    from gxsim.loader.monitoring_setup import monitoring_setup  # start-up time: many clusters have no monitoring
+    from gxsim.monitoring.run import Run
+
+    return _of_monitoring(Run(case=case, health=health, tables={}), monitoring_setup(case))
+
+
 def _of_monitoring(run: Run, setup: MonitoringSetup) -> dict[str, Iterable[Refused]]:
+    from gxsim.monitoring.refused_requests import refused_notifications, refused_scrapes  # start-up time
+
     return {SCRAPE: refused_scrapes(run, setup), NOTIFICATION: refused_notifications(run, setup)}
 
 

@@ -152,7 +152,7 @@ def _with_refusals(tables: RunTables, played: data_plane.Played) -> data_plane.P
     """*played* with the table ``refused_connections`` and its notes, where the run has network policies."""
     if not tables.health.refusals:
         return played
-    from gxsim.study.refused_connections import refused_connections  # start-up time: it reads the monitoring
+    from gxsim.study.refused_connections import refused_connections  # start-up time: most runs have no policy
 
     table, notes = refused_connections(tables.case, tables.health)
     return replace(played, tables=(*played.tables, table), notes=(*played.notes, *notes))

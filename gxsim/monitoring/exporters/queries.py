@@ -9,7 +9,7 @@ from gxsim.dependencies.graph import service_vertex
 from gxsim.model.paths import USER
 from gxsim.monitoring.addresses import template_of
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.exporters.databases import DATABASES
+from gxsim.monitoring.exporters.exported_databases import DATABASES
 from gxsim.monitoring.exporters.played_calls import by_slot, share_of
 from gxsim.monitoring.exporters.requests import REQUESTS, steps_of_pods
 from gxsim.monitoring.run import Run

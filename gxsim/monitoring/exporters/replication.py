@@ -13,7 +13,8 @@ import numpy as np
 
 from gxsim.monitoring.addresses import template_of
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.exporters.databases import POSTGRESQL, of_servers
+from gxsim.monitoring.exporters.databases import of_servers
+from gxsim.monitoring.exporters.exported_databases import POSTGRESQL
 from gxsim.monitoring.exporters.programs import release
 from gxsim.monitoring.reachability import reaches
 from gxsim.monitoring.run import Run
