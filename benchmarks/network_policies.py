@@ -41,8 +41,8 @@ def _object(version: str, kind: str, name: str, namespace: str = "", labels: Any
     }
 
 
-def _objects(workloads: int, pods: int, policies: int) -> Iterator[Object]:
-    rng = random.Random(0)
+def namespaces_and_nodes(pods: int) -> Iterator[Object]:
+    """Those of a cluster with room for so many *pods*."""
     for number in range(NAMESPACES):
         yield _object("v1", "Namespace", f"ns-{number}", labels={"team": f"team-{number % 10}"})
     for number in range(-(-pods // PODS_PER_NODE)):
@@ -50,6 +50,9 @@ def _objects(workloads: int, pods: int, policies: int) -> Iterator[Object]:
         yield _object(
             "v1", "Node", f"node-{number}", spec={"podCIDR": f"10.{number // 256}.{number % 256}.0/24"}, status=status
         )
+
+
+def _pods(workloads: int, pods: int) -> Iterator[Object]:
     for number in range(pods):
         workload, (node, host) = number % workloads, divmod(number, PODS_PER_NODE)
         labels = {"app": f"app-{workload}", "tier": f"tier-{workload % 7}"}
@@ -57,6 +60,11 @@ def _objects(workloads: int, pods: int, policies: int) -> Iterator[Object]:
         spec = {"nodeName": f"node-{node}", "containers": [container]}
         status = {"phase": "Running", "podIP": f"10.{node // 256}.{node % 256}.{host + 2}"}
         yield _object("v1", "Pod", f"pod-{number}", f"ns-{workload % NAMESPACES}", labels, spec=spec, status=status)
+
+
+def random_policies(workloads: int, policies: int) -> Iterator[Object]:
+    """So many *policies* for the labels ``app`` and ``tier`` of *workloads*, the same each time."""
+    rng = random.Random(0)
     for number in range(policies - OF_THE_CLUSTER):
         spec = _spec(number, workloads, rng)
         yield _object("networking.k8s.io/v1", "NetworkPolicy", f"np-{number}", f"ns-{number % NAMESPACES}", spec=spec)
@@ -107,7 +115,7 @@ def _tier_spec(number: int, rng: random.Random) -> Object:
 
 def figures(workloads: int, pods: int = 25_000, policies: int = 500) -> dict[str, float]:
     """``cpu_s`` and the part of it for loading, the pairs, and how many of them the slow evaluator does in a second."""
-    objects = list(_objects(workloads, pods, policies))
+    objects = [*namespaces_and_nodes(pods), *_pods(workloads, pods), *random_policies(workloads, policies)]
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "cluster.json")
         path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))

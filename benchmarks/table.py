@@ -38,6 +38,7 @@ PARTS = {
     "notebook": "benchmarks.notebook",
     "rules": "benchmarks.alerts",
     "policies": "benchmarks.network_policies",
+    "policy-change": "benchmarks.policy_change",
 }
 COLUMNS = {"work": -37, "nodes": 5, "CPU s": 6, "ref. s": 6, "MiB": 5, "growth": 6, "× peer": 6, "goal": -19}
 
@@ -125,6 +126,7 @@ OTHERS = (
     Work("whole path: five M/M/3, in arrays", "part path 3 arrays"),
     Work("whole path: five M/M/3, event loop", "part path 3 loop"),
     Work("25 000 pods, 500 policies: matrix", "policies 2500", most_s=10),
+    Work("the same: `diff` of one policy", "policy-change 2500"),
 )
 STOCK_RULES = ROOT.parent / "shared/truth/promql/kube-prometheus"
 ALERTS = (

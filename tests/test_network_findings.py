@@ -7,9 +7,10 @@ import pytest
 import yaml
 
 import gxsim
+from gxsim.gate import cut_connections
 from gxsim.gate.review import Review
 from gxsim.loader.own_kinds import bundled
-from tests.test_reach import APPS, NODES, SHOP, Object, assert_transcript, policy, rule, typed, workload, written
+from tests.test_reach import APPS, NODES, SHOP, Object, assert_transcript, node, policy, rule, typed, workload, written
 
 DENY = policy("default-deny", ingress=[])
 INGRESS = {
@@ -18,6 +19,7 @@ INGRESS = {
     "metadata": {"name": "front", "namespace": "shop"},
     "spec": {"defaultBackend": {"service": {"name": "db", "port": {"number": 80}}}},
 }
+ZONE, HOSTNAME = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
 
 
 def model(**spec: object) -> Object:
@@ -188,6 +190,55 @@ def test_admitting_the_only_node_that_takes_the_caller_cuts_nothing():
 
 def test_admitting_more_nodes_cuts_nothing():
     assert {one[1] for one in findings(on_nodes("10.42.0.0/24", "10.42.0.0/23"))} <= {"isolation"}
+
+
+def in_zones(*cidrs: str, replicas: int) -> Review:
+    """The same with two nodes in each zone and cart in both; the pods of web prefer zone a, whose range is a /23."""
+    nodes, apps = [node(name, f"192.0.2.{at + 1}") for at, name in enumerate(("a1", "a2", "b1", "b2"))], deepcopy(APPS)
+    for number, one in enumerate(nodes):
+        name = one["metadata"]["name"]
+        one["spec"], one["metadata"]["labels"] = {"podCIDR": f"10.42.{number}.0/24"}, {ZONE: name[0], HOSTNAME: name}
+    term = {"weight": 100, "preference": {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["a"]}]}}
+    for app, count in ((apps[0], replicas), (apps[2], 4)):
+        apart = {"topologyKey": HOSTNAME, "labelSelector": deepcopy(app["spec"]["selector"])}
+        affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}}
+        affinity["nodeAffinity"] = {"preferredDuringSchedulingIgnoredDuringExecution": [term]}
+        app["spec"]["replicas"], app["spec"]["template"]["spec"]["affinity"] = count, affinity
+    common = [*nodes, *apps[:4], model(needs=[{"from": "shop/Deployment/web", "to": "Service/cart"}])]
+    old, new = ([*common, policy("cart", "cart", ingress=[rule("from", cidr)])] for cidr in cidrs)
+    return gxsim.diff(written(Path("old.yaml"), old), written(Path("new.yaml"), new))
+
+
+@pytest.mark.parametrize("small_pods", [300, 0], ids=["small", "large"])
+@pytest.mark.parametrize(
+    ("cidr", "replicas", "loss", "area"),
+    [
+        ("10.42.0.0/24", 1, "node-loss", "a1"),
+        ("10.42.0.0/23", 1, "zone-loss", "zone a"),
+        ("10.42.0.0/23", 2, "zone-loss", "zone a"),
+    ],
+)
+def test_the_least_loss_that_leaves_no_admitted_node_lasts_until_repaired(
+    cidr, replicas, loss, area, small_pods, monkeypatch
+):
+    monkeypatch.setattr("gxsim.gate.loss_rules.SMALL_PODS", small_pods)
+    rows = list(in_zones("10.42.0.0/16", cidr, replicas=replicas).findings.rows())
+    assert [(row["severity"], row["rule"], row["object"], row["after"]) for row in rows] == [
+        ("error", loss, "shop/web", "until repaired"),
+        ("warning", "connection", "shop/web", "may be denied"),
+    ]
+    assert rows[0]["message"].startswith(f"{area} lost")
+    assert cidr in line_of(rows[0])
+
+
+def test_only_the_paths_through_pods_with_other_policies_are_judged(monkeypatch):
+    judged, judge = [], cut_connections.refused_among
+    monkeypatch.setattr(cut_connections, "refused_among", lambda *given: judged.append(given[2]) or judge(*given))
+    steps = {"purchase": ["shop/web", "shop/cart"], "report": ["shop/db"]}
+    paths = model(paths=[{"name": name, "steps": own, "share": 0.5, "source": "chosen"} for name, own in steps.items()])
+    review = reviewed([*APPS, paths], [*APPS, paths, policy("cart", "cart", ingress=[])])
+    assert judged == [{"purchase"}]
+    assert "100 % of the requests of purchase fail" in next(iter(review.findings.rows()))["message"]
 
 
 def test_a_raised_pod_security_level_is_said_once_with_the_loss_that_it_prolongs():

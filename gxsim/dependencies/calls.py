@@ -3,7 +3,7 @@
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from pathlib import PurePath
 from typing import NamedTuple
 
@@ -32,7 +32,7 @@ from gxsim.dependencies.states import DEGRADED, FAILS, MAY_FAIL, WORKS
 from gxsim.model.model import Model
 from gxsim.model.paths import Path
 from gxsim.security.connections import Policies, Verdict
-from gxsim.security.ends import End, outside
+from gxsim.security.ends import End, NamedPort, outside
 from gxsim.state import ClusterState
 
 API_SERVICE = "default/kubernetes"
@@ -153,22 +153,36 @@ class Calls:
     def states(
         self, policies: Policies, dependency: Dependency, sources: Sequence[End], targets: Sequence[End]
     ) -> NDArray[np.int64]:
-        """(sources, targets) ``Judged.state`` of each pair; single pods are asked only where their place decides."""
+        """(sources, targets) ``Judged.state`` of each pair; the places of pods are asked only where they decide."""
         states = np.full((len(sources), len(targets)), WORKS)
         columns_of = _by_template(targets)
         for source, rows in _by_template(sources).items():
             for target, columns in columns_of.items():
                 state = self.judge(policies, dependency, source, target).state
-                states[np.ix_(rows, columns)] = state
-                for row in rows if state == MAY_FAIL else ():
-                    ends = (targets[column] for column in columns)
-                    states[row, columns] = [self.judge(policies, dependency, sources[row], end).state for end in ends]
-        for row, source in enumerate(sources if states.any() else ()):
-            states[row, [column for column, target in enumerate(targets) if source.pod and source == target]] = WORKS
-            if self._is_local(dependency) and source.node:
+                if state == MAY_FAIL:
+                    own = [sources[row] for row in rows], [targets[column] for column in columns]
+                    states[np.ix_(rows, columns)] = self._by_place(policies, dependency, *own)
+                elif state:
+                    states[np.ix_(rows, columns)] = state
+        if not states.any():
+            return states
+        names, is_local = {target.pod for target in targets if target.pod}, self._is_local(dependency)
+        for row, source in enumerate(sources):
+            if source.pod in names:
+                states[row, [column for column, target in enumerate(targets) if source == target]] = WORKS
+            if is_local and source.node:
                 local = np.array([target.node == source.node for target in targets])
                 states[row, ~local] = states[row, local].min(initial=FAILS) if local.any() else WORKS
         return states
+
+    def _by_place(
+        self, policies: Policies, dependency: Dependency, sources: Sequence[End], targets: Sequence[End]
+    ) -> NDArray[np.int64]:
+        """The same for the ends of two templates; one is asked for all whose places the policies do not tell apart."""
+        by_node = sources[0].host_network
+        (callers, rows), (called, columns) = (_examples(policies, ends, by_node=by_node) for ends in (sources, targets))
+        states = [[self.judge(policies, dependency, source, target).state for target in called] for source in callers]
+        return np.array(states)[np.ix_(rows, columns)]
 
     def _is_local(self, dependency: Dependency) -> bool:
         """Whether a caller is sent to the pods of its own node only, so that those decide."""
@@ -211,8 +225,22 @@ def _by_template(ends: Sequence[End]) -> dict[End, list[int]]:
     """Positions in *ends* by what is known of each without its place; nodes and hosts stay as they are."""
     positions: dict[End, list[int]] = {}
     for position, end in enumerate(ends):
-        positions.setdefault(replace(end, pod="", node="", address="") if end.pod else end, []).append(position)
+        template = _any_pod(end.namespace, end.labels, end.named_ports, end.host_network) if end.pod else end
+        positions.setdefault(template, []).append(position)
     return positions
+
+
+@lru_cache(maxsize=8192)
+def _any_pod(namespace: str, labels: tuple[tuple[str, str], ...], ports: tuple[NamedPort, ...], on_host: bool) -> End:
+    return End(namespace=namespace, labels=labels, named_ports=ports, host_network=on_host)
+
+
+def _examples(policies: Policies, ends: Sequence[End], *, by_node: bool) -> tuple[list[End], list[int]]:
+    """An end that is no certain pod for each class among *ends*, or each class and node, and which each of them has."""
+    keys = [(policies.class_of(end), by_node and end.node) for end in ends]
+    examples = dict(zip(keys, ends, strict=True))
+    numbers = {key: number for number, key in enumerate(examples)}
+    return [replace(end, pod="") for end in examples.values()], [numbers[key] for key in keys]
 
 
 def with_sources(verdict: Verdict) -> str:

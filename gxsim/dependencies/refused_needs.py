@@ -1,7 +1,8 @@
 """Which dependencies the network policies of a state refuse now, and which they may wherever the pods run."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
+from itertools import chain
 from typing import NamedTuple
 
 import numpy as np
@@ -28,6 +29,8 @@ from gxsim.security.ends import End, end_of_template
 from gxsim.state.degradation import OUTSIDE
 from gxsim.state.selection import selected
 
+NEEDS_AT_ONCE = 1_000  # chosen: the matrix of their ends grows with the square
+
 
 class RefusedNeeds:
     """Holds the dependencies of *calls* against the policies of its state, whose *workloads* these are."""
@@ -43,12 +46,23 @@ class RefusedNeeds:
 
     def refusable(self) -> Iterator[Dependency]:
         """The dependencies of which a connection may be refused, with any pods of their workloads on any nodes."""
+        needs = [need for need in self._graph.dependencies if self._calls.callers(need)]
+        for first in range(0, len(needs), NEEDS_AT_ONCE):
+            yield from self._not_always_open(needs[first : first + NEEDS_AT_ONCE])
+
+    def _not_always_open(self, needs: Sequence[Dependency]) -> Iterator[Dependency]:
+        """The same of some *needs*, from one matrix of all their ends."""
         calls = self._calls
-        for dependency in self._graph.dependencies:
-            sources = [end for caller in calls.callers(dependency) for end in self._ever(caller)]
-            targets = [*self._ever(self._graph.called(dependency)[0]), *calls.hosts(dependency)] if sources else []
-            if any(calls.judge(self._policies, dependency, one, other).state for one in sources for other in targets):
-                yield dependency
+        sources = [[end for caller in calls.callers(need) for end in self._ever(caller)] for need in needs]
+        targets = [[*self._ever(self._graph.called(need)[0]), *calls.hosts(need)] for need in needs]
+        rows, columns = (_numbered(chain.from_iterable(ends)) for ends in (sources, targets))
+        if not (self._policies and rows and columns):
+            return
+        codes, ports = self._policies.port_matrix(list(rows), list(columns))
+        for need, callers, called in zip(needs, sources, targets, strict=True):
+            asked = ((columns[end], port) for end in called for port in calls.ports(need, end))
+            if not all(ports[codes[rows[end], column]].allow(*port) for column, port in asked for end in callers):
+                yield need
 
     def refused(self, dependency: Dependency) -> RefusedNeed | None:
         """What the policies make of *dependency* with the pods that are there; a workload without has its template."""
@@ -60,9 +74,12 @@ class RefusedNeeds:
         caller, refused = max(found, key=lambda pair: pair[1].state if pair[1] else 0)
         if refused is None:
             return None
+        backends = self._graph.backends.get(target, ())
+        if len(backends) == 1 and self._now(backends[0]) == ends:
+            return refused._replace(reached=() if refused.state == FAILS else tuple(backends))
         reached = (
             backend
-            for backend in self._graph.backends.get(target, ())
+            for backend in backends
             if (calls.states(self._policies, dependency, self._now(caller), self._now(backend)) != FAILS).any()
         )
         return refused._replace(reached=tuple(reached))
@@ -102,6 +119,10 @@ class RefusedNeeds:
             pods = [pod for pod in pods if is_selected[pod]]
         templates = (self._workloads.templates[workload][0] for workload in behind)
         return [*(map(calls.end_of, pods) if pods else map(end_of_template, templates)), *self._without_pods(vertex)]
+
+
+def _numbered(ends: Iterable[End]) -> dict[End, int]:
+    return {end: number for number, end in enumerate(dict.fromkeys(ends))}
 
 
 def is_disproved(dependency: Dependency, refused: RefusedNeed) -> bool:

@@ -36,8 +36,8 @@ from gxsim.observe.refused_connections import CONSENSUS, LEDGER, NOTIFICATION, S
 from gxsim.plan.one_connection import ALLOWED, DENIED
 from gxsim.plan.parties import OUTSIDE, Party
 from gxsim.security.connections import PortSet
-from gxsim.study.refused_connections import refused_connections
-from gxsim.study.refused_paths import refused_paths
+from gxsim.study.refused_connections import refused_links
+from gxsim.study.refused_paths import refused_among, with_all_paths
 from gxsim.timeline import Timeline
 from gxsim.traffic.refused_paths import ROUNDING, RefusedPath
 
@@ -244,16 +244,27 @@ def _refused_links(side: NetworkSide) -> dict[tuple[str, str, str, str], tuple[b
     timeline = Timeline(side.state)
     timeline.record(0.0)
     timeline.close(1.0)  # what is refused has to last for a time
-    rows = refused_connections(side.case, Health(timeline, side.case.model))[0].rows()
+    rows = refused_links(side.case, Health(timeline, side.case.model)).rows()
     own = (row for row in reversed(list(rows)) if row["kind"] in OF_LINKS)
     return {(row["kind"], row["caller"], row["target"], row["port"]): (row["is_certain"], row["why"]) for row in own}
 
 
+def _concerned_services(sides: NetworkSides) -> set[str] | None:
+    """The keys of the Services whose pods have other policies than before, or need such pods; None: any may."""
+    if not sides.edits_only_policies or sides.has_other_policies(sides.new.connections.dns):
+        return None
+    workloads = [vertex for vertex, party in sides.new.parties.workloads.items() if sides.has_other_policies(party)]
+    return {one.key for side in (sides.old, sides.new) for one in side.graph.above(workloads) if one.kind == SERVICE}
+
+
 def _of_paths(sides: NetworkSides) -> Iterator[Cut]:
     """The hops of request paths; raises ScenarioError where these cannot be played."""
-    new = sides.new
-    failing = [path for path in refused_paths(new.case, new.state) if path.share]
-    old = refused_paths(sides.old.case, sides.old.state) if failing and sides.old.policies else list[RefusedPath]()
+    new, case, concerned = sides.new, with_all_paths(sides.new.case), _concerned_services(sides)
+    names = {path.name for path in case.model.paths if concerned is None or not concerned.isdisjoint(path.steps)}
+    failing, old = [path for path in refused_among(case, new.state, names) if path.share], list[RefusedPath]()
+    if failing and sides.old.policies:
+        earlier = case if sides.edits_only_policies else with_all_paths(sides.old.case)
+        old = refused_among(earlier, sides.old.state, {path.path for path in failing})
     before = {(path.path, hop.denial.caller, hop.denial.step): hop.share for path in old for hop in path.hops}
     for path, hop in ((one, hop) for one in failing for hop in one.hops):
         denial = hop.denial

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from functools import cached_property
+from itertools import product
 from typing import NamedTuple
 
 from gxsim.dependencies.build import graph_of
@@ -10,7 +11,7 @@ from gxsim.gate.change import Change, Side
 from gxsim.gate.edits import at_path, differing_path
 from gxsim.gate.findings import FieldPath, Key
 from gxsim.loader.documents import steps
-from gxsim.model.network_policy import ACCEPT, DENY, NetworkPolicy
+from gxsim.model.network_policy import ACCEPT, DENY, EGRESS, INGRESS, NetworkPolicy
 from gxsim.plan.one_connection import Connection, Ruling, Written, connection_of
 from gxsim.plan.open_ports import Connections
 from gxsim.plan.parties import Parties, Party
@@ -67,6 +68,23 @@ class NetworkSides:
 
     def __init__(self, change: Change):
         self.change, self.old, self.new = change, NetworkSide(change.old), NetworkSide(change.new)
+
+    @cached_property
+    def edits_only_policies(self) -> bool:
+        """Whether all else is the same on both sides."""
+        change = self.change
+        policies = (one for side in (self.old, self.new) for one in side.state.cluster.network_policies)
+        return not (change.has_other_model or change.replaced) and {*map(key_of_policy, policies)}.issuperset(
+            change.edits
+        )
+
+    def has_other_policies(self, party: Party) -> bool:
+        """Whether other policies are about the pods of *party* than before, or one of them is edited."""
+        for end, name in product(party.ends, (INGRESS, EGRESS)):
+            old, new = ([*map(key_of_policy, side.policies.selecting(end, name))] for side in (self.old, self.new))
+            if old != new or any(key in self.change.edits for key in new):
+                return True
+        return False
 
     def cause(self, source: Party, target: Party, asked: PortSet | None, *, opens: bool) -> Cause:
         """The edit that *opens* or closes the ports *asked*: a rule, an isolating policy, or labels and ports."""

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import cached_property
-from itertools import pairwise
+from itertools import pairwise, product
 from typing import Any
 
 import numpy as np
@@ -15,7 +15,7 @@ from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.security.end_classes import EndClass, EndClasses, Population
 from gxsim.security.ends import End
 from gxsim.security.enforcement import block_notes, enforcement_note, ignored_policies, namespace_notes, tier_notes
-from gxsim.security.port_tables import port_table
+from gxsim.security.port_tables import PortTable, port_table
 from gxsim.security.ranges import ALL_PORTS, IPV4, Addresses, PortSet
 from gxsim.security.tiers import ALL_OPEN, OpenPorts, Side
 from gxsim.security.verdicts import ITSELF, NO_POLICY, NOT_ENFORCED, OWN_NODE, Verdict, unless_on_one_node, verdict_of
@@ -23,6 +23,7 @@ from gxsim.security.verdicts import ITSELF, NO_POLICY, NOT_ENFORCED, OWN_NODE, V
 __all__ = ["OpenPorts", "Policies", "PortSet", "Verdict", "policies_of"]
 
 CACHED_CLUSTERS = 8
+FEW_PAIRS = 16  # of classes, which are quicker to ask one by one than as a table; chosen
 
 
 class Policies:
@@ -42,6 +43,7 @@ class Policies:
         self.in_force = tuple(sorted(enforced, key=lambda one: (one.priority, one.key, one.kind)))
         self._restricts = any(policy.restricts(side) for policy in self.in_force for side in (INGRESS, EGRESS))
         self._selecting: dict[tuple[EndClass, str], list[NetworkPolicy]] = {}
+        self._open: dict[tuple[EndClass, EndClass], OpenPorts] = {}
         self._verdicts: dict[tuple[EndClass, EndClass, int | None, str], Verdict] = {}
 
     def __bool__(self) -> bool:
@@ -116,7 +118,10 @@ class Policies:
 
     def selecting(self, end: End, side: str) -> list[NetworkPolicy]:
         """The policies that are about this *side* of *end*, "ingress" or "egress"."""
-        key = subject, _ = self._classes.of(end), side
+        return self._about(self._classes.of(end), side)
+
+    def _about(self, subject: EndClass, side: str) -> list[NetworkPolicy]:
+        key = subject, side
         if key not in self._selecting:
             candidates = (*self._by_namespace.get(subject.namespace, ()), *self._by_namespace.get("", ()))
             own = [one for one in candidates if one.rules(side) is not None and subject.is_in(one.subject)]
@@ -128,6 +133,10 @@ class Policies:
         cuts = self._classes.cuts or IPV4.edges
         parts = (Addresses(span) & IPV4 for span in pairwise(cuts))
         return [text for part in parts for text in part.texts()]
+
+    def class_of(self, end: End) -> EndClass:
+        """What the policies can tell of *end*; but for the node of a source on its network, that decides alone."""
+        return self._classes.of(end)
 
     def population(self, ends: Sequence[End]) -> Population:
         """The classes of *ends* that the policies tell apart."""
@@ -146,11 +155,25 @@ class Policies:
 
     def sides(self, source: End, target: End) -> tuple[Side, Side]:
         """The egress of *source* to *target*, and the ingress of *target* from *source*."""
-        caller, called = self._classes.of(source), self._classes.of(target)
+        return self._sides(self._classes.of(source), self._classes.of(target))
+
+    def _sides(self, caller: EndClass, called: EndClass) -> tuple[Side, Side]:
         return (
-            Side(EGRESS, self.selecting(source, EGRESS), called.match, called.named_ports),
-            Side(INGRESS, self.selecting(target, INGRESS), caller.match, called.named_ports),
+            Side(EGRESS, self._about(caller, EGRESS), called.match, called.named_ports),
+            Side(INGRESS, self._about(called, INGRESS), caller.match, called.named_ports),
         )
+
+    def table(self, callers: Population, called: Population) -> PortTable:
+        """The ports that the rules open between two populations; the answers for few classes are kept."""
+        shape = len(callers.classes), len(called.classes)
+        if shape[0] * shape[1] > FEW_PAIRS:
+            return port_table(self.in_force, callers, called)
+        pairs = list(product(callers.classes, called.classes))
+        for pair in (pair for pair in pairs if pair not in self._open):
+            egress, ingress = self._sides(*pair)
+            self._open[pair] = egress.open_ports().within(ingress.open_ports())
+        places = np.arange(len(pairs), dtype=np.int32).reshape(shape)
+        return PortTable(places, callers.rows, called.rows, [self._open[pair] for pair in pairs])
 
 
 def _is_same_pod(source: End, target: End) -> bool:
@@ -164,7 +187,7 @@ class _Pairs:
         self._sources, self._targets = sources, targets
         callers = policies.population(sources)
         called = callers if targets is sources else policies.population(targets)
-        self._table, self._rows, self._columns, by_rules = port_table(policies.in_force, callers, called)
+        self._table, self._rows, self._columns, by_rules = policies.table(callers, called)
         self._doubted = len(by_rules)  # from here on: the same, for a source that may be the node of the target
         self.ports = [*by_rules, *(ports._replace(possible=ALL_PORTS) for ports in by_rules), ALL_OPEN]
 

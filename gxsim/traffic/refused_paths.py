@@ -1,13 +1,14 @@
 """The share of the requests of each path that network policies make fail, in closed form: no request is played."""
 
 import math
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Container, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.controllers.endpoint_slice import EndpointSlice
+from gxsim.dependencies.health import Health
 from gxsim.kernels.upstream import TIMEOUT
 from gxsim.kernels.uptime import within
 from gxsim.model.model import Model
@@ -50,20 +51,22 @@ class RefusedPath:
     doubts: tuple[Denial, ...] = ()
 
 
-def refused_shares(state: ClusterState, model: Model) -> list[RefusedPath]:
+def refused_shares(state: ClusterState, model: Model, only: Container[str] | None = None) -> list[RefusedPath]:
     """For each path of *model* that has requests, what network policies make of them in *state*, in the model's order.
 
     *model* has populations and a station for each step, as ``study.request_model.with_requests`` leaves it. Only pods
-    that are ready get requests. Raises ScenarioError for paths that cannot be played.
+    that are ready get requests. *only* are the names of the paths that are asked for; None: all.
+    Raises ScenarioError for paths that cannot be played.
     """
-    if not policies_of(state.cluster):
-        return [RefusedPath(path=path.name, share=0.0) for path in model.paths if path.share > 0]
+    paths = tuple(path if only is None or path.name in only else replace(path, share=0.0) for path in model.paths)
+    if not (policies_of(state.cluster) and any(path.share > 0 for path in paths)):
+        return [RefusedPath(path=path.name, share=0.0) for path in paths if path.share > 0]
     state = state.copy()
     EndpointSlice(state).reconcile(state, 0.0)
     timeline = Timeline(state)
     timeline.record(0.0)
     timeline.close(0.0)
-    return list(_refused_paths(plan_traffic(model, timeline)))
+    return list(_refused_paths(plan_traffic(replace(model, paths=paths), timeline, Health(timeline, model))))
 
 
 def _refused_paths(plan: Plan) -> Iterator[RefusedPath]:
