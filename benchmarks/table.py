@@ -126,7 +126,7 @@ OTHERS = (
     Work("whole path: five M/M/3, in arrays", "part path 3 arrays"),
     Work("whole path: five M/M/3, event loop", "part path 3 loop"),
     Work("25 000 pods, 500 policies: matrix", "policies 2500", most_s=10),
-    Work("the same: `diff` of one policy", "policy-change 2500"),
+    Work("5 000 pods, 100 policies: `diff`", "policy-change 500"),
 )
 STOCK_RULES = ROOT.parent / "shared/truth/promql/kube-prometheus"
 ALERTS = (
