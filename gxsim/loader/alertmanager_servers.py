@@ -25,12 +25,16 @@ _REFUSED = "Alertmanager refuses it, and who is notified is unknown"
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class AlertmanagerServer:
-    """An Alertmanager; *program* is None where the input lacks its pods, *routing* where it lacks its configuration."""
+    """An Alertmanager; *program* is None where the input lacks its pods, *routing* where it lacks its configuration.
+
+    *owner* is its object of the operator.
+    """
 
     subject: str
     namespace: str = ""
     program: Program | None = None
     routing: Routing | None = None
+    owner: Document | None = None
 
 
 def alertmanager_servers(objects: MonitoringObjects, files: Sequence[Document]) -> list[AlertmanagerServer]:
@@ -61,7 +65,9 @@ class _Reader:
     given: Document | None
 
     def of_operator(self, owner: Document, program: Program | None) -> AlertmanagerServer:
-        server = AlertmanagerServer(subject=subject_of(owner), namespace=namespace_of(owner.value), program=program)
+        server = AlertmanagerServer(
+            subject=subject_of(owner), namespace=namespace_of(owner.value), program=program, owner=owner
+        )
         with self.objects.refusals_noted(server.subject, REJECTED):
             return replace(server, routing=self._routing_of_operator(owner))
         self.objects.used.update(self.objects.of_kind(CONFIG))

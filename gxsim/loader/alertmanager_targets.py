@@ -3,44 +3,57 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from gxsim.errors import ScenarioError
 from gxsim.loader.alertmanager_servers import AlertmanagerServer
 from gxsim.loader.monitoring_objects import MonitoringObjects
-from gxsim.loader.monitoring_programs import ALWAYS_RUNS
+from gxsim.loader.monitoring_programs import ALWAYS_RUNS, NO_REPLICAS, is_scaled_to_zero
+from gxsim.loader.operator_services import OPERATED, endpoint_labels, has_other_ports
 from gxsim.loader.prometheus_servers import PrometheusServer
 from gxsim.loader.relabelings import META, label_name
 from gxsim.model.cluster import Service
 from gxsim.model.labels import pattern_of
 from gxsim.model.notes import ASSUMED, NO_EFFECT, UNKNOWN
 from gxsim.model.prometheus import Alertmanager, ScrapeConfig
+from gxsim.units import listed
 
 _LOCAL = ("localhost", "127.0.0.1")
-_OPERATED = "alertmanager-operated"  # the Service that the operator makes for all Alertmanagers of a namespace
+_SERVICE, _PORT = f"{META}service_name", f"{META}endpoint_port_name"
 _KNOWN_LABELS = tuple(f"{META}{name}" for name in ("namespace", "service_name", "pod_label_"))
+_ENDPOINT_LABELS = (*_KNOWN_LABELS, _PORT, f"{META}endpointslice_port_name", f"{META}pod_container_port_")
 
 
 def alertmanagers_for(
     objects: MonitoringObjects, sender: PrometheusServer, servers: Sequence[AlertmanagerServer]
 ) -> tuple[Alertmanager, ...]:
     """The Alertmanagers that *sender* sends to, among *servers* or unknown; what is assumed is noted."""
+    near = [server for server in servers if server.namespace == sender.defaults.namespace] or servers
     if sender.alerting is None:
-        near = [server for server in servers if server.namespace == sender.defaults.namespace] or servers
         for server in near:
             objects.note(ASSUMED, f"alerting of {sender.subject}", f"it is taken to send to {server.subject}")
         return tuple(_alertmanager(server, None) for server in near) or (Alertmanager(routing=None),)
     if not sender.alerting:
-        reason = "it names no Alertmanager under alerting, so that its alerts are sent nowhere"
+        lack = "names no Alertmanager under alerting.alertmanagers"
+        reason = f"it {lack}, so that its alerts are sent nowhere"
         objects.note(NO_EFFECT, f"alerts of {sender.subject}", reason, sender.source, first=True)
+        return tuple(Alertmanager(routing=one.routing, why_unreached=f"{sender.subject} {lack}") for one in near)
+    missed: dict[AlertmanagerServer | None, Alertmanager] = {}
     found: dict[AlertmanagerServer | None, Alertmanager] = {}
     for entry in sender.alerting:
-        for meant, targets in _meant(objects, sender, entry, servers):
+        meanings = list(_meant(objects, sender, entry, servers))
+        if not meanings:
+            server, alertmanager = _missed(objects, sender, entry, servers)
+            missed[server] = max(missed.get(server, alertmanager), alertmanager, key=lambda one: one.may_be_reached)
+        for meant, targets in meanings:
             earlier = found[meant].targets if meant in found else None
             if earlier and targets and earlier.relabelings == targets.relabelings:
                 targets = replace(earlier, discoveries=(*earlier.discoveries, *targets.discoveries))
             found[meant] = _alertmanager(meant, targets) if meant else Alertmanager(routing=None)
-    return tuple(found.values())
+    return tuple((missed | found).values())
 
 
 def _alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -> Alertmanager:
+    if server.owner and is_scaled_to_zero(server.owner):
+        return Alertmanager(routing=server.routing, why_unreached=f"{server.subject} {NO_REPLICAS}")
     workload = server.program.workload if server.program else None
     return Alertmanager(routing=server.routing, workload=workload, targets=targets if workload else None)
 
@@ -48,16 +61,24 @@ def _alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -> A
 def _meant(
     objects: MonitoringObjects, sender: PrometheusServer, entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]
 ) -> Iterator[tuple[AlertmanagerServer | None, ScrapeConfig | None]]:
-    """Each server that *entry* means, None for an unknown one, and *entry* where the input shows the way there."""
+    """Each server that *entry* means, None for an unknown one, and *entry* where the input shows the way there.
+
+    There is none where it misses the Alertmanagers of the operator whose pods the input lacks.
+    """
     services = {server: _services(objects, server) for server in servers}
     subject = f"Alertmanager of {sender.subject}"
-    if reached := [server for server in servers if _reaches(sender, entry, server, services[server])]:
+    if reached := [
+        server
+        for server in servers
+        if _reaches(sender, entry, server, services[server]) or _finds(entry, _endpoints(objects, server))
+    ]:
         yield from ((server, entry) for server in reached)
         return
-    namespaces = {namespace for discovery in entry.discoveries for namespace in discovery.namespaces}
-    near = [server for server in servers if server.namespace in namespaces] or servers
+    near = [server for server in _near(entry, servers) if not _lacks_pods(server)]
+    if servers and not near:
+        return
     hosts = [host for discovery in entry.discoveries for host in map(_host, discovery.targets)]
-    names_operated = any(_OPERATED in text for text in (*hosts, *(one.regex for one in entry.relabelings)))
+    names_operated = any(OPERATED in text for text in (*hosts, *(one.regex for one in entry.relabelings)))
     if unshown := [server for server in near if names_operated or not services[server]]:
         named = [s for s in unshown if s.program and s.program.workload.name in {r.regex for r in entry.relabelings}]
         for server in named or unshown:
@@ -72,6 +93,73 @@ def _meant(
     else:
         objects.note(UNKNOWN, subject, f"it is not in the input, and is {ALWAYS_RUNS}", entry.source)
         yield None, None
+
+
+def _near(entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]) -> Sequence[AlertmanagerServer]:
+    """The *servers* in the namespaces that *entry* names; all where there is none."""
+    return [server for server in servers if server.namespace in _namespaces(entry)] or servers
+
+
+def _namespaces(entry: ScrapeConfig) -> list[str]:
+    return sorted({namespace for discovery in entry.discoveries for namespace in discovery.namespaces})
+
+
+def _lacks_pods(server: AlertmanagerServer) -> bool:
+    return server.owner is not None and server.program is None
+
+
+def _endpoints(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Mapping[str, str]]:
+    """The labels of the endpoints of a *server* of the operator whose pods the input lacks."""
+    try:
+        return endpoint_labels(objects, server.owner) if server.owner and _lacks_pods(server) else []
+    except ScenarioError:
+        return []
+
+
+def _finds(entry: ScrapeConfig, endpoints: Sequence[Mapping[str, str]]) -> bool:
+    """Whether *entry* keeps one of the *endpoints*, or has the name of its Service."""
+    for labels in endpoints:
+        namespace = labels[f"{META}namespace"]
+        for discovery in entry.discoveries:
+            if discovery.role == "static":
+                names = (_host(target).partition(".svc")[0].split(".") for target in discovery.targets)
+                if any(words[-2:] in ([labels[_SERVICE]], [labels[_SERVICE], namespace]) for words in names):
+                    return True
+            elif namespace in (discovery.namespaces or (namespace,)) and _may_keep(entry, labels, _ENDPOINT_LABELS):
+                return True
+    return False
+
+
+def _missed(
+    objects: MonitoringObjects, sender: PrometheusServer, entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]
+) -> tuple[AlertmanagerServer, Alertmanager]:
+    """The server without pods that *entry* seems meant for, and its Alertmanager with why *entry* misses it."""
+    server, namespaces = _near(entry, servers)[0], _namespaces(entry)
+    endpoints = _endpoints(objects, server)
+    name = next((one.regex for one in entry.relabelings if one.source_labels == (_SERVICE,)), "")
+    named = [one for one in objects.cluster.services if one.name == name and one.namespace in namespaces]
+    what = f"Service {listed([f'{namespace}/{name}' for namespace in namespaces] or [name])}" if name else "an address"
+    ports = [one.regex for one in entry.relabelings if one.action == "keep" and "_port_" in "".join(one.source_labels)]
+    what += f" with the port {ports[0]}" if ports else ""
+    ways = listed([f"{server.namespace}/{one[_SERVICE]} with the port {one[_PORT]}" for one in endpoints])
+    is_shown = name == OPERATED or any(one.selector is not None for one in named)
+    is_sure = is_shown and not _may_lead_on(objects, server, named)
+    how = "which does not lead to" if is_sure else "which the input does not show to lead to"
+    why = f"alerting.alertmanagers names {what}, {how} {server.subject}" + (f"; {ways} does" if ways else "")
+    objects.note(NO_EFFECT if is_sure else UNKNOWN, f"Alertmanager of {sender.subject}", why, entry.source, first=True)
+    if server.owner and is_scaled_to_zero(server.owner):
+        return server, _alertmanager(server, None)
+    return server, Alertmanager(routing=server.routing, why_unreached=why, may_be_reached=not is_sure)
+
+
+def _may_lead_on(objects: MonitoringObjects, server: AlertmanagerServer, services: Sequence[Service]) -> bool:
+    """Whether a proxy, in the pods of *server* or in those of one of the *services*, may pass alerts on."""
+    try:
+        if server.owner and has_other_ports(server.owner):
+            return True
+    except ScenarioError:
+        return True
+    return any(service.selects(template) for service in services for template in objects.cluster.templates)
 
 
 def _services(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Service]:
@@ -108,10 +196,10 @@ def _names(host: str, service: Service, sender: PrometheusServer) -> bool:
     return words[-2:] == [service.name, service.namespace] or (is_near and words[-1] == service.name)
 
 
-def _may_keep(entry: ScrapeConfig, labels: Mapping[str, str]) -> bool:
-    """Whether the relabelings of *entry* keep a target, as far as its namespace, Service and pod *labels* decide."""
+def _may_keep(entry: ScrapeConfig, labels: Mapping[str, str], known: tuple[str, ...] = _KNOWN_LABELS) -> bool:
+    """Whether the relabelings of *entry* keep a target, as far as its *labels* with the prefixes *known* decide."""
     for one in entry.relabelings:
-        if one.action in ("keep", "drop") and all(name.startswith(_KNOWN_LABELS) for name in one.source_labels):
+        if one.action in ("keep", "drop") and all(name.startswith(known) for name in one.source_labels):
             value = one.separator.join(labels.get(name, "") for name in one.source_labels)
             if bool(pattern_of(one.regex).fullmatch(value)) != (one.action == "keep"):
                 return False

@@ -14,7 +14,7 @@ from gxsim.loader.applied import HASH_LABEL, workload_key
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.pod_workloads import parents_of
 from gxsim.model.cluster import REPLACING_PODS, Cluster
-from gxsim.model.notes import ASSUMED
+from gxsim.model.notes import ASSUMED, NO_EFFECT
 from gxsim.model.pod import Container, PodTemplate
 from gxsim.model.prometheus import WorkloadName
 
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 Object = Mapping[str, Any]
 ALWAYS_RUNS = "taken to always run, so that the loss of its own pod or node is not seen"
+NO_REPLICAS = "has replicas: 0, so that the operator runs no pod"
 _OPTION = re.compile(r"(?<!\S)--([\w.-]+)(?:(?:=|\s+(?!-))['\"]?([^\s'\"]+))?")
 _GONE_WITH_POD = ("emptyDir", "ephemeral")
 
@@ -134,12 +135,20 @@ def program_of_owner(owner: Document, programs: Sequence[Program]) -> Program | 
 
 
 def pods_of_operator(objects: MonitoringObjects, owner: Document, programs: Sequence[Program]) -> Program | None:
-    """The same, with a note where there is none."""
+    """The same, with a note where there is none or the operator runs no pod."""
     program = program_of_owner(owner, programs)
-    if program is None:
+    if is_scaled_to_zero(owner):
+        objects.note(NO_EFFECT, subject_of(owner), f"it {NO_REPLICAS}", owner.at(("spec", "replicas")), first=True)
+    elif program is None:
         reason = f"the input lacks its StatefulSet {_workload_of(owner)}, which a snapshot has; it is {ALWAYS_RUNS}"
         objects.note(ASSUMED, subject_of(owner), reason, owner.source, first=True)
     return program
+
+
+def is_scaled_to_zero(owner: Document) -> bool:
+    """Whether a Prometheus or Alertmanager object asks for no pod."""
+    spec = owner.value.get("spec")
+    return isinstance(spec, dict) and spec.get("replicas") == 0
 
 
 def _workload_of(owner: Document) -> str:

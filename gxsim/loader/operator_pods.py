@@ -11,7 +11,13 @@ from gxsim.api.context import name_of, namespace_of
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.monitoring_objects import MonitoringObjects
-from gxsim.loader.monitoring_programs import ALERTMANAGER_SIGNS, PROMETHEUS_SIGNS, program_of_owner, programs_of
+from gxsim.loader.monitoring_programs import (
+    ALERTMANAGER_SIGNS,
+    PROMETHEUS_SIGNS,
+    is_scaled_to_zero,
+    program_of_owner,
+    programs_of,
+)
 from gxsim.loader.operator_selection import labels_in
 from gxsim.loader.parts import Part
 from gxsim.loader.relabelings import META, meta_labels
@@ -53,7 +59,7 @@ class LackingPod(NamedTuple):
 
 def lacking_pods(objects: MonitoringObjects) -> Sequence[LackingPod]:
     """A pod for each Prometheus and Alertmanager object whose own are not in the input; raises ScenarioError."""
-    return [_pod_of(owner, process, _PROGRAMS[process][1]) for owner, process in _without_pods(objects)]
+    return [pod_of(owner, process) for owner, process in _without_pods(objects)]
 
 
 def unplaced_pods(objects: MonitoringObjects) -> Iterator[UnplacedPods]:
@@ -68,12 +74,13 @@ def unplaced_pods(objects: MonitoringObjects) -> Iterator[UnplacedPods]:
 def _without_pods(objects: MonitoringObjects) -> Iterator[tuple[Document, str]]:
     for process, (signs, _) in _PROGRAMS.items():
         for owner in objects.of_kind(process.capitalize()):
-            if program_of_owner(owner, programs_of(objects.cluster, signs)) is None:
+            if program_of_owner(owner, programs_of(objects.cluster, signs)) is None and not is_scaled_to_zero(owner):
                 yield owner, process
 
 
-def _pod_of(owner: Document, process: str, port: int) -> LackingPod:
-    spec, name = Part.of(owner)["spec"], name_of(owner.value)
+def pod_of(owner: Document, process: str) -> LackingPod:
+    """The pod that runs the *process* of the object *owner*; raises ScenarioError."""
+    spec, name, port = Part.of(owner)["spec"], name_of(owner.value), _PROGRAMS[process][1]
     labels = spec["podMetadata"]["labels"].labels() | {
         "app.kubernetes.io/name": process,
         "app.kubernetes.io/instance": name,

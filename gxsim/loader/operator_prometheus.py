@@ -11,7 +11,7 @@ from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.enforced_namespaces import enforced_group
 from gxsim.loader.monitoring_files import PROMETHEUS, RULES
 from gxsim.loader.monitoring_objects import MonitoringObjects, StoredFile
-from gxsim.loader.monitoring_programs import Program
+from gxsim.loader.monitoring_programs import Program, is_scaled_to_zero
 from gxsim.loader.operator_monitors import MONITORS, MonitorReader, endpoints_role, keep_port
 from gxsim.loader.operator_selection import REJECTED, selected
 from gxsim.loader.parts import Part
@@ -52,6 +52,7 @@ def of_operator(objects: MonitoringObjects, owner: Document, program: Program | 
     version = major_version(spec["version"].text(), spec["image"].text(), spec["tag"].text()) or server.version
     keeps_data = bool(spec["storage"]["volumeClaimTemplate"]) or (program is not None and server.prometheus.keeps_data)
     server = server.with_fields(name=f"{namespace}/{name}", keeps_data=keeps_data, **durations_of(_options(spec)))
+    server = server.with_fields(is_scaled_to_zero=is_scaled_to_zero(owner))
     server = replace(server, subject=subject_of(owner), version=version)
     server = _configured(objects, owner, server)
     return server.with_groups(_groups(objects, owner))

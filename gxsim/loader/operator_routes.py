@@ -3,7 +3,6 @@
 Source: ConfigBuilder in pkg/alertmanager/amcfg.go of prometheus-operator 0.93.
 """
 
-import json
 import re
 from collections.abc import Sequence
 from typing import Any
@@ -16,6 +15,9 @@ Object = dict[str, Any]
 _LISTS = ("receivers", "inhibit_rules", "mute_time_intervals")
 _WAITS = ("groupWait", "groupInterval", "repeatInterval")
 _TIMES = ("muteTimeIntervals", "activeTimeIntervals")
+_RANGES = ("weekdays", "months", "years")
+_SETTINGS = {"sendResolved": "send_resolved", "url": "url", "apiURL": "api_url", "smarthost": "smarthost"}
+_ESCAPES = str.maketrans({"\\": r"\\", "\n": r"\n", '"': r"\""})
 _MOST_DEPTH = 100  # of routes within routes
 
 
@@ -36,6 +38,7 @@ def translated(config: Document, *, is_confined: bool) -> Object:
     result: Object = {"inhibit_rules": [_inhibit_rule(rule, own) for rule in spec["inhibitRules"].entries()]}
     if spec["route"]:
         route = _route(spec["route"], prefix)
+        spec["route"]["receiver"].required_text("a receiver, which the first route must have")
         result["route"] = {**route, "matchers": [*route["matchers"], *own]}
         result["receivers"] = [_receiver(receiver, prefix) for receiver in spec["receivers"].entries()]
         result["mute_time_intervals"] = [_time_intervals(named, prefix) for named in intervals]
@@ -65,12 +68,13 @@ def _route(part: Part, prefix: str) -> Object:
 
 
 def _matchers(part: Part) -> list[str]:
-    return [
-        matcher["name"].required_text("the name of a label")
-        + matcher["matchType"].choice(("=", "!=", "=~", "!~"), "=~" if matcher["regex"].flag() else "=")
-        + json.dumps(matcher["value"].text(), ensure_ascii=False)
-        for matcher in part.entries()
-    ]
+    return [*map(_matcher, part.entries())]
+
+
+def _matcher(part: Part) -> str:
+    name, kind = part["name"].required_text("the name of a label"), part["matchType"]
+    operator = kind.choice(("=", "!=", "=~", "!~")) if kind.text() else "=~" if part["regex"].flag() else "="
+    return f'{name}{operator}"{part["value"].text().translate(_ESCAPES)}"'
 
 
 def _inhibit_rule(part: Part, own: list[str]) -> Object:
@@ -82,8 +86,7 @@ def _receiver(part: Part, prefix: str) -> Object:
     """Of each integration only whether it sends resolved alerts, and where to, counts."""
     integrations = {
         f"{name.removesuffix('Configs').lower()}_configs": [
-            {"send_resolved": one["sendResolved"].value, "url": one["url"].value, "smarthost": one["smarthost"].value}
-            for one in part[name].entries()
+            {written: one[field].value for field, written in _SETTINGS.items()} for one in part[name].entries()
         ]
         for name in part.names()
         if name != "name"
@@ -96,11 +99,12 @@ def _time_intervals(named: Part, prefix: str) -> Object:
 
 
 def _times(part: Part) -> Object:
+    part.check_names(("times", "daysOfMonth", *_RANGES))
     days = [(day["start"].whole(), day["end"].whole()) for day in part["daysOfMonth"].entries()]
     fields = {
         "times": [{_snake(name): time[name].text() for name in time.names()} for time in part["times"].entries()],
         "days_of_month": [f"{start}:{end}" for start, end in days],
-        **{name: part[name].texts() for name in ("weekdays", "months", "years")},
+        **{name: list(part[name].texts()) for name in _RANGES},
     }
     return {name: values for name, values in fields.items() if values}
 

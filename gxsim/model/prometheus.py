@@ -88,12 +88,15 @@ class ScrapeConfig:
 class Alertmanager:
     """*routing* is None where the input lacks the configuration, *workload* where it lacks the pods: it always runs.
 
-    *targets* is how its Prometheus finds it; None: by the pods of *workload*.
+    *targets* is how its Prometheus finds it; None: by the pods of *workload*. *why_unreached* says why no alert ever
+    gets there; it *may_be_reached* all the same where the input lacks what decides that.
     """
 
     routing: Routing | None
     workload: WorkloadName | None = None
     targets: ScrapeConfig | None = None
+    why_unreached: str = ""
+    may_be_reached: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -102,11 +105,13 @@ class Prometheus:
 
     *version* is 2 or 3. It *keeps_data* if its samples are on a volume that outlives the pod. Without *alertmanagers*
     its alerts are sent nowhere. *outage_tolerance_s* and *grace_period_s* are its options ``--rules.alert.for-*``.
+    One that *is_scaled_to_zero* never runs.
     """
 
     name: str = "prometheus"
     version: int = 3
     workload: WorkloadName | None = None
+    is_scaled_to_zero: bool = False
     keeps_data: bool = True
     evaluation_interval_s: float = 60.0
     lookback_s: float = 300.0

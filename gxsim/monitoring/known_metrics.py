@@ -15,6 +15,7 @@ from gxsim.monitoring.scraped import Target
 from gxsim.monitoring.watch import Replica
 from gxsim.promql.syntax import COMPARISONS, Binary, Call, Expression, Selector, children, parse, selectors, walk
 from gxsim.promql.vectors import QueryError
+from gxsim.units import listed
 
 OF_PROMETHEUS = ("up", "ALERTS", "ALERTS_FOR_STATE")  # it writes these itself
 OF_ANY_PROGRAM = ("http_", "process_")  # beginnings of the names that client libraries give to every application
@@ -128,7 +129,11 @@ def _lacking_part(replica: Replica, selector: Selector) -> str:
     exporters = (one for target in targets_of(replica, selector) for one in target.exporters)
     if not (part := next(filter(None, (_by_pattern(one.in_part, selector.name) for one in exporters)), "")):
         return ""
-    labels = {name for series in replica.scraped.store.select(selector.matchers) for name, _ in series.labels}
+    store = replica.scraped.store
+    known = {name for series in store.named(selector.name) for name, _ in series.labels}
+    if known and (lacking := sorted({matcher.name for matcher in selector.matchers} - known)):
+        return f"its simulated series lack the label{'s' * (len(lacking) > 1)} {listed(lacking)}"
+    labels = {name for series in store.select(selector.matchers) for name, _ in series.labels}
     return "" if labels and all(matcher.name in labels for matcher in selector.matchers) else part
 
 

@@ -104,7 +104,8 @@ def _joined(parts: Iterable[_Episode]) -> list[_Episode]:
 
 def _unrouted(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Delivery:
     """The delivery at an Alertmanager without a configuration; only that no post arrives can be known."""
-    if alertmanager.workload and not any(_posts(run, alertmanager, episode)):
+    is_followed = alertmanager.workload or (alertmanager.why_unreached and not alertmanager.may_be_reached)
+    if is_followed and not any(_posts(run, alertmanager, episode)):
         return Delivery(receiver="", notified_ms=None, why_not=_why_away(run, alertmanager, episode))
     why_not = "the input lacks the configuration of Alertmanager"
     return Delivery(receiver="", notified_ms=None, why_not=why_not, is_unknown=True)
@@ -206,7 +207,7 @@ class _Cluster:
             yield replace(nothing, why_not=f"receiver {route.receiver} has no integration")
             return
         if episode not in self._posted_ms:
-            yield replace(nothing, why_not=self._why_away(episode))
+            yield replace(nothing, why_not=self._why_away(episode), is_unknown=self._alertmanager.may_be_reached)
             return
         for integration, inbox in self._inboxes[route, labels]:
             notified_ms, count = inbox.firing(labels, episode.from_ms, episode.next_ms)

@@ -153,6 +153,7 @@ class Calm:
             rule = watch.rules[at]
             replicas = watch.replicas_of(rule)
             is_concerned = at in outcome.corrected_s or any(self._differs(at, one, span_s, samples) for one in replicas)
+            is_concerned |= all(one.scraped.prometheus.is_scaled_to_zero for one in replicas)
             if not (is_concerned or all(reads_stale_objects(one, rule, *span_s) for one in replicas)):
                 continue
             if crowded := why_over_limit(replicas, rule, *span_s):

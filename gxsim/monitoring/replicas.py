@@ -39,6 +39,8 @@ def needed_replicas(run: Run, prometheus: Prometheus) -> list[Replica]:
 
     One that does not keep its data ends with its pod: an ``emptyDir`` outlives restarts of the container only.
     """
+    if prometheus.is_scaled_to_zero:
+        return [()]
     if prometheus.workload is None:
         return [(Life(*THROUGHOUT, NONE),)]
     replicas: list[list[Life]] = []

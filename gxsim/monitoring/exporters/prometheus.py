@@ -39,6 +39,8 @@ def _alertmanagers(run: Run, prometheus: Prometheus | None, pod: int) -> Alertma
     """Those that the replica of *prometheus* in *pod* ever sends to."""
     found: Alertmanagers = {}
     for alertmanager in prometheus.alertmanagers if prometheus else ():
+        if alertmanager.why_unreached and not alertmanager.may_be_reached:
+            continue
         if alertmanager.targets:
             for listing in listings(run, alertmanager.targets):
                 answers = destination_of(run, listing, pod).answered

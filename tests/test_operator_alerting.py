@@ -1,0 +1,130 @@
+"""The objects of the Prometheus operator without their StatefulSets, as Git or Helm has them."""
+
+import json
+
+import pytest
+
+import gxsim
+from gxsim.loader.case import case_of
+from gxsim.loader.monitoring_setup import monitoring_setup
+from gxsim.model.alertmanager import TimeInterval
+from gxsim.model.labels import Matcher
+
+OPERATED = {"name": "alertmanager-operated", "port": "web"}
+KINDS = "discord email msteams msteamsv2 opsgenie pagerduty pushover rocketchat slack sns telegram victorops webex"
+
+
+def of_kind(kind, spec, name="main", version="monitoring.coreos.com/v1"):
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": "monitoring"}, "spec": spec}
+
+
+def service(name, app):
+    ports = [{"name": "http", "port": 80, "targetPort": "web"}]
+    return of_kind("Service", {"selector": {"alertmanager": app}, "ports": ports}, name, "v1")
+
+
+def written(folder, config, *, entries=(OPERATED,), prometheus=None, alertmanager=None):
+    rule = {"alert": "Always", "expr": "vector(1)", "labels": {"namespace": "monitoring"}}
+    alerting = {"alerting": {"alertmanagers": list(entries)}} if entries else {}
+    objects = [
+        {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}, "status": {"allocatable": {"pods": "9"}}},
+        of_kind("Prometheus", {"ruleSelector": {}, **alerting, **(prometheus or {})}),
+        of_kind("Alertmanager", {"alertmanagerConfigSelector": {}, **(alertmanager or {})}),
+        of_kind("PrometheusRule", {"groups": [{"name": "own", "rules": [rule]}]}),
+        service("own", "main"),
+        service("other", "other"),
+        config,
+    ]
+    (folder / "input.yaml").write_text("".join(f"---\n{json.dumps(one)}\n" for one in objects))
+    return folder / "input.yaml"
+
+
+def alerts_of(folder, **changes):
+    spec = {"route": {"receiver": "chat"}, "receivers": [{"name": "chat", "slackConfigs": [{}]}]}
+    config = of_kind("AlertmanagerConfig", spec, version="monitoring.coreos.com/v1alpha1")
+    return list(gxsim.alerts(written(folder, config, **changes), matrix=False).alerts.rows())
+
+
+@pytest.mark.parametrize(
+    "entries",
+    [
+        [OPERATED],
+        [OPERATED | {"port": 9093}],
+        [{"name": "own", "port": "http"}],
+        [OPERATED, OPERATED | {"port": "http"}],
+    ],
+)
+def test_a_service_that_leads_to_the_pods_notifies(tmp_path, entries):
+    (row,) = alerts_of(tmp_path, entries=entries)
+    assert row["notifications"] > 0
+
+
+@pytest.mark.parametrize(
+    ("changes", "notifications", "words"),
+    [
+        ({"entries": [OPERATED | {"port": "http"}]}, 0, "alertmanager-operated with the port web"),
+        ({"entries": [OPERATED | {"namespace": "shop"}]}, 0, "Service shop/alertmanager-operated"),
+        ({"entries": [{"name": "other", "port": "http"}]}, 0, "Service monitoring/other"),
+        ({"entries": [{"name": "lacking", "port": "web"}]}, None, "the input does not show"),
+        ({"entries": []}, 0, "names no Alertmanager under alerting"),
+        ({"alertmanager": {"portName": "api"}}, 0, "with the port api"),
+        ({"alertmanager": {"replicas": 0}}, 0, "replicas: 0"),
+    ],
+)
+def test_an_alertmanager_that_is_missed_notifies_no_receiver(tmp_path, changes, notifications, words):
+    (row,) = alerts_of(tmp_path, **changes)
+    assert row["notifications"] == notifications
+    assert words in row["why_not"]
+
+
+def test_a_prometheus_without_replicas_fires_nothing(tmp_path):
+    assert alerts_of(tmp_path, prometheus={"replicas": 0}) == []
+
+
+@pytest.mark.parametrize(
+    ("version", "intervals", "regex"),
+    [("v1alpha1", "muteTimeIntervals", {"regex": True}), ("v1beta1", "timeIntervals", {"matchType": "=~"})],
+)
+def test_each_field_of_an_alertmanager_config_is_read(tmp_path, version, intervals, regex):
+    times = {
+        "times": [{"startTime": "01:00", "endTime": "24:00"}],
+        "weekdays": ["Monday:friday", "sunday"],
+        "daysOfMonth": [{"start": -3, "end": -1}],
+        "months": ["1:March"],
+        "years": ["2026:2027"],
+    }
+    child = {
+        "matchers": [{"name": "team", "value": r"a\.b", **regex}, {"name": "text", "value": '"\t\n', "matchType": ""}],
+        "continue": True,
+        "muteTimeIntervals": ["night"],
+        "activeTimeIntervals": ["night"],
+    }
+    waits = {"groupWait": "0s", "groupInterval": "1m", "repeatInterval": "1h"}
+    receiver = {f"{kind}Configs": [{"sendResolved": True}] for kind in (*KINDS.split(), "webhook", "wechat")}
+    receiver["slackConfigs"][0]["apiURL"] = {"name": "chat", "key": "url"}
+    receiver["opsgenieConfigs"][0]["apiURL"] = "http://relay.shop:81"
+    receiver["webhookConfigs"][0]["url"] = "http://hook.shop"
+    receiver["emailConfigs"][0]["smarthost"] = "mail.shop:25"
+    source, target = ([{"name": "severity", "value": "page", "matchType": kind}] for kind in ("=", "!="))
+    spec = {
+        "route": {"receiver": "all", "groupBy": ["job"], **waits, "routes": [child]},
+        "receivers": [{"name": "all", **receiver}],
+        "inhibitRules": [{"sourceMatch": source, "targetMatch": target, "equal": ["job"]}],
+        intervals: [{"name": "night", "timeIntervals": [times]}],
+    }
+    config = of_kind("AlertmanagerConfig", spec, version=f"monitoring.coreos.com/{version}")
+    routing = monitoring_setup(case_of(written(tmp_path, config))).prometheuses[0].alertmanagers[0].routing
+    (route,), night = routing.route.routes[0].routes, "monitoring/main/night"
+    assert route.matchers == (Matcher("team", "=~", r"a\.b"), Matcher("text", "=", '"\t\n'))
+    assert (route.group_wait_s, route.group_interval_s, route.repeat_interval_s) == (0, 60, 3600)
+    assert (route.group_by, route.continues) == (("job",), True)
+    assert route.mute_time_intervals == route.active_time_intervals == (night,)
+    ranges = {"weekdays": ((1, 5), (0, 0)), "days_of_month": ((-3, -1),), "months": ((1, 3),)}
+    assert routing.time_intervals[night] == (TimeInterval(minutes=((60, 1440),), years=((2026, 2027),), **ranges),)
+    integrations = routing.receivers[route.receiver]
+    assert [one.send_resolved for one in integrations] == [True] * 15
+    hosts = {(one.host, one.port) for one in integrations if one.host}
+    assert hosts == {("relay.shop", 81), ("hook.shop", 80), ("mail.shop", 25)}
+    (rule,), own = routing.inhibit_rules, Matcher("namespace", "=", "monitoring")
+    assert (rule.source, rule.target) == tuple((Matcher("severity", kind, "page"), own) for kind in ("=", "!="))
+    assert rule.equal == ("job",)
