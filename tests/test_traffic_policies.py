@@ -13,7 +13,7 @@ from gxsim.loader.case import Case
 from gxsim.report.failed_requests import first_lines
 from gxsim.study.case import load
 from gxsim.study.paths import PathsAnswer, paths
-from gxsim.study.refused_paths import refused_paths
+from gxsim.study.refused_paths import refused_among, with_all_paths
 from gxsim.study.simulate import simulate
 from gxsim.study.start import started
 from gxsim.traffic.flow import Flow
@@ -75,6 +75,10 @@ TO_OPENSHIFT_DNS = {"to": [{"namespaceSelector": {}}], "ports": [{"port": 5353, 
 ONLY_WEB = policy({"app": "cart"}, rules=[{"from": [pods(app="web")]}])
 HALF_OF_CART = policy({"part": "cart-1"}, rules=[{"from": [pods(app="web")]}])
 NO_DNS = policy({"app": "checkout"}, "egress", [{"to": [pods(app="cart")]}])
+
+
+def refused_paths(case, state=None):
+    return refused_among(with_all_paths(case), state or started(case, case.placement)[0], None)
 
 
 def shop(

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.output import FailOn, Files, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.view import View, with_view
 
 
@@ -16,9 +16,7 @@ def check(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    fail_on: Annotated[
-        str, typer.Option(metavar="error|warning|never", help="The least severe finding that gives exit code 1.")
-    ] = "error",
+    fail_on: FailOn = "error",
     suite: Annotated[Path | None, typer.Option(metavar="FILE", help="A BenchSuite, for its exceptions.")] = None,
     *,
     view: View,

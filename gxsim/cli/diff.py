@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.output import FailOn, MoreFiles, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
 
@@ -42,9 +42,7 @@ def diff(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
-    fail_on: Annotated[
-        str, typer.Option(metavar="error|warning|never", help="The least severe finding that gives exit code 1.")
-    ] = "error",
+    fail_on: FailOn = "error",
     suite: Annotated[
         Path | None,
         typer.Option(metavar="FILE", help="A BenchSuite, for its expectations and exceptions."),

@@ -56,6 +56,9 @@ Variables = Annotated[
     list[str] | None,
     typer.Option("--set-var", help="NAME=VALUE for ${NAME} in the manifests, as envsubst does. Repeatable."),
 ]
+FailOn = Annotated[
+    str, typer.Option(metavar="error|warning|never", help="The least severe finding that gives exit code 1.")
+]
 Runs = Annotated[
     int, typer.Option(help="Play so many runs with one seed each, in parallel, and give the ranges of the times.")
 ]

@@ -12,7 +12,7 @@ from gxsim.gate import access_rules, standard_rules
 from gxsim.gate.bench_suite import read_policy
 from gxsim.gate.exceptions import Exceptions
 from gxsim.gate.expectation_rules import with_exceptions
-from gxsim.gate.findings import ERROR, FAIL_ON, Finding, check_fail_on, findings_table
+from gxsim.gate.findings import ERROR, Finding, check_fail_on, fails, findings_table
 from gxsim.gate.inspection import Inspection
 from gxsim.model.names import namespace_in
 from gxsim.observe.answer import Answer
@@ -64,7 +64,7 @@ class Checked(Answer):
     @property
     def fails(self) -> bool:
         """Whether a finding is an error, or what else ``fail_on`` names."""
-        return any(severity in FAIL_ON[self.fail_on] for severity in self.findings.columns["severity"])
+        return fails(self.findings, self.fail_on)
 
 
 @collector_paused()

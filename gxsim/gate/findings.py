@@ -134,6 +134,11 @@ def check_fail_on(fail_on: str) -> None:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
 
 
+def fails(findings: Table, fail_on: str) -> bool:
+    """Whether one of *findings* has a severity that *fail_on* names."""
+    return any(severity in FAIL_ON[fail_on] for severity in findings.columns["severity"])
+
+
 def findings_table(findings: Iterable[Finding], *, by_rule: bool = True) -> Table:
     """*findings* as a table, the worst first; those of one severity *by rule* and object, or else as they come."""
     rules = list(RULES)

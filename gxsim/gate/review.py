@@ -18,7 +18,7 @@ from gxsim.gate.cost_rules import cost_findings
 from gxsim.gate.drift import Drift, without_repetitions
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
 from gxsim.gate.expectation_rules import EXPECTED, judge_change, with_exceptions
-from gxsim.gate.findings import FAIL_ON, FINDINGS, Finding, Key, check_fail_on, findings_table, key_of, name_of
+from gxsim.gate.findings import FINDINGS, Finding, Key, check_fail_on, fails, findings_table, key_of, name_of
 from gxsim.gate.ignored_edits import duplicate_findings, notes_on_ignored
 from gxsim.gate.loss_rules import Losses, loss_findings
 from gxsim.gate.placement_rules import placement_findings
@@ -77,7 +77,7 @@ class Review(Difference):
     @property
     def fails(self) -> bool:
         """Whether a finding is an error, or what else ``fail_on`` names."""
-        return any(severity in FAIL_ON[self.fail_on] for severity in self.findings.columns["severity"])
+        return fails(self.findings, self.fail_on)
 
     @property
     def namespaces(self) -> set[str]:

@@ -3,22 +3,13 @@
 from collections.abc import Container
 from dataclasses import replace
 
+from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.documents import dotted_path
+from gxsim.loader.references import problems_of_run
 from gxsim.state import ClusterState
 from gxsim.study.request_model import with_requests
-from gxsim.study.start import started
 from gxsim.traffic.refused_paths import RefusedPath, refused_shares
-
-
-def refused_paths(case: Case, state: ClusterState | None = None) -> list[RefusedPath]:
-    """The share of the requests of each path of *case* that policies make fail in *state*; None: at the start.
-
-    *state* may be that after a change, while *case* is from before it: paths are then derived from the calls that
-    were possible. Raises ScenarioError where *case* has no nodes, or neither paths nor Services with pods.
-    """
-    case = with_all_paths(case)
-    with case.located():
-        return refused_shares(started(case, case.placement)[0] if state is None else state, case.model)
 
 
 def with_all_paths(case: Case) -> Case:
@@ -27,7 +18,13 @@ def with_all_paths(case: Case) -> Case:
     return replace(with_requests(unrestricted), cluster=case.cluster)
 
 
-def refused_among(case: Case, state: ClusterState, names: Container[str]) -> list[RefusedPath]:
-    """``refused_paths`` for those with these *names*, of a *case* that comes from ``with_all_paths``."""
+def refused_among(case: Case, state: ClusterState, names: Container[str] | None) -> list[RefusedPath]:
+    """The share of the requests that policies make fail in *state*, for the paths with these *names*; None: all.
+
+    *case* comes from ``with_all_paths``. *state* may be that after a change, while *case* is from before it. Raises
+    ScenarioError where the Model names what *state* lacks, such as the node of a proxy that a change removes.
+    """
     with case.located():
+        for path, problem in problems_of_run(case.model, state.cluster, ["traffic"]):
+            raise ScenarioError(dotted_path(path), problem)
         return refused_shares(state, case.model, names)
