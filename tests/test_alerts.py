@@ -419,6 +419,8 @@ def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
     ("expr", "verdict", "words"),
     [
         ('up{job="carts"} == 0', "never", 'no series of up has job="carts", only cart, objects and postgres-exporter'),
+        ('absent(up{job="kubelet"})', "without need", 'no job scrapes a target of up{job="kubelet"}'),
+        ('count(pg_up) unless count(up{job="kubelet"} == 1)', "without need", "no job scrapes a target of"),
         ("node_load1 > 4", "never", "scrapes no node-exporter"),
         ("shop_orders_waiting > 10", "unknown", "not simulated: the metric shop_orders_waiting"),
         ("kube_deployment_status_replica_available == 0", "unknown", "meant to be kube_deployment_status_replicas_av"),

@@ -333,6 +333,8 @@ def _needless(calm: Calm, at: int, firings: Sequence[Firing]) -> tuple[str, str]
     subjects = list(filter(None, dict.fromkeys(_subject(calm, firing) for firing in firings)))
     when = "all the time" if any(one.firing_s <= 0 and math.isinf(one.ended_s) for one in firings) else "at times"
     of = f" for {listed(subjects, 2)}" if subjects else ""
+    if unscraped := calm.unscraped(at):
+        return WITHOUT_NEED, f"it fires {when} while nothing fails: {unscraped}"
     return WITHOUT_NEED, f"it fires {when}{of} while nothing fails, with the value {number(firings[0].value)}"
 
 
@@ -341,6 +343,8 @@ def _why_never(calm: Calm, at: int, outcomes: Sequence[Outcome], *, is_matrix: b
     is_explained = any(at in outcome.corrected_s for outcome in outcomes)
     is_by_loss = all(one.cause in (SERIES_ENDS, API_AWAY, PROMETHEUS_AWAY) for one in silences)
     if (not silences or (is_matrix and is_by_loss and not is_explained)) and (without := calm.silence(at)):
+        if without.cause == VALUE and any(one.cause == SERIES_ENDS for one in silences):
+            return f"{without.why}; in some failures its series ends"
         silences = [without]
     if any(one.cause == NO_MATCH for one in silences):  # then the value is reached in some failure, and does not help
         silences = [one for one in silences if one.cause != VALUE]

@@ -17,7 +17,7 @@ from gxsim.monitoring.failures import Failure, failures_of
 from gxsim.monitoring.known_metrics import fires_for_absence, scraped_selectors, why_unknown
 from gxsim.monitoring.lateness import why_late
 from gxsim.monitoring.limits import why_dropped, why_over_limit
-from gxsim.monitoring.silence import Silence, reads_stale_objects, why_silent
+from gxsim.monitoring.silence import Silence, reads_stale_objects, why_silent, why_unscraped
 from gxsim.monitoring.watch import Firing, Replica, Watch
 from gxsim.promql.syntax import Selector
 from gxsim.promql.vectors import QueryError
@@ -95,6 +95,10 @@ class Calm:
         if rule not in self._replicas:
             return None
         return why_silent(self._replicas[rule], self.watch.rules[rule], 0.0, self.watch.run.timeline.horizon_s)
+
+    def unscraped(self, rule: int) -> str:
+        """That *rule* fires in this run for targets which no job has; empty where it does not."""
+        return why_unscraped(self._replicas[rule], self.watch.rules[rule]) if rule in self._replicas else ""
 
     def replays(self, watch: Watch) -> Replays:
         """What ``outcomes`` needs of a *watch* with fewer faults; that has none of its series."""

@@ -30,6 +30,7 @@ from gxsim.monitoring.policy_blocks import (
 from gxsim.monitoring.processes import ON_ALL_NODES, PORTS, endpoint_of, endpoints_of, nodes_of, ports_of
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.service_endpoints import documents_of, listed_pods, target_port, with_each_ports
+from gxsim.monitoring.sidecars import has_sidecar, is_sidecar, sidecar_runs
 from gxsim.monitoring.signals import ALWAYS, Signal, all_of, any_of, combined, steps, within
 from gxsim.state import ENDPOINT_READY
 
@@ -63,20 +64,22 @@ class Destination(NamedTuple):
 
 
 def runs(run: Run, pod: int) -> Signal:
-    """1 while the containers of the pod in row *pod* run, have started up and do not hang; always for ``NONE``."""
+    """1 while the application of the pod in row *pod* runs, has started up and does not hang; always for ``NONE``."""
     return ALWAYS if pod == NONE else run.once(_runs, pod)
 
 
 def reaches(run: Run, pod: int, endpoint: Endpoint) -> Signal:
     """1 while *pod* and *endpoint* both run, and neither a partition nor a network policy is between them.
 
-    *pod* ``NONE`` is a caller that always runs, on the side of the control plane.
+    *pod* ``NONE`` is a caller that always runs, on the side of the control plane. A pod with an exporter as a
+    sidecar can call while that runs; its application needs ``runs`` as well.
     """
     caller = Endpoint(pod=pod, node=NONE if pod == NONE else int(run.state.pod_node[pod]))
     if endpoint.pod != NONE and endpoint.node == NONE:
         endpoint = endpoint._replace(node=int(run.state.pod_node[endpoint.pod]))
-    answers = runs(run, endpoint.pod) if endpoint.pod != NONE else _host_runs(run, endpoint.node)
-    return all_of(runs(run, pod), answers, _connected(run, caller, endpoint), unblocked(blocks_to(run, pod, endpoint)))
+    calls = run.once(_sidecar_runs, pod) if has_sidecar(run, pod) else runs(run, pod)
+    passes = _connected(run, caller, endpoint), unblocked(blocks_to(run, pod, endpoint))
+    return all_of(calls, _answers(run, endpoint), *passes)
 
 
 def reaches_api_server(run: Run, pod: int) -> Signal:
@@ -298,6 +301,16 @@ def _runs(run: Run, pod: int) -> Signal:
         run.column_in("pod_stalled", pod, 0),
         _host_runs(run, int(run.state.pod_node[pod])),
     )
+
+
+def _answers(run: Run, endpoint: Endpoint) -> Signal:
+    if endpoint.pod == NONE:
+        return _host_runs(run, endpoint.node)
+    return run.once(_sidecar_runs, endpoint.pod) if is_sidecar(run, endpoint) else runs(run, endpoint.pod)
+
+
+def _sidecar_runs(run: Run, pod: int) -> Signal:
+    return sidecar_runs(run, pod, _host_runs(run, int(run.state.pod_node[pod])))
 
 
 def _host_runs(run: Run, node: int) -> Signal:

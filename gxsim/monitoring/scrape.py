@@ -20,6 +20,7 @@ from gxsim.monitoring.sample_labels import stored_labels
 from gxsim.monitoring.sampling import Grid, Scrapes, merged, windows_of
 from gxsim.monitoring.scrape_notes import Doubt, notes_on_doubled, notes_on_scrapes
 from gxsim.monitoring.scraped import Scraped, Target
+from gxsim.monitoring.sidecars import notes_on_sidecars
 from gxsim.monitoring.signals import NEVER, Signal, all_of, any_of, within
 from gxsim.monitoring.targets import Listing, as_seen_by, destination_of, interval_s, listings
 from gxsim.promql.series import Series
@@ -70,6 +71,7 @@ class _Scraper:
         pods = dict.fromkeys(life.pod for life in replica)
         self._alive = {pod: within(life[:2] for life in replica if life.pod == pod) for pod in pods}
         self._doubts: list[Doubt] = []
+        self._endpoints: list[Endpoint] = []
         self._reports: list[_Page] = []
         self._pages = defaultdict[tuple[ScrapeConfig, Exporter], list[_Page]](list)
         self._targets = [self._target(job, listing) for job in prometheus.jobs for listing in listings(run, job)]
@@ -84,7 +86,11 @@ class _Scraper:
             targets=tuple(self._targets),
             lives_s=self._lives_s,
             pods=pods,
-            notes=(*notes_on_scrapes(self._run, self._prometheus, self._doubts), *notes_on_doubled(self._readers())),
+            notes=(
+                *notes_on_scrapes(self._run, self._prometheus, self._doubts),
+                *notes_on_doubled(self._readers()),
+                *notes_on_sidecars(self._run, self._endpoints),
+            ),
         )
 
     def _readers(self) -> Iterable[list[ScrapeConfig]]:
@@ -117,6 +123,7 @@ class _Scraper:
         grid = Grid(zero_ms, _offset(request.labels) % interval_ms, interval_ms, run.timeline.horizon_s)
         self._reports.append(_Page(target, grid, Route(Endpoint(), listed), self._lives_s))
         for route, exporters in routes:
+            self._endpoints.append(route.endpoint)
             page = _Page(target, grid, route, self._lives_s)
             for exporter in exporters:
                 self._pages[job, exporter].append(page)

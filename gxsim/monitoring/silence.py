@@ -2,7 +2,8 @@
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -32,7 +33,18 @@ from gxsim.monitoring.reachability import reaches_api_server
 from gxsim.monitoring.signals import any_of
 from gxsim.monitoring.watch import Replica
 from gxsim.promql.series import Bools, Ints
-from gxsim.promql.syntax import COMPARISONS, Binary, Call, Expression, Range, Selector, Subquery, children, parse
+from gxsim.promql.syntax import (
+    COMPARISONS,
+    Binary,
+    Call,
+    Expression,
+    Range,
+    Selector,
+    Subquery,
+    children,
+    parse,
+    selectors,
+)
 from gxsim.promql.templates import uses_value
 from gxsim.promql.vectors import QueryError, Vectors
 from gxsim.units import human_duration, listed
@@ -97,6 +109,27 @@ def reads_stale_objects(replica: Replica, rule: Rule, from_s: float, to_s: float
         return False
     names = (one.name for one in scraped_selectors(replica, rule))
     return any(name in OBJECTS.metrics and replica.scraped.store.named(name) for name in names)
+
+
+def why_unscraped(replica: Replica, rule: Rule) -> str:
+    """That *rule* holds because it misses targets which no job has; empty where it does not."""
+    with suppress(QueryError):
+        for missed in _missed(parse(rule.expr)):
+            own = [*selectors(missed)]
+            if own and all(one.name == "up" and not replica.scraped.store.select(one.matchers) for one in own):
+                return f"no job scrapes a target of {own[0]}"
+    return ""
+
+
+def _missed(part: Expression) -> Iterator[Expression]:
+    """The parts of *part* whose absence makes it hold."""
+    if isinstance(part, Call) and part.function.startswith("absent"):
+        yield part.arguments[0]
+    elif isinstance(part, Binary) and part.operator == "unless":
+        yield part.right
+    elif isinstance(part, Binary):
+        for side in children(part):
+            yield from _missed(side)
 
 
 def waits_for_0(operator: str, bound: float) -> bool:

@@ -16,7 +16,7 @@ from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed, Metric
 from gxsim.monitoring.exporters.databases import of_servers
 from gxsim.monitoring.exporters.exported_databases import POSTGRESQL
 from gxsim.monitoring.exporters.programs import release
-from gxsim.monitoring.reachability import reaches
+from gxsim.monitoring.reachability import reaches, runs
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import NEVER, Signal, all_of, any_of, counter, steps, within
 from gxsim.nodes.disks import Replication
@@ -75,7 +75,7 @@ def _standbys(run: Run, store: ReplicatedStore) -> Standbys:
 
     def streams(number: int) -> Signal:
         ways = (
-            all_of(writing[other], reaches(run, own, Endpoint(pod=pod, port=POSTGRESQL.port)))
+            all_of(writing[other], runs(run, own), reaches(run, own, Endpoint(pod=pod, port=POSTGRESQL.port)))
             for other, pods in enumerate(members)
             if other != number and not writing[other].is_never
             for pod in pods
