@@ -242,8 +242,42 @@ def test_a_node_gives_the_tokens_of_its_own_pods_and_a_server_all(tmp_path, on, 
     assert bool(path) == bool(through)
     if path:
         assert through in path["message"]
-        assert "depends on placement" in path["message"]
+        assert "depends on placement" not in path["message"]
         assert line_of(path, tmp_path) == "privileged: true"
+
+
+@pytest.mark.parametrize(("servers", "by_placement"), [("a", True), ("ab", False)])
+def test_a_path_to_a_server_depends_on_placement_where_a_pod_may_get_another_node(tmp_path, servers, by_placement):
+    nodes = [node(name, is_server=name in servers) for name in "ab"]
+    agent = deployment("open/agent", PRIVILEGED)
+    agent["spec"]["replicas"] = 2
+    path = findings(gxsim.check(written(tmp_path, [*nodes, agent])), "escalation")["open/agent"]
+    assert ("depends on placement" in path["message"]) == by_placement
+
+
+def test_a_path_depends_on_placement_where_only_one_of_its_pods_is_pinned(tmp_path):
+    admin = deployment("ops/admin")
+    admin["spec"]["replicas"] = 2
+    objects = [node("a"), node("b"), deployment("open/agent", PRIVILEGED, "a"), admin]
+    answer = gxsim.check(written(tmp_path, [*objects, binding("ops/admin", "cluster-admin")]))
+    assert "depends on placement" in findings(answer, "escalation")["open/agent"]["message"]
+
+
+def test_a_built_in_role_has_one_row_for_each_power(tmp_path):
+    powers = [*gxsim.check(written(tmp_path, [binding("ops/tool", "admin", "ops")])).powers.columns["power"]]
+    assert "create-pods" in powers
+    assert len(powers) == len(set(powers))
+
+
+def test_null_in_a_list_of_a_role_is_an_empty_item(tmp_path):
+    role, bound = granted("ops/tool", "ops", "get secrets")
+    role["rules"][0] |= {"apiGroups": [None], "verbs": [None, "get"]}
+    assert [*gxsim.check(written(tmp_path, [role, bound])).powers.columns["power"]] == ["secrets"]
+
+
+def test_a_null_rule_of_a_role_is_refused_as_an_empty_one(tmp_path):
+    with pytest.raises(ScenarioError, match="verbs must contain at least one value"):
+        gxsim.check(written(tmp_path, [node("a"), obj("Role", "ops/tool", f"{RBAC}/v1", rules=[None])]), strict=True)
 
 
 def as_cron_job(workload: dict) -> dict:

@@ -272,3 +272,10 @@ def test_the_cut_with_failing_requests_comes_first():
     denying = [policy("egress", namespace=name, egress=[]) for name in ("batch", "shop")]
     first = next(reviewed([*APPS, PURCHASES], [*APPS, PURCHASES, *denying]).findings.rows())
     assert first["summary"].endswith("of the requests of purchase fail")
+
+
+def test_a_finding_names_each_source_with_its_own_targets():
+    apps = [*workload("web", calls="cart", kind="LoadBalancer"), *workload("cart"), PURCHASES]
+    [row] = (row for row in reviewed(apps, [*apps, DENY]).findings.rows() if row["rule"] == "connection")
+    assert row["summary"].startswith("NetworkPolicy shop/default-deny cuts web from cart, and outside from web:")
+    assert row["message"].startswith("it cannot reach cart:8080; the same from outside to web.")

@@ -16,6 +16,7 @@ from gxsim.plan.replacements import refused_replacements
 from gxsim.recordings.pod_security import FAMILY
 from gxsim.report.commands.size import size_answer
 from gxsim.report.lose import headline
+from gxsim.report.review import verdict
 from tests.test_apply_in_run import played
 
 Object = dict
@@ -269,3 +270,12 @@ def test_diff_names_the_field_or_the_label(tmp_path: Path, old: tuple, new: tupl
     rows = gxsim.diff(before, after).findings.rows()
     found = [(row["severity"], row["line"]) for row in rows if row["rule"] == "pod-security"]
     assert found == [(severity, line_with(after, text)) for severity, text in expected]
+
+
+def test_the_verdict_of_diff_names_the_level_and_not_the_loss_that_shows_it(tmp_path: Path) -> None:
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"}}
+    others = [node("a"), node("b"), web(spec()), service | {"spec": {"selector": LABELS, "ports": [{"port": 80}]}}]
+    old, new = (saved(tmp_path, [namespace(level), *others], f"{level}.yaml") for level in ("baseline", "restricted"))
+    review = gxsim.diff(old, new)
+    assert "node-loss" in review.findings.columns["rule"]
+    assert verdict(review).startswith("The change is not safe for shop/web: Pod Security restricted:latest refuses")

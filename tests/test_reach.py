@@ -274,3 +274,36 @@ def test_whatif_names_diff_where_a_change_touches_what_policies_see(shop):
 
 def test_a_cluster_in_a_notebook_answers_as_the_command_does(shop):
     assert str(gxsim.cluster(shop).reach("web", "cart", 8080)).startswith("Allowed: shop/web → shop/cart on TCP 8080.")
+
+
+@pytest.mark.parametrize(
+    ("ingress", "allowed"), [([None], True), ([{"ports": [None]}], True), ([{"from": None}], True), (None, False)]
+)
+def test_null_in_a_list_of_a_policy_is_an_empty_item(shop, ingress, allowed):
+    nulls = policy("nulls", ingress=ingress)
+    nulls["spec"]["podSelector"] = None
+    assert gxsim.reach(written(shop, [*SHOP, nulls]), "web", "db", 8080, strict=True).allowed is allowed
+
+
+def test_a_null_peer_is_refused_as_an_empty_one(shop):
+    with pytest.raises(ScenarioError, match="must specify a peer"):
+        gxsim.reach(written(shop, [*APPS, policy("nulls", ingress=[{"from": [None]}])]), strict=True)
+
+
+@pytest.mark.parametrize(
+    ("stated", "others", "is_said"),
+    [({}, [], True), ({"namespace": "default"}, [], False), ({}, workload("db", "default"), False)],
+)
+def test_a_policy_that_misses_its_pods_for_want_of_a_namespace_is_listed(shop, stated, others, is_said):
+    stray = policy("db", "db", ingress=[]) | {"metadata": {"name": "db", **stated}}
+    notes = gxsim.reach(written(shop, [*APPS, *others, stray]), "web", "shop/db").beginning.notes
+    reason = "it names no namespace and selects no pod in default, but would in shop; write metadata.namespace"
+    assert [note.reason for note in notes if note.subject == "NetworkPolicy default/db"] == [reason] * is_said
+
+
+def test_a_null_field_of_a_cluster_network_policy_is_absent(shop):
+    denial = {"name": None, "action": "Deny", "from": [{"namespaces": {}}]}
+    spec = {"tier": "Admin", "priority": 1, "subject": {"namespaces": {}}, "ingress": [denial]}
+    kind = {"apiVersion": "policy.networking.k8s.io/v1alpha2", "kind": "ClusterNetworkPolicy"}
+    objects = [*APPS, kind | {"metadata": {"name": "deny"}, "spec": spec}]
+    assert gxsim.reach(written(shop, objects), "web", "db").allowed is False

@@ -86,6 +86,23 @@ def _known(value: Any, kind: str, path: str, dropped: list[Violation]) -> Any:
     return value
 
 
+def with_zero_values(value: Any, kind: str) -> Any:
+    """Return *value* of the type *kind* with the zero of their type for null in lists and maps, and no null fields.
+
+    That is how Go's encoding/json reads them: ``ingress: [null]`` is ``ingress: [{}]``.
+    """
+    if value is None:
+        return {} if kind in structs() else "" if kind == "string" else None
+    if isinstance(value, list) and kind.startswith("["):
+        return [with_zero_values(inner, kind[1:-1]) for inner in value]
+    if isinstance(value, dict) and kind.startswith("{"):
+        return {key: with_zero_values(inner, kind[1:-1]) for key, inner in value.items()}
+    if isinstance(value, dict) and (fields := structs().get(kind)) is not None:
+        given = ((key, inner) for key, inner in value.items() if inner is not None)
+        return {key: with_zero_values(inner, fields.get(key, "any")) for key, inner in given}
+    return value
+
+
 def _refused(message: str, path: str, instead: tuple[str, ...]) -> Violation:
     return Violation(path, message, UNDECODABLE, f"expected {' or '.join(instead)}")
 

@@ -3,6 +3,7 @@
 from typing import Any
 
 from gxsim.api.context import AdmissionContext
+from gxsim.api.decoding import with_zero_values
 from gxsim.api.default_values import DEFAULT_NAMESPACE
 from gxsim.api.kind_defaults import KIND_DEFAULTS
 from gxsim.api.kinds import kind_of
@@ -12,6 +13,8 @@ from gxsim.api.mutation import mutate
 # Maps in which null is a value: the zero of its type, as encoding/json leaves it.
 _NULLS = dict.fromkeys(("annotations", "data", "labels", "matchLabels", "nodeSelector", "parameters"), "")
 _NULLS |= dict.fromkeys(("requests", "limits", "hard"), "0")
+# Kinds in which an empty item of a list has a meaning, or is judged.
+_WITH_ZERO_ITEMS = frozenset({"ClusterRole", "ClusterRoleBinding", "NetworkPolicy", "Role", "RoleBinding"})
 _WITHOUT_SPEC = frozenset(
     {
         "ClusterRole",
@@ -46,6 +49,8 @@ def default_fields(obj: dict[str, Any]) -> dict[str, Any]:
     kind = kind_of(item)
     if kind is None:
         return item
+    if kind.name in _WITH_ZERO_ITEMS:
+        item = with_zero_values(item, kind.name)
     metadata = item.setdefault("metadata", {})
     if kind.namespaced and not metadata.get("namespace"):
         metadata["namespace"] = DEFAULT_NAMESPACE

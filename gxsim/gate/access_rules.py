@@ -36,7 +36,7 @@ _PLACE = (
 )
 POWER_ROWS = TableSchema(
     "powers",
-    "Each rule that gives a subject more than it says",
+    "Each line of a role or binding that gives a subject more than it says",
     (
         Column("subject", str, "Kind, namespace and name of the account, user or group", "Subject"),
         Column("power", str, f"One of {', '.join(power.name for power in POWERS)}", "Power"),
@@ -196,7 +196,8 @@ def powers_table(inspection: Inspection) -> Table:
                 | {"binding": str(grant.binding), "role": grant.binding.role, "workloads": workloads}
                 | {"file": file, "line": line, "shipped": inspection.is_shipped(grant)}
             )
-    return POWER_ROWS.table(sorted(rows, key=lambda row: bool(row["shipped"])))
+    distinct = {tuple(row.values()): row for row in rows}  # the rules of a built-in role have the line of its binding
+    return POWER_ROWS.table(sorted(distinct.values(), key=lambda row: bool(row["shipped"])))
 
 
 def paths_table(inspection: Inspection) -> Table:

@@ -1,7 +1,7 @@
 """One placed cluster as the rules of ``check`` see it: its pods in groups, permissions, paths and lines."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -61,13 +61,21 @@ class Inspection:
             has_old_tokens=self.minor < NO_TOKEN_SECRETS_SINCE,
             secrets={key[1:] for key in self.documents if key[0] == "Secret"},
             possible_nodes=self.possible_nodes,
+            scheduled_among=self._scheduled_among(),
         )
 
     @cached_property
     def possible_nodes(self) -> dict[PodGroup, frozenset[str]]:
         """The nodes that selectors, node affinity and tolerations allow, for CronJobs and groups without a node."""
+        return self._allowed_nodes([one for one in self.groups if not one.nodes or one.workload[0] == "CronJob"])
+
+    def _scheduled_among(self) -> dict[PodGroup, frozenset[str]]:
+        """The same for groups with pods that gxsim placed; the nodeName of such a pod is no rule, and hides them."""
+        placed = (group for group in self.groups if not all(group.nodes.values()))
+        return self._allowed_nodes([one for one in placed if not (one.source[0] == "Pod" and one.template.node_name)])
+
+    def _allowed_nodes(self, groups: Sequence[PodGroup]) -> dict[PodGroup, frozenset[str]]:
         nodes, by_rules = self.cluster.nodes, dict[object, frozenset[str]]()
-        groups = [group for group in self.groups if not group.nodes or group.workload[0] == "CronJob"]
         for template, rules in ((group.template, group.node_rules) for group in groups):
             if rules not in by_rules:
                 by_rules[rules] = frozenset(

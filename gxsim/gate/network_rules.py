@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.dependencies import graph
+from gxsim.dependencies.graph import Vertex
 from gxsim.gate.change import Change
 from gxsim.gate.connection_changes import Block, changed_blocks, changes_table, common_workloads, ports_text
 from gxsim.gate.cut_connections import Cut, cuts_of
@@ -100,12 +101,9 @@ def _cause_of(sides: NetworkSides, cut: Cut) -> Cause:
 
 def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_lookup: bool, severity: str) -> Finding:
     first = cuts[0]
-    sources, targets = ([*dict.fromkeys(cut.pair[side].name for cut in cuts)] for side in (0, 1))
-    others = sources[1:] if is_lookup else targets[1:]
+    pair, likewise = _of_lookups(cuts) if is_lookup else _of_pairs(cuts)
     purpose = f" ({first.purpose})" if first.purpose and not first.shares else ""
-    likewise = f"; the same {'for' if is_lookup else 'to'} {listed(others, MOST_NAMED)}" if others else ""
     shares = _shares(cuts, is_certain=severity == ERROR)
-    pair = f"{listed(sources, MOST_NAMED)} from {'DNS' if is_lookup else listed(targets, MOST_NAMED)}"
     policies = (one.title for one in sides.new.policies.in_force if key_of_policy(one) == cause.key)
     subject = next(policies, "a network policy")
     head, _, why = first.why.partition(": ")
@@ -122,6 +120,26 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
         weight=_weight(first),
     )
     return _located(finding, cause)
+
+
+def _of_lookups(cuts: Sequence[Cut]) -> tuple[str, str]:
+    """``web and cart from DNS``, and the clause on all *cuts* but the first."""
+    sources = [*dict.fromkeys(cut.source.vertex.name for cut in cuts)]
+    likewise = f"; the same for {listed(sources[1:], MOST_NAMED)}" if sources[1:] else ""
+    return f"{listed(sources, MOST_NAMED)} from DNS", likewise
+
+
+def _of_pairs(cuts: Sequence[Cut]) -> tuple[str, str]:
+    """``outside from web, and web from cart and db``: each source with its own targets; and that clause."""
+    targets = defaultdict[Vertex, dict[str, None]](dict)
+    for cut in cuts:
+        targets[cut.source.vertex][cut.target.vertex.name] = None
+    named = [(source.name, listed([*names], MOST_NAMED)) for source, names in targets.items()]
+    further = [*targets[cuts[0].source.vertex]][1:]
+    others = [f"to {listed(further, MOST_NAMED)}"] if further else []
+    others += [f"from {source} to {names}" for source, names in named[1:]]
+    likewise = f"; the same {', and '.join(others)}" if others else ""
+    return ", and ".join(f"{source} from {names}" for source, names in named), likewise
 
 
 def _shares(cuts: Sequence[Cut], *, is_certain: bool) -> str:

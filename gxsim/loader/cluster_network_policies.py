@@ -8,6 +8,7 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct, field, to_builtins
 
+from gxsim.api.default_values import DEFAULT_PROTOCOL
 from gxsim.api.rules.metadata import selector_violations
 from gxsim.api.syntax import network
 from gxsim.loader.selectors import selector_of
@@ -86,7 +87,7 @@ class _Protocol(_Fields):
 
 
 class _Rule(_Fields, kw_only=True):
-    name: str = ""
+    name: str | None = None
     action: Literal["Accept", "Deny", "Pass"]
     protocols: list[_Protocol] | None = None
 
@@ -109,11 +110,11 @@ class _Spec(_Fields):
 
 class _EarlierNumber(_Fields):
     port: Number
-    protocol: Protocol = "TCP"
+    protocol: Protocol | None = None
 
 
 class _EarlierRange(_Range):
-    protocol: Protocol = "TCP"
+    protocol: Protocol | None = None
 
 
 class _EarlierPort(_Fields):
@@ -123,7 +124,7 @@ class _EarlierPort(_Fields):
 
 
 class _EarlierRule(_Fields, kw_only=True):
-    name: str = ""
+    name: str | None = None
     action: Literal["Allow", "Deny", "Pass"]
     ports: list[_EarlierPort] | None = None
 
@@ -156,6 +157,8 @@ _SPECS: dict[str, type[_Spec | _BaselineSpec]] = {
 
 def cluster_network_policy(obj: Mapping[str, Any], source: str = "") -> NetworkPolicy:
     """A policy of one of the three kinds; raises Misfit for what an API server refuses."""
+    if not (obj.get("metadata") or {}).get("name"):
+        raise Misfit(("metadata",), "the field 'name' is missing")
     spec: _Spec | _BaselineSpec = exactly_typed(_SPECS[obj["kind"]], obj.get("spec") or {}, ("spec",))
     _check_one_field(spec.subject, ("spec", "subject"))
     return NetworkPolicy(
@@ -174,7 +177,7 @@ def _rules(rules: Sequence[_AnyRule], side: str, peers: str) -> tuple[PolicyRule
     read = (
         PolicyRule(
             path=f"{side}[{number}]",
-            name=rule.name,
+            name=rule.name or "",
             action=ACCEPT if rule.action == "Allow" else rule.action,
             peers=_peers(rule.peers, ("spec", side, number, peers)),
             ports=tuple(_ports(rule, ("spec", side, number))),
@@ -244,9 +247,9 @@ def _of_protocol(protocol: _Protocol, path: Path) -> PolicyPort:
 def _earlier_port(port: _EarlierPort, path: Path) -> PolicyPort:
     _check_one_field(port, path)
     if number := port.port_number:
-        return PolicyPort(protocol=number.protocol, first=number.port, last=number.port)
+        return PolicyPort(protocol=number.protocol or DEFAULT_PROTOCOL, first=number.port, last=number.port)
     if port.port_range:
-        return _of_range(port.port_range.protocol, port.port_range, (*path, "portRange"))
+        return _of_range(port.port_range.protocol or DEFAULT_PROTOCOL, port.port_range, (*path, "portRange"))
     return PolicyPort(protocol="", name=port.named_port or "")
 
 

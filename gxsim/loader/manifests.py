@@ -41,6 +41,7 @@ from gxsim.loader.horizontal_autoscalers import refusal as autoscaler_refusal
 from gxsim.loader.kept_fields import kept_fields
 from gxsim.loader.metrics import is_metrics, with_metrics
 from gxsim.loader.monitoring_files import is_rule_test
+from gxsim.loader.network_policies import notes_on_unstated_namespaces
 from gxsim.loader.object_quotas import over_quota
 from gxsim.loader.objects import READ_ERRORS, READERS, WORKLOADS, cluster, node, service, workload
 from gxsim.loader.pod_fields import assumed_runtime_classes
@@ -173,6 +174,7 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
     check_size(result)
     result = with_metrics(result, metrics, flaws)
     flaws.check_rest(len(objects))
+    flaws.notes += notes_on_unstated_namespaces(result, (document for document, _ in objects))
     if replaced:
         result = _with_live(result, replaced, stored, context)
     return replace(

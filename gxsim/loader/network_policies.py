@@ -3,15 +3,18 @@
 Source: k8s.io/api networking/v1/types.go.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from gxsim.api.context import namespace_of
-from gxsim.api.default_values import DEFAULTS
+from gxsim.api.decoding import with_zero_values
+from gxsim.api.default_values import DEFAULT_NAMESPACE, DEFAULTS
 from gxsim.api.kinds import kind_of
 from gxsim.api.syntax import network
 from gxsim.loader import plugin_policies
+from gxsim.loader.documents import Document
 from gxsim.loader.selectors import selector_of
+from gxsim.model.cluster import Cluster
 from gxsim.model.network_policy import (
     CLUSTER_KINDS,
     EGRESS,
@@ -26,6 +29,8 @@ from gxsim.model.network_policy import (
     PolicyPort,
     PolicyRule,
 )
+from gxsim.model.notes import NO_EFFECT, Note
+from gxsim.units import listed
 
 Object = Mapping[str, Any]
 
@@ -44,6 +49,27 @@ def network_policy(obj: Object, source: str = "") -> NetworkPolicy:
     return read(obj, source)
 
 
+def notes_on_unstated_namespaces(cluster: Cluster, documents: Iterable[Document]) -> Iterator[Note]:
+    """The policies whose *documents* name no namespace, and that would select pods only in another than the default."""
+    policies = [policy for policy in cluster.network_policies if policy.namespace == DEFAULT_NAMESPACE]
+    if not policies:
+        return
+    written = ((one.source, one.value.get("metadata") or {}) for one in documents if one.kind.endswith("NetworkPolicy"))
+    unstated = {(source, metadata.get("name")) for source, metadata in written if not metadata.get("namespace")}
+    templates = cluster.templates
+    in_default = [template for template in templates if template.namespace == DEFAULT_NAMESPACE]
+    for policy in (policy for policy in policies if (policy.source, policy.name) in unstated):
+        selects = policy.subject.pods.matches
+        if any(selects(template.labels) for template in in_default):
+            continue
+        if others := sorted({template.namespace for template in templates if selects(template.labels)}):
+            reason = (
+                f"it names no namespace and selects no pod in {DEFAULT_NAMESPACE}, but would in {listed(others)}; "
+                "write metadata.namespace"
+            )
+            yield Note(category=NO_EFFECT, subject=policy.title, reason=reason, source=policy.source, first=True)
+
+
 def _reader(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
     group = str(obj.get("apiVersion")).rpartition("/")[0]
     if group == GROUP and obj["kind"] in CLUSTER_KINDS:
@@ -57,7 +83,7 @@ def _reader(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
 
 def _namespaced_policy(obj: Object, source: str) -> NetworkPolicy:
     """A NetworkPolicy; rules of a direction that is not among its policyTypes do not count."""
-    namespace, spec = namespace_of(obj), obj.get("spec") or {}
+    namespace, spec = namespace_of(obj), with_zero_values(obj, obj["kind"]).get("spec") or {}
     types = spec.get("policyTypes") or ["Ingress", *(["Egress"] if spec.get(EGRESS) else [])]
     ingress, egress = (_rules(spec, side, namespace) if side.title() in types else None for side in PEERS)
     return NetworkPolicy(
@@ -71,9 +97,7 @@ def _namespaced_policy(obj: Object, source: str) -> NetworkPolicy:
 
 
 def _rules(spec: Object, side: str, namespace: str) -> tuple[PolicyRule, ...]:
-    return tuple(
-        _rule(rule or {}, f"{side}[{n}]", PEERS[side], namespace) for n, rule in enumerate(spec.get(side) or ())
-    )
+    return tuple(_rule(rule, f"{side}[{n}]", PEERS[side], namespace) for n, rule in enumerate(spec.get(side) or ()))
 
 
 def _rule(rule: Object, path: str, field: str, namespace: str) -> PolicyRule:
@@ -83,7 +107,7 @@ def _rule(rule: Object, path: str, field: str, namespace: str) -> PolicyRule:
         pods=tuple(_selection(peer, namespace) for peer in peers if not peer.get("ipBlock")),
         blocks=tuple(map(_block, blocks)),
     )
-    ports = tuple(_port(port or {}) for port in rule.get("ports") or ())
+    ports = tuple(map(_port, rule.get("ports") or ()))
     return PolicyRule(path=path, peers=selected if peers else None, ports=ports)
 
 

@@ -9,6 +9,7 @@ from typing import Any
 from msgspec import field
 
 from gxsim.api.context import namespace_of
+from gxsim.api.decoding import with_zero_values
 from gxsim.api.kinds import KINDS, kind_of
 from gxsim.loader.kubernetes import Fields, LabelSelector, ObjectMeta, fields_of
 from gxsim.loader.precedence import is_returned
@@ -25,7 +26,7 @@ BOOTSTRAP_VERSION = "1.36"
 
 class _Rule(Fields):
     verbs: list[str] | None = None
-    api_groups: list[str | None] | None = None
+    api_groups: list[str] | None = None
     resources: list[str] | None = None
     resource_names: list[str] | None = None
     urls: list[str] | None = field(default=None, name="nonResourceURLs")
@@ -60,7 +61,7 @@ def roles_and_bindings(objects: Iterable[Written]) -> tuple[list[Role | Binding]
         if obj["kind"] not in RBAC_KINDS or kind_of(obj) is None:
             continue
         try:
-            result.append(_read(obj, lines))
+            result.append(_read(with_zero_values(obj, obj["kind"]), lines))
         except ValueError as error:
             subject = f"{obj['kind']} {obj['metadata'].get('name')}"
             notes.append(
@@ -96,7 +97,7 @@ def _read(obj: Mapping[str, Any], lines: Lines | None) -> Role | Binding:
 def _rule(rule: _Rule, role: str, index: int, lines: Lines | None) -> Rule:
     return Rule(
         verbs=tuple(rule.verbs or ()),
-        api_groups=tuple(group or "" for group in rule.api_groups or ()),
+        api_groups=tuple(rule.api_groups or ()),
         resources=tuple(rule.resources or ()),
         resource_names=tuple(rule.resource_names or ()),
         urls=tuple(rule.urls or ()),

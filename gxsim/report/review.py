@@ -24,6 +24,8 @@ MOST_CHARACTERS = 65_000  # GitHub refuses the body of a comment above 65 536; t
 MOST_NAMED = 3
 MOST_LINES = 20  # in a terminal, unless all are asked for
 EFFECTS = ("no-endpoint", "not-ready", "node-loss", "zone-loss", "drain", "expectation", NOT_JUDGED)  # said last
+OF_LOSSES = ("node-loss", "zone-loss")
+OF_ADMISSION = ("quota", "pod-security")
 WITH_NAMES = ("node-loss", "zone-loss", "expectation")  # rules whose sentences begin with a name
 OF_ROLLOUT = ("refused", "no-endpoint", "not-ready", "held", "duplicate", NOT_JUDGED)
 Row = Mapping[str, Any]
@@ -57,7 +59,13 @@ def _effects(review: Review) -> str:
 
 
 def _worst(review: Review) -> Row | None:
-    return next(review.findings.rows(), None)
+    """The first finding; in place of a loss, the refusal of the pods that would end it, where both have one cause."""
+    first = next(review.findings.rows(), None)
+    if first is None or first["rule"] not in OF_LOSSES or not first["cause"]:
+        return first
+    alike = (row for row in review.findings.rows() if all(row[name] == first[name] for name in ("severity", "cause")))
+    causes = (row for row in alike if row["rule"] in OF_ADMISSION)
+    return min(causes, key=lambda row: row["object"] != first["object"], default=first)
 
 
 def _is_named_first(finding: Row) -> bool:

@@ -105,7 +105,8 @@ class Escalation:
 
     *servers* are the nodes of the control plane. *token_secrets* has the accounts whose token is in a Secret, by the
     Secret's namespace and name. With *has_old_tokens* every account has such a Secret, whose name is not known.
-    *secrets* are all that the input has. *possible_nodes* has the nodes that pods which do not run yet may get.
+    *secrets* are all that the input has. *possible_nodes* has the nodes that pods which do not run yet may get,
+    *scheduled_among* those of which gxsim's scheduler had the choice.
     """
 
     cluster: Cluster
@@ -116,6 +117,7 @@ class Escalation:
     has_old_tokens: bool = False
     secrets: Collection[tuple[str, str]] = ()
     possible_nodes: Mapping[PodGroup, frozenset[str]]
+    scheduled_among: Mapping[PodGroup, frozenset[str]]
 
     @cached_property
     def paths(self) -> dict[Key, Path]:
@@ -302,11 +304,13 @@ class Escalation:
                 sentence = f"the selectors and tolerations of {subject} allow its pods on that node"
                 yield (GUESTS, nodes), Step(group, sentence, (Place(group.source),))
                 yield (HOST, group), Step((ONE_OF, nodes))
+            among = self.scheduled_among.get(group, frozenset())
             for node, is_real in group.nodes.items():
-                is_chosen = not is_real and group.workload[0] != "DaemonSet"
+                is_chosen = not is_real and group.workload[0] != "DaemonSet" and among != {node}
                 yield (KUBELET, node), Step(group, f"node {node} runs {subject}", (Place(group.source),), (), is_chosen)
                 if group.access:
-                    yield (HOST, group), Step((NODE, node), by_placement=is_chosen)
+                    gets_a_server = node in among and all(name in self.servers for name in among)
+                    yield (HOST, group), Step((NODE, node), by_placement=is_chosen and not gets_a_server)
 
     def _of_nodes(self) -> Iterator[tuple[Vertex, Step]]:
         yield ANY_NODE, Step((PODS, ""))
