@@ -5,8 +5,10 @@ from pathlib import Path
 
 import pytest
 import yaml
+from typer.testing import CliRunner
 
 import gxsim
+from gxsim import cli
 from gxsim.gate import cut_connections
 from gxsim.gate.review import Review
 from gxsim.loader.own_kinds import bundled
@@ -279,3 +281,9 @@ def test_a_finding_names_each_source_with_its_own_targets():
     [row] = (row for row in reviewed(apps, [*apps, DENY]).findings.rows() if row["rule"] == "connection")
     assert row["summary"].startswith("NetworkPolicy shop/default-deny cuts web from cart, and outside from web:")
     assert row["message"].startswith("it cannot reach cart:8080; the same from outside to web.")
+
+
+def test_a_new_policy_that_misses_its_pods_for_want_of_a_namespace_is_named_once():
+    written(Path("old.yaml"), [*NODES, *APPS])
+    written(Path("new.yaml"), [*NODES, *APPS, DENY | {"metadata": {"name": "deny"}}])
+    assert CliRunner().invoke(cli.app, ["diff", "old.yaml", "new.yaml"]).stderr.count("it names no namespace") == 1

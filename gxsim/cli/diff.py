@@ -149,6 +149,7 @@ def _print_review(review: Review, own: Review, view: View) -> None:
     from gxsim.cli.answers import show_answer
     from gxsim.report.commands.diff import diff_answer
     from gxsim.report.drift import drift_lines
+    from gxsim.report.footer import input_lines
 
     if view.output == Format.markdown and not view.quiet:
         echo(*_comment(review, own, view).split("\n"))
@@ -157,5 +158,7 @@ def _print_review(review: Review, own: Review, view: View) -> None:
     shown = diff_answer(review, view.namespace, drift=drift, full=view.verbose)
     is_one_line = not (review.has_effect or view.verbose)
     show_answer(shown, view._replace(quiet=True) if is_one_line else view)
-    if (is_one_line or view.quiet) and not view.is_data and (lines := [*_doubts(review), *drift]):
-        echo(*lines, err=True)
+    if (is_one_line or view.quiet) and not view.is_data:
+        said = input_lines(shown.beginning, about=shown.about) if shown.beginning else []  # by show_answer
+        if lines := [line for line in (*_doubts(review), *drift) if line not in said]:
+            echo(*lines, err=True)
