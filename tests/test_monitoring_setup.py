@@ -21,7 +21,7 @@ from gxsim.model.prometheus import KUBELET, WorkloadName
 
 DOCUMENTED = Path(__file__).parent.parent / "scenarios/gx.yaml"
 GROUPS = "groups: [{name: shop, rules: [{alert: Down, expr: 'up{job=\"kubelet\"} == 0'}]}]"
-ROUTES = "{route: {receiver: chat}, receivers: [{name: chat, slack_configs: [{}]}]}"
+ROUTES = "{route: {receiver: chat}, receivers: [{name: chat, slack_configs: [{api_url_file: /url}]}]}"
 
 
 def of_operator(kind, spec, metadata="name: k8s, namespace: monitoring"):
@@ -144,7 +144,7 @@ ALERTING = of_operator("Prometheus", "alerting: {alertmanagers: [{name: alertman
 )
 def test_the_route_of_an_alertmanager_config_is_confined_to_its_namespace(setup_of, strategy, matchers):
     selectors = "alertmanagerConfigSelector: {}, alertmanagerConfigNamespaceSelector: {}"
-    own = "route: {receiver: pager}, receivers: [{name: pager, pagerdutyConfigs: [{}]}]"
+    own = "route: {receiver: pager}, receivers: [{name: pager, pagerdutyConfigs: [{routingKey: {name: a, key: b}}]}]"
     setup = setup_of(
         ALERTING,
         of_operator("Alertmanager", f"{selectors}, alertmanagerConfigMatcherStrategy: {{type: {strategy}}}"),

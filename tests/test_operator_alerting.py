@@ -11,6 +11,7 @@ from gxsim.model.alertmanager import TimeInterval
 from gxsim.model.labels import Matcher
 
 OPERATED = {"name": "alertmanager-operated", "port": "web"}
+KEY = {"name": "chat", "key": "url"}
 KINDS = "discord email msteams msteamsv2 opsgenie pagerduty pushover rocketchat slack sns telegram victorops webex"
 
 
@@ -23,7 +24,7 @@ def service(name, app):
     return of_kind("Service", {"selector": {"alertmanager": app}, "ports": ports}, name, "v1")
 
 
-def written(folder, config, *, entries=(OPERATED,), prometheus=None, alertmanager=None):
+def written(folder, config, *, entries=(OPERATED,), prometheus=None, alertmanager=None, more=()):
     rule = {"alert": "Always", "expr": "vector(1)", "labels": {"namespace": "monitoring"}}
     alerting = {"alerting": {"alertmanagers": list(entries)}} if entries else {}
     objects = [
@@ -34,6 +35,7 @@ def written(folder, config, *, entries=(OPERATED,), prometheus=None, alertmanage
         service("own", "main"),
         service("other", "other"),
         config,
+        *more,
     ]
     (folder / "input.yaml").write_text("".join(f"---\n{json.dumps(one)}\n" for one in objects))
     return folder / "input.yaml"
@@ -101,6 +103,9 @@ def test_each_field_of_an_alertmanager_config_is_read(tmp_path, version, interva
     }
     waits = {"groupWait": "0s", "groupInterval": "1m", "repeatInterval": "1h"}
     receiver = {f"{kind}Configs": [{"sendResolved": True}] for kind in (*KINDS.split(), "webhook", "wechat")}
+    keys = dict.fromkeys(("routingKey", "userKey", "token", "botToken"), KEY)
+    for (settings,) in receiver.values():
+        settings |= {**keys, "to": "a@b.example", "chatID": 1, "topicARN": "topic"}
     receiver["slackConfigs"][0]["apiURL"] = {"name": "chat", "key": "url"}
     receiver["opsgenieConfigs"][0]["apiURL"] = "http://relay.shop:81"
     receiver["webhookConfigs"][0]["url"] = "http://hook.shop"
@@ -128,3 +133,95 @@ def test_each_field_of_an_alertmanager_config_is_read(tmp_path, version, interva
     (rule,), own = routing.inhibit_rules, Matcher("namespace", "=", "monitoring")
     assert (rule.source, rule.target) == tuple((Matcher("severity", kind, "page"), own) for kind in ("=", "!="))
     assert rule.equal == ("job",)
+
+
+def secret(name, **keys):
+    return {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": name, "namespace": "monitoring"},
+        "stringData": keys,
+    }
+
+
+def root(receiver=None, **fields):
+    configuration = {"route": {"receiver": "root"}, "receivers": [{"name": "root", **(receiver or {})}], **fields}
+    return secret("alertmanager-main", **{"alertmanager.yaml": json.dumps(configuration)})
+
+
+def setup_of(folder, receiver, **changes):
+    spec = {"route": {"receiver": "chat"}, "receivers": [{"name": "chat", **receiver}]}
+    config = of_kind("AlertmanagerConfig", spec, version="monitoring.coreos.com/v1alpha1")
+    return monitoring_setup(case_of(written(folder, config, **changes)))
+
+
+def noted(setup, category):
+    return "\n".join(f"{note.subject}: {note.reason}" for note in setup.notes if note.category == category)
+
+
+@pytest.mark.parametrize(
+    ("receiver", "more", "receivers", "category", "words"),
+    [
+        ({"slackConfigs": [{"apiURL": KEY}]}, [root(), secret("chat", other="a")], 1, "left out", "has no key 'url'"),
+        ({"slackConfigs": [{"apiURL": KEY}]}, [root(), secret("chat", url="a")], 2, "left out", ""),
+        ({"slackConfigs": [{"apiURL": KEY}]}, [root()], 2, "assumed", "key url of Secret monitoring/chat"),
+        ({"pagerdutyConfigs": [{}]}, [root()], 1, "left out", "no routingKey or serviceKey; the operator rejects"),
+        ({"slackConfigs": [{}]}, [root()], None, "left out", "global has no slack_api_url"),
+        ({"slackConfigs": [{}]}, [root(**{"global": {"slack_api_url_file": "/a"}})], 2, "left out", ""),
+        ({"slackConfigs": [{}]}, [], 2, "assumed", "taken to be under global"),
+        ({}, [root({"webhook_configs": [{}]})], None, "left out", "it has no url"),
+        ({}, [root({"email_configs": [{"to": "a", "smarthost": "b:25"}]})], None, "left out", "no smtp_from"),
+    ],
+)
+def test_a_receiver_needs_its_fields_and_keys(tmp_path, receiver, more, receivers, category, words):
+    setup = setup_of(tmp_path, receiver, more=more)
+    (alertmanager,) = setup.prometheuses[0].alertmanagers
+    assert (alertmanager.routing and len(alertmanager.routing.receivers)) == receivers
+    assert bool(alertmanager.why_unrouted) == (receivers is None)
+    assert words in noted(setup, category) if words else not noted(setup, category)
+
+
+@pytest.mark.parametrize(("key", "jobs"), [("url", 1), ("other", 0)])
+def test_a_monitor_with_a_lacking_key_has_no_job(tmp_path, key, jobs):
+    endpoint = {"port": "http", "tlsConfig": {"ca": {"secret": KEY}}}
+    more = [of_kind("ServiceMonitor", {"selector": {}, "endpoints": [endpoint]}), secret("chat", **{key: "a"})]
+    setup = setup_of(tmp_path, {}, prometheus={"serviceMonitorSelector": {}}, more=more)
+    assert sum(job.job_name.startswith("serviceMonitor/") for job in setup.prometheuses[0].jobs) == jobs
+
+
+DROP = [{"action": "drop", "sourceLabels": ["namespace"], "regex": "monitoring"}]
+DROP_PODS = [{"action": "drop", "sourceLabels": ["__meta_kubernetes_namespace"], "regex": "monitoring"}]
+
+
+@pytest.mark.parametrize(
+    ("entry", "prometheus", "alertmanager", "words"),
+    [
+        ({}, {}, {"routePrefix": "/am"}, "write pathPrefix: /am"),
+        ({"pathPrefix": "/am"}, {}, {"externalUrl": "https://a.example/am"}, "write pathPrefix: / "),
+        ({"pathPrefix": "am/"}, {}, {"routePrefix": "/am"}, ""),
+        ({"apiVersion": "v1"}, {"version": "v2.55.0"}, {}, "the API v1"),
+        ({"apiVersion": "v1"}, {"version": "v2.55.0"}, {"version": "v0.26.0"}, ""),
+        ({"apiVersion": "v1"}, {"version": "v3.1.0"}, {}, ""),
+        ({"alertRelabelings": DROP}, {}, {}, "alert_relabel_configs drop it"),
+        ({"relabelings": DROP_PODS}, {}, {}, "drop each pod of Alertmanager monitoring/main"),
+    ],
+)
+def test_an_alert_is_sent_only_where_the_entry_fits(tmp_path, entry, prometheus, alertmanager, words):
+    (row,) = alerts_of(tmp_path, entries=[OPERATED | entry], prometheus=prometheus, alertmanager=alertmanager)
+    assert (row["notifications"] == 0 and words in row["why_not"]) if words else row["notifications"] > 0
+
+
+def test_fields_that_are_set_and_not_read_are_named(tmp_path):
+    setup = setup_of(
+        tmp_path,
+        {"webhookConfigs": [{"url": "http://a.example", "httpConfig": {"proxyURL": "http://b"}}]},
+        entries=[OPERATED | {"scheme": "https"}],
+        prometheus={"paused": False, "logLevel": "debug", "hostNetwork": True},
+        alertmanager={"clusterPeerTimeout": "1m"},
+    )
+    assert [line.partition(" of ")[0] for line in noted(setup, "not modelled").splitlines()] == [
+        "hostNetwork",
+        "alerting.alertmanagers.scheme",
+        "clusterPeerTimeout",
+        "receivers.webhookConfigs.httpConfig",
+    ]

@@ -1,18 +1,22 @@
 """The Alertmanagers of an input, each with its routes: those of the operator, of other workloads, and of files."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from gxsim.api.context import name_of, namespace_of
+from gxsim.errors import ScenarioError
 from gxsim.loader.alertmanager_configuration import routing_in, routing_of
 from gxsim.loader.configuration_files import configuration_file
 from gxsim.loader.documents import Document, subject_of
+from gxsim.loader.key_selectors import check_keys
 from gxsim.loader.monitoring_files import ALERTMANAGER
 from gxsim.loader.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.loader.monitoring_programs import ALERTMANAGER_SIGNS, ALWAYS_RUNS, Program, pods_of_operator, programs_of
 from gxsim.loader.operator_routes import Object, default_configuration, merged, translated
 from gxsim.loader.operator_selection import REJECTED, note_unselected, selected
 from gxsim.loader.parts import Part
+from gxsim.loader.receiver_fields import check_alertmanager_config, check_configuration, lacking_default, names_set
 from gxsim.model.alertmanager import Routing
 from gxsim.model.notes import ASSUMED, NO_EFFECT
 
@@ -20,14 +24,14 @@ CONFIG = "AlertmanagerConfig"
 _PATH = "/etc/alertmanager/alertmanager.yml"  # in the command of its image
 _KEY = "alertmanager.yaml"  # in the Secret of an Alertmanager of the operator
 _STRATEGIES = ("onnamespace", "onnamespaceexceptforalertmanagernamespace", "none")
-_REFUSED = "Alertmanager refuses it, and who is notified is unknown"
+_REFUSED = "a new Alertmanager does not start with this, and a running one keeps the routes that it had before"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class AlertmanagerServer:
     """An Alertmanager; *program* is None where the input lacks its pods, *routing* where it lacks its configuration.
 
-    *owner* is its object of the operator.
+    *owner* is its object of the operator. *why_unrouted* says why its configuration is refused.
     """
 
     subject: str
@@ -35,6 +39,21 @@ class AlertmanagerServer:
     program: Program | None = None
     routing: Routing | None = None
     owner: Document | None = None
+    why_unrouted: str = ""
+
+
+class _Translated(NamedTuple):
+    """An AlertmanagerConfig that the operator accepts, and the *fields* of alertmanager.yml that it writes for it."""
+
+    config: Document
+    fields: Object
+
+
+class _RefusedError(Exception):
+    """The whole configuration is refused for the *error* in *subject*."""
+
+    def __init__(self, subject: str, error: ScenarioError):
+        self.subject, self.error = subject, error
 
 
 def alertmanager_servers(objects: MonitoringObjects, files: Sequence[Document]) -> list[AlertmanagerServer]:
@@ -69,17 +88,15 @@ class _Reader:
             subject=subject_of(owner), namespace=namespace_of(owner.value), program=program, owner=owner
         )
         with self.objects.refusals_noted(server.subject, REJECTED):
-            return replace(server, routing=self._routing_of_operator(owner))
+            return self._routed(server, lambda: self._routing_of_operator(owner))
         self.objects.used.update(self.objects.of_kind(CONFIG))
-        return server
+        return replace(server, why_unrouted=f"the operator rejects {server.subject}")
 
     def of_program(self, program: Program) -> AlertmanagerServer:
         path = program.options.get("config.file") or _PATH
         file = None if self.given else configuration_file(self.objects, program, path, ALERTMANAGER)
-        routing = self._routing(file, self._unowned_parts(program.subject))
-        return AlertmanagerServer(
-            subject=program.subject, namespace=program.workload.namespace, program=program, routing=routing
-        )
+        server = AlertmanagerServer(subject=program.subject, namespace=program.workload.namespace, program=program)
+        return self._routed(server, lambda: self._routing(file, self._unowned_parts(program.subject)))
 
     def without_pods(self) -> list[AlertmanagerServer]:
         """The Alertmanager of a configuration that no workload or object of the operator has, if there is one."""
@@ -87,8 +104,18 @@ class _Reader:
         if not (file or self.given or self.objects.of_kind(CONFIG)):
             return []
         self.objects.note(ASSUMED, "Alertmanager", f"the input has none; one is {ALWAYS_RUNS}")
-        routing = self._routing(file, self._unowned_parts("the Alertmanager"))
-        return [AlertmanagerServer(subject="Alertmanager", routing=routing)]
+        server = AlertmanagerServer(subject="Alertmanager")
+        return [self._routed(server, lambda: self._routing(file, self._unowned_parts("the Alertmanager")))]
+
+    def _routed(self, server: AlertmanagerServer, read: Callable[[], Routing | None]) -> AlertmanagerServer:
+        """*server* with the routes that *read* returns, or with why they are refused."""
+        try:
+            return replace(server, routing=read())
+        except _RefusedError as refused:
+            with self.objects.refusals_noted(refused.subject, _REFUSED):
+                raise refused.error from None
+            why = f"the whole configuration of Alertmanager is refused for a fault in {refused.subject}"
+            return replace(server, why_unrouted=why)
 
     def _routing_of_operator(self, owner: Document) -> Routing | None:
         spec, namespace, name = Part.of(owner)["spec"], namespace_of(owner.value), name_of(owner.value)
@@ -102,9 +129,15 @@ class _Reader:
         free = {"none": {namespace_of(one.value) for one in configs}, _STRATEGIES[1]: {namespace}}.get(strategy, ())
         parts = self._parts([config for config in configs if config is not root], free)
         if root and not self.given:
-            base = translated(root, is_confined=False)
-            routing_of(base, root.source)
-            return routing_of(merged(base, parts), root.source)
+            defaults = spec["alertmanagerConfiguration"]["global"]
+            check_keys(self.objects, defaults)
+            try:
+                base = self._translated(root, is_confined=False)
+                routing_of(base.fields, root.source)
+            except ScenarioError as error:
+                raise _RefusedError(subject_of(root), error) from None
+            _check_defaults([base, *parts], names_set(defaults))
+            return _merged_routing(base.fields, parts, root.source)
         if file or self.given:
             return self._routing(file, parts)
         if whole := next((one for one in generated if one.format == ALERTMANAGER), None):
@@ -113,7 +146,8 @@ class _Reader:
             self.objects.used.update(others.values())
             reason = f"the operator reads the key {_KEY}, which it lacks, and writes a route to no receiver"
             self.objects.note(NO_EFFECT, f"Secret {namespace}/{secret[2]}", reason, owner.source, first=True)
-            return routing_of(merged(default_configuration(), parts), owner.source)
+            _check_defaults(parts, ())
+            return _merged_routing(default_configuration(), parts, owner.source)
         self.objects.note_lacking(secret, f"the {ALERTMANAGER}")
         return self._routing(None, parts)
 
@@ -127,7 +161,7 @@ class _Reader:
             raise name.error(f"the input has no {CONFIG} {namespace}/{name.text()}; add it with -f")
         return None
 
-    def _routing(self, file: StoredFile | None, parts: Sequence[Object]) -> Routing | None:
+    def _routing(self, file: StoredFile | None, parts: Sequence[_Translated]) -> Routing | None:
         """The routes of the given configuration, or else of *file*, after those of *parts*."""
         self.objects.used.update(filter(None, [file]))
         if self.given:
@@ -135,12 +169,17 @@ class _Reader:
                 self.objects.note(NO_EFFECT, file.subject, f"{self.given.file} is taken in its place", file.source)
             return _with_parts(self.given, parts)
         if file is None:
-            return replace(routing_of(merged(default_configuration(), parts), ""), lacks_root=True) if parts else None
-        with self.objects.refusals_noted(file.subject, _REFUSED):
+            for part in parts:
+                if _lacking_default(part, ()):
+                    reason = "a receiver lacks a field; it is taken to be under global, which the input lacks"
+                    self.objects.note(ASSUMED, subject_of(part.config), reason, part.config.source)
+            return replace(_merged_routing(default_configuration(), parts, ""), lacks_root=True) if parts else None
+        try:
             return _with_parts(file.document, () if _is_generated(file) else parts)
-        return None
+        except ScenarioError as error:
+            raise _RefusedError(file.subject, error) from None
 
-    def _unowned_parts(self, subject: str) -> list[Object]:
+    def _unowned_parts(self, subject: str) -> list[_Translated]:
         """The AlertmanagerConfigs of an input that has no Alertmanager object to select them."""
         configs = [] if self.objects.of_kind("Alertmanager") else self.objects.of_kind(CONFIG)
         for config in configs:
@@ -148,16 +187,16 @@ class _Reader:
             self.objects.note(ASSUMED, subject_of(config), reason, config.source)
         return self._parts(configs, ())
 
-    def _parts(self, configs: Sequence[Document], free: Collection[str]) -> list[Object]:
+    def _parts(self, configs: Sequence[Document], free: Collection[str]) -> list[_Translated]:
         """Those of *configs* that the operator accepts; those in the namespaces *free* get no matcher added."""
         parts = []
         for config in configs:
             with self.objects.refusals_noted(subject_of(config), REJECTED):
                 namespace = namespace_of(config.value)
-                part = translated(config, is_confined=namespace not in free)
-                routing_of(merged(default_configuration(), [part]), config.source)
+                part = self._translated(config, is_confined=namespace not in free)
+                _merged_routing(default_configuration(), [part], config.source)
                 parts.append(part)
-                if "route" in part and namespace not in free:
+                if "route" in part.fields and namespace not in free:
                     reason = (
                         f'the operator adds namespace="{namespace}" to its route, so that no other alert takes it; '
                         "alertmanagerConfigMatcherStrategy: {type: None} in the Alertmanager leaves that out"
@@ -165,12 +204,37 @@ class _Reader:
                     self.objects.note(ASSUMED, subject_of(config), reason, config.source)
         return parts
 
+    def _translated(self, config: Document, *, is_confined: bool) -> _Translated:
+        """Raises ScenarioError where the operator rejects *config* (checkAlertmanagerConfigResource)."""
+        spec, fields = Part.of(config)["spec"], translated(config, is_confined=is_confined)
+        check_alertmanager_config(spec)
+        check_keys(self.objects, spec)
+        return _Translated(config, fields)
+
 
 def _is_generated(file: StoredFile) -> bool:
     """Whether the operator wrote *file*, so that it has the AlertmanagerConfigs in it."""
     return name_of(file.holder.value).endswith("-generated")
 
 
-def _with_parts(document: Document, parts: Sequence[Object]) -> Routing:
-    routing = routing_in(Part.of(document))
-    return routing_of(merged(document.value, parts), document.source) if parts else routing
+def _with_parts(document: Document, parts: Sequence[_Translated]) -> Routing:
+    top = replace(Part.of(document), has_secrets=True)
+    routing = routing_in(top)
+    check_configuration(top)
+    _check_defaults(parts, names_set(top["global"]))
+    return _merged_routing(document.value, parts, document.source) if parts else routing
+
+
+def _merged_routing(base: Object, parts: Sequence[_Translated], source: str) -> Routing:
+    return routing_of(merged(base, [part.fields for part in parts]), source)
+
+
+def _check_defaults(parts: Sequence[_Translated], defaults: Collection[str]) -> None:
+    """The operator does not skip an AlertmanagerConfig that lacks a field for which ``global`` could stand in."""
+    for part in parts:
+        if error := _lacking_default(part, defaults):
+            raise _RefusedError(subject_of(part.config), error)
+
+
+def _lacking_default(part: _Translated, defaults: Collection[str]) -> ScenarioError | None:
+    return lacking_default(Part.of(part.config)["spec"]["receivers"], defaults) if "route" in part.fields else None

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.alertmanager_api import refusal_of
 from gxsim.loader.alertmanager_servers import AlertmanagerServer
 from gxsim.loader.monitoring_objects import MonitoringObjects
 from gxsim.loader.monitoring_programs import ALWAYS_RUNS, NO_REPLICAS, is_scaled_to_zero
@@ -12,8 +13,8 @@ from gxsim.loader.prometheus_servers import PrometheusServer
 from gxsim.loader.relabelings import META, label_name
 from gxsim.model.cluster import Service
 from gxsim.model.labels import pattern_of
-from gxsim.model.notes import ASSUMED, NO_EFFECT, UNKNOWN
-from gxsim.model.prometheus import Alertmanager, ScrapeConfig
+from gxsim.model.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN
+from gxsim.model.prometheus import Alertmanager, Relabeling, ScrapeConfig
 from gxsim.units import listed
 
 _LOCAL = ("localhost", "127.0.0.1")
@@ -37,25 +38,53 @@ def alertmanagers_for(
         objects.note(NO_EFFECT, f"alerts of {sender.subject}", reason, sender.source, first=True)
         return tuple(Alertmanager(routing=one.routing, why_unreached=f"{sender.subject} {lack}") for one in near)
     missed: dict[AlertmanagerServer | None, Alertmanager] = {}
-    found: dict[AlertmanagerServer | None, Alertmanager] = {}
+    found: dict[tuple[AlertmanagerServer | None, tuple[Relabeling, ...]], Alertmanager] = {}
     for entry in sender.alerting:
         meanings = list(_meant(objects, sender, entry, servers))
         if not meanings:
             server, alertmanager = _missed(objects, sender, entry, servers)
             missed[server] = max(missed.get(server, alertmanager), alertmanager, key=lambda one: one.may_be_reached)
         for meant, targets in meanings:
-            earlier = found[meant].targets if meant in found else None
+            if meant and (refusing := _refusing(objects, sender, entry, meant, targets)):
+                missed[meant] = max(refusing, missed.get(meant, refusing), key=lambda one: one.may_be_reached)
+                continue
+            key = meant, entry.alert_relabelings
+            earlier = found[key].targets if key in found else None
             if earlier and targets and earlier.relabelings == targets.relabelings:
                 targets = replace(earlier, discoveries=(*earlier.discoveries, *targets.discoveries))
-            found[meant] = _alertmanager(meant, targets) if meant else Alertmanager(routing=None)
-    return tuple((missed | found).values())
+            alertmanager = _alertmanager(meant, targets) if meant else Alertmanager(routing=None)
+            found[key] = replace(alertmanager, alert_relabelings=entry.alert_relabelings)
+    reached = {server for server, _ in found}
+    return (*(one for server, one in missed.items() if server not in reached), *found.values())
+
+
+def _refusing(
+    objects: MonitoringObjects,
+    sender: PrometheusServer,
+    entry: ScrapeConfig,
+    server: AlertmanagerServer,
+    targets: ScrapeConfig | None,
+) -> Alertmanager | None:
+    """The Alertmanager of *server* if it takes no post of *entry*, which is noted."""
+    if (refusal := refusal_of(sender, entry, server)) is None:
+        return None
+    subject = f"Alertmanager of {sender.subject}"
+    objects.note(NO_EFFECT if refusal.is_sure else UNKNOWN, subject, refusal.why, entry.source, first=True)
+    reason = "prometheus_notifications_errors_total does not count them"
+    objects.note(NOT_MODELLED, f"refused posts of {sender.subject}", reason, entry.source)
+    return replace(_alertmanager(server, targets), why_refused=refusal.why, may_be_reached=not refusal.is_sure)
 
 
 def _alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -> Alertmanager:
     if server.owner and is_scaled_to_zero(server.owner):
         return Alertmanager(routing=server.routing, why_unreached=f"{server.subject} {NO_REPLICAS}")
     workload = server.program.workload if server.program else None
-    return Alertmanager(routing=server.routing, workload=workload, targets=targets if workload else None)
+    return Alertmanager(
+        routing=server.routing,
+        why_unrouted=server.why_unrouted,
+        workload=workload,
+        targets=targets if workload else None,
+    )
 
 
 def _meant(
@@ -136,16 +165,20 @@ def _missed(
     """The server without pods that *entry* seems meant for, and its Alertmanager with why *entry* misses it."""
     server, namespaces = _near(entry, servers)[0], _namespaces(entry)
     endpoints = _endpoints(objects, server)
-    name = next((one.regex for one in entry.relabelings if one.source_labels == (_SERVICE,)), "")
+    of_names = [one for one in entry.relabelings if one.action == "keep" and one.source_labels == (_SERVICE,)]
+    name = of_names[0].regex if of_names else ""
     named = [one for one in objects.cluster.services if one.name == name and one.namespace in namespaces]
     what = f"Service {listed([f'{namespace}/{name}' for namespace in namespaces] or [name])}" if name else "an address"
-    ports = [one.regex for one in entry.relabelings if one.action == "keep" and "_port_" in "".join(one.source_labels)]
+    of_ports = [one for one in entry.relabelings if one.action == "keep" and "_port_" in "".join(one.source_labels)]
+    ports = [one.regex for one in of_ports]
     what += f" with the port {ports[0]}" if ports else ""
     ways = listed([f"{server.namespace}/{one[_SERVICE]} with the port {one[_PORT]}" for one in endpoints])
     is_shown = name == OPERATED or any(one.selector is not None for one in named)
     is_sure = is_shown and not _may_lead_on(objects, server, named)
     how = "which does not lead to" if is_sure else "which the input does not show to lead to"
     why = f"alerting.alertmanagers names {what}, {how} {server.subject}" + (f"; {ways} does" if ways else "")
+    if _finds(replace(entry, relabelings=(*of_names[:1], *of_ports[:1])), endpoints):
+        why, is_sure = f"the relabelings under alerting.alertmanagers drop each pod of {server.subject}", True
     objects.note(NO_EFFECT if is_sure else UNKNOWN, f"Alertmanager of {sender.subject}", why, entry.source, first=True)
     if server.owner and is_scaled_to_zero(server.owner):
         return server, _alertmanager(server, None)

@@ -11,6 +11,7 @@ from gxsim.loader.model_monitoring import StatedMonitoring
 from gxsim.loader.monitoring_files import ALERTMANAGER, ONLY_FOR_ALERTS, OPERATOR_KINDS, PROMETHEUS, RULES, format_of
 from gxsim.loader.monitoring_objects import MonitoringObjects
 from gxsim.loader.monitoring_programs import ALWAYS_RUNS, PROMETHEUS_SIGNS, Program, pods_of_operator, programs_of
+from gxsim.loader.operator_fields import notes_on_unread_fields
 from gxsim.loader.operator_monitors import MONITORS, MonitorReader
 from gxsim.loader.operator_pods import unplaced_pods
 from gxsim.loader.operator_prometheus import groups_of, of_operator
@@ -72,6 +73,7 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False, version: int | N
     objects.notes += notes_on_unrendered(_groups_of(servers))
     _note_unused(objects, servers)
     prometheuses = _with_alertmanagers(objects, stated, servers, files[ALERTMANAGER])
+    objects.notes += notes_on_unread_fields(objects)
     overruled = _note_read_though_refused(objects, case)
     if _groups_of(servers):
         _note_anonymised(objects, case)
@@ -303,12 +305,12 @@ def _with_alertmanagers(
     prometheuses, is_routed = [], False
     for server in servers:
         found = alertmanagers_for(objects, server, receivers)
-        if any(one.routing is None for one in found):
+        if any(one.routing is None and not one.why_unrouted for one in found):
             is_routed = of_model is not None
             if not is_routed:
                 reason = "the input has no configuration of its Alertmanager; name alertmanager.yml with -f"
                 objects.note(UNKNOWN, f"receivers of {server.subject}", reason)
-        found = tuple(replace(one, routing=one.routing or of_model) for one in found)
+        found = tuple(one if one.why_unrouted else replace(one, routing=one.routing or of_model) for one in found)
         objects.notes += [note for one in found if one.routing for note in one.routing.notes]
         prometheuses.append(replace(server.prometheus, alertmanagers=found))
     objects.notes += stated.notes_without_effect(servers, is_routed=is_routed)

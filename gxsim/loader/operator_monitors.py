@@ -11,6 +11,7 @@ from gxsim.api.context import name_of, namespace_of
 from gxsim.loader.discovery_selectors import selecting
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.enforced_namespaces import enforced_job
+from gxsim.loader.key_selectors import check_keys
 from gxsim.loader.monitoring_objects import MonitoringObjects
 from gxsim.loader.operator_pods import LackingPod, lacking_pods
 from gxsim.loader.operator_selection import REJECTED, labels_in, selector_of
@@ -83,6 +84,7 @@ class MonitorReader:
         readers = (self._of_service_monitor, self._of_pod_monitor, self._of_probe, self._of_scrape_config)
         with self.objects.refusals_noted(subject_of(monitor), REJECTED):
             spec = Part.of(monitor)["spec"]
+            check_keys(self.objects, spec)
             for name in (name for name in spec.names() if name.endswith("Limit") and spec[name].value):
                 why = SOME_SAMPLES if name == "sampleLimit" else NO_LIMIT
                 self.objects.notes.append(not_followed(spec[name], f"{name} of {subject_of(monitor)}", why))

@@ -9,6 +9,7 @@ from dataclasses import replace
 from gxsim.api.context import name_of, namespace_of
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.enforced_namespaces import enforced_group
+from gxsim.loader.key_selectors import check_keys
 from gxsim.loader.monitoring_files import PROMETHEUS, RULES
 from gxsim.loader.monitoring_objects import MonitoringObjects, StoredFile
 from gxsim.loader.monitoring_programs import Program, is_scaled_to_zero
@@ -16,8 +17,8 @@ from gxsim.loader.operator_monitors import MONITORS, MonitorReader, endpoints_ro
 from gxsim.loader.operator_selection import REJECTED, selected
 from gxsim.loader.parts import Part
 from gxsim.loader.prometheus_configuration import (
+    API_VERSIONS,
     NO_LIMIT,
-    NO_OWN_RELABELING,
     SOME_SAMPLES,
     Configuration,
     ScrapeDefaults,
@@ -47,6 +48,7 @@ _NOT_FOLLOWED = {
 def of_operator(objects: MonitoringObjects, owner: Document, program: Program | None) -> PrometheusServer:
     """The Prometheus of the object *owner*, which runs in the pods of *program*; raises ScenarioError."""
     spec, namespace, name = Part.of(owner)["spec"], namespace_of(owner.value), name_of(owner.value)
+    check_keys(objects, spec["alerting"])
     objects.notes += _notes(spec, subject_of(owner))
     server = unconfigured(objects, program) if program else PrometheusServer(subject="", prometheus=Prometheus())
     version = major_version(spec["version"].text(), spec["image"].text(), spec["tag"].text()) or server.version
@@ -71,9 +73,6 @@ def _notes(spec: Part, subject: str) -> list[Note]:
     notes = [not_followed(spec[name], f"{name} of {subject}", why) for name, why in _NOT_FOLLOWED.items() if spec[name]]
     if spec["shards"].whole(1) > 1:
         notes.append(not_followed(spec["shards"], f"shards of {subject}", "the first one scrapes all targets"))
-    for own in (entry["alertRelabelings"] for entry in spec["alerting"]["alertmanagers"].entries()):
-        if own.entries():
-            notes.append(not_followed(own, f"alertRelabelings of {subject}", NO_OWN_RELABELING))
     return notes
 
 
@@ -106,7 +105,9 @@ def _configured(objects: MonitoringObjects, owner: Document, server: PrometheusS
         for name in ("Scrape", "AlertManager", "AlertRelabel")
     )
     objects.notes += [*notes_on_jobs(more_jobs), *notes_on_alertmanagers(more_alertmanagers)]
-    entries = (_alertmanager(entry, spec, namespace) for entry in spec["alerting"]["alertmanagers"].entries())
+    entries = (
+        _alertmanager(one, spec, namespace, server.version) for one in spec["alerting"]["alertmanagers"].entries()
+    )
     configuration = Configuration(
         defaults=reader.defaults,
         evaluation_interval_s=spec["evaluationInterval"].duration_s() or INTERVAL_S,
@@ -135,7 +136,8 @@ def _additional(objects: MonitoringObjects, reference: Part, namespace: str) -> 
     return replace(reference, value=None)
 
 
-def _alertmanager(entry: Part, spec: Part, namespace: str) -> ScrapeConfig:
+def _alertmanager(entry: Part, spec: Part, namespace: str, version: int | None) -> ScrapeConfig:
+    """The operator leaves out ``apiVersion: v1`` unless the *version* of Prometheus is 2."""
     role, port = endpoints_role(spec), entry["port"]
     is_number = isinstance(port.value, int)
     return ScrapeConfig(
@@ -149,6 +151,9 @@ def _alertmanager(entry: Part, spec: Part, namespace: str) -> ScrapeConfig:
             else keep_port(role, regex_of(port, "the name or number of a port")),
             *relabelings_of(entry["relabelings"], of_operator=True),
         ),
+        path_prefix=entry["pathPrefix"].text(),
+        api_version=entry["apiVersion"].choice(API_VERSIONS, "v2") if version == 2 else "v2",
+        alert_relabelings=relabelings_of(entry["alertRelabelings"], of_operator=True),
         source=entry.source,
     )
 

@@ -12,10 +12,10 @@ from gxsim.model.prometheus import Discovery, Relabeling, ScrapeConfig
 from gxsim.units import human_duration
 
 ROLES = ("node", "pod", "service", "endpoints", "endpointslice", "ingress")
+API_VERSIONS = ("v1", "v2")  # of Alertmanager
 NO_TARGETS = "the targets that it finds are unknown, and are not scraped"
 NO_LIMIT = "no scrape fails for this limit"
 SOME_SAMPLES = "only simulated samples count for this limit; a real target has more"
-NO_OWN_RELABELING = "those of a single Alertmanager are not applied"
 _KUBERNETES, _DISCOVERY = "kubernetes_sd_configs", "_sd_configs"
 # The fields of GlobalConfig and ScrapeConfig in prometheus config/config.go, and of HTTPClientConfig in
 # prometheus/common config/http_config.go.
@@ -110,6 +110,9 @@ def alertmanagers_of(part: Part, namespace: str) -> tuple[ScrapeConfig, ...]:
             discoveries=tuple(_discoveries(entry, namespace)),
             timeout_s=entry["timeout"].duration_s() or ScrapeDefaults().timeout_s,
             relabelings=relabelings_of(entry["relabel_configs"]),
+            path_prefix=entry["path_prefix"].text(),
+            api_version=entry["api_version"].choice(API_VERSIONS, "v2"),
+            alert_relabelings=relabelings_of(entry["alert_relabel_configs"]),
             source=entry.source,
         )
         for entry in part.entries()
@@ -176,8 +179,6 @@ def notes_on_jobs(part: Part) -> Iterator[Note]:
 def notes_on_alertmanagers(part: Part) -> Iterator[Note]:
     """What is not followed of the Alertmanagers in a list."""
     for entry in part.entries():
-        if entry["alert_relabel_configs"].entries():
-            yield not_followed(entry["alert_relabel_configs"], "alert_relabel_configs", NO_OWN_RELABELING)
         for discovery in entry[_KUBERNETES].entries():
             yield from notes_on_discovery(discovery, "alertmanagers")
 

@@ -22,7 +22,7 @@ from gxsim.model.prometheus import Prometheus, ScrapeConfig
 
 # In the command of its image, which works in /prometheus.
 _CONFIGURATION_PATH, _WORKING_FOLDER = "/etc/prometheus/prometheus.yml", "/prometheus"
-_OPTIONS = {
+OPTIONS = {
     "query.lookback-delta": "lookback_s",
     "rules.alert.for-outage-tolerance": "outage_tolerance_s",
     "rules.alert.for-grace-period": "grace_period_s",
@@ -90,7 +90,7 @@ def major_version(*texts: str) -> int | None:
 
 def durations_of(options: Mapping[str, Part]) -> dict[str, float]:
     """The fields of a Prometheus that its *options* set; raises ScenarioError."""
-    return {field: options[name].duration_s() for name, field in _OPTIONS.items() if options.get(name)}
+    return {field: options[name].duration_s() for name, field in OPTIONS.items() if options.get(name)}
 
 
 def unconfigured(objects: MonitoringObjects, program: Program) -> PrometheusServer:

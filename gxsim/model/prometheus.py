@@ -64,7 +64,8 @@ class Discovery:
 class ScrapeConfig:
     """One of ``scrape_configs``, or of ``alerting.alertmanagers``; a *sample_limit* of 0 is none.
 
-    *unfollowed* names a setting by which it has other targets than gxsim finds.
+    *unfollowed* names a setting by which it has other targets than gxsim finds. *path_prefix*, *api_version* and
+    *alert_relabelings* are those of an entry of ``alerting.alertmanagers``.
     """
 
     job_name: str
@@ -81,6 +82,9 @@ class ScrapeConfig:
     metric_relabelings: tuple[Relabeling, ...] = ()
     sample_limit: int = 0
     unfollowed: str = ""
+    path_prefix: str = ""
+    api_version: str = "v2"
+    alert_relabelings: tuple[Relabeling, ...] = ()
     source: str = ""
 
 
@@ -89,7 +93,9 @@ class Alertmanager:
     """*routing* is None where the input lacks the configuration, *workload* where it lacks the pods: it always runs.
 
     *targets* is how its Prometheus finds it; None: by the pods of *workload*. *why_unreached* says why no alert ever
-    gets there; it *may_be_reached* all the same where the input lacks what decides that.
+    gets there, *why_refused* why it is found and takes none; it *may_be_reached* all the same where the input lacks
+    what decides that. *why_unrouted* says why it has no *routing* although the input has a configuration.
+    *alert_relabelings* apply after those of its Prometheus.
     """
 
     routing: Routing | None
@@ -97,6 +103,14 @@ class Alertmanager:
     targets: ScrapeConfig | None = None
     why_unreached: str = ""
     may_be_reached: bool = False
+    why_refused: str = ""
+    why_unrouted: str = ""
+    alert_relabelings: tuple[Relabeling, ...] = ()
+
+    @property
+    def why_without_alerts(self) -> str:
+        """Why it never gets an alert; empty where it can."""
+        return self.why_unreached or self.why_refused
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

@@ -48,7 +48,7 @@ def links(run: Run, alertmanager: Alertmanager, scraped: Scraped) -> dict[int, S
 
 
 def _links_from(run: Run, alertmanager: Alertmanager, sender: int) -> Iterator[tuple[int, Signal]]:
-    if alertmanager.why_unreached:
+    if alertmanager.why_without_alerts:
         return
     pods = pods_of(run, alertmanager.workload) if alertmanager.workload else [NONE]
     if alertmanager.targets is None:
@@ -101,8 +101,8 @@ def name_of(run: Run, pod: int) -> str:
 
 def why_away(run: Run, alertmanager: Alertmanager, time_s: float, senders: Iterable[int]) -> str:
     """A clause that says why no pod of *alertmanager* gets the alerts of the pods *senders* at *time_s*."""
-    if alertmanager.why_unreached:
-        return alertmanager.why_unreached
+    if alertmanager.why_without_alerts:
+        return alertmanager.why_without_alerts
     blocks = (block for sender in senders for block in blocks_of_posts(run, alertmanager, sender))
     if why := why_blocked(run, blocks, time_s):
         return f"Prometheus {why}"

@@ -49,9 +49,10 @@ def receivers_of(routing: Routing, labels: Mapping[str, str] | Labels) -> tuple[
     return tuple(dict.fromkeys(path[-1].receiver for path in routing.route.paths(dict(labels))))
 
 
-def sent_labels(prometheus: Prometheus, labels: Labels) -> Labels:
-    """The *labels* of an alert as Alertmanager gets them; none where ``alert_relabel_configs`` drop it."""
-    return labels_of(relabeled({**prometheus.external_labels, **dict(labels)}, prometheus.alert_relabelings) or {})
+def sent_labels(prometheus: Prometheus, labels: Labels, alertmanager: Alertmanager | None = None) -> Labels:
+    """The *labels* of an alert as *alertmanager* gets them; none where ``alert_relabel_configs`` drop it."""
+    relabelings = (*prometheus.alert_relabelings, *(alertmanager.alert_relabelings if alertmanager else ()))
+    return labels_of(relabeled({**prometheus.external_labels, **dict(labels)}, relabelings) or {})
 
 
 def deliveries(run: Run, replicas: Replicas) -> Mapping[Activation, tuple[Delivery, ...]]:
@@ -60,29 +61,27 @@ def deliveries(run: Run, replicas: Replicas) -> Mapping[Activation, tuple[Delive
     Activations that Alertmanager takes as one alert, such as those of two replicas, have the same deliveries; so one
     may have been notified before it fired.
     """
-    episodes = _episodes(replicas)
-    alertmanagers = replicas[0][0].prometheus.alertmanagers if episodes else ()
-    sent = [episode for episode in episodes if episode.labels]
-    clusters = [_Cluster(run, one, one.routing, sent) for one in alertmanagers if one.routing]
-    result: dict[Activation, tuple[Delivery, ...]] = {}
-    for episode in episodes:
-        if not alertmanagers:
-            found = [Delivery(receiver="", notified_ms=None, why_not="no Alertmanager is configured")]
-        elif not episode.labels:
-            found = [Delivery(receiver="", notified_ms=None, why_not="alert_relabel_configs drop it")]
-        else:
-            found = [delivery for cluster in clusters for delivery in cluster.deliveries(episode)]
-            found += (_unrouted(run, one, episode) for one in alertmanagers if one.routing is None)
-        result |= dict.fromkeys((activation for _, activation in episode.activations), tuple(found))
-    return result
+    fired = [one for _, evaluated in replicas for one in evaluated.activations if one.firing_ms is not None]
+    alertmanagers = replicas[0][0].prometheus.alertmanagers if fired else ()
+    found = defaultdict[Activation, list[Delivery]](list)
+    for alertmanager in alertmanagers:
+        episodes = [episode for episode in _episodes(replicas, alertmanager) if episode.labels]
+        cluster = _Cluster(run, alertmanager, alertmanager.routing, episodes) if alertmanager.routing else None
+        for episode in episodes:
+            own = cluster.deliveries(episode) if cluster else [_unrouted(run, alertmanager, episode)]
+            for _, activation in episode.activations:
+                found[activation] += own
+    why_not = "alert_relabel_configs drop it" if alertmanagers else "no Alertmanager is configured"
+    unsent = Delivery(receiver="", notified_ms=None, why_not=why_not)
+    return {activation: tuple(found[activation]) or (unsent,) for activation in fired}
 
 
-def _episodes(replicas: Replicas) -> list[_Episode]:
+def _episodes(replicas: Replicas, alertmanager: Alertmanager) -> list[_Episode]:
     alerts = defaultdict[Labels, list[_Episode]](list)
     for scraped, evaluated in replicas:
         for activation in evaluated.activations:
             if activation.firing_ms is not None:
-                labels = sent_labels(scraped.prometheus, activation.labels)
+                labels = sent_labels(scraped.prometheus, activation.labels, alertmanager)
                 end_ms = NEVER if activation.ended_ms is None else activation.ended_ms
                 end_ms += validity_ms(activation) if activation.is_cut_off else 0
                 alerts[labels].append(_Episode(labels, activation.firing_ms, end_ms, [(scraped, activation)]))
@@ -104,10 +103,10 @@ def _joined(parts: Iterable[_Episode]) -> list[_Episode]:
 
 def _unrouted(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Delivery:
     """The delivery at an Alertmanager without a configuration; only that no post arrives can be known."""
-    is_followed = alertmanager.workload or (alertmanager.why_unreached and not alertmanager.may_be_reached)
+    is_followed = (alertmanager.workload or alertmanager.why_without_alerts) and not alertmanager.may_be_reached
     if is_followed and not any(_posts(run, alertmanager, episode)):
         return Delivery(receiver="", notified_ms=None, why_not=_why_away(run, alertmanager, episode))
-    why_not = "the input lacks the configuration of Alertmanager"
+    why_not = alertmanager.why_unrouted or "the input lacks the configuration of Alertmanager"
     return Delivery(receiver="", notified_ms=None, why_not=why_not, is_unknown=True)
 
 

@@ -125,9 +125,8 @@ class Watch:
 
 def _with_missed_receivers(prometheus: Prometheus, firing: Firing) -> Firing:
     """*firing* with the receivers that it seems meant for, and that its routes pass by."""
-    labels = dict(sent_labels(prometheus, firing.labels))
-    routings = (one.routing for one in prometheus.alertmanagers if one.routing and labels)
-    missed = (pair for one in routings for pair in missed_receivers(one, labels).items())
+    sent = ((one.routing, dict(sent_labels(prometheus, firing.labels, one))) for one in prometheus.alertmanagers)
+    missed = (pair for routes, labels in sent if routes and labels for pair in missed_receivers(routes, labels).items())
     more = (Delivery(receiver=receiver, notified_ms=None, why_not=why) for receiver, why in missed)
     return firing._replace(deliveries=(*firing.deliveries, *more))
 

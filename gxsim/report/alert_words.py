@@ -204,9 +204,12 @@ def _not_notified(answer: Alerting) -> Iterator[str]:
     alerts = dict[tuple[str, str], dict[str, None]]()
     key = itemgetter("from_s", "failure", "labels", "receiver")
     sent = {key(row) for row in answer.alerts.rows() if row["notified_after_s"] is not None}
+    name_of = itemgetter("from_s", "failure", "alert", "receiver")
+    sent_names = {name_of(row) for row in answer.alerts.rows() if row["notified_after_s"] is not None}
     for row in (row for row in answer.alerts.rows() if row["notifications"] is not None and key(row) not in sent):
         if row["failure"] and row["notified_after_s"] is None and row["why_not"] and row["why_not"] not in said:
-            alerts.setdefault((row["receiver"], row["why_not"]), {})[row["alert"]] = None
+            name = f"every {row['alert']}" if name_of(row) in sent_names else row["alert"]
+            alerts.setdefault((row["receiver"], row["why_not"]), {})[name] = None
     for (receiver, why), names in alerts.items():
         who = f"The receiver {receiver} is not" if receiver else "No receiver is"
         yield f"{who} notified of {listed([*names], MOST_NAMED)}: {why}."
