@@ -154,8 +154,8 @@ def test_the_params_of_a_probe_are_labels_for_relabeling(file_with):
             "selectors of ScrapeConfig monitoring/own",
         ),
         (
-            [of_operator("Prometheus", "alerting: {alertmanagers: [{name: a, port: web, alertRelabelings: [{}]}]}")],
-            "alertRelabelings of Prometheus monitoring/own",
+            [of_operator("Prometheus", "alerting: {alertmanagers: [{name: a, port: web, scheme: https}]}")],
+            "alerting.alertmanagers.scheme of Prometheus monitoring/own",
         ),
         (
             ["scrape_configs: [{job_name: a, kubernetes_sd_configs: [{role: pod, attach_metadata: {job: true}}]}]"],

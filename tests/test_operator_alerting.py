@@ -9,6 +9,7 @@ from gxsim.loader.case import case_of
 from gxsim.loader.monitoring_setup import monitoring_setup
 from gxsim.model.alertmanager import TimeInterval
 from gxsim.model.labels import Matcher
+from gxsim.report.alert_words import lines
 
 OPERATED = {"name": "alertmanager-operated", "port": "web"}
 KEY = {"name": "chat", "key": "url"}
@@ -225,3 +226,38 @@ def test_fields_that_are_set_and_not_read_are_named(tmp_path):
         "clusterPeerTimeout",
         "receivers.webhookConfigs.httpConfig",
     ]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "entry", "words"),
+    [
+        (["--web.external-url=https://a.example/am"], {}, "write path_prefix: /am"),
+        (["--web.external-url=https://a.example/am"], {"path_prefix": "/am"}, ""),
+        (["--web.external-url=https://a.example/am", "--web.route-prefix=/"], {}, ""),
+        ([], {"api_version": "v1"}, "Prometheus 3 does not start"),
+    ],
+)
+def test_the_options_of_a_workload_give_the_route_prefix(tmp_path, arguments, entry, words):
+    container = {"name": "alertmanager", "image": "prom/alertmanager:v0.28.0", "args": arguments}
+    template = {"metadata": {"labels": {"alertmanager": "main"}}, "spec": {"containers": [container]}}
+    spec = {"selector": {"matchLabels": {"alertmanager": "main"}}, "template": template}
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}, "status": {"allocatable": {"pods": "9"}}}
+    alerting = {"alerting": {"alertmanagers": [{"static_configs": [{"targets": ["own.monitoring:80"]}], **entry}]}}
+    objects = [node, of_kind("Deployment", spec, version="apps/v1"), service("own", "main"), alerting]
+    (tmp_path / "input.yaml").write_text("".join(f"---\n{json.dumps(one)}\n" for one in objects))
+    (alertmanager,) = monitoring_setup(case_of(tmp_path / "input.yaml")).prometheuses[0].alertmanagers
+    assert words in alertmanager.why_refused if words else not alertmanager.why_refused
+
+
+def test_a_receiver_that_gets_one_of_two_alerts_is_not_said_to_get_none(tmp_path):
+    down = 'kube_node_info unless on(node) kube_node_status_condition{condition="Ready",status="true"} == 1'
+    rules = [{"alert": "Down", "expr": down, "labels": {"namespace": "monitoring", "part": part}} for part in "ab"]
+    inhibit = {"source_matchers": ['part="a"'], "target_matchers": ['part="b"']}
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "b"}, "status": {"allocatable": {"pods": "9"}}}
+    more = [of_kind("PrometheusRule", {"groups": [{"name": "down", "rules": rules}]}, "down"), node]
+    written(tmp_path, root({"webhook_configs": [{"url": "https://a.b.example"}]}, inhibit_rules=[inhibit]), more=more)
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["b"]}, "at": "10m"}
+    spec = {"manifests": ["input.yaml"], "horizon": "30m", "faults": [fault]}
+    scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "own"}, "spec": spec}
+    (tmp_path / "scenario.yaml").write_text(json.dumps(scenario))
+    assert "not notified of every Down: inhibited" in " ".join(lines(gxsim.alerts(tmp_path / "scenario.yaml")))

@@ -33,7 +33,7 @@ from gxsim.loader.prometheus_servers import PrometheusServer, durations_of, majo
 from gxsim.loader.relabelings import META, keep, regex_of, relabelings_of
 from gxsim.loader.rule_files import PROMETHEUS_RULE, rule_groups
 from gxsim.model.alert_rules import RuleGroup
-from gxsim.model.notes import Note
+from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.model.prometheus import Discovery, Prometheus, ScrapeConfig
 
 INTERVAL_S = 30.0  # the default of scrapeInterval and evaluationInterval
@@ -56,6 +56,10 @@ def of_operator(objects: MonitoringObjects, owner: Document, program: Program | 
     server = server.with_fields(name=f"{namespace}/{name}", keeps_data=keeps_data, **durations_of(_options(spec)))
     server = server.with_fields(is_scaled_to_zero=is_scaled_to_zero(owner))
     server = replace(server, subject=subject_of(owner), version=version)
+    for asked in (entry["apiVersion"] for entry in spec["alerting"]["alertmanagers"].entries()):
+        if asked.text().lower() == "v1" and version != 2:
+            reason = "the operator leaves it out for Prometheus 3, which posts to the API v2"
+            objects.note(NO_EFFECT, f"apiVersion: v1 of {server.subject}", reason, asked.source)
     server = _configured(objects, owner, server)
     return server.with_groups(_groups(objects, owner))
 
