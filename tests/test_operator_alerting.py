@@ -182,6 +182,14 @@ def test_a_receiver_needs_its_fields_and_keys(tmp_path, receiver, more, receiver
     assert words in noted(setup, category) if words else not noted(setup, category)
 
 
+def test_a_given_file_may_lack_its_secret_addresses(tmp_path):
+    file = tmp_path / "alertmanager.yml"
+    file.write_text("route: {receiver: chat}\nreceivers:\n- name: chat\n  slack_configs: [{channel: a}]\n")
+    setup = monitoring_setup(case_of([written(tmp_path, secret("other")), file]))
+    assert [*setup.prometheuses[0].alertmanagers[0].routing.receivers] == ["chat"]
+    assert "global has no slack_api_url; it is taken to be removed" in noted(setup, "assumed")
+
+
 @pytest.mark.parametrize(("key", "jobs"), [("url", 1), ("other", 0)])
 def test_a_monitor_with_a_lacking_key_has_no_job(tmp_path, key, jobs):
     endpoint = {"port": "http", "tlsConfig": {"ca": {"secret": KEY}}}

@@ -167,7 +167,7 @@ class _Reader:
         if self.given:
             if file:
                 self.objects.note(NO_EFFECT, file.subject, f"{self.given.file} is taken in its place", file.source)
-            return _with_parts(self.given, parts)
+            return self._given_routing(self.given, parts)
         if file is None:
             for part in parts:
                 if _lacking_default(part, ()):
@@ -175,9 +175,23 @@ class _Reader:
                     self.objects.note(ASSUMED, subject_of(part.config), reason, part.config.source)
             return replace(_merged_routing(default_configuration(), parts, ""), lacks_root=True) if parts else None
         try:
-            return _with_parts(file.document, () if _is_generated(file) else parts)
+            parts = () if _is_generated(file) else parts
+            routing = _with_parts(file.document, parts)
+            _check_receivers(file.document, parts)
         except ScenarioError as error:
             raise _RefusedError(file.subject, error) from None
+        return routing
+
+    def _given_routing(self, given: Document, parts: Sequence[_Translated]) -> Routing:
+        """The routes of a file that the user names; he may have taken its keys and secret addresses out."""
+        routing = _with_parts(given, parts)
+        try:
+            _check_receivers(given, parts)
+        except ScenarioError as error:
+            source, _, field = error.path.partition(": ")
+            reason = f"{error.problem}; it is taken to be removed from this copy, as Alertmanager refuses such a file"
+            self.objects.note(ASSUMED, field, reason, source, first=True)
+        return routing
 
     def _unowned_parts(self, subject: str) -> list[_Translated]:
         """The AlertmanagerConfigs of an input that has no Alertmanager object to select them."""
@@ -218,11 +232,14 @@ def _is_generated(file: StoredFile) -> bool:
 
 
 def _with_parts(document: Document, parts: Sequence[_Translated]) -> Routing:
+    routing = routing_in(Part.of(document))
+    return _merged_routing(document.value, parts, document.source) if parts else routing
+
+
+def _check_receivers(document: Document, parts: Sequence[_Translated]) -> None:
     top = replace(Part.of(document), has_secrets=True)
-    routing = routing_in(top)
     check_configuration(top)
     _check_defaults(parts, names_set(top["global"]))
-    return _merged_routing(document.value, parts, document.source) if parts else routing
 
 
 def _merged_routing(base: Object, parts: Sequence[_Translated], source: str) -> Routing:
