@@ -599,3 +599,12 @@ def test_the_documented_rules_get_the_verdicts_of_the_transcript(words, request,
         transcript.parent.mkdir(exist_ok=True)
         transcript.write_text(text, encoding="utf-8")
     assert text == transcript.read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(("tag", "fires"), [("v2.13.0", True), ("v2.14.0", False), ("latest", False)])
+def test_a_metric_that_its_exporter_has_lost_is_there_only_in_an_older_release(tmp_path, tag, fires):
+    objects = cluster([rule('kube_endpoint_address_available{endpoint="cart"} > 0')], PAGER)
+    (tmp_path / "input.json").write_text(json.dumps(objects).replace("v2.14.0", tag))
+    answer = gxsim.alerts(tmp_path / "input.json", matrix=False)
+    assert bool(len(answer.alerts)) == fires
+    assert any("it ended with 2.14" in note.reason for note in answer.notes)

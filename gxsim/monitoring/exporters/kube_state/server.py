@@ -57,11 +57,11 @@ def _resource(name: str) -> str:
 
 
 def _has_metric(name: str, selection: Selection, version: tuple[int, int] | None) -> bool:
-    """Whether the metric is exposed; an unknown *version* has what any release has."""
+    """Whether the metric is exposed; an unknown *version* is a current one, with the flags that a metric needs."""
     resource, old = _resource(name), version or (2, 0)
     if name.endswith("_labels") and old >= LABELS_ON_REQUEST and not {resource, "*"} & selection.labels.keys():
         return False
-    if name.startswith("kube_endpoint_address_") and old >= NO_ADDRESS_COUNTS:
+    if name.startswith("kube_endpoint_address_") and (version or NO_ADDRESS_COUNTS) >= NO_ADDRESS_COUNTS:
         return False
     is_default = resource != "endpoints" or old < ENDPOINTS_ON_REQUEST
     is_watched = resource in selection.resources if selection.resources else is_default
@@ -165,6 +165,9 @@ OBJECTS = Exporter(
         "that it needs is in CrashLoopBackOff without further restarts",
         "kube_cronjob_status_last_*": "a CronJob of a manifest has succeeded when it was last due before the run",
         "kube_node_status_capacity": "it is what is allocatable where the input gives no capacity",
+        "kube_endpoint_address_*": "it ended with 2.14, and an image without a version is taken to be later",
+        "kube_endpoint_*": "2.18 and later need --resources for it; an image without a version is taken to have it",
+        "kube_*_labels": "2.10 and later need an allowlist of labels; an image without a version is taken to have it",
         "kube_resourcequota": "objects that the input lacks use what the quota's status shows, or nothing",
     },
 )
