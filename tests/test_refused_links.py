@@ -127,6 +127,50 @@ def test_probes_that_ask_the_group_fail_where_a_policy_takes_the_majority(tmp_pa
     assert [timeline.at("pod_ready", time_s).sum() for time_s in (290.0, 600.0, 1200.0)] == [3, ready, 3]
 
 
+ONLY_PEERS = policy("store", "egress", {"to": [{"podSelector": {}}]})
+PROBING = [{"from": "StatefulSet/store", "to": "ConsensusGroup/store", "kind": "ready"}]
+
+
+@pytest.mark.parametrize("how", [{"action": "container-kill"}, {"action": "pod-failure", "duration": "30s"}])
+@pytest.mark.parametrize(
+    ("killed", "labels", "up"),
+    [
+        ({"app": "store"}, {"app": "store"}, 1),
+        ({"statefulset.kubernetes.io/pod-name": "store-0"}, {"app": "store"}, 2),
+        ({"app": "store"}, {"statefulset.kubernetes.io/pod-name": "store-0"}, 3),
+    ],
+)
+def test_a_member_that_starts_anew_has_a_link_only_where_one_end_may_ask_dns(tmp_path, killed, labels, up, how):
+    store = workload("store", 7000, replicas=3)
+    only_peers = policy("store", "egress", {"to": [{"podSelector": {}}]}, **labels)
+    (tmp_path / "policies.yaml").write_text(yaml.safe_dump(only_peers))
+    kill = {"kind": "PodChaos", "mode": "all", "at": "7m"} | how
+    faults = [FOR_TEN_MINUTES, kill | {"selector": {"labelSelectors": killed}}]
+    groups = [GROUP | {"rejoinsEmpty": True}]
+    scenario = small_runs.write(tmp_path, [*NODES, *store], faults, "30m", consensusGroups=groups, needs=PROBING)
+    result, times_s = gxsim.simulate(scenario), (400.0, 800.0, 1200.0)
+    rows = list(result.tables["quorum"].rows())
+    assert [row["up"] for time_s in times_s for row in rows if row["from_s"] <= time_s < row["to_s"]] == [3, up, 3]
+    assert [result.timeline.at("pod_ready", time_s).sum() for time_s in times_s] == [3, up if up > 1 else 0, 3]
+    assert refused(result, "consensus") == {("default/store", "DNS", "UDP 53")}
+    assert [note.value for note in result.notes if note.subject == "peers of store"] == ["named by host names"]
+
+
+def test_members_of_manifests_that_may_not_ask_dns_never_have_a_quorum(tmp_path):
+    etcd = workload("store", 2379, 2380, replicas=3, image="etcd:3.6")
+    result = gxsim.simulate(small_runs.write(tmp_path, [*NODES, *etcd, ONLY_PEERS], [], "5m", consensusGroups=[GROUP]))
+    assert without_quorum(result) == [(0.0, 300.0)]
+
+
+def test_a_change_that_takes_dns_from_the_members_of_a_group_is_an_error(tmp_path):
+    objects = [*NODES, *workload("store", 2379, 2380, replicas=3, image="etcd:3.6")]
+    (tmp_path / "old.yaml").write_text(yaml.safe_dump_all(objects))
+    (tmp_path / "new.yaml").write_text(yaml.safe_dump_all([*objects, ONLY_PEERS]))
+    done = CliRunner().invoke(app, ["diff", str(tmp_path / "old.yaml"), str(tmp_path / "new.yaml")])
+    assert done.exit_code == 1
+    assert "it cannot reach DNS (members of a consensus group" in " ".join(done.output.split())
+
+
 def test_a_datastore_without_a_model_needs_all_its_peer_ports(tmp_path):
     store = workload("zk", 2181, 2888, 3888, replicas=3, image="zookeeper:3.9")
     result = gxsim.simulate(written(tmp_path, store, [policy("zk", "ingress", on(2181, 2888))]))

@@ -1,19 +1,18 @@
 """Connections that pods keep open while DNS fails: a pod that has none has to look the name up, and cannot."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import pairwise
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 
 from gxsim.dependencies.graph import DNS, FROM_PATHS, PATH, SERVICE, Dependency, Graph, Vertex, service_vertex
 from gxsim.dependencies.own_states import OwnStates, during
 from gxsim.dependencies.paths import caller_of, looks_up
+from gxsim.dependencies.pod_links import lives_of
 from gxsim.dependencies.states import FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
 from gxsim.kernels.intervals import runs
 from gxsim.model.model import Model
 from gxsim.model.needs import ANSWER
 from gxsim.model.paths import Path
-from gxsim.timeline import Timeline
 
 
 def keeps_connections(model: Model, path: Path, step: str) -> bool:
@@ -39,7 +38,7 @@ def _unconnected(own: OwnStates, *, pod: int, step: str | None, dns: Steps) -> S
     for first, past in zip(*runs(dns.states == FAILS), strict=True):
         from_s, to_s = float(ends_s[first]), float(ends_s[past])
         kept_s = np.inf if step is None else _last_stop_s(own, step, from_s)
-        for start_s, stop_s in _lives(own.timeline, pod):
+        for start_s, stop_s in lives_of(own.timeline, pod):
             begin_s, end_s = kept_s if _is_before(start_s, from_s) else start_s, min(stop_s, to_s)
             gaps += [during(begin_s, end_s, FAILS)] if begin_s < end_s else []
     return worst(*gaps)
@@ -52,17 +51,8 @@ def _is_before(start_s: float, failure_s: float) -> bool:
 
 def _last_stop_s(own: OwnStates, step: str, failure_s: float) -> float:
     """When the last pod of *step* stops that ran before *failure_s*; then at the earliest."""
-    lives = (life for pod in own.pods(service_vertex(step)) for life in _lives(own.timeline, pod))
+    lives = (life for pod in own.pods(service_vertex(step)) for life in lives_of(own.timeline, pod))
     return max([failure_s, *(stop_s for start_s, stop_s in lives if _is_before(start_s, failure_s))])
-
-
-def _lives(timeline: Timeline, pod: int) -> Iterator[tuple[float, float]]:
-    """From when to when the containers of *pod* ran, each time."""
-    times_s, running = timeline.changes("pod_running").of(pod)
-    ends_s, restarts_s = np.append(times_s, np.inf), timeline.changes("pod_restarts").of(pod)[0]
-    for first, past in zip(*runs(running > 0), strict=True):
-        at_once_s = restarts_s[(ends_s[first] < restarts_s) & (restarts_s < ends_s[past])]
-        yield from pairwise([float(ends_s[first]), *at_once_s.tolist(), float(ends_s[past])])
 
 
 def with_kept_connections(states: States, own: OwnStates, model: Model | None = None) -> States:

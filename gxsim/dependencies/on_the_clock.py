@@ -31,7 +31,7 @@ from gxsim.dependencies.graph import (
 from gxsim.dependencies.reach import Barrier, Cut, Firewall, Moments, Places, Reach, Voters, are_listed, outside_pods
 from gxsim.dependencies.states import FAILING, FAILS, PROPAGATING, WORKING, States
 from gxsim.dependencies.stores import member_count, stores, voting_groups
-from gxsim.dependencies.voter_links import members_apart
+from gxsim.dependencies.voter_links import WithoutDns, follow_lookups, members_apart
 from gxsim.dependencies.workloads import TO_AN_END, by_owner, workload_of_pod
 from gxsim.kernels.quorum import majority
 from gxsim.model.model import Model
@@ -101,7 +101,7 @@ class NeedsOfPods:
         self._severed, self._reaches = list[Dependency](), list[Reach]()
         self._states = States(graph, lambda _: WORKING, ())
         self._apart: dict[Vertex, frozenset[int]] = {}  # members that policies keep from the largest part of a group
-        self._linked: dict[Vertex, tuple[list[int], list[int]]] = {}  # the pods and nodes for which that was found
+        self._linked: dict[Vertex, list[bytes]] = {}  # the pods, their nodes and starts for which that was found
         refusable, watching = graph.restrictions.refusable, {*self._watched, *self._acting}
         self._firewall: Firewall | None = None
         if any(d.source in watching or d.source.kind == WEBHOOK for d in refusable):
@@ -137,7 +137,7 @@ class NeedsOfPods:
         if self._pod_count != len(state.pod_names):
             self._find_pods(state)
         serving = state.pod_serving
-        self._find_apart(state, serving)
+        self._find_apart(state, serving, now)
         failing = {vertex for vertex in self._watched if self._fails(state, vertex, serving, now)}
         has_cut = self._names_pods or bool(self._firewall) or any(cut.is_partial for cut in state.degradations.open)
         if not (
@@ -173,13 +173,18 @@ class NeedsOfPods:
         counting, cuts = [*self._below, *lookups], dict.fromkeys(self._severed, FAILING)
         self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, counting, cuts)
 
-    def _find_apart(self, state: ClusterState, serving: NDArray[np.bool_]) -> None:
-        groups = (*self._groups, *self._stores) if policies_of(state.cluster) else ()
-        for group in filter(self._watched.__contains__, groups):
-            pods = self._pods[group][serving[self._pods[group]]]
-            if (linked := (pods.tolist(), state.pod_node[pods].tolist())) != self._linked.get(group):
+    def _find_apart(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
+        if not policies_of(state.cluster):
+            record = state.records.take(WithoutDns)
+            record.since_s, record.back_s = {}, {}
+            return
+        for group in filter(self._watched.__contains__, (*self._groups, *self._stores)):
+            pods = self._pods[group][state.pod_exists[self._pods[group]]]
+            linked = [one.tobytes() for one in (pods, serving[pods], state.pod_node[pods], state.pod_started_s[pods])]
+            if linked != self._linked.get(group):
                 self._linked[group] = linked
-                self._apart[group] = members_apart(state, linked[0], self._groups.get(group))
+                follow_lookups(state, pods.tolist(), now)
+                self._apart[group] = members_apart(state, pods[serving[pods]].tolist(), self._groups.get(group))
 
     def _find_unconnected(self, state: ClusterState, now: float) -> None:
         """What runs at 0 is taken to have its connections."""

@@ -2,12 +2,13 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from itertools import product
+from itertools import pairwise, product
 from typing import NamedTuple
 
 import numpy as np
 
 from gxsim.dependencies.refusals import Port, Refusal, Refusals
+from gxsim.kernels.intervals import runs
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either, windows_of
 from gxsim.state import workload_of
 from gxsim.timeline import Timeline
@@ -83,6 +84,15 @@ def while_placed(timeline: Timeline, refusals: Sequence[Refusal], *sides: Sequen
             windows = both(windows, either([_exists(timeline, pod) for pod in pods]))
         if len(windows):
             yield refusal._replace(from_s=float(windows[0, 0]), to_s=float(windows[-1, 1]))
+
+
+def lives_of(timeline: Timeline, pod: int) -> Iterator[tuple[float, float]]:
+    """From when to when the containers of *pod* ran, each time."""
+    times_s, running = timeline.changes("pod_running").of(pod)
+    ends_s, restarts_s = np.append(times_s, np.inf), timeline.changes("pod_restarts").of(pod)[0]
+    for first, past in zip(*runs(running > 0), strict=True):
+        at_once_s = restarts_s[(ends_s[first] < restarts_s) & (restarts_s < ends_s[past])]
+        yield from pairwise([float(ends_s[first]), *at_once_s.tolist(), float(ends_s[past])])
 
 
 def _exists(timeline: Timeline, pod: int) -> Windows:

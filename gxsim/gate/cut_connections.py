@@ -20,7 +20,6 @@ from gxsim.dependencies.graph import (
     Vertex,
     service_vertex,
 )
-from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
 from gxsim.errors import ScenarioError
 from gxsim.gate.connection_changes import Block
@@ -38,10 +37,10 @@ from gxsim.plan.parties import OUTSIDE, Party
 from gxsim.security.connections import PortSet
 from gxsim.study.refused_connections import refused_links
 from gxsim.study.refused_paths import refused_among, with_all_paths
-from gxsim.timeline import Timeline
 from gxsim.traffic.refused_paths import ROUNDING, RefusedPath
 
 LOOKUPS = PortSet.of("UDP", 53)
+OF_MEMBERS = "members of a consensus group, taken to find each other by host names when one starts"
 OF_LINKS = {  # the severity of each kind, and what is lost with it
     CONSENSUS: (ERROR, "members of a consensus group"),
     LEDGER: (ERROR, "a link of a channel"),
@@ -156,7 +155,7 @@ def _of_rules(sides: NetworkSides, blocks: Sequence[Block]) -> Iterator[Cut]:
 
 
 def _of_lookups(sides: NetworkSides) -> Iterator[Cut]:
-    """Only a warning for a workload that is known to call nothing by name."""
+    """Only a warning for a workload that is known to call nothing by name, and is no member of a group."""
     old, new = ([*side.parties.workloads.values()] for side in (sides.old, sides.new))
     before = {old[row].vertex for row in np.flatnonzero(sides.old.connections.refused_by_dns(old)).tolist()}
     graph, dns = sides.new.graph, sides.new.connections.dns
@@ -164,12 +163,15 @@ def _of_lookups(sides: NetworkSides) -> Iterator[Cut]:
         earlier = Vertex(*sides.change.old_key(party.vertex))
         removed = (need for need in graph.restrictions.removed if need.source == party.vertex)
         calls = any(need.target.kind in (SERVICE, *HOSTS) for need in (*graph.needs(party.vertex), *removed))
+        is_member = party.key in sides.new.members_without_dns
+        calls |= is_member
         is_new = earlier not in sides.old.parties.workloads
         if earlier not in before and (calls or not is_new) and (one := sides.new.connection(party, dns, LOOKUPS)):
             is_harmless = not calls and graph.known.get(party.vertex) in (NONE_FOUND, ALL_STATED)
             why = f"{party.vertex.name} cannot reach DNS: {one.why}"
             severity = WARNING if is_harmless else ERROR
-            yield Cut(source=party, target=dns, severity=severity, purpose="", why=why, is_used=calls)
+            purpose = OF_MEMBERS if is_member else ""
+            yield Cut(source=party, target=dns, severity=severity, purpose=purpose, why=why, is_used=calls)
 
 
 def _of_entries(sides: NetworkSides) -> Iterator[Cut]:
@@ -241,11 +243,8 @@ def _of_links(sides: NetworkSides) -> Iterator[Cut]:
 def _refused_links(side: NetworkSide) -> dict[tuple[str, str, str, str], tuple[bool, str]]:
     if not side.policies:
         return {}
-    timeline = Timeline(side.state)
-    timeline.record(0.0)
-    timeline.close(1.0)  # what is refused has to last for a time
-    rows = refused_links(side.case, Health(timeline, side.case.model)).rows()
-    own = (row for row in reversed(list(rows)) if row["kind"] in OF_LINKS)
+    rows = (row for row in reversed(list(refused_links(side.case, side.health).rows())) if row["kind"] in OF_LINKS)
+    own = (row for row in rows if row["kind"] != CONSENSUS or row["port"].startswith("TCP"))  # lookups have their own
     return {(row["kind"], row["caller"], row["target"], row["port"]): (row["is_certain"], row["why"]) for row in own}
 
 

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import Graph
+from gxsim.dependencies.health import Health
 from gxsim.gate.change import Change, Side
 from gxsim.gate.edits import at_path, differing_path
 from gxsim.gate.findings import FieldPath, Key
@@ -16,6 +17,8 @@ from gxsim.plan.one_connection import Connection, Ruling, Written, connection_of
 from gxsim.plan.open_ports import Connections
 from gxsim.plan.parties import Parties, Party
 from gxsim.security.connections import PortSet
+from gxsim.state import workload_of
+from gxsim.timeline import Timeline
 
 
 class Cause(NamedTuple):
@@ -37,6 +40,20 @@ class NetworkSide:
     def graph(self) -> Graph:
         """What needs what."""
         return graph_of(self.state, self.case.model)
+
+    @cached_property
+    def health(self) -> Health:
+        """That of a run in which nothing happens."""
+        timeline = Timeline(self.state)
+        timeline.record(0.0)
+        timeline.close(1.0)  # what is refused has to last for a time
+        return Health(timeline, self.case.model)
+
+    @cached_property
+    def members_without_dns(self) -> set[str]:
+        """The keys of the workloads whose pods vote in a group, and may not look each other up."""
+        links = self.health.own.voter_links.values()
+        return {workload_of(self.state, pod) for own in links for pod in own.without_dns}
 
     def own(self, party: Party) -> Party | None:
         """The *party* of the other side as this one has it; None for a workload or Service that it lacks."""

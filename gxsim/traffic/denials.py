@@ -15,6 +15,15 @@ from gxsim.dependencies.entries import EXPOSED
 from gxsim.dependencies.graph import DNS, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.kept_connections import unconnected
+from gxsim.dependencies.name_servers import (
+    DNS_PORT,
+    LOOKUP,
+    LOOKUP_PROTOCOL,
+    NODE_CACHE,
+    NODE_CACHE_ADDRESS,
+    OPENSHIFT_DNS,
+    OPENSHIFT_LOOKUP,
+)
 from gxsim.dependencies.paths import is_known_to_look_up
 from gxsim.dependencies.refusals import Period, Port, ports_of
 from gxsim.dependencies.states import FAILS, WORKS, Steps
@@ -34,13 +43,6 @@ from gxsim.units import listed
 Mask = NDArray[np.bool_]
 EACH_CALL, EACH_CONNECTION = "each call", "each connection"  # what begins with a name lookup
 USERS = "users"
-# The label of its pods, and the address that is recommended for it ("Using NodeLocal DNSCache in Kubernetes Clusters").
-NODE_CACHE, NODE_CACHE_ADDRESS = "node-local-dns", "169.254.20.10"
-DNS_PORT, LOOKUP_PROTOCOL = 53, "UDP"
-LOOKUP: Port = (DNS_PORT, LOOKUP_PROTOCOL)
-# The pods that openshift/cluster-dns-operator makes.
-OPENSHIFT_DNS = End(namespace="openshift-dns", labels=(("dns.operator.openshift.io/daemonset-dns", "default"),))
-OPENSHIFT_LOOKUP: Port = (5353, LOOKUP_PROTOCOL)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
