@@ -287,3 +287,9 @@ def test_a_new_policy_that_misses_its_pods_for_want_of_a_namespace_is_named_once
     written(Path("old.yaml"), [*NODES, *APPS])
     written(Path("new.yaml"), [*NODES, *APPS, DENY | {"metadata": {"name": "deny"}}])
     assert CliRunner().invoke(cli.app, ["diff", "old.yaml", "new.yaml"]).stderr.count("it names no namespace") == 1
+
+
+def test_a_cut_by_a_deleted_policy_says_that_it_is_deleted():
+    allowing = policy("cart", "cart", ingress=[rule("from", "web")])
+    (row,) = reviewed([*APPS, PURCHASES, DENY, allowing], [*APPS, PURCHASES, DENY]).findings.rows()
+    assert "NetworkPolicy shop/cart is deleted, and " in row["message"]

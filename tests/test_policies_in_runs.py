@@ -20,6 +20,7 @@ from gxsim.observe.table import Table
 from gxsim.plan.survive import Survival
 from gxsim.report.failing import first_sentences
 from gxsim.report.footer import input_lines
+from gxsim.report.lose import short_answer
 from gxsim.study.play import Start
 from gxsim.study.result import Result
 from tests.test_continue import compare
@@ -354,6 +355,7 @@ def test_lose_says_at_once_that_a_stated_need_fails_from_the_start(tmp_path: Pat
     answer = gxsim.lose(files(tmp_path, [policy(), *SHOP]), "n3")
     sentence = DENIED.replace("later", "cluster")
     assert input_lines(answer.beginning)[0] == f"Fails from the start: {sentence}. So shop/checkout fails."
+    assert len(answer.tables["refused_connections"]) == 0
 
 
 def test_survive_counts_it_as_failing_before_any_loss(tmp_path: Path) -> None:
@@ -468,3 +470,5 @@ def test_an_ip_block_of_the_address_of_a_pod_does_not_admit_its_successor(tmp_pa
     answer = gxsim.lose(paths, "n1")
     assert not answer.beginning.refused_needs
     assert failing(answer.failing_objects)["to_s"] is None
+    assert answer.tables["refused_connections"].columns["caller"] == ["shop/checkout"]
+    assert any(line.startswith("Newly refused: shop/checkout to shop/cart") for line in short_answer(answer))

@@ -105,8 +105,10 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
     purpose = f" ({first.purpose})" if first.purpose and not first.shares else ""
     shares = _shares(cuts, is_certain=severity == ERROR)
     policies = (one.title for one in sides.new.policies.in_force if key_of_policy(one) == cause.key)
-    subject = next(policies, "a network policy")
+    deleted = _deleted_policy(sides, cause)
+    subject = f"deleting {deleted}" if deleted else next(policies, "a network policy")
     head, _, why = first.why.partition(": ")
+    why = f"{deleted} is deleted, and {why}" if deleted and why else why
     head = f"it {head.partition(' ')[2]}" if _about(first) is first.source else head
     finding = Finding(
         object=_about(first).vertex.key,
@@ -120,6 +122,13 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
         weight=_weight(first),
     )
     return _located(finding, cause)
+
+
+def _deleted_policy(sides: NetworkSides, cause: Cause) -> str:
+    """The title of the policy that is the *cause*, if the change deletes it; else empty."""
+    if any(key_of_policy(one) == cause.key for one in sides.new.state.cluster.network_policies):
+        return ""
+    return next((one.title for one in sides.old.policies.in_force if key_of_policy(one) == cause.key), "")
 
 
 def _of_lookups(cuts: Sequence[Cut]) -> tuple[str, str]:

@@ -31,7 +31,7 @@ REFUSED_CONNECTIONS = TableSchema(
         Column("other_policies", str, "Further policies that select that side and do not allow it either"),
         Column("why", str, "The same in words, in which 'it' is the target"),
     ),
-    given_by=("gxsim run", "gxsim alerts", "gxsim quorum"),
+    given_by=("gxsim run", "gxsim lose", "gxsim alerts", "gxsim quorum"),
 )
 
 

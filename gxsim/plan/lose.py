@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections import ChainMap
+from collections import ChainMap, Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -60,11 +61,12 @@ from gxsim.plan.majorities import (
     lost_voters,
     with_hanging_volumes,
 )
+from gxsim.plan.missing_pods import missing_pods
 from gxsim.plan.out_of_memory import out_of_memory
 from gxsim.plan.roles import back_earlier
 from gxsim.plan.starting import expected
 from gxsim.plan.webhook_refusals import refused_by_webhooks
-from gxsim.state import NO_OWNER, ClusterState, kind_of, roots
+from gxsim.state import NO_OWNER, ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import (
     ONLY_WITH_SERVICE,
@@ -276,6 +278,7 @@ class _Answer:
         majorities = self._lost_majorities()
         jobs, cron_jobs = jobs_after(self.loss, self.loss.future)
         unknown, as_placed = self._on_unknown_nodes({*members, *alone})
+        missing = missing_pods(self.loss, self._down_at_end(services, members) | self._down_at_end(workloads, alone))
         return LossAnswer(
             health=self.loss.health,
             on_unknown_nodes=unknown,
@@ -307,6 +310,8 @@ class _Answer:
             played_s=self.timeline.horizon_s,
             out_of_memory=out_of_memory(self.loss),
             refused_by_webhooks=refused_by_webhooks(self.loss),
+            missing_pods=missing,
+            refused_connections=self._newly_refused(),
             node_losses=self.loss.future.tables["node_losses"],
             pods=self.loss.future.tables["pods"].where(lambda row: self._is_asked_for(row["workload"])),
             volumes=self.data.local_volumes(),
@@ -315,7 +320,7 @@ class _Answer:
             unknown_copies=self.data.unknown_copies(),
             cluster_state_lost=self.data.has_cluster_state(),
             unknown_volumes=len(self.data.unknown_claims),
-            empty_dirs=self.data.empty_dirs(),
+            empty_dirs=self._starting_empty(missing),
             emptied=len(self.data.emptied),
             control_plane_down=self._control_plane_down(),
             failing={
@@ -337,6 +342,35 @@ class _Answer:
             stopped=tuple(self._stopped()),
             starting=frozenset(starting),
         )
+
+    def _down_at_end(self, table: Table, members: Mapping[str, list[int]]) -> set[str]:
+        """The workloads of those in *table* that have nothing ready when the run ends."""
+        column = next(iter(table.columns))
+        down = (row[column] for row in table.rows() if row["none_s"] and row["none_to_s"] is None)
+        return {workload_of(self.state, pod) for name in down for pod in members[name]}
+
+    def _starting_empty(self, missing: Table) -> Table:
+        """The table ``empty_dirs`` without the workloads of whose lost pods none starts again."""
+        never = Counter[str]()
+        for row in missing.rows():
+            never[row["workload"]] += row["pods"] * row["for_good"]
+        starting = Counter(workload_of(self.state, pod) for pod in self.loss.there) - never
+        return self.data.empty_dirs().where(lambda row: row["workload"] in starting)
+
+    def _newly_refused(self) -> Table | None:
+        """The connections that network policies refuse from the loss on, and not without it."""
+        if not self.loss.health.refusals:
+            return None
+        from gxsim.study.refused_connections import refused_connections  # start-up time: most runs have no policy
+
+        case, link = self.loss.start.case, itemgetter("kind", "caller", "target", "port", "is_certain")
+        later = refused_connections(case, self.loss.health)[0].where(
+            lambda row: (
+                row["from_s"] >= self.loss.lost_s and any(map(self._is_asked_for, (row["caller"], row["target"])))
+            )
+        )
+        anyway = set(map(link, refused_connections(case, self._quiet_health)[0].rows())) if len(later) else set()
+        return later.where(lambda row: link(row) not in anyway)
 
     def _afterwards(self, failing: Table, workloads: Table, alone: Mapping[str, list[int]]) -> dict[str, str]:
         """What holds *workloads* without a Service, and what is *failing* with others, once the loss is over."""

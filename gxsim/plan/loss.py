@@ -229,6 +229,11 @@ class PlayedLoss:
     def _unrecovered(self) -> list[dict[str, Any]]:
         return self._unrecovered_in(self.until_end)
 
+    @cached_property
+    def unrecovered_anyway(self) -> list[dict[str, Any]]:
+        """Rows of the table ``unrecovered`` at the end of the same time without the loss."""
+        return self._unrecovered_in(self.quiet)
+
     def _unrecovered_in(self, future: Future) -> list[dict[str, Any]]:
         from gxsim.study.tables import RunTables  # and all observers
 

@@ -61,6 +61,8 @@ class LossAnswer(Answer):
     played_s: float  # how long the cluster is followed, from the start
     out_of_memory: Table
     refused_by_webhooks: Table
+    missing_pods: Table  # those that are not replaced
+    refused_connections: Table | None  # what network policies refuse by the loss; None without policies
     node_losses: Table
     pods: Table
     volumes: Table

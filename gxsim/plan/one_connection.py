@@ -86,6 +86,11 @@ class Written:
         place = document.at(("spec", *steps(rule.path))) if document and rule else policy.source
         return source_in_documents(place, self._file_names) if Path(place).is_absolute() else place
 
+    def field_place(self, key: tuple[str, str, str], path: tuple[str, ...]) -> str:
+        """``file:line`` of a field of the object with *key*; empty where the input lacks the object."""
+        document = self.document(*key)
+        return source_in_documents(document.at(path), self._file_names) if document else ""
+
     def node_ports(self, namespace: str, name: str) -> dict[tuple[int, str], int]:
         """The nodePort that a Service states for each of its ports, by number and protocol."""
         document = self.document("Service", namespace, name)

@@ -131,6 +131,13 @@ class Reach(Answer):
             return any(verdict != HOLDS for verdict in self.expected.columns["verdict"])
         return not self.allowed if self.connection else not self.is_known
 
+    def __bool__(self) -> bool:
+        """Whether the connection is allowed, or all expectations hold; of pairs, whether any may connect.
+
+        What is unknown is False.
+        """
+        return not self.fails and (self.pairs is None or bool(self.pairs.are_open.any()))
+
     @property
     def has_too_many(self) -> bool:
         """Whether more than MOST_CONNECTIONS pairs may connect."""

@@ -48,6 +48,7 @@ from gxsim.plan.damage import (
     without_endpoint,
     worst_first,
 )
+from gxsim.plan.lasting_refusals import never_replaced
 from gxsim.plan.majorities import without_majority_at_end
 from gxsim.plan.owner_labels import owners_by_label
 from gxsim.plan.quality import quorum_tolerance
@@ -151,6 +152,7 @@ class Survival(Answer):
     failing_before: Table = field(default_factory=lambda: FAILING_BEFORE.table(()))
     down_before: Mapping[str, str] = field(default_factory=dict)
     anyway: tuple[str, ...] = ()
+    never_replaced: Mapping[str, str] = field(default_factory=dict)  # why admission refuses new pods, by workload
     namespace: str = ""
     damages: tuple[Damage, ...] = field(default=(), repr=False)
     nodes: tuple[str, ...] = field(default=(), repr=False)
@@ -242,6 +244,7 @@ def survive(
         warnings=warnings,
         groups=tuple(name for name in groups if concerns(namespace, GROUP, name, case.model)),
         anyway=tuple(dict.fromkeys(name for _, name, state in unsteady if state == STATES[FAILS])),
+        never_replaced=never_replaced(case, state, namespace),
         namespace=namespace,
         usage=usage_coverage(state, case.model.usage, case.model.host_usage),
         nodes=tuple(node.name for node in state.nodes),

@@ -32,6 +32,7 @@ from gxsim.report.failing import dependents, first_sentences, is_service_or_work
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.grid import Cell, Grid, Heading
 from gxsim.report.jobs import job_sentences
+from gxsim.report.left_behind import left_behind, left_behind_clauses
 from gxsim.report.markdown import escaped
 from gxsim.report.ranges import in_brackets, job_ranges, only_in_other_runs, span
 from gxsim.report.returns import returns_sentence
@@ -129,6 +130,7 @@ def headline(answer: LossAnswer) -> str:
     if webhooks := _lost_webhooks(answer):
         refuse = f"webhook {webhooks[0]} refuses" if len(webhooks) == 1 else f"{len(webhooks)} webhooks refuse"
         meant += f"; {refuse} new pods"
+    meant = "; ".join((meant, *left_behind_clauses(answer)))
     if answer.taken_down:
         meant = f"the changes take {listed(answer.taken_down, 2)} down before; {meant}"
     if answer.control_plane_down:
@@ -179,7 +181,8 @@ def short_answer(answer: LossAnswer) -> list[str]:
     """The headline, and the names that the rows below it have: for an answer without these rows."""
     down = [f"{name} ({span})" for name, span, _ in (*_lost_rows(answer), *_dependent_rows(answer))]
     down += [f"{row['workload']} ({_span(answer, row)})" for row in answer.lost_workloads]
-    return [headline(answer), *[f"Down: {listed(down, MOST_NAMES)}."] * bool(down), *_as_placed(answer)]
+    named = [f"Down: {listed(down, MOST_NAMES)}."] * bool(down)
+    return [headline(answer), *named, *left_behind(answer), *_as_placed(answer)]
 
 
 def failing_rows(answer: LossAnswer) -> list[tuple[str, str, str]]:
@@ -278,7 +281,7 @@ def paragraphs(answer: LossAnswer, *, full: bool = False, width: int = WIDTH, co
     lines, advice = wrapped(headline(answer), width), _advice(answer, command, full=full)
     lines += [line for sentence in _users(answer) for line in wrapped(sentence, width)]
     lines += _rows(_lost_rows(answer), full=full, width=width) + _rows(_dependent_rows(answer), full=full, width=width)
-    lines += [line for sentence in _as_placed(answer) for line in wrapped(sentence, width)]
+    lines += [line for text in (*left_behind(answer, full=full), *_as_placed(answer)) for line in wrapped(text, width)]
     missing = input_lines(answer.beginning, about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning, about=ABOUT_LOSSES, full=full, most_characters=MOST_LINES * width, missing=False)
     sentences, alone = _sentences(answer, full=full), _without_service(answer, full=full)
@@ -306,6 +309,7 @@ def markdown(answer: LossAnswer, *, full: bool = False, command: Sequence[str] =
         lines += [f"| {' | '.join(map(escaped, row))} |" for row in shown]
         lines += [f"| … and {len(rows) - len(shown)} more | | |"] if len(shown) < len(rows) else []
         lines.append("")
+    lines += [line for sentence in left_behind(answer, full=full) for line in (escaped(sentence), "")]
     lines += advice_markdown(_advice(answer, in_documents(command, answer.case), full=full))
     missing = input_lines(answer.beginning.in_documents(), about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning.in_documents(), about=ABOUT_LOSSES, full=full, missing=False)

@@ -24,7 +24,7 @@ PAIRS_NOTE = "What fails beyond the loss of either node alone."
 
 def survival_sentences(answer: Survival) -> list[str]:
     """Which single nodes are unsafe to lose, what fails before any loss, and the same of zones, regions and pairs."""
-    sentences = single_node_sentences(answer)
+    sentences = [*single_node_sentences(answer), *_never_replaced(answer)]
     areas = (_areas(answer, kind) for kind in (ZONES, REGIONS))
     larger = "" if answer.runs_nothing else "; ".join(filter(None, (*areas, _pairs(answer))))
     return [*sentences, *([f"{larger[0].upper()}{larger[1:]}."] if larger else [])]
@@ -56,6 +56,15 @@ def single_node_sentences(answer: Survival) -> list[str]:
     elif short := [damage.lost for damage in singles if damage.pods_short]:
         verdict += f", but pods stay missing without {listed(short, 3).replace(' and ', ' or ')}"
     return [*before, _if_placed(verdict, answer)]
+
+
+def _never_replaced(answer: Survival) -> list[str]:
+    """Whose lost pods admission keeps away, also once their node is back."""
+    if not answer.never_replaced:
+        return []
+    (first, why), *others = answer.never_replaced.items()
+    names = listed(list(answer.never_replaced), MOST_OUTAGES)
+    return [f"A lost pod of {names} stays away for good{f'. For {first}' if others else ''}: {why}."]
 
 
 def _if_placed(verdict: str, answer: Survival) -> str:

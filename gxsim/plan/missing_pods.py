@@ -1,0 +1,137 @@
+"""Pods that a loss takes and that nothing brings back, whether or not their Service keeps an endpoint."""
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping
+from functools import cached_property
+from typing import Any
+
+from gxsim.controllers.admission import Admission
+from gxsim.dependencies.graph import group_vertex
+from gxsim.observe.causes import REFUSERS, Cause, stays
+from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.plan.lasting_refusals import lasting_denial, refusal_with_place
+from gxsim.plan.loss import RECOVERY_S, PlayedLoss
+from gxsim.plan.majorities import judged_groups
+from gxsim.plan.one_connection import Written
+from gxsim.plan.refusals import why_no_node_fits
+from gxsim.state import NO_OWNER, workload_of
+from gxsim.state.names import is_in_namespace
+
+MISSING_PODS = TableSchema(
+    "missing_pods",
+    "Pods that the loss takes and that are not replaced; of a loss without an end not those that wait for their node",
+    (
+        Column("workload", str, "Namespace and name of the workload"),
+        Column("kind", str, "Kind of the workload"),
+        Column("pods", int, "Number of its pods that stay away for this reason"),
+        Column("for_good", bool, "Whether they stay away although all that was lost is back"),
+        Column("cause", str, "Why, in a word or two, as in the table unrecovered"),
+        Column("why", str, "The cause in a sentence, with field, file and line where admission refuses them"),
+        Column("leaves", str, "What is left of a consensus group of which they are members; empty: of none"),
+        Column("is_outage", bool, "Whether it is why their Service, or the workload, has nothing ready at the end"),
+    ),
+    given_by=("gxsim lose",),
+)
+LASTING = ("admission", "quota", "bare pod", "data lost", "gated")  # causes that no repair of the loss ends
+WITHOUT_PLACE = ("nothing fits", "image never pulled")  # the same once it is repaired
+
+
+def missing_pods(loss: PlayedLoss, down: Collection[str]) -> Table:
+    """One row per workload and reason; *down* are the workloads whose Service, or which, end with nothing ready."""
+    return MISSING_PODS.table(_Missing(loss).rows(down))
+
+
+class _Missing:
+    def __init__(self, loss: PlayedLoss):
+        self.loss, self.state = loss, loss.state
+        owners = enumerate(self.state.owners)
+        self.owners = {(one.kind, f"{one.namespace}/{one.name}"): row for row, one in owners if one.parent == NO_OWNER}
+
+    def rows(self, down: Collection[str]) -> Iterator[dict[str, Any]]:
+        """Those that stay away for good first."""
+        loss, is_over = self.loss, self.loss.duration_s is not None
+        hidden = {workload_of(self.state, pod) for pod in loss.hidden.nonzero()[0].tolist()}
+        places, alike = loss.unrecovered_after(RECOVERY_S), dict[tuple[str, str, str], dict[str, Any]]()
+        for place in places:
+            name, pods = place["workload"], place["pods"] - place["never_up"]
+            if (
+                not pods
+                or place["since_s"] < loss.lost_s
+                or name in hidden
+                or not is_in_namespace(name, loss.namespace)
+            ):
+                continue
+            cause = self._cause(place)
+            if is_over or cause.word in (*LASTING, *REFUSERS, *WITHOUT_PLACE):
+                key = name, place["kind"], cause.word
+                if key not in alike:
+                    alike[key] = {
+                        "workload": name,
+                        "kind": place["kind"],
+                        "pods": 0,
+                        "for_good": cause.word in LASTING or (is_over and cause.word in WITHOUT_PLACE),
+                        "cause": cause.word,
+                        "why": self._why(place, cause),
+                        "leaves": self._quorums.get(name, ""),
+                        "is_outage": name in down and (cause.word == place["cause"] or not cause.denial),
+                    }
+                alike[key]["pods"] += pods
+        more = _counts(places) - _counts(loss.unrecovered_anyway) if alike else {}
+        rows = (row for row in alike.values() if row["workload"] in more)
+        return iter(sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"])))
+
+    def _cause(self, place: Mapping[str, Any]) -> Cause:
+        """Of a pod that waits for its node to confirm its end: what keeps its successor away after that."""
+        owner = self.owners.get((place["kind"], place["workload"]), NO_OWNER)
+        if place["cause"] in REFUSERS and owner != NO_OWNER and (refused := self.loss.causes.refused(owner)).word:
+            return refused
+        pod = self._pods.get((place["workload"], place["pod"]))
+        if pod is not None and self.state.pod_terminating[pod]:
+            if owner == NO_OWNER and (bare := stays(self.state, pod)).word:
+                return bare
+            maker = int(self.state.pod_owner[pod])
+            if maker != NO_OWNER and (denial := lasting_denial(self.state, self._admission, maker)):
+                return Cause("admission", str(denial), denial)
+        return Cause(place["cause"], place["why"])
+
+    def _why(self, place: Mapping[str, Any], cause: Cause) -> str:
+        if cause.denial:
+            namespace, _, name = place["workload"].partition("/")
+            return refusal_with_place(self._written, cause.denial, (place["kind"], namespace, name))
+        pod = self._pods.get((place["workload"], place["pod"]))
+        if cause.word == "nothing fits" and pod is not None:
+            lost = [self.state.nodes[node].name for node in self.loss.nodes if self.loss.duration_s is None]
+            return why_no_node_fits(self.state, self.loss.start.case.profile, pod, lost)
+        return cause.why
+
+    @cached_property
+    def _admission(self) -> Admission:
+        return Admission(self.state)
+
+    @cached_property
+    def _written(self) -> Written:
+        return Written(self.loss.start.case)
+
+    @cached_property
+    def _pods(self) -> dict[tuple[str, str], int]:
+        """Rows of the pods that exist at the end, by workload and name."""
+        pods = self.state.pod_exists.nonzero()[0].tolist()
+        return {(workload_of(self.state, pod), self.state.pod_names[pod]): pod for pod in pods}
+
+    @cached_property
+    def _quorums(self) -> dict[str, str]:
+        """What is left at the end of each consensus group without a member to spare, by the workloads of these."""
+        health, left = self.loss.health, dict[str, str]()
+        for name, votes in judged_groups(health):
+            if (up := int(votes.up[-1])) <= votes.needed and up < votes.members:
+                what = "no member to spare" if up == votes.needed else "no majority"
+                workloads = (workload_of(self.state, pod) for pod in health.own.pods(group_vertex(name)))
+                left |= dict.fromkeys(workloads, f"the quorum of {name} has {what} ({up} of {votes.members} vote)")
+        return left
+
+
+def _counts(places: Collection[Mapping[str, Any]]) -> Counter[str]:
+    counts = Counter[str]()
+    for place in places:
+        counts[place["workload"]] += place["pods"]
+    return counts
