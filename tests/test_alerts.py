@@ -608,3 +608,10 @@ def test_a_metric_that_its_exporter_has_lost_is_there_only_in_an_older_release(t
     answer = gxsim.alerts(tmp_path / "input.json", matrix=False)
     assert bool(len(answer.alerts)) == fires
     assert any("it ended with 2.14" in note.reason for note in answer.notes)
+
+
+def test_rules_without_a_cluster_are_refused_with_what_to_add(tmp_path):
+    group = {"name": "own", "rules": [rule("rate(container_cpu_usage_seconds_total[5m]) > 0.8")]}
+    (tmp_path / "rules.yml").write_text(json.dumps({"groups": [group]}))
+    with pytest.raises(gxsim.ScenarioError, match="the input has none, so that nothing runs"):
+        gxsim.alerts(tmp_path / "rules.yml")

@@ -95,7 +95,8 @@ def _endpoints_of(run: Run, process: str) -> list[Endpoint]:
             Endpoint(pod, container.name, container.image, process, int(run.state.pod_node[pod]), port)
             for pod, container in pods
         ]
-    return [Endpoint(process=process, node=node, port=port) for node in nodes_of(run, process) or [NONE]]
+    nodes = nodes_of(run, process) or ([] if process in ON_ALL_NODES else [NONE])
+    return [Endpoint(process=process, node=node, port=port) for node in nodes]
 
 
 def nodes_of(run: Run, process: str) -> list[int]:

@@ -9,6 +9,7 @@ import numpy as np
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.node_shape import EXAMPLE
 from gxsim.model.expectation import OF_ALERTS
 from gxsim.model.limits import TIMES, at_most
 from gxsim.monitoring.alert_tables import alert_tables, notes_on_causes
@@ -77,6 +78,9 @@ def alerts(
     Raises ScenarioError.
     """
     case = case_of(paths, node_shapes, variables, strict=strict).with_seed(seed)
+    if not case.cluster.nodes:
+        problem = "the input has none, so that nothing runs or can fail; add those of the cluster, or some with "
+        raise ScenarioError("nodes", problem, EXAMPLE)
     case.check_names(*case.scenario.data_plane)
     scope_of(case, namespace)  # raises for one that the input lacks
     with case.located():
