@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.api.context import SYSTEM_PRIORITIES
 from gxsim.report.commands.lose import lose_answer
 from gxsim.report.lose import headline, markdown, paragraphs, short_answer
 from gxsim.report.survive import survival_sentences
@@ -59,6 +60,25 @@ def test_the_policy_that_refuses_is_named_with_its_field(tmp_path: Path, policy:
     (row,) = gxsim.lose(members(tmp_path, policy), "c", duration_s="20m").missing_pods.rows()
     assert row["for_good"]
     assert f"({field} in all.yaml:" in row["why"]
+
+
+def named(kind: str, name: str, version: str = "v1", **fields: object) -> Object:
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": "shop"}, **fields}
+
+
+def test_a_member_whose_account_is_gone_stays_away(tmp_path: Path) -> None:
+    path = members(tmp_path, named("ServiceAccount", "default"), serviceAccountName="gone")
+    (row,) = gxsim.lose(path, "c", duration_s="20m").missing_pods.rows()
+    assert 'serviceaccount "gone" not found (spec.template.spec.serviceAccountName in all.yaml:' in row["why"]
+
+
+def test_a_member_whose_priority_class_is_gone_stays_away(tmp_path: Path) -> None:
+    classes = [
+        named("PriorityClass", name, "scheduling.k8s.io/v1", value=value, metadata={"name": name})
+        for name, value in SYSTEM_PRIORITIES.items()
+    ]
+    (row,) = gxsim.lose(members(tmp_path, *classes, priorityClassName="gone"), "c").missing_pods.rows()
+    assert "gone was found (spec.template.spec.priorityClassName in all.yaml:" in row["why"]
 
 
 def test_a_successor_that_no_node_takes_stays_away_for_good(tmp_path: Path) -> None:

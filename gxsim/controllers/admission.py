@@ -4,6 +4,7 @@ import math
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from gxsim.api import limit_range
@@ -30,6 +31,7 @@ from gxsim.controllers.names import REVISION_LABEL
 from gxsim.controllers.new_defaults import defaults_of, with_defaults
 from gxsim.controllers.refused_pods import RefusedTemplates, refused_template
 from gxsim.controllers.webhook_calls import failed_call
+from gxsim.loader.required_objects import without_account
 from gxsim.model.cluster import Claim, Cluster
 from gxsim.model.denial import INVALID, LIMIT_RANGE, POD_SECURITY, QUOTA_UNSTATED, WEBHOOK, Denial
 from gxsim.model.pod import PodTemplate
@@ -112,7 +114,7 @@ class Admission:
         self.runtime_classes, self._has_new_defaults = cluster.runtime_classes, cluster.has_new_defaults
         self.context = defaults_of(cluster)
         self._defaulted: dict[PodTemplate, PodTemplate] = {}
-        self._namespaces = cluster.namespaces
+        self._namespaces, self._without_account = cluster.namespaces, partial(without_account, cluster)
         self._insecure: dict[tuple[PodTemplate, int, Standard], Denial | None] = {}  # by template, owner and level
 
     def follow_policies(self, state: ClusterState, applied: Cluster) -> None:
@@ -276,6 +278,7 @@ class Admission:
             refusal = (
                 (Denial(problem=missing_class) if missing_class else None)
                 or (Denial(problem=template.refusal) if template.refusal else None)
+                or (Denial(problem=lacking) if (lacking := self._without_account(template)) else None)
                 or self._without_runtime_class(manifest)
                 or _invalid_as_pod(template)
                 or self._against_limits(manifest, namespace)

@@ -69,7 +69,7 @@ def with_required_objects(
     """*cluster*, in which new templates say what they are known to lack, and a note on each object that is lacking.
 
     New are the templates of manifests, and those of the *edited* objects. What running pods use exists, and so does
-    what the workloads *before* the edit needed.
+    what the workloads *before* the edit needed; only admission asks for their accounts again (``without_account``).
     """
     workloads = [one for one in cluster.workloads if one.full_key in edited or _has_new_template(one)]
     pods = [pod for pod in cluster.pods if not pod.node_name and not pod.uid and pod.owner is None]
@@ -117,6 +117,13 @@ def _repaired(cluster: Cluster) -> dict[PodTemplate, PodTemplate]:
 def lacks_for_certain(cluster: Cluster, template: PodTemplate) -> bool:
     """Whether *template* needs an object that is missing from a whole list of *cluster*."""
     return any((one.kind, one.namespace) in cluster.whole_lists for one in lacking_objects(cluster, template))
+
+
+def without_account(cluster: Cluster, template: PodTemplate) -> str:
+    """Why new pods of *template* are refused where their ServiceAccount is known to be missing; else empty."""
+    is_listed = (ACCOUNT, template.namespace) in cluster.whole_lists
+    first = next(lacking_objects(cluster, template), None) if is_listed else None
+    return first.message if first and first.kind == ACCOUNT else ""
 
 
 def _has_new_template(workload: Workload) -> bool:
