@@ -67,6 +67,14 @@ def test_a_harmless_policy_passes_and_shows_what_it_closes():
     assert (findings(review), changes(review)) == ([], [("closes", "*/*, outside", "shop/db", "all ports")])
 
 
+def test_a_connection_that_depends_on_placement_is_not_changed_by_another_policy():
+    nodes = [one | {"spec": {"podCIDR": f"10.42.{number}.0/24"}} for number, one in enumerate(NODES)]
+    ranged = policy("db", "db", ingress=[{"from": [{"ipBlock": {"cidr": "10.42.0.0/24"}}]}])
+    old, new = ([*nodes, *APPS, ranged, *more] for more in ([], [policy("web", "web", ingress=[])]))
+    review = gxsim.diff(written(Path("old.yaml"), old), written(Path("new.yaml"), new))
+    assert {row["to"] for row in review.connection_changes.rows()} == {"shop/web"}
+
+
 def test_a_policy_that_is_only_renamed_has_no_effect():
     assert not reviewed([*APPS, DENY], [*APPS, policy("other", ingress=[])]).has_effect
 

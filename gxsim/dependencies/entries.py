@@ -81,7 +81,7 @@ class Entries:
         """Those of *services* whose pods nothing calls: of applications, if there are any. In a cycle the first."""
         called = {
             workload
-            for need in self.graph.dependencies
+            for need in (*self.graph.dependencies, *self.graph.restrictions.removed)
             if need.target.kind == SERVICE and need.source in self.graph.workloads and need.source.kind not in TO_AN_END
             for workload in self.workloads(need.target.key)
             if workload != need.source

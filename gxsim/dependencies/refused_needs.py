@@ -157,7 +157,8 @@ def notes_on_refusals(refused: Mapping[Dependency, RefusedNeed], removed: Iterab
         subject = f"{dependency.source.key} does not need {dependency.target.key}"
         reason = "it is only inferred, and a network policy refuses it"
         if dependency.kind != TELEMETRY and dependency.target != DNS:
-            yield Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_SERVICES)
+            is_inside = dependency.target.kind == SERVICE
+            yield Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_SERVICES, first=is_inside)
     for dependency, one in refused.items():
         if one.state == MAY_FAIL and dependency.is_certain:
             subject = f"whether {dependency.source.key} reaches {dependency.target.title}"

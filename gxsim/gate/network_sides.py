@@ -1,6 +1,6 @@
 """The connections on both sides of a change, and which edit opens or closes one."""
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from functools import cached_property
 from itertools import product
 from typing import NamedTuple
@@ -30,10 +30,10 @@ class Cause(NamedTuple):
 
 
 class NetworkSide:
-    """The connections of one *side* of a change."""
+    """The connections of one *side* of a change; *chosen* is as for ``Parties``."""
 
-    def __init__(self, side: Side):
-        self.case, self.state, self.parties = side.placed.case, side.state, Parties(side.state)
+    def __init__(self, side: Side, chosen: Container[str] = ()):
+        self.case, self.state, self.parties = side.placed.case, side.state, Parties(side.state, chosen)
         self.policies, self.connections = self.parties.policies, Connections(self.parties)
 
     @cached_property
@@ -84,7 +84,8 @@ class NetworkSides:
     """The ``old`` and the ``new`` side of a *change*."""
 
     def __init__(self, change: Change):
-        self.change, self.old, self.new = change, NetworkSide(change.old), NetworkSide(change.new)
+        self.change, self.old = change, NetworkSide(change.old)
+        self.new = NetworkSide(change.new, self.old.parties.placed_pods())
 
     @cached_property
     def edits_only_policies(self) -> bool:

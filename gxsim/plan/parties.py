@@ -2,7 +2,7 @@
 
 import ipaddress
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -53,10 +53,13 @@ OUTSIDE = party_outside()
 
 
 class Parties:
-    """The parties of *state*. The node of a pod counts if a snapshot says it; else it may get any that it selects."""
+    """The parties of *state*. The node of a pod counts if a snapshot says it; else it may get any that it selects.
 
-    def __init__(self, state: ClusterState):
-        self.state, self.policies = state, policies_of(state.cluster)
+    *chosen* are the keys of pods that gxsim placed before a change, and that *state* has taken over as a snapshot's.
+    """
+
+    def __init__(self, state: ClusterState, chosen: Container[str] = ()):
+        self.state, self.policies, self._chosen = state, policies_of(state.cluster), chosen
         self._workloads = workloads_of(state)
         self._possible_nodes: dict[tuple[object, ...], tuple[str, ...]] = {}
 
@@ -93,6 +96,11 @@ class Parties:
         if not (self._is_seen(row) and end.node):
             end = replace(end, node="", possible_nodes=self._unplaced(self._template(row)).possible_nodes)
         return Party(Vertex(POD, end.namespace, end.pod), (end,))
+
+    def placed_pods(self) -> set[str]:
+        """The keys of the pods whose nodes gxsim has chosen."""
+        rows = np.flatnonzero(self.state.pod_active).tolist()
+        return {self.state.pod_key(row) for row in rows if not self._is_seen(row)}
 
     def asks_dns(self, party: Party) -> bool:
         """Whether the pods of *party* send their lookups to the cluster's DNS."""
@@ -159,7 +167,7 @@ class Parties:
         return any(not self.state.owners[row].deleted for row in self._workloads.owners[workload])
 
     def _is_seen(self, pod: int) -> bool:
-        return bool(self.state.pod_origin[pod] == ORIGIN_SNAPSHOT)
+        return bool(self.state.pod_origin[pod] == ORIGIN_SNAPSHOT) and self.state.pod_key(pod) not in self._chosen
 
     def _template(self, pod: int) -> PodTemplate:
         return self.state.templates[self.state.pod_template[pod]]
