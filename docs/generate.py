@@ -28,6 +28,8 @@ from gxsim.model.scenario import Scenario
 from gxsim.observe.table import TableSchema
 from gxsim.report.json_schema import SPECS, meaning, schema_text
 from gxsim.report.starter_files import schema_name
+from gxsim.statements.assertions import usage_of
+from gxsim.statements.registry import SUBJECTS
 from gxsim.units import listed
 
 FOLDER = Path(__file__).parent
@@ -49,6 +51,12 @@ A run writes each table as `tables/NAME.csv` and into `result.json`; in Python `
 Other commands print theirs with `-o json`. Times are seconds since the start of the run. An empty value (`null` in
 JSON) is one that does not exist or is not known. Capitals in the name of a column stand for names of the input.
 In CSV files a text that a spreadsheet would run as a formula begins with `'`.
+"""
+MEASURES_HEAD = """# The measures of `gxsim audit`
+
+Written by `make docs` from the declarations in the code; do not edit.
+
+[audit.md](audit.md) says how a statement names one. An argument in brackets may be left out. Names may have a `*`.
 """
 VERSIONS_HEAD = """# Versions and distributions
 
@@ -245,6 +253,16 @@ def columns_of(schema: TableSchema) -> str:
     return "\n".join(rows) + "\n"
 
 
+def measure_reference() -> str:
+    """The page of the measures that a statement can name."""
+    rows = [MEASURES_HEAD]
+    for subject, own in SUBJECTS.items():
+        rows += [f"## {subject}\n", "| measure | value | meaning |", "|---|---|---|"]
+        rows += [f"| `{usage_of(name, one)}` | {one.kind.name} | {one.meaning} |" for name, one in own.items()]
+        rows.append("")
+    return "\n".join(rows)
+
+
 def version_reference() -> str:
     """The page about versions and distributions: one line for each row of the table."""
     rows = []
@@ -268,6 +286,7 @@ def versions(rule: Rule) -> str:
 if __name__ == "__main__":
     (FOLDER / "scenario.md").write_text(reference(), encoding="utf-8")
     (FOLDER / "tables.md").write_text(table_reference(), encoding="utf-8")
+    (FOLDER / "measures.md").write_text(measure_reference(), encoding="utf-8")
     (FOLDER / "versions.md").write_text(version_reference(), encoding="utf-8")
     for kind in SPECS:
         (FOLDER.parent / "gxsim" / "schemas" / schema_name(kind)).write_text(schema_text(kind), encoding="utf-8")

@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from gxsim.report.openmetrics import write_openmetrics
     from gxsim.report.plots import figure
     from gxsim.report.starter import init
+    from gxsim.statements.audit import audit
     from gxsim.study.bundled import scenarios
     from gxsim.study.case import load
     from gxsim.study.ledger import ledger
@@ -70,6 +71,7 @@ __all__ = [
     "advise",
     "alerts",
     "allocation",
+    "audit",
     "bench",
     "can_i",
     "check",
@@ -112,6 +114,7 @@ _MODULES = {
     "alerts": "plan.alerts",
     "advise": "plan.advise",
     "allocation": "plan.allocation",
+    "audit": "statements.audit",
     "bench": "gate.bench",
     "can_i": "plan.can_i",
     "check": "gate.check",

@@ -45,6 +45,10 @@ def test_the_page_about_tables_is_current(generated: ModuleType) -> None:
     assert (ROOT / "docs" / "tables.md").read_text() == generated.table_reference(), "run `make docs`"
 
 
+def test_the_page_about_measures_is_current(generated: ModuleType) -> None:
+    assert (ROOT / "docs" / "measures.md").read_text() == generated.measure_reference(), "run `make docs`"
+
+
 def test_the_page_about_versions_is_current(generated: ModuleType) -> None:
     assert (ROOT / "docs" / "versions.md").read_text() == generated.version_reference(), "run `make docs`"
 

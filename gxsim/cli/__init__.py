@@ -18,6 +18,7 @@ from typer.core import TyperCommand, TyperGroup
 import gxsim
 from gxsim.cli.advise import advise
 from gxsim.cli.alerts import alerts
+from gxsim.cli.audit import audit
 from gxsim.cli.bench import bench
 from gxsim.cli.can_i import can_i
 from gxsim.cli.check import check
@@ -162,7 +163,8 @@ app = typer.Typer(
 COMMANDS: dict[str, Any] = {
     verb.__name__.replace("_", "-"): verb
     for verb in (
-        *(advise, alerts, bench, can_i, check, diff, drain, explain, forecast, graph, headroom, init, ledger, lose),
+        *(advise, alerts, audit, bench, can_i, check, diff, drain, explain, forecast, graph, headroom, init, ledger),
+        lose,
         reach,
         *(optimise, paths, place, quorum, run, scenarios, size, snapshot, survive, validate, whatif),
     )

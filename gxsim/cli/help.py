@@ -101,6 +101,10 @@ GROUPS = {
             "Did placement get worse since the baseline?",
             ("suite.yaml --baseline baseline.json --update", "suite.yaml --baseline baseline.json"),
         ),
+        "audit": Entry(
+            "Is what our documentation says about the cluster true?",
+            ("gx --only 'ha.*'", "-f cluster.json --claims claims.yaml"),
+        ),
         "validate": Entry(
             "Does gxsim agree with the real components, and with what happened on my cluster?",
             ("before.json after.json", "tests/truth/scheduler"),

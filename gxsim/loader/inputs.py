@@ -23,7 +23,7 @@ from gxsim.units import listed
 Input = str | Path
 
 SCHEDULER = "KubeSchedulerConfiguration"
-OTHERS = ("BenchSuite", "BenchBaseline")
+OTHERS = ("BenchSuite", "BenchBaseline", "Claims")
 
 _DISCOVERY = ("APIGroupList", "APIResourceList", "APIVersions")  # what an API server says about itself
 

@@ -13,6 +13,7 @@ from gxsim.units import counted, listed
 SHOWN_BY = {
     "Access": "commands.can_i:can_i_answer",
     "Alerting": "commands.alerts:alerts_answer",
+    "Audit": "commands.audit:audit_answer",
     "Checked": "commands.check:check_answer",
     "DrainPlan": "commands.drain:drain_answer",
     "Explained": "commands.explain:explain_answer",

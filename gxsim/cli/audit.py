@@ -1,0 +1,58 @@
+"""``gxsim audit``: the statements of the documentation, held against the cluster."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from gxsim.cli.output import MoreFiles, Shapes, Strict, Variables
+from gxsim.cli.view import View, with_view
+
+
+@with_view(has_namespaces=False)
+def audit(
+    path: Annotated[
+        str,
+        typer.Argument(help="A list of statements, a folder with a claims.yaml, or gx.", show_default=False),
+    ] = "",
+    filename: MoreFiles = None,
+    claims: Annotated[
+        Path | None,
+        typer.Option(metavar="FILE", help="Another list; a statement without a measure takes that of the same id."),
+    ] = None,
+    only: Annotated[
+        list[str] | None, typer.Option(metavar="ID", help="Only these statements; * stands for any text. Repeatable.")
+    ] = None,
+    fail_on: Annotated[
+        str, typer.Option(metavar="contradicted|depends|never", help="The mildest verdict that gives exit code 1.")
+    ] = "contradicted",
+    node_shape: Shapes = None,
+    set_var: Variables = None,
+    strict: Strict = False,
+    *,
+    view: View,
+) -> None:
+    """Is what our documentation says about the cluster true?
+
+    Each statement of a list holds, is contradicted, or depends on what the input leaves open: with the stated value,
+    gxsim's value, the evidence and the command that shows it. Exits with 1 if a statement is contradicted.
+    """
+    from gxsim.cli.answers import show_answer
+    from gxsim.cli.output import variables_of
+    from gxsim.report.commands.audit import audit_answer
+    from gxsim.statements.audit import audit as audit_of
+
+    paths: list[str | Path] = [*filter(None, [path]), *(filename or ())]
+    if not (paths or claims):
+        raise typer.BadParameter("name a list of statements, or a folder with a claims.yaml; gx is the bundled one")
+    answer = audit_of(
+        paths,
+        claims=claims,
+        only=only or (),
+        fail_on=fail_on,
+        node_shapes=node_shape or (),
+        variables=variables_of(set_var),
+        strict=strict,
+    )
+    show_answer(audit_answer(answer), view)
+    raise typer.Exit(1 if answer.fails else 0)

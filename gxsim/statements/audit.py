@@ -1,0 +1,119 @@
+"""Whether what the documentation says about a cluster is true: the function behind ``gxsim audit``."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.gate.bench_suite import has_kind
+from gxsim.loader.fields import unknown_name
+from gxsim.loader.inputs import items_of
+from gxsim.loader.own_kinds import CLUSTER, bundled
+from gxsim.observe.answer import Answer
+from gxsim.observe.table import Table
+from gxsim.progress import SIMULATE, step
+from gxsim.statements.assertions import assertions_of
+from gxsim.statements.claims_file import KIND, Claim, Claims, read_claims, with_measures_of
+from gxsim.statements.contradictions import contradictions
+from gxsim.statements.judging import JudgedClaim, judge
+from gxsim.statements.subject import Subject
+from gxsim.statements.tables import assertions_table, claims_table, contradictions_table
+from gxsim.statements.verdicts import CONTRADICTED, DEPENDS
+from gxsim.study.beginning import Beginning
+
+FAIL_ON = {CONTRADICTED: (CONTRADICTED,), DEPENDS: (CONTRADICTED, DEPENDS), "never": ()}
+LIST_IN_FOLDER = "claims.yaml"
+Paths = str | Path | Sequence[str | Path]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Audit(Answer):
+    """The ``claims`` of the list *name* with their verdicts, the ``assertions`` of each, and ``contradictions``."""
+
+    claims: Table
+    assertions: Table
+    contradictions: Table
+    name: str
+    fail_on: str
+    beginning: Beginning
+
+    @property
+    def fails(self) -> bool:
+        """Whether a statement is contradicted, or what else ``fail_on`` names."""
+        return any(verdict in FAIL_ON[self.fail_on] for verdict in self.claims.columns["verdict"])
+
+
+def audit(
+    paths: Paths = (),
+    *,
+    claims: str | Path | None = None,
+    only: str | Sequence[str] = (),
+    fail_on: str = CONTRADICTED,
+    node_shapes: str | Sequence[str] = (),
+    variables: Mapping[str, str] | None = None,
+    strict: bool = False,
+) -> Audit:
+    """Each statement of a list held against the cluster in *paths*: it holds, is contradicted, or depends.
+
+    The list is the file *claims*, else a file of the kind Claims among *paths*, or the claims.yaml of a folder among
+    them. *only* are ids or patterns of them. *fail_on* is contradicted, depends or never. The other arguments are as
+    for ``place``. Raises ScenarioError.
+    """
+    if fail_on not in FAIL_ON:
+        raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
+    given, shapes = items_of(paths), items_of(node_shapes)
+    name, statements, inputs = _list_and_inputs(given, claims)
+    chosen = _chosen(statements, items_of(only))
+    for claim in chosen:
+        assertions_of(claim)  # raises before anything is played
+    cluster, judged = Subject(inputs, shapes, variables, strict=strict), list[JudgedClaim]()
+    beginning = cluster.placed.beginning
+    with step(SIMULATE, "statements") as progress:
+        for claim in chosen:
+            progress.advance(len(judged), len(chosen))
+            judged.append(judge(claim, cluster))
+    again = Subject(given, shapes, variables).command("audit", *(["--claims", str(claims)] if claims else []))
+    return Audit(
+        claims=claims_table(judged, again),
+        assertions=assertions_table(judged, again),
+        contradictions=contradictions_table(contradictions(judged)),
+        name=name,
+        fail_on=fail_on,
+        beginning=beginning,
+    )
+
+
+def _list_and_inputs(
+    paths: Sequence[str | Path], other: str | Path | None
+) -> tuple[str, Sequence[Claim], list[str | Path]]:
+    """The name of the list, its statements, and the files of the cluster."""
+    own, inputs = list[Claims](), list[str | Path]()
+    for path in paths:
+        file = _list_at(path)
+        own += [read_claims(file)] if file else []
+        inputs += own[-1].inputs if file and (own[-1].inputs or Path(path).is_file()) else [path]
+    if own[1:] or not (own or other):
+        problem = f"{own[0].file} and {own[1].file} are two lists" if own else "the input has no list of statements"
+        raise ScenarioError(Argument("claims"), f"{problem}; name one, such as ", Argument("claims", LIST_IN_FOLDER))
+    taken = read_claims(other) if other else own[0]
+    if not (inputs := inputs or [*taken.inputs]):
+        raise ScenarioError(taken.file, "it names no cluster; add spec.input, or give the files of one")
+    return taken.name, with_measures_of(taken.claims, own[0].claims if own else ()), inputs
+
+
+def _list_at(path: str | Path) -> Path | None:
+    """The list that *path* is, or that it has as a folder."""
+    file = bundled() / CLUSTER if str(path) == CLUSTER and not Path(path).exists() else Path(path)
+    if file.is_dir():
+        return file / LIST_IN_FOLDER if (file / LIST_IN_FOLDER).is_file() else None
+    return file if file.suffix in (".yaml", ".yml") and file.is_file() and has_kind(file, KIND) else None
+
+
+def _chosen(claims: Sequence[Claim], patterns: Iterable[str]) -> Sequence[Claim]:
+    ids, chosen = [claim.id for claim in claims], set[str]()
+    for pattern in patterns:
+        if not (matching := [one for one in ids if one == pattern or fnmatchcase(one, pattern)]):
+            raise ScenarioError(Argument("only"), f"no statement has the id {pattern!r}; {unknown_name(pattern, ids)}")
+        chosen.update(matching)
+    return [claim for claim in claims if claim.id in chosen or not chosen]

@@ -1,0 +1,100 @@
+"""``kind: Claims``: the statements of a cluster's documentation, and what each is measured by."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from gxsim.errors import ScenarioError
+from gxsim.loader.documents import read
+from gxsim.loader.fields import unknown_name
+from gxsim.loader.own_kinds import check_header, scenario_names
+from gxsim.loader.parts import Part
+
+KIND = "Claims"
+_FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scenario", "followsFrom")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Claim:
+    """One statement, at *source*. *value*, *measure*, *scenario* and *follows_from* keep their places for errors."""
+
+    id: str
+    section: str
+    unit: str
+    says: str
+    source: str
+    value: Part
+    measure: Part
+    scenario: Part
+    follows_from: Part
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Claims:
+    """The *claims* of one *file*; *inputs* are the files of the cluster, if it names them."""
+
+    name: str
+    file: str
+    inputs: tuple[str, ...]
+    claims: tuple[Claim, ...]
+
+
+def read_claims(path: str | Path) -> Claims:
+    """The document of the kind Claims at *path*, or a bare list of its entries; raises ScenarioError."""
+    entries = [Part.of(document) for document in read([path])]  # the items of a bare list are documents
+    inputs, name = tuple[str, ...](), Path(path).stem
+    if len(entries) == 1 and {"apiVersion", "kind", "spec"}.intersection(entries[0].names()):
+        (whole,) = entries
+        check_header(whole.document, KIND)
+        whole["spec"].check_names(("input", "claims"))
+        entries, name = whole["spec"]["claims"].entries(), whole["metadata"]["name"].text(name)
+        named = whole["spec"]["input"]
+        inputs = tuple(map(file_named_by, [named] if isinstance(named.value, str) else named.entries()))
+    claims: dict[str, Claim] = {}
+    for entry in entries:
+        claim = _claim(entry)
+        if claims.setdefault(claim.id, claim) is not claim:
+            raise entry["id"].error(f"{claim.id!r} is the id of the statement at {claims[claim.id].source} already")
+    if not claims:
+        raise ScenarioError(str(path), "expected a list of statements, each with id, value and measure")
+    for other in (other for claim in claims.values() for other in claim.follows_from.entries()):
+        if other.text() not in claims:
+            raise other.error(f"no statement has the id {other.text()!r}; {unknown_name(other.text(), claims)}")
+    return Claims(name=name, file=str(path), inputs=inputs, claims=tuple(claims.values()))
+
+
+def _claim(entry: Part) -> Claim:
+    entry.check_names(_FIELDS)
+    if entry["value"].value in (None, "", [], {}):
+        raise entry["value"].error("expected what the documentation states, such as 4, 500m or [20, 50]")
+    return Claim(
+        id=entry["id"].required_text("a name of the statement"),
+        section=entry["section"].text(),
+        unit=entry["unit"].text(),
+        says=entry["says"].text(),
+        source=entry.source,
+        value=entry["value"],
+        measure=entry["measure"],
+        scenario=entry["scenario"],
+        follows_from=entry["followsFrom"],
+    )
+
+
+def file_named_by(name: Part) -> str:
+    """The file or folder that *name* means from where it is written, or a bundled scenario; raises ScenarioError."""
+    text = name.required_text("a file")
+    file = Path(name.document.file).parent / text
+    if not (file.exists() or text in ("gx", *scenario_names())):
+        raise name.error(f"there is no file {str(file)!r}")
+    return str(file) if file.exists() else text
+
+
+def with_measures_of(claims: Sequence[Claim], others: Sequence[Claim]) -> tuple[Claim, ...]:
+    """*claims*, of which one without a measure is measured as that of *others* with its id."""
+    by_id = {other.id: other for other in others}
+    return tuple(
+        replace(one, measure=other.measure, scenario=one.scenario or other.scenario, follows_from=other.follows_from)
+        if not one.measure and (other := by_id.get(one.id))
+        else one
+        for one in claims
+    )

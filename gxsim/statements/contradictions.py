@@ -1,0 +1,60 @@
+"""Pairs of statements that cannot both be true."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import combinations
+from typing import NamedTuple
+
+from gxsim.statements.assertions import AT_LEAST, AT_MOST, Assertion
+from gxsim.statements.judging import JudgedClaim
+from gxsim.statements.verdicts import CONTRADICTED, HOLDS, allowed, same_words
+
+
+class Contradiction(NamedTuple):
+    """The ids of two statements, and *why* they do not go together."""
+
+    first: str
+    second: str
+    why: str
+
+
+def contradictions(claims: Sequence[JudgedClaim]) -> list[Contradiction]:
+    """One for each pair, in the order of the list."""
+    places = {one.claim.id: place for place, one in enumerate(claims)}
+    found: dict[frozenset[str], Contradiction] = {}
+    for pair in (*_of_one_measure(claims), *_of_consequences(claims)):
+        found.setdefault(frozenset(pair[:2]), pair)
+    return sorted(found.values(), key=lambda pair: (places[pair.first], places[pair.second]))
+
+
+def _of_one_measure(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
+    """Two statements give different values for the same measure of the same input."""
+    by_measure = defaultdict[object, list[tuple[str, Assertion]]](list)
+    for one in claims:
+        for assertion in (part.assertion for part in one.parts if part.assertion.call):
+            by_measure[one.subject, assertion.call].append((one.claim.id, assertion))
+    for (first, own), (second, other) in (pair for same in by_measure.values() for pair in combinations(same, 2)):
+        if first != second and _differ(own, other):
+            yield Contradiction(first, second, f"{own.call} is {own.text} in the first, {other.text} in the second.")
+
+
+def _differ(own: Assertion, other: Assertion) -> bool:
+    """Whether no value agrees with both, or they promise two different bounds."""
+    if isinstance(own.stated, frozenset):
+        return not (own.bound or other.bound) and own.stated != other.stated
+    if not isinstance(own.stated, tuple):
+        return not same_words(own.stated, other.stated)
+    (low, high), (other_low, other_high) = allowed(own), allowed(other)
+    if own.bound == other.bound and own.bound in (AT_MOST, AT_LEAST):
+        return (low, high) != (other_low, other_high)
+    return high < other_low or other_high < low
+
+
+def _of_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
+    """A statement is contradicted, though one that it follows from holds."""
+    verdicts = {one.claim.id: one.verdict for one in claims}
+    for one in (one for one in claims if one.verdict == CONTRADICTED):
+        assertion, value = one.deciding[0].assertion, one.deciding[0].value
+        for other in (other for other in one.claim.follows_from.texts() if verdicts.get(other) == HOLDS):
+            why = f"{assertion.call} is {assertion.text} in the first; the second holds and gives {value}."
+            yield Contradiction(one.claim.id, other, why)

@@ -1,0 +1,47 @@
+"""A statement measured and judged."""
+
+from typing import NamedTuple
+
+from gxsim.statements.assertions import Assertion, Call, assertions_of
+from gxsim.statements.claims_file import Claim, file_named_by
+from gxsim.statements.measure import Measured, not_measured
+from gxsim.statements.registry import MEASURES
+from gxsim.statements.subject import Subject
+from gxsim.statements.verdicts import Judged, judged, worst
+
+
+class JudgedClaim(NamedTuple):
+    """A *claim* about *subject*, with each of its assertions as one of its *parts*."""
+
+    claim: Claim
+    subject: Subject
+    parts: tuple[Judged, ...]
+
+    @property
+    def verdict(self) -> str:
+        return worst(part.verdict for part in self.parts)
+
+    @property
+    def deciding(self) -> list[Judged]:
+        """The parts that have its verdict."""
+        verdict = self.verdict
+        return [part for part in self.parts if part.verdict == verdict]
+
+
+def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
+    """*claim* held against *cluster*, or against the scenario that it names; raises ScenarioError."""
+    subject = cluster.with_scenario(file_named_by(claim.scenario)) if claim.scenario else cluster
+    return JudgedClaim(claim, subject, tuple(judged(one, _measured(one, subject)) for one in assertions_of(claim)))
+
+
+def _measured(assertion: Assertion, subject: Subject) -> Measured:
+    if assertion.call is None:
+        return not_measured("The list names no measure for this.", lacking="a measure")
+    try:
+        return subject.once(_called, assertion.call)
+    except ValueError as error:
+        raise assertion.place.error(f"{assertion.call}: {error}") from None
+
+
+def _called(subject: Subject, call: Call) -> Measured:
+    return MEASURES[call.name].measure(subject, *call.arguments)

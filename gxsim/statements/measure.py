@@ -1,0 +1,46 @@
+"""A measure: what gxsim can say of a cluster as one value, with its evidence and the command that shows it."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from gxsim.statements.quantities import Kind
+
+Range = tuple[float, float]
+Value = bool | float | Range | str | frozenset[str]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Measured:
+    """The *value* of a measure in the base unit of its kind; None where the input does not give it.
+
+    *evidence* is one sentence on how the value comes about, or on why there is none. *command* shows it, if any but
+    ``audit`` does. A range says that the value lies somewhere within it; with *of_each*, that both ends occur.
+
+    *depends_on* names an input that is chosen, assumed or absent and decides the value. The verdict is then "depends",
+    unless the *bounds* decide, within which the value lies whatever that input is.
+    """
+
+    value: Value | None
+    evidence: str
+    command: str = ""
+    of_each: bool = False
+    depends_on: str = ""
+    bounds: Range | None = None
+
+
+class Measure(NamedTuple):
+    """``measure(subject, *arguments)`` gives a value of *kind*, and raises ValueError for an argument that is wrong.
+
+    *arguments* are their names, one that may be left out in brackets: ``("PODS", "[NODE]")``.
+    """
+
+    kind: Kind
+    arguments: tuple[str, ...]
+    meaning: str
+    measure: Callable[..., Measured]
+
+
+def not_measured(why: str, *, lacking: str, command: str = "") -> Measured:
+    """That there is no value, *why*, and which input is *lacking*."""
+    return Measured(value=None, evidence=why, depends_on=lacking, command=command)

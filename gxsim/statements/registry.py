@@ -1,0 +1,10 @@
+"""All measures by their names."""
+
+from gxsim.statements.measure import Measure
+from gxsim.statements.measures import runs
+
+SUBJECTS = {
+    "The run of a scenario": runs.MEASURES,
+}
+MEASURES: dict[str, Measure] = {name: measure for own in SUBJECTS.values() for name, measure in own.items()}
+assert len(MEASURES) == sum(map(len, SUBJECTS.values())), "two measures have one name"
