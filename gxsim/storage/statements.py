@@ -84,7 +84,9 @@ def _claims(cluster: Cluster, statement: StorageStatement) -> Finding:
     if _missing(claims, statement):
         return _absent(statement)
     total = float(sum(place.size_bytes for place in claims))
-    return _about_bytes(statement, (total, total), f"{_counted(claims)} = {human_bytes(total)} = {decimal(total)}")
+    return _about_bytes(
+        statement, (total, total), f"{counted_claims(claims)} = {human_bytes(total)} = {decimal(total)}"
+    )
 
 
 def _claims_share(cluster: Cluster, statement: StorageStatement) -> Finding:
@@ -96,7 +98,7 @@ def _claims_share(cluster: Cluster, statement: StorageStatement) -> Finding:
     if disks is None:
         return _absent(statement, NO_DISK_SIZE)
     share = total / disks
-    how = f"{_counted(claims)} = {decimal(total)}, of {decimal(disks)} of disks"
+    how = f"{counted_claims(claims)} = {decimal(total)}, of {decimal(disks)} of disks"
     return _about_shares(statement, (share, share), how)
 
 
@@ -299,7 +301,7 @@ def _how_kept(cluster: Cluster, entry: Growth) -> str:
     return f"{entry.name} {' + '.join(parts)}"
 
 
-def _counted(claims: Sequence[AskedClaim]) -> str:
+def counted_claims(claims: Sequence[AskedClaim]) -> str:
     """Claims by workload and size: ``5 × 50Gi + 4 × 100Gi``."""
     sizes: dict[int, int] = {}
     for place in claims:
