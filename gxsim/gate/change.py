@@ -13,6 +13,7 @@ from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.engine.fault_operations import RESTARTED_AT
 from gxsim.gate.edits import Edit, Edits, at_path
 from gxsim.gate.findings import Key, key_of
+from gxsim.gate.selectable import Selectable
 from gxsim.gate.sides import Sides
 from gxsim.loader.objects import WORKLOADS
 from gxsim.loader.precedence import identity_of
@@ -94,6 +95,11 @@ class Side:
         """(resources,) what the pods on nodes request, without the surplus."""
         templates = (self.state.templates[row] for row in self.state.pod_template[self.surplus].tolist())
         return self.state.requested.sum(axis=0) - sum(self.state.requests_of(one, one.requests) for one in templates)
+
+    @cached_property
+    def selectable(self) -> Selectable:
+        """The pods that selectors can match."""
+        return Selectable(self.state)
 
     @cached_property
     def in_namespace(self) -> dict[str, list[Owner]]:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
-from gxsim.gate import access_rules, standard_rules
+from gxsim.gate import access_rules, selector_rules, standard_rules
 from gxsim.gate.bench_suite import read_policy
 from gxsim.gate.exceptions import Exceptions
 from gxsim.gate.expectation_rules import with_exceptions
@@ -29,8 +29,12 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     access_rules.power_findings,
     standard_rules.standard_findings,
     standard_rules.refused_pod_findings,
+    selector_rules.selector_findings,
 ]
-NAMES = (access_rules.OPEN_GRANT, access_rules.ESCALATION, access_rules.POWER, standard_rules.RULE)  # of their findings
+NAMES = (  # of their findings
+    *(access_rules.OPEN_GRANT, access_rules.ESCALATION, access_rules.POWER, standard_rules.RULE),
+    *selector_rules.NAMES,
+)
 
 
 class BestCut(NamedTuple):
@@ -110,7 +114,9 @@ def check(
         unknown=(*access_rules.unknown_access(inspection), *standard_rules.unknown_standards(inspection)),
         fail_on=fail_on,
         namespace=namespace,
-        beginning=_beginning(inspection).with_notes([*access_rules.access_notes(inspection), *exceptions.notes]),
+        beginning=_beginning(inspection).with_notes(
+            [*access_rules.access_notes(inspection), *selector_rules.selector_notes(inspection), *exceptions.notes]
+        ),
     )
 
 

@@ -12,6 +12,7 @@ SEVERITIES = (ERROR, WARNING, ACCEPTED)  # the worst first
 FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail
 CLUSTER = "cluster"  # the object of a finding about all nodes together
 CUT, NOT_JUDGED = "connection", "not-judged"  # rules
+SELECTOR, TOPOLOGY, ALERT = "selector", "topology-key", "alert"
 Key = tuple[str, str, str]  # kind, namespace and name of an object; the namespace is empty where it has none
 FieldPath = tuple[str | int, ...]
 
@@ -44,7 +45,9 @@ RULES = {
     "toleration": "Pods stay longer on a node that is lost",
     "requests": "Pods request more, less or nothing",
     "isolation": "No network policy isolates a workload any more, or hosts outside may newly connect to it",
-    "selector": "A Service, a budget, a network policy or a rule selects no pod",
+    SELECTOR: "A Service, a budget, a network policy, a monitor or a rule selects nothing, or too much",
+    TOPOLOGY: "No node has the topologyKey of a rule, or all have one value",
+    ALERT: "An alerting rule names a namespace, a job or a workload that does not exist",
     "preempted": "Pods are deleted to make room",
     "held": "A rollout is paused or waits for pods to be deleted, or a CronJob or Job is suspended",
     "removed": "A workload, a Service, a node, a namespace or what pods need is gone",
@@ -117,7 +120,7 @@ def idle_selector(key: Key, subject: str, *, summary: str, workloads: tuple[Key,
     """The finding that *subject*, the object with *key* or a part of it, selects no pod; *summary* names it alone."""
     return Finding(
         object=name_of(key),
-        rule="selector",
+        rule=SELECTOR,
         severity=WARNING,
         before="",
         after="no pod",

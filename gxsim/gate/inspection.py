@@ -1,10 +1,11 @@
 """One placed cluster as the rules of ``check`` see it: its pods in groups, permissions, paths and lines."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
+from typing import TypeVar, cast
 
 from gxsim.controllers.named_node import allowed_nodes
 from gxsim.gate.edits import at_path
@@ -21,6 +22,7 @@ from gxsim.security.pod_groups import SHIPPED_LABELS, SYSTEM_NAMESPACE, Place, P
 from gxsim.security.powers import is_shipped, makes_account_admin
 from gxsim.security.standards import Failed, failures_by_workload
 
+T = TypeVar("T")
 # kubernetes.io/docs/concepts/configuration/secret, "ServiceAccount token Secrets"
 TOKEN_TYPE, TOKEN_OF = "kubernetes.io/service-account-token", "kubernetes.io/service-account.name"
 NO_TOKEN_SECRETS_SINCE = 24  # the feature LegacyServiceAccountTokenNoAutoGeneration
@@ -36,7 +38,8 @@ class Inspection:
         self.permissions = permissions_of(self.cluster)
         self.own_grants = self.permissions.own_grants
         self.minor = release_of(self.case.model, self.cluster.nodes).release.minor
-        self._lines: dict[Place, tuple[str, int]] = {}
+        self._lines: dict[Place, tuple[str, int | None]] = {}
+        self._computed: dict[object, object] = {}
 
     @cached_property
     def accounts(self) -> dict[Key, Mapping[str, object]]:
@@ -129,9 +132,21 @@ class Inspection:
         if place is None:
             return "", None
         if place not in self._lines:
-            file, _, line = self.documents[place.key].at(place.path).rpartition(":")
-            self._lines[place] = self.case.file_names.get(file, file) if Path(file).is_absolute() else file, int(line)
+            self._lines[place] = self.locate_source(self.documents[place.key].at(place.path))
         return self._lines[place]
+
+    def locate_source(self, source: str) -> tuple[str, int | None]:
+        """The same of *source*, which is ``file:line``."""
+        file, _, line = source.rpartition(":")
+        if not line.isdigit():
+            return source, None
+        return self.case.file_names.get(file, file) if Path(file).is_absolute() else file, int(line)
+
+    def once(self, function: Callable[["Inspection"], T]) -> T:
+        """``function(inspection)``, which is computed the first time only."""
+        if function not in self._computed:
+            self._computed[function] = function(self)
+        return cast(T, self._computed[function])
 
     def _token_secrets(self) -> Iterator[tuple[tuple[str, str], Subject]]:
         """The Secrets with a token: those of the input, and those that an account lists as its own."""

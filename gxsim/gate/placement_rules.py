@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
+from gxsim.gate.idle_placement import idle_kinds
 from gxsim.gate.pinning_rules import pinning_findings
 from gxsim.gate.workload_rules import Pair, pairs
 from gxsim.loader.targets import LABELS
@@ -135,13 +136,7 @@ def _idle_rules(change: Change, key: Key) -> Iterator[Finding]:
     def idle(side: Side) -> list[str]:
         if (owner := side.workloads.get(key) or side.workloads.get(change.old_key(key))) is None:
             return []
-        template = owner.workload.template
-        kinds = {"podAffinity": template.pod_affinity, "podAntiAffinity": template.pod_anti_affinity}
-        terms = ((name, term) for name, one in kinds.items() for term in (*one.required, *one.preferred))
-        names = [name for name, term in terms if not _selected(side, owner, term)]
-        for rule in template.topology_spread_constraints:
-            names += ["topologySpreadConstraints"] * (not _selected(side, owner, PodAffinityTerm("", rule.selector)))
-        return names
+        return idle_kinds(side.selectable, owner.workload.template)
 
     for name in dict.fromkeys(name for name in idle(change.new) if name not in idle(change.old)):
         subject = f"a rule of its {name}"

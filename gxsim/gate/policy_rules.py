@@ -1,12 +1,9 @@
 """Findings in the objects beside a workload: disruption budgets, quotas, and the selectors of Services."""
 
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from functools import cache
 from math import ceil
 from typing import NamedTuple
-
-import numpy as np
 
 from gxsim.controllers.admission import Admission, Refused
 from gxsim.controllers.deployment import resolve
@@ -199,16 +196,13 @@ def _refused(pair: Pair, effect: int, denial: Denial, policies: Sequence[Key]) -
 
 def _selecting_nothing(side: Side, namespaces: set[str]) -> set[Key]:
     """The Services and budgets of *namespaces* whose selector matches no pod, nor the template of any."""
-    state, labels = side.state, defaultdict[str, list[Mapping[str, str]]](list)
-    of_pods = (state.templates[row] for row in np.unique(state.pod_template[state.pod_active]).tolist())
-    for template in (*(owner.template for owner in side.workloads.values()), *of_pods):
-        labels[template.namespace].append(template.labels)
+    state, pods = side.state, side.selectable
     selectors = {("Service", one.namespace, one.name): one.selector for one in state.cluster.services}
     selectors |= {(BUDGET, one.namespace, one.name): one.selector for one in state.cluster.disruption_budgets}
     return {
         key
         for key, selector in selectors.items()
-        if key[1] in namespaces and selector is not None and not any(map(selector.matches, labels[key[1]]))
+        if key[1] in namespaces and selector is not None and not pods.selects_any(selector, [key[1]])
     }
 
 

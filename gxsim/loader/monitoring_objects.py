@@ -16,7 +16,8 @@ from gxsim.loader.monitoring_files import OPERATOR_KINDS, RULES, format_of, has_
 from gxsim.loader.parts import Part
 from gxsim.loader.yaml_values import YamlError, yaml_documents
 from gxsim.model.cluster import CONFIGURING_KINDS, Cluster
-from gxsim.model.notes import LEFT_OUT, UNKNOWN, Note
+from gxsim.model.notes import LEFT_OUT, NO_EFFECT, UNKNOWN, Note
+from gxsim.model.prometheus import IdleObject, MonitorSelection
 
 Key = tuple[str, str, str]  # kind, namespace and name
 _GZIP = b"\x1f\x8b"
@@ -96,13 +97,15 @@ class MonitoringObjects:
     """The objects in *documents*, of which a later one holds, and the ``notes`` on reading them.
 
     ``used`` are the files and objects that have found the program which they configure. *distribution* is that
-    of the cluster's release; empty where it is unknown. ``exports`` is as in MonitoringSetup.
+    of the cluster's release; empty where it is unknown. ``exports``, ``monitors`` and ``idle`` are as in
+    MonitoringSetup.
     """
 
     def __init__(self, documents: tuple[Document, ...], cluster: Cluster, distribution: str):
         self.cluster, self.distribution = cluster, distribution
         self.notes = list[Note]()
         self.exports = dict[str, str]()
+        self.monitors, self.idle = list[MonitorSelection](), list[IdleObject]()
         self.used = set[StoredFile | Document]()
         self._by_kind = defaultdict[str, dict[tuple[str, str], Document]](dict)
         for document in filter(_is_needed, documents):
@@ -138,6 +141,11 @@ class MonitoringObjects:
         """Add a note."""
         self.notes.append(Note(category=category, subject=subject, reason=reason, source=source, first=first))
 
+    def note_idle(self, document: Document, effect: str, reason: str, source: str) -> None:
+        """Say that the object in *document* does nothing."""
+        self.idle.append(IdleObject(key_of(document), effect, reason, source))
+        self.note(NO_EFFECT, subject_of(document), reason, source, first=True)
+
     def note_lacking(self, key: Key, content: str) -> None:
         """Say that the input lacks the ConfigMap or Secret with this *content*, and how it is added."""
         kind, namespace, name = key
@@ -158,6 +166,11 @@ class MonitoringObjects:
             source, _, field = error.path.partition(": ")
             reason = f"{f'{field}: ' if field else ''}{error.problem}; {outcome}"
             self.note(LEFT_OUT, subject, reason, source, first=True)
+
+
+def key_of(document: Document) -> Key:
+    """Kind, namespace and name of the object in *document*."""
+    return document.kind, namespace_of(document.value), name_of(document.value)
 
 
 def _is_needed(document: Document) -> bool:

@@ -84,6 +84,8 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False, version: int | N
         overruled=overruled,
         unplaced=tuple(unplaced_pods(objects)),
         exports=objects.exports,
+        monitors=tuple(dict.fromkeys(objects.monitors)),
+        idle=tuple(dict.fromkeys(objects.idle)),
     )
 
 
@@ -255,7 +257,9 @@ def _with_stock_jobs(
     """
     present = job_labels(server.prometheus.jobs) | server.service_jobs
     jobs = [job for job in stock_jobs(objects.cluster, server.program) if job.job_name not in present]
-    if not (server.is_configured and server.prometheus.jobs):
+    has_all_jobs = server.is_configured and bool(server.prometheus.jobs)
+    server = server.with_fields(has_all_jobs=has_all_jobs, service_jobs=server.service_jobs)
+    if not has_all_jobs:
         jobs.append(annotated_pods())
         why = "the input does not say all that it scrapes"
     elif stated.monitoring.stock_jobs:

@@ -12,7 +12,7 @@ from gxsim.loader.discovery_selectors import selecting
 from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.enforced_namespaces import enforced_job
 from gxsim.loader.key_selectors import check_keys
-from gxsim.loader.monitoring_objects import MonitoringObjects
+from gxsim.loader.monitoring_objects import MonitoringObjects, key_of
 from gxsim.loader.operator_pods import LackingPod, lacking_pods
 from gxsim.loader.operator_selection import REJECTED, labels_in, selector_of
 from gxsim.loader.parts import Part
@@ -42,7 +42,7 @@ from gxsim.loader.stock_jobs import FIRES_WITHOUT_TARGETS, JOB_OF, NODE_NAME, na
 from gxsim.model.cluster import Service
 from gxsim.model.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.pod import PodTemplate
-from gxsim.model.prometheus import API_SERVER, KUBELET, Discovery, Relabeling, ScrapeConfig
+from gxsim.model.prometheus import API_SERVER, KUBELET, Discovery, MonitorSelection, Relabeling, ScrapeConfig
 from gxsim.model.selectors import LabelSelector
 from gxsim.units import listed
 
@@ -108,6 +108,7 @@ class MonitorReader:
             discoveries = [Discovery(role=role, namespaces=namespaces)]
             discoveries += (one for pod in self._lacking for service in services for one in pod.as_endpoints(service))
             self._note_missed(monitor, services, namespaces)
+            self.objects.monitors.append(MonitorSelection(key_of(monitor), selector, namespaces))
         for index, endpoint in enumerate(spec["endpoints"].entries()):
             if process:
                 chosen = [copy_label(NODE_NAME, "node")] if process == KUBELET else []
@@ -129,6 +130,8 @@ class MonitorReader:
     def _of_pod_monitor(self, monitor: Document, spec: Part) -> Iterator[ScrapeConfig]:
         selector, job_label = _required_selector(spec), spec["jobLabel"].text()
         namespaces = self._namespaces(monitor, spec)
+        ports = tuple(endpoint["port"].text() for endpoint in spec["podMetricsEndpoints"].entries())
+        self.objects.monitors.append(MonitorSelection(key_of(monitor), selector, namespaces, ports))
         discoveries = [Discovery(role="pod", namespaces=namespaces)]
         discoveries += (pod.as_target() for pod in self._lacking if not namespaces or pod.namespace in namespaces)
         labels = [
@@ -300,7 +303,7 @@ class MonitorReader:
             if port.text() and port.text() not in names:
                 others = f"; expected {listed(sorted(names - {''}))}" if names - {""} else "; give the port a name"
                 reason = f"no port of {subject_of(services[0])} has the name {port.text()!r}{others}"
-                self.objects.note(NO_EFFECT, subject, reason, port.source, first=True)
+                self.objects.note_idle(monitor, "has an endpoint without targets", reason, port.source)
 
 
 def _required_selector(spec: Part) -> LabelSelector:

@@ -9,7 +9,6 @@ from gxsim.loader.documents import Document, subject_of
 from gxsim.loader.monitoring_objects import MonitoringObjects
 from gxsim.loader.parts import Part
 from gxsim.loader.selectors import equal_labels
-from gxsim.model.notes import NO_EFFECT
 from gxsim.model.selectors import LabelSelector, Requirement
 from gxsim.model.webhook import NAMESPACE_LABEL
 
@@ -53,7 +52,7 @@ def note_unselected(objects: MonitoringObjects, owners: list[Document], kind: st
     for document in objects.of_kind(kind):
         if document not in objects.used:
             reasons = (f"{subject_of(one)} does not select it: {_why_not(objects, one, document)}" for one in owners)
-            objects.note(NO_EFFECT, subject_of(document), "; ".join(reasons), document.source, first=True)
+            objects.note_idle(document, "is not loaded", "; ".join(reasons), document.source)
 
 
 def _why_not(objects: MonitoringObjects, owner: Document, document: Document) -> str:

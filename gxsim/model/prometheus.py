@@ -11,6 +11,7 @@ from typing import NamedTuple
 from gxsim.model.alert_rules import RuleGroup
 from gxsim.model.alertmanager import Routing
 from gxsim.model.notes import Note
+from gxsim.model.selectors import LabelSelector
 
 KUBELET, API_SERVER, ETCD = "kubelet", "kube-apiserver", "etcd"
 SCHEDULER, CONTROLLER_MANAGER, KUBE_PROXY = "kube-scheduler", "kube-controller-manager", "kube-proxy"
@@ -119,7 +120,8 @@ class Prometheus:
 
     *version* is 2 or 3. It *keeps_data* if its samples are on a volume that outlives the pod. Without *alertmanagers*
     its alerts are sent nowhere. *outage_tolerance_s* and *grace_period_s* are its options ``--rules.alert.for-*``.
-    One that *is_scaled_to_zero* never runs.
+    One that *is_scaled_to_zero* never runs. It *has_all_jobs* unless some are assumed; *service_jobs* are the values
+    of the label ``job`` that its ServiceMonitors take from Services.
     """
 
     name: str = "prometheus"
@@ -133,6 +135,8 @@ class Prometheus:
     grace_period_s: float = 600.0
     external_labels: Mapping[str, str] = field(default_factory=dict)
     jobs: tuple[ScrapeConfig, ...] = ()
+    has_all_jobs: bool = False
+    service_jobs: frozenset[str] = frozenset()
     groups: tuple[RuleGroup, ...] = ()
     alert_relabelings: tuple[Relabeling, ...] = ()
     alertmanagers: tuple[Alertmanager, ...] = ()
@@ -148,12 +152,31 @@ class UnplacedPods:
     node_selector: Mapping[str, str]
 
 
+class IdleObject(NamedTuple):
+    """The object with the kind, namespace and name in *key* does nothing: the *effect*, its *reason* and line."""
+
+    key: tuple[str, str, str]
+    effect: str
+    reason: str
+    source: str
+
+
+class MonitorSelection(NamedTuple):
+    """What the monitor with *key* selects in *namespaces*, or without any in all; *ports* are those of a PodMonitor."""
+
+    key: tuple[str, str, str]
+    selector: LabelSelector
+    namespaces: tuple[str, ...]
+    ports: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitoringSetup:
     """Each Prometheus of an input, and what is assumed, unknown or without effect in them.
 
     ``overruled`` are the notes of the Case that call an object left out which is read here. ``exports`` has for each
-    file that would add what the input lacks the command that writes it.
+    file that would add what the input lacks the command that writes it. ``monitors`` are those that are read
+    and look for pods or Services; ``idle`` objects are not read, or name a port that is not there.
     """
 
     prometheuses: tuple[Prometheus, ...]
@@ -161,3 +184,5 @@ class MonitoringSetup:
     overruled: tuple[Note, ...] = ()
     unplaced: tuple[UnplacedPods, ...] = ()
     exports: Mapping[str, str] = field(default_factory=dict)
+    monitors: tuple[MonitorSelection, ...] = ()
+    idle: tuple[IdleObject, ...] = ()

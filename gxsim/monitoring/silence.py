@@ -114,14 +114,14 @@ def reads_stale_objects(replica: Replica, rule: Rule, from_s: float, to_s: float
 def why_unscraped(replica: Replica, rule: Rule) -> str:
     """That *rule* holds because it misses targets which no job has; empty where it does not."""
     with suppress(QueryError):
-        for missed in _missed(parse(rule.expr)):
+        for missed in missed_parts(parse(rule.expr)):
             own = [*selectors(missed)]
             if own and all(one.name == "up" and not replica.scraped.store.select(one.matchers) for one in own):
                 return f"no job scrapes a target of {own[0]}"
     return ""
 
 
-def _missed(part: Expression) -> Iterator[Expression]:
+def missed_parts(part: Expression) -> Iterator[Expression]:
     """The parts of *part* whose absence makes it hold."""
     if isinstance(part, Call) and part.function.startswith("absent"):
         yield part.arguments[0]
@@ -129,7 +129,7 @@ def _missed(part: Expression) -> Iterator[Expression]:
         yield part.right
     elif isinstance(part, Binary):
         for side in children(part):
-            yield from _missed(side)
+            yield from missed_parts(side)
 
 
 def waits_for_0(operator: str, bound: float) -> bool:

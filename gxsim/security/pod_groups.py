@@ -126,7 +126,7 @@ def pod_groups(state: ClusterState, accounts: Mapping[Key, Object]) -> list[PodG
         if workload.owner_key not in known and not workload.finished:
             group_of(key, key, workload.template, _claimed(workload.template, "", folders))
     alike: dict[object, PodGroup] = {}
-    for workload_key, name, template, node, is_real in _pods(state):
+    for workload_key, name, template, node, is_real in active_pods(state):
         spec = template.manifest.get("spec") or {}
         revision = [template.labels.get(label) for label in (REVISION_LABEL, HASH_LABEL)]
         shape = (workload_key, *revision, spec.get("serviceAccountName"), len(spec), len(template.containers))
@@ -140,7 +140,7 @@ def pod_groups(state: ClusterState, accounts: Mapping[Key, Object]) -> list[PodG
     return [group for key in sorted(groups, key=lambda key: (*key[1:], key[0])) for group in groups[key]]
 
 
-def _pods(state: ClusterState) -> Iterator[tuple[Key, str, PodTemplate, str, bool]]:
+def active_pods(state: ClusterState) -> Iterator[tuple[Key, str, PodTemplate, str, bool]]:
     """Workload, name, template and node of each pod, and whether a snapshot has it there."""
     rows, chosen = np.flatnonzero(state.pod_active), {pod.key for pod in state.cluster.pods if pod.placed}
     columns = rows, roots(state)[rows], state.pod_template[rows], state.pod_node[rows], state.pod_origin[rows]
