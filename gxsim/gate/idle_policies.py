@@ -1,8 +1,8 @@
 """Network policies whose subject, peers or named ports match nothing, and rules that make others idle."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache, partial
 
 from gxsim.gate.edits import at_path
 from gxsim.gate.findings import FieldPath, Finding, Key, name_of
@@ -16,17 +16,21 @@ from gxsim.model.network_policy import (
     OF_PLUGIN,
     NetworkPolicy,
     PodSelection,
+    PolicyPort,
     PolicyRule,
 )
 from gxsim.security.pod_groups import Place
 from gxsim.units import listed
 
 EVERY_POD = PodSelection()
+Targets = tuple[PodSelection, ...]  # of the connections of a rule: the subject for ingress, the peers for egress
+MissedName = Callable[[Targets, PolicyPort], tuple[str, str]]
 
 
 def policy_verdicts(selections: Selections) -> Verdicts:
     """The findings on all policies whose rules are read; one for all pods of a namespace may be there before them."""
     policies = [one for one in selections.cluster.network_policies if one.tier != OF_PLUGIN]
+    missed_name = cache(partial(_missed_name, selections))
     for policy in policies:
         key = _key(policy)
         place = Place(key, ("spec", "podSelector" if policy.tier == NAMESPACED else "subject"))
@@ -38,7 +42,9 @@ def policy_verdicts(selections: Selections) -> Verdicts:
         for side in PEERS:
             for index, rule in enumerate(policy.rules(side) or ()):
                 yield from _of_peers(selections, policy, rule, ("spec", side, index, PEERS[side]))
-                yield from _of_ports(selections, policy, rule, ("spec", side, index, "ports"))
+                targets = (policy.subject,) if side == INGRESS else rule.peers.pods if rule.peers else (EVERY_POD,)
+                ports = Place(key, ("spec", side, index, "ports"))
+                yield from _of_ports(selections, ports, rule, targets=targets, missed_name=missed_name)
     yield from _allowing_all(selections, [one for one in policies if one.tier == NAMESPACED])
 
 
@@ -107,20 +113,28 @@ def _meant_together(selections: Selections, peer: PodSelection, peers: Sequence[
     return ""
 
 
-def _of_ports(selections: Selections, policy: NetworkPolicy, rule: PolicyRule, path: FieldPath) -> Verdicts:
-    """A name is that of a port of the target: the subject for ingress, a peer for egress."""
-    targets = [policy.subject] if path[1] == INGRESS else rule.peers.pods if rule.peers else [EVERY_POD]
-    for index, port in ((index, port) for index, port in enumerate(rule.ports) if port.name):
-        scopes = [_namespaces(selections, one) for one in targets]
-        members = [*chain.from_iterable(map(selections.pods.selected, (one.pods for one in targets), scopes))]
-        if missed := missed_port(members, port.name, port.protocol):
-            place, what = Place(_key(policy), (*path, index)), f"no target of {rule.path} has a port named {port.name}"
-            is_shown = all(one.namespace or selections.shows_all(own) for one, own in zip(targets, scopes, strict=True))
-            if doubt := selections.why_more_ports(members) if is_shown else "the input may lack the pods":
-                yield selections.unknown(place, what, doubt)
-            else:
-                weight = OUTAGE if all(one.pods.requirements for one in targets) else LEFTOVER
-                yield selections.finding(place, what, f" ({missed}): the rule matches no connection to it", weight)
+def _of_ports(
+    selections: Selections, place: Place, rule: PolicyRule, *, targets: Targets, missed_name: MissedName
+) -> Verdicts:
+    """The named ports of *rule*, which stand at *place*, that none of its *targets* has."""
+    for index, port in enumerate(rule.ports):
+        missed, doubt = missed_name(targets, port) if port.name else ("", "")
+        own, what = Place(place.key, (*place.path, index)), f"no target of {rule.path} has a port named {port.name}"
+        if doubt:
+            yield selections.unknown(own, what, doubt)
+        elif missed:
+            weight = OUTAGE if all(one.pods.requirements for one in targets) else LEFTOVER
+            yield selections.finding(own, what, f" ({missed}): the rule matches no connection to it", weight)
+
+
+def _missed_name(selections: Selections, targets: Targets, port: PolicyPort) -> tuple[str, str]:
+    """What *targets* have in place of the name of *port*, and why they may have it all the same; empty if they do."""
+    scopes = {one: _namespaces(selections, one) for one in targets}
+    members = [member for one, scope in scopes.items() for member in selections.pods.selected(one.pods, scope)]
+    if not (missed := missed_port(members, port.name, port.protocol)):
+        return "", ""
+    is_shown = all(one.namespace or selections.shows_all(scope) for one, scope in scopes.items())
+    return missed, selections.why_more_ports(members) if is_shown else "the input may lack the pods"
 
 
 def _allowing_all(selections: Selections, policies: Sequence[NetworkPolicy]) -> Iterator[Finding]:
