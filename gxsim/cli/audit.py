@@ -5,8 +5,8 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.output import MoreFiles, Shapes, Strict, Variables
-from gxsim.cli.view import View, with_view
+from gxsim.cli.output import MoreFiles, Shapes, Strict, Variables, echo
+from gxsim.cli.view import Format, View, with_view
 
 
 @with_view(has_namespaces=False)
@@ -26,6 +26,7 @@ def audit(
     fail_on: Annotated[
         str, typer.Option(metavar="contradicted|depends|never", help="The mildest verdict that gives exit code 1.")
     ] = "contradicted",
+    out: Annotated[Path | None, typer.Option(metavar="FOLDER", help="Write a page and the tables.")] = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
@@ -54,5 +55,10 @@ def audit(
         variables=variables_of(set_var),
         strict=strict,
     )
-    show_answer(audit_answer(answer), view)
+    show_answer(audit_answer(answer, as_text=view.output == Format.table, full=view.verbose), view)
+    if out is not None:
+        from gxsim.report.audit_page import write_audit  # start-up time
+        from gxsim.report.files import summary
+
+        echo(summary(write_audit(answer, out), out), err=not view.is_terminal)
     raise typer.Exit(1 if answer.fails else 0)

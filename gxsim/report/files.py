@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,6 +11,7 @@ import msgspec
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.observe.table import Table
 from gxsim.report import document
 from gxsim.study.result import Result
 from gxsim.whole_files import check_not_input, write_files
@@ -33,17 +34,25 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
         from gxsim.plan.lose import loss_run  # start-up time: a run needs nothing of lose
 
         result = loss_run(result)
-    folder = Path(folder)
-    texts = {DOCUMENT: document.text(result)}
-    texts |= {f"{TABLES}/{name}.csv": document.csv_text(table.columns) for name, table in result.tables.items()}
+    texts = {DOCUMENT: document.text(result), **table_files(result.tables)}
     if page:
         from gxsim.report.html import render
 
         texts[PAGE] = render(result)
+    return write_texts(texts, Path(folder), result.case)
+
+
+def table_files(tables: Mapping[str, Table]) -> dict[str, str]:
+    """The CSV of each of *tables*, by the name of its file."""
+    return {f"{TABLES}/{name}.csv": document.csv_text(table.columns) for name, table in tables.items()}
+
+
+def write_texts(texts: Mapping[str, str], folder: Path, case: Case) -> list[Path]:
+    """Write the files of an answer on *case*, by their names in *folder*, as ``write`` says."""
     contents = {folder / name: (text.encode(),) for name, text in texts.items()}
     if link := next((path for path in (folder / TABLES, *contents) if path.is_symlink()), None):
         raise ScenarioError(str(link), "is a symbolic link, and a run writes nothing outside its folder; remove it")
-    check_input_is_kept(result.case, folder, contents)
+    check_input_is_kept(case, folder, contents)
     try:
         (folder / TABLES).mkdir(parents=True, exist_ok=True)
         write_files(contents, _of_earlier_run(folder) - contents.keys())

@@ -1,13 +1,10 @@
 """The report page: one self-contained HTML file, every text escaped, pictures and script inline."""
 
-import json
-import re
 from collections import Counter
 from dataclasses import replace
 from typing import Any
 
-from jinja2 import Environment, PackageLoader, StrictUndefined
-from markupsafe import Markup, escape
+from markupsafe import Markup
 
 from gxsim.model.notes import NOT_MODELLED
 from gxsim.report.advice import advice_lists, in_documents
@@ -25,6 +22,7 @@ from gxsim.report.printable import printable
 from gxsim.report.ranges import first_run_title, of_first_run
 from gxsim.report.sections import sections
 from gxsim.report.story import ranked_sentences
+from gxsim.report.templating import page_template
 from gxsim.report.tiles import tiles
 from gxsim.report.time_axis import STEPS_S, all_marks, spans
 from gxsim.report.verdict import verdict
@@ -51,18 +49,7 @@ CHART_OF = {
 
 def render(result: Result) -> str:
     """The page as text; equal results give equal text. A large result is cut to MOST_BYTES, and the page says where."""
-    environment = Environment(
-        loader=PackageLoader("gxsim.report"),
-        autoescape=True,
-        undefined=StrictUndefined,
-        trim_blocks=True,
-        lstrip_blocks=True,
-    )
-    environment.filters["breakable"] = _breakable
-    environment.filters["json"] = lambda value: json.dumps(value, separators=(",", ":"))
-    environment.filters["in_words"] = _in_words
-    environment.filters["with_code"] = _with_code
-    template, grids = environment.get_template("report.html.j2"), (sections(result), details(result))
+    template, grids = page_template("report.html.j2"), (sections(result), details(result))
     context, dashboards = _context(result), dashboard_section(result)
     for share in SHARES:
         context["dashboards"] = dashboards.within(MOST_DASHBOARD_BYTES * share)
@@ -70,21 +57,6 @@ def render(result: Result) -> str:
         if len(page.encode()) < MOST_BYTES:
             break
     return page
-
-
-def _in_words(command: str) -> Markup:
-    """A command breaks between its words, not after the dashes of an option."""
-    return Markup(re.sub(r"\S*-\S*", r"<span>\g<0></span>", str(escape(command))))
-
-
-def _with_code(text: str) -> Markup:
-    """What stands between backticks is code."""
-    return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(text))))
-
-
-def _breakable(text: str, least_letters: int = 1) -> Markup:
-    """Names of *least_letters* or more may break after a slash."""
-    return Markup(re.sub(rf"\S{{{least_letters},}}", lambda name: name[0].replace("/", "/<wbr>"), str(escape(text))))
 
 
 def _context(result: Result) -> dict[str, Any]:

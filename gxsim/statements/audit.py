@@ -7,6 +7,7 @@ from pathlib import Path
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.gate.bench_suite import has_kind
+from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.inputs import items_of
 from gxsim.loader.own_kinds import CLUSTER, bundled
@@ -36,6 +37,7 @@ class Audit(Answer):
     contradictions: Table
     name: str
     fail_on: str
+    case: Case
     beginning: Beginning
 
     @property
@@ -80,6 +82,7 @@ def audit(
         contradictions=contradictions_table(contradictions(judged)),
         name=name,
         fail_on=fail_on,
+        case=cluster.case,
         beginning=beginning,
     )
 

@@ -2,11 +2,12 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
+from gxsim.report.advice_text import AdviceList
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
-from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.grid import Cell, Grid, Tone, headings, row
 from gxsim.statements.audit import Audit
 from gxsim.statements.tables import ASSERTIONS, CLAIMS, CONTRADICTIONS, joined_values
 from gxsim.statements.verdicts import CONTRADICTED, DEPENDS, HOLDS, VERDICTS
@@ -18,11 +19,28 @@ TITLES = {CONTRADICTED: "Contradicted", DEPENDS: "Depends on what the input leav
 MOST_PARTS = 3  # of a statement in its row
 
 
-def audit_answer(audit: Audit) -> Answer:
-    """How many statements have each verdict, then the statements, the worst first, and the pairs."""
+class _Shown(NamedTuple):
+    """A statement with the first of the values that decide its verdict."""
+
+    name: str
+    stated: str
+    value: str
+    evidence: str
+    command: str
+
+
+def audit_answer(audit: Audit, *, as_text: bool = False, full: bool = False) -> Answer:
+    """How many statements have each verdict, then the statements, the worst first, and the pairs.
+
+    *as_text* gives each statement lines of its own, which fit a narrow terminal; one that holds only with *full*.
+    """
+    shown = {verdict: own for verdict in VERDICTS if (own := _with_verdict(audit, verdict))}
+    in_lines = [verdict for verdict in shown if as_text and (full or verdict != HOLDS)]
+    grids = [_grid(verdict, own, is_brief=as_text) for verdict, own in shown.items() if verdict not in in_lines]
     return Answer(
         sentences=_sentences(audit),
-        grids=lambda: [grid for grid in (*_of_verdicts(audit), _of_pairs(audit)) if grid.rows],
+        advice=[AdviceList(f"{TITLES[verdict]}:", [*map(_in_lines, shown[verdict])]) for verdict in in_lines],
+        grids=lambda: [grid for grid in (*grids, _of_pairs(audit)) if grid.rows],
         details=lambda: [_of_assertions(audit)],
         document=lambda: tables_document("AuditResult", audit.tables.values(), passed=not audit.fails),
         main_table=CLAIMS.name,
@@ -42,32 +60,31 @@ def _sentences(audit: Audit) -> list[str]:
     ]
 
 
-def _of_verdicts(audit: Audit) -> list[Grid]:
-    deciding = defaultdict[tuple[str, str], list[Row]](list)
-    for part in audit.assertions.rows():
-        deciding[part["id"], part["verdict"]].append(part)
-    return [
-        Grid(
-            name=CLAIMS.name,
-            title=TITLES[verdict],
-            columns=(*headings(CLAIMS, "id", "stated", "value"), Heading("Evidence and command")),
-            rows=tuple(
-                _of_claim(one, deciding[one["id"], verdict]) for one in audit.claims.rows() if one["verdict"] == verdict
-            ),
-        )
-        for verdict in VERDICTS
-    ]
+def _with_verdict(audit: Audit, verdict: str) -> list[_Shown]:
+    deciding = defaultdict[str, list[Row]](list)
+    for part in (part for part in audit.assertions.rows() if part["verdict"] == verdict):
+        deciding[part["id"]].append(part)
+    return [_shown(one, deciding[one["id"]]) for one in audit.claims.rows() if one["verdict"] == verdict]
 
 
-def _of_claim(claim: Row, parts: Sequence[Row]) -> tuple[Cell, ...]:
-    """The row of a statement, with the first of the *parts* that decide its verdict."""
-    shown = parts[:MOST_PARTS]
-    more = f"; {len(parts) - len(shown)} more" * (len(parts) > len(shown))
-    stated, value = (joined_values((part["part"], part[name]) for part in shown) for name in ("stated", "value"))
-    depends = f" Depends on {claim['depends_on']}." * bool(claim["depends_on"])
+def _shown(claim: Row, parts: Sequence[Row]) -> _Shown:
+    first = parts[:MOST_PARTS] if len(parts) > MOST_PARTS + 1 else parts
+    more = f"; {len(parts) - len(first)} more" * (len(parts) > len(first))
+    stated, value = (joined_values((part["part"], part[name]) for part in first) for name in ("stated", "value"))
     name = claim["id"] + f" (§{claim['section']})" * bool(claim["section"])
-    evidence = f"{claim['evidence']}{depends} {claim['command']}"
-    return row(name, stated + more, Cell(value, TONES[claim["verdict"]]), evidence)
+    depends = f" Depends on {claim['depends_on']}." * bool(claim["depends_on"])
+    return _Shown(name, stated + more, value, claim["evidence"] + depends, claim["command"])
+
+
+def _in_lines(one: _Shown) -> tuple[str, list[str]]:
+    return f"{one.name}: stated {one.stated}. gxsim: {one.value}. {one.evidence}", [one.command]
+
+
+def _grid(verdict: str, statements: Sequence[_Shown], *, is_brief: bool) -> Grid:
+    columns = headings(CLAIMS, "id", "stated", "value", *(() if is_brief else ("evidence", "command")))
+    rows = (row(*one[:2], Cell(one.value, TONES[verdict]), *one[3 : len(columns)]) for one in statements)
+    note = "-v has the evidence and the command of each." * is_brief
+    return Grid(name=CLAIMS.name, title=TITLES[verdict], note=note, columns=columns, rows=tuple(rows))
 
 
 def _of_pairs(audit: Audit) -> Grid:

@@ -1,0 +1,193 @@
+"""``gxsim audit``: the format of a list, the verdicts, the pairs, and what the command shows."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.cli import app
+from gxsim.statements import registry
+from gxsim.statements.measure import Measure, Measured, not_measured
+from gxsim.statements.quantities import BYTES, CORES, DURATION, NAMES, NUMBER, SHARE, TEXT, TRUTH
+
+EXAMPLE = Path(__file__).parent.parent / "docs" / "example"
+GIVEN = {
+    "a_count": (NUMBER, Measured(value=100, evidence="Counted.")),
+    "some_cores": (CORES, Measured(value=0.5, evidence="Summed.")),
+    "a_size": (BYTES, Measured(value=50 * 2**30, evidence="Summed.")),
+    "a_share": (SHARE, Measured(value=0.9989, evidence="Played.")),
+    "some_time": (DURATION, Measured(value=(40.0, 55.0), evidence="Played.")),
+    "each_time": (DURATION, Measured(value=(40.0, 55.0), evidence="Read.", of_each=True)),
+    "chosen_time": (DURATION, Measured(value=0.3, evidence="Played.", depends_on="the rate", bounds=(0.1, 1e9))),
+    "no_time": (DURATION, not_measured("No network.", lacking="the network")),
+    "a_text": (TEXT, Measured(value="AlmaLinux 10", evidence="<b>Read</b>.")),
+    "some_names": (NAMES, Measured(value=frozenset("ab"), evidence="Listed.")),
+}
+
+
+@pytest.fixture(autouse=True)
+def _with_given_measures(monkeypatch, tmp_path):
+    for name, (kind, measured) in GIVEN.items():
+        monkeypatch.setitem(registry.MEASURES, name, Measure(kind, (), "", lambda _, measured=measured: measured))
+    is_open = Measure(TRUTH, ("PORT",), "", lambda _, port: Measured(value=port in ("80", "443"), evidence="Asked."))
+    twice = Measure(NUMBER, ("N",), "", lambda _, number: Measured(value=2 * int(number), evidence="Doubled."))
+    monkeypatch.setitem(registry.MEASURES, "is_open", is_open)
+    monkeypatch.setitem(registry.MEASURES, "twice", twice)
+    monkeypatch.chdir(tmp_path)
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}, "status": {"allocatable": {"pods": "9"}}}
+    Path("cluster.json").write_text(json.dumps(node))
+
+
+def written(*claims, name="claims.yaml", **spec):
+    entries = [{"id": f"s{number}", **claim} for number, claim in enumerate(claims)]
+    document = {"apiVersion": "gxsim/v1alpha1", "kind": "Claims", "spec": {**spec, "claims": entries}}
+    Path(name).write_text(yaml.safe_dump(document, sort_keys=False))
+    return name
+
+
+def audited(*claims):
+    return gxsim.audit("cluster.json", claims=written(*claims))
+
+
+@pytest.mark.parametrize(
+    ("value", "measure", "verdict"),
+    [
+        (100, "a_count", "holds"),
+        (101, "a_count", "contradicted"),
+        (109, "a_count, about", "holds"),
+        (115, "a_count, about", "contradicted"),
+        ([90, 100], "a_count", "holds"),
+        ("500m", "some_cores", "holds"),
+        (0.504, "some_cores", "holds"),
+        (0.51, "some_cores", "contradicted"),
+        (25, "some_cores in % of 2", "holds"),
+        ("50Gi", "a_size", "holds"),
+        ("50 GB", "a_size", "contradicted"),
+        (50, "a_size in Gi", "holds"),
+        ("99.9%", "a_share, at least", "contradicted"),
+        (95, "a_share in %, at least", "holds"),
+        ("1m", "some_time, at most", "holds"),
+        (["20s", "1m30s"], "some_time, at most", "holds"),
+        (50, "some_time in s, at most", "depends"),
+        (50, "each_time in s, at most", "contradicted"),
+        (30, "some_time in s, at most", "contradicted"),
+        ("1s", "chosen_time, at most", "depends"),
+        ("50ms", "chosen_time, at most", "contradicted"),
+        ("1s", "no_time", "depends"),
+        ("almalinux  10", "a_text", "holds"),
+        ("AlmaLinux 9", "a_text", "contradicted"),
+        (["b", "a"], "some_names", "holds"),
+        (["a"], "some_names", "contradicted"),
+        (["a"], "some_names, at least", "holds"),
+        ([80, 443], "is_open({item})", "holds"),
+        ([80, 22], "is_open({item})", "contradicted"),
+        ([22], "is_open({item}) == false", "holds"),
+        ({1: 2, 4: 8}, "twice({key})", "holds"),
+        ({1: 2, 4: 9}, "twice({key})", "contradicted"),
+        ({1: 2, "all": 100}, {"all": "a_count", "*": "twice({key})"}, "holds"),
+        ({"all": 100, "other": 1}, {"all": "a_count"}, "depends"),
+        ({"all": 99, "other": 1}, {"all": "a_count"}, "contradicted"),
+        (["500m", "50Gi"], ["some_cores", "a_size"], "holds"),
+        (["500m", "51Gi"], ["some_cores", "a_size"], "contradicted"),
+        ("quick", {"quick": ["some_time <= 1m", "is_open(80)"]}, "holds"),
+        ("quick", {"quick": "some_time <= 10s"}, "contradicted"),
+        ("slow", {"quick": "some_time <= 1m"}, "depends"),
+        (4, None, "depends"),
+    ],
+)
+def test_a_statement_gets_its_verdict(value, measure, verdict):
+    (row,) = audited({"value": value, "measure": measure}).claims.rows()
+    assert row["verdict"] == verdict
+    assert bool(row["depends_on"]) == (verdict == "depends")
+
+
+@pytest.mark.parametrize(
+    ("claim", "words"),
+    [
+        ({"value": 1, "measure": "a_cuont"}, r"claims.yaml:\d+: spec.claims\[0\].measure: .*did you mean 'a_count'"),
+        ({"value": 1, "mesure": "a_count"}, "did you mean 'measure'"),
+        ({"measure": "a_count"}, "value: expected what the documentation states"),
+        ({"value": 5, "measure": "some_time"}, "value: 5 has no unit"),
+        ({"value": 5, "measure": "some_time in Gi"}, "'Gi' is no unit of this measure"),
+        ({"value": "many", "measure": "a_count"}, "expected 4, got 'many'"),
+        ({"value": [5, 1], "measure": "a_count"}, "lower end first"),
+        ({"value": 5, "measure": "a_count, roughly"}, "'roughly' cannot follow"),
+        ({"value": 5, "measure": "a_count <= 5"}, "a condition stands below the words"),
+        ({"value": "few", "measure": {"few": "a_count"}}, "expected a condition"),
+        ({"value": {"a": 1}, "measure": "a_count"}, "the value has keys"),
+        ({"value": [1], "measure": ["a_count", "a_count"]}, "expected 2 values"),
+        ({"value": 1, "measure": "twice"}, r"expected twice\(N\)"),
+        ({"value": 1, "measure": "twice(x)"}, r"measure: twice\(x\): "),
+        ({"value": 1, "followsFrom": ["s1"]}, "no statement has the id 's1'"),
+        ({"value": 1, "scenario": "lost.yaml"}, "scenario: there is no file"),
+    ],
+)
+def test_a_wrong_entry_is_refused_with_its_place(claim, words):
+    with pytest.raises(gxsim.ScenarioError, match=words):
+        audited(claim)
+
+
+def test_statements_that_do_not_go_together_are_pairs():
+    audit = audited(
+        {"value": "50Gi", "measure": "a_size"},
+        {"value": 80, "measure": "a_size in Gi"},
+        {"value": 95, "measure": "a_share in %, at least"},
+        {"value": 99.9, "measure": "a_share in %, at least"},
+        {"value": 1, "measure": "a_count", "followsFrom": ["s0", "s1"]},
+        {"value": ["40Gi", "90Gi"], "measure": "a_size"},
+    )
+    pairs = [(row["first"], row["second"]) for row in audit.contradictions.rows()]
+    assert pairs == [("s0", "s1"), ("s2", "s3"), ("s4", "s0")]
+
+
+def test_a_bare_list_takes_the_measures_of_the_folder():
+    written({"value": 100, "measure": "a_count"}, input=["cluster.json"])
+    Path("mine.yaml").write_text("- {id: s0, value: 7}\n")
+    assert gxsim.audit(".").claims.columns["verdict"] == ["holds"]
+    assert gxsim.audit(".", claims="mine.yaml").claims.columns["verdict"] == ["contradicted"]
+
+
+def test_a_scenario_without_manifests_is_played_on_the_input_and_its_command_shows_the_value():
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["worker-1"]}, "at": "1m"}
+    spec = {"horizon": "3m", "faults": [fault]}
+    Path("loss.yaml").write_text(json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": spec}))
+    claim = {"value": "10s", "measure": "detected(worker-1), at most", "scenario": "loss.yaml"}
+    (row,) = gxsim.audit(EXAMPLE, claims=written(claim)).claims.rows()
+    assert row["verdict"] == "contradicted"
+    assert "worker-1" in CliRunner().invoke(app, [*shlex.split(row["command"])[1:], "--no-report"]).stdout
+
+
+@pytest.mark.parametrize(
+    ("value", "options", "code"),
+    [
+        ("1m", [], 0),
+        ("50s", [], 0),
+        ("50s", ["--fail-on", "depends"], 1),
+        ("9s", [], 1),
+        ("9s", ["--fail-on=never"], 0),
+    ],
+)
+def test_the_exit_code_follows_the_verdicts(value, options, code):
+    file = written({"value": value, "measure": "some_time, at most"}, input="cluster.json")
+    assert CliRunner().invoke(app, ["audit", file, *options]).exit_code == code
+
+
+def test_the_command_of_a_value_that_no_other_shows_is_the_audit_of_that_statement():
+    first, _ = audited({"value": 1, "measure": "a_count"}, {"value": 1, "measure": "some_cores"}).claims.rows()
+    shown = CliRunner().invoke(app, shlex.split(first["command"])[1:]).stdout
+    assert shown.startswith("Of 1 statement, 1 is contradicted.")
+    assert "s0: stated 1. gxsim: 100. Counted." in shown
+
+
+def test_the_page_keeps_text_as_text():
+    file = written({"value": "<script>", "measure": "a_text"}, input="cluster.json")
+    CliRunner().invoke(app, ["audit", file, "--out", "out"], catch_exceptions=False)
+    page = Path("out/report.html").read_text()
+    assert "&lt;script&gt;" in page
+    assert "<script>" not in page
+    assert "<b>" not in page
+    assert json.loads(Path("out/result.json").read_text())["tables"]["claims"]["columns"]["id"] == ["s0"]
