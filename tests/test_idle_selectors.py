@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ from tests.test_check import SNAPSHOT, node, obj
 from tests.test_other_peoples_manifests import VARIABLES
 
 MONITORING = "monitoring.coreos.com/v1"
+DOUBT = "selects$|^whether (nodes differ|the jobs exist)"  # in the subjects of notes
 HTTP = [{"name": "http", "containerPort": 8080}]
 
 
@@ -168,13 +170,13 @@ FINE = {
     ],
     "versions": [WEB, workload("shop/next", labels={"app": "web", "v": "2"}), service({"app": "web"})],
     "members": [workload(**FRONT), workload("shop/two", image="web", **FRONT), budget(by(tier="front"))],
-    "no nodes": [workload(**spread(by(app="web"), ZONE))],
     "keys of labels": [workload(**apart({}, matchLabelKeys=["app"])), workload("shop/cache")],
     "pods of the operator": [WEB, prometheus(), allow({"podSelector": by(prometheus="main")})],
     "alert": [*SCRAPED, alert('up{job="front"} == 0 or kube_pod_info{namespace="shop",pod=~"web-.+",container="app"}')],
-    "assumed jobs": [WEB, alert('up{job="web"} == 0')],
 }
 NOT_KNOWN = {
+    "no nodes": [workload(**spread(by(app="web"), ZONE))],
+    "assumed jobs": [WEB, alert('up{job="web"} == 0')],
     "custom resource": [WEB, obj("Cluster", "shop/db", "postgresql.cnpg.io/v1"), service({"cnpg.io/cluster": "db"})],
     "no workloads": [service({"app": "web"})],
     "absent namespace": [WEB, allow({"namespaceSelector": by(**{"kubernetes.io/metadata.name": "ingress"})})],
@@ -195,7 +197,9 @@ def idle(answer) -> list[dict]:
 
 
 def doubts(answer) -> list[str]:
-    return [note.reason for note in answer.beginning.notes if note.category == UNKNOWN and "selects" in note.subject]
+    return [
+        note.reason for note in answer.beginning.notes if note.category == UNKNOWN and re.search(DOUBT, note.subject)
+    ]
 
 
 def test_each_kind_of_idle_rule_is_found_at_its_line(tmp_path, request):

@@ -8,15 +8,16 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from itertools import takewhile
+from typing import NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.gate.findings import ALERT, Finding
 from gxsim.gate.labelled import Labelled, Member, Spellings
-from gxsim.gate.selections import BLIND, LEFTOVER, Miss, Selections, Verdicts, missed_port
+from gxsim.gate.selections import BLIND, LEFTOVER, Miss, Selections, Verdict, Verdicts, missed_port
 from gxsim.loader.monitoring_setup import monitoring_setup
 from gxsim.loader.operator_selection import labels_in
 from gxsim.loader.rule_files import PROMETHEUS_RULE
-from gxsim.loader.stock_jobs import job_labels
+from gxsim.loader.stock_jobs import job_labels, jobs_named_in
 from gxsim.model.alert_rules import Rule
 from gxsim.model.labels import Matcher
 from gxsim.model.notes import UNKNOWN, Note
@@ -111,6 +112,15 @@ def _of_pod_monitor(selections: Selections, monitor: MonitorSelection) -> Verdic
 
 
 # ---- alerting rules -------------------------------------------------------------------------------------------------
+
+
+class Unmatched(NamedTuple):
+    """No *noun* has *matcher*, which misspells *near*, if any; *doubt* says why the cluster may have one."""
+
+    matcher: Matcher
+    noun: str
+    near: str
+    doubt: str
 
 
 class _Values:
@@ -214,30 +224,22 @@ def _metadata(selections: Selections) -> Iterator[str]:
 
 def _of_rules(names: _Names, prometheus: Prometheus) -> Verdicts:
     rules = [rule for group in prometheus.groups for rule in group.rules]
-    recorded, jobs = (
-        {"ALERTS", *(rule.name for rule in rules if not rule.is_alert)},
-        _jobs(names.selections, prometheus),
-    )
+    recorded = {"ALERTS", *(rule.name for rule in rules if not rule.is_alert)}
+    jobs = _jobs(names.selections, prometheus)
+    if jobs is None and any(jobs_named_in(prometheus.groups)):
+        reason = f"the input does not give all values of the label job in Prometheus {prometheus.name}"
+        yield Note(category=UNKNOWN, subject="whether the jobs exist that rules name", reason=reason)
     for rule in (rule for rule in rules if rule.is_alert):
         with suppress(QueryError):
-            whole, misses = parse(rule.expr), dict[Matcher, tuple[Selector, str, str, str]]()
+            whole, seen = parse(rule.expr), set[Matcher]()
             for selector in (one for one in selectors(whole) if one.name not in recorded):
-                for matcher, noun, near, doubt in _unmatched(names, jobs, selector):
-                    misses.setdefault(matcher, (selector, noun, near, doubt))
-            for matcher, (selector, noun, near, doubt) in misses.items():
-                if doubt:
-                    subject, reason = (
-                        f"what the alert {rule.name} selects",
-                        f"no {noun} of the input has {matcher}; {doubt}",
-                    )
-                    yield Note(category=UNKNOWN, subject=subject, reason=reason, source=rule.source)
-                else:
-                    details = f" ({matcher}{f'; there is {near}' * bool(near)}): {_effect(whole, selector)}"
-                    yield _on_alert(names.selections, rule, f"the alert matches no {noun}", details, is_typo=bool(near))
+                for miss in (one for one in _unmatched(names, jobs, selector) if one.matcher not in seen):
+                    seen.add(miss.matcher)
+                    yield _on_alert(names.selections, rule, miss, _effect(whole, selector))
 
 
-def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Iterator[tuple[Matcher, str, str, str]]:
-    """The matchers of *selector* that name nothing, each with what it names, the value it misspells, and a doubt."""
+def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Iterator[Unmatched]:
+    """The matchers of *selector* that name nothing."""
     selections = names.selections
     if any(one.name == "cluster" for one in selector.matchers):  # it may be about another
         return
@@ -245,11 +247,11 @@ def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Itera
     naming = [one for one in naming if "{{" not in one.value and "${" not in one.value]
     is_of_objects = selector.name.startswith(OF_KUBERNETES)
     for matcher in (one for one in naming if one.name == "job" and jobs and not jobs.has(one)):
-        yield matcher, "job", jobs.misspelt(matcher) if jobs else "", ""
+        yield Unmatched(matcher, "job", jobs.misspelt(matcher) if jobs else "", "")
     for matcher in (one for one in naming if one.name == "namespace" and not names.namespaces.has(one)):
         near = names.namespaces.misspelt(matcher)
         is_known = near or (selections.has_all_namespaces and (is_of_objects or selector.name == "up"))
-        yield matcher, "namespace", near, "" if is_known else "the input may lack it"
+        yield Unmatched(matcher, "namespace", near, "" if is_known else "the input may lack it")
         return
     namespace = next((one.value for one in naming if one[:2] == ("namespace", "=")), "")
     for matcher in (one for one in naming if is_of_objects and one.name in KINDS and one.value != "POD"):
@@ -260,7 +262,7 @@ def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Itera
                 doubt = "the snapshot has none of that kind"
             elif matcher.name == "container" and not near and not selections.shows_all([namespace]):
                 doubt = "a webhook may add it"
-            yield matcher, matcher.name if KINDS[matcher.name] == "Pod" else KINDS[matcher.name], near, doubt
+            yield Unmatched(matcher, matcher.name if KINDS[matcher.name] == "Pod" else KINDS[matcher.name], near, doubt)
 
 
 def _effect(whole: Expression, selector: Selector) -> str:
@@ -281,7 +283,12 @@ def _needs(part: Expression, selector: Selector) -> bool:
     return part == selector or any(_needs(child, selector) for child in children(part))
 
 
-def _on_alert(selections: Selections, rule: Rule, what: str, details: str, *, is_typo: bool) -> Finding:
-    place, weight = Place(("Alert", "", rule.name)), BLIND if is_typo else LEFTOVER
-    finding = selections.finding(place, what, details, weight, rule=ALERT)
+def _on_alert(selections: Selections, rule: Rule, miss: Unmatched, effect: str) -> Verdict:
+    matcher, noun, near, doubt = miss
+    if doubt:
+        reason = f"no {noun} of the input has {matcher}; {doubt}"
+        return Note(category=UNKNOWN, subject=f"what the alert {rule.name} selects", reason=reason, source=rule.source)
+    details = f" ({matcher}; there is {near}): {effect}" if near else f" ({matcher}): {effect}"
+    place, weight = Place(("Alert", "", rule.name)), BLIND if near else LEFTOVER
+    finding = selections.finding(place, f"the alert matches no {noun}", details, weight, rule=ALERT)
     return _at(selections, replace(finding, cause=None), rule.source)

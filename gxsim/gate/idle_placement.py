@@ -10,6 +10,7 @@ from gxsim.gate.selectable import Selectable
 from gxsim.gate.selections import LEFTOVER, OUTAGE, UNPROTECTED, Miss, Selections, Verdicts
 from gxsim.loader.pod_security import template_path
 from gxsim.model.node import HOSTNAME
+from gxsim.model.notes import UNKNOWN, Note
 from gxsim.model.pod import PodAffinityTerm, PodTemplate
 from gxsim.security.pod_groups import Place
 from gxsim.units import counted
@@ -164,9 +165,11 @@ def _of_empty_selector(
         yield selections.finding(place, f"{rule.subject} selects every pod of the namespace", details, LEFTOVER)
 
 
-def _of_key(topology: _Topology, member: Member, rule: PlacementRule) -> Iterator[Finding]:
+def _of_key(topology: _Topology, member: Member, rule: PlacementRule) -> Verdicts:
     selections, key, nodes = topology.selections, rule.term.topology_key, len(topology.labels)
     if not topology.values:
+        if key != HOSTNAME:
+            yield Note(category=UNKNOWN, subject=f"whether nodes differ in {key}", reason="the input lacks the Nodes")
         return
     values, pods = topology.values.get(key), len(selections.pods.pods.get(member.key, ()))
     is_own = rule.term.selects(member.labels, member.labels)
