@@ -126,6 +126,25 @@ def exceeded(quotas: Iterable[Quota], used: Used, request: Used) -> Denial | Non
     return None
 
 
+def room(quotas: Sequence[Quota], used: Used, request: Used) -> tuple[int, Denial | None]:
+    """Return how many objects that each demand *request* fit on top of *used*, and why not one more.
+
+    Without a denial no quota bounds them.
+    """
+    copies = [
+        (quota.hard[name].value - used.get(quota.name, {}).get(name, _ZERO).value) // amount.value
+        for quota in quotas
+        for name, amount in request.get(quota.name, {}).items()
+        if amount.value > 0
+    ]
+    count = max(0, min(copies, default=0))
+    taken = {
+        quota: {name: Quantity(amount.value * count, amount.family) for name, amount in amounts.items()}
+        for quota, amounts in request.items()
+    }
+    return count, exceeded(quotas, add_usage(used, taken), request)
+
+
 def growth(old: Used, new: Used) -> dict[str, Quantities]:
     """Return what an update demands: the amounts by which *new* is more than *old*.
 

@@ -5,6 +5,7 @@ from typing import Annotated
 
 import typer
 
+from gxsim.cli.finding_files import CodeQuality, FindingFiles, Junit, Sarif
 from gxsim.cli.output import FailOn, Files, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.view import View, with_view
 
@@ -18,20 +19,26 @@ def check(
     strict: Strict = False,
     fail_on: FailOn = "error",
     suite: Annotated[Path | None, typer.Option(metavar="FILE", help="A BenchSuite, for its exceptions.")] = None,
+    sarif: Sarif = None,
+    junit: Junit = None,
+    code_quality: CodeQuality = None,
     *,
     view: View,
 ) -> None:
-    """What is wrong already?
+    """What is wrong already, and shows only when a pod has to start again?
 
-    Lists by damage, each with its file and line: paths by which a compromised pod reaches cluster-admin, accounts
-    with too much power, and pods that violate Pod Security. Reads files only, and needs no nodes.
-    Exits with 1 if a finding is an error.
+    One list by damage, each finding with its file and line: pods that could not be created again, single points of
+    failure, quotas that are too small, budgets that block a drain, selectors that do nothing, paths to cluster-admin
+    and violations of Pod Security. Reads files only, and needs no nodes. Exits with 1 if a finding is an error.
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
     from gxsim.gate.check import check as check_cluster
     from gxsim.report.commands.check import check_answer
+    from gxsim.whole_files import check_not_input
 
+    files = FindingFiles(sarif, junit, code_quality)
+    check_not_input(filter(None, files), filter(None, (*filename, suite, scheduler_config)), "name another file")
     checked = check_cluster(
         filename,
         namespace=view.namespace,
@@ -43,4 +50,5 @@ def check(
         suite=suite,
     )
     show_answer(check_answer(checked, full=view.verbose), view)
+    files.write(checked.findings, command="check", fail_on=fail_on)
     raise typer.Exit(1 if checked.fails else 0)

@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from gxsim.cli.finding_files import CodeQuality, FindingFiles, Junit, Sarif
 from gxsim.cli.output import FailOn, MoreFiles, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.view import Format, View, with_view
 from gxsim.progress import SIMULATE, step
 
 if TYPE_CHECKING:
     from gxsim.gate.review import Review
-    from gxsim.observe.table import Table
 
 Side = Annotated[
     Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario with its starting placement.")
@@ -47,11 +45,9 @@ def diff(
         Path | None,
         typer.Option(metavar="FILE", help="A BenchSuite, for its expectations and exceptions."),
     ] = None,
-    sarif: Annotated[Path | None, typer.Option(help="Write the findings as SARIF, for code scanning.")] = None,
-    junit: Annotated[Path | None, typer.Option(help="Write the findings as JUnit XML.")] = None,
-    code_quality: Annotated[
-        Path | None, typer.Option(help="Write the findings as GitLab's code quality report.")
-    ] = None,
+    sarif: Sarif = None,
+    junit: Junit = None,
+    code_quality: CodeQuality = None,
     markdown: Annotated[
         Path | None, typer.Option(help="Append the comment for a pull request to this file, beside any -o.")
     ] = None,
@@ -67,8 +63,7 @@ def diff(
     from gxsim.cli.output import variables_of
     from gxsim.gate.bench_suite import is_suite
     from gxsim.gate.review import diff as compare
-    from gxsim.report import finding_files
-    from gxsim.whole_files import append_to_file, check_not_input, write_file
+    from gxsim.whole_files import append_to_file, check_not_input
 
     suites = [*filter(None, [suite]), *filter(is_suite, filename or ())]
     filename = [path for path in filename or () if path not in suites]
@@ -77,12 +72,8 @@ def diff(
     if bool(base) == bool(old) or bool(old) != bool(new) or (base and not filename):
         raise typer.BadParameter("name OLD and NEW, or give --base origin/main and the files with -f")
     sides = [[*(filename or ()), side] for side in (old, new) if side] or [filename or []]
-    files: list[tuple[Path | None, Callable[[Table], str]]] = [
-        (sarif, finding_files.sarif),
-        (junit, partial(finding_files.junit, fail_on=fail_on)),
-        (code_quality, finding_files.code_quality),
-    ]
-    outputs = filter(None, (markdown, *(file for file, _ in files)))
+    files = FindingFiles(sarif, junit, code_quality)
+    outputs = filter(None, (markdown, *files))
     check_not_input(outputs, (*(one for side in sides for one in side), *(values or ())), "name another file")
     with step(SIMULATE, "the change"):
         review = compare(
@@ -102,9 +93,7 @@ def diff(
     _print_review(review, own, view)
     if markdown:
         append_to_file(markdown, f"{_comment(review, own, view)}\n".encode(errors="backslashreplace"))
-    for file, text_of in files:
-        if file:
-            write_file(file, [text_of(own.findings).encode()])
+    files.write(own.findings, command="diff", fail_on=fail_on)
     raise typer.Exit(1 if own.fails else 0)
 
 

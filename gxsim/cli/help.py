@@ -27,7 +27,10 @@ GROUPS = {
         "diff": Entry(
             "Is this change safe?", ("--base origin/main -f cluster -f apps", "old.yaml new.yaml -o markdown")
         ),
-        "check": Entry("What is wrong already?", ("-f cluster.json", "-f apps --suite suite.yaml --fail-on warning")),
+        "check": Entry(
+            "What is wrong already, and shows only when a pod has to start again?",
+            ("-f cluster.json", "-f apps --suite suite.yaml --sarif check.sarif"),
+        ),
     },
     "Input": {
         "snapshot": Entry("How do I save my running cluster as one file?", ("cluster.json", "shared.json --anonymise")),

@@ -2,9 +2,9 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import partial, reduce
 from typing import Any
 
 from gxsim.api import limit_range
@@ -17,6 +17,7 @@ from gxsim.api.quota import (
     demands,
     exceeded,
     quota_of,
+    room,
     subtract_usage,
     unstated,
 )
@@ -196,6 +197,18 @@ class Admission:
         """Raise Refused where the policies of the input would keep a pod out now; nothing is created."""
         judgement = self._judge_new(state, self._with_defaults(template, admitted(state, owner, template)), owner)
         self._admit(state, template.namespace, judgement, now, plural="pods", name=name)
+
+    def room(
+        self, state: ClusterState, owner: int, *, now: float, claims: Iterable[Claim] = ()
+    ) -> tuple[int, Denial | None]:
+        """How many more pods of *owner*, each with such *claims*, are let in, and why no more; None: no bound."""
+        template = state.owners[owner].template
+        judgement = self._judge_new(state, self._with_defaults(template, admitted(state, owner, template)), owner)
+        if judgement.refusal:
+            return 0, judgement.refusal
+        self._follow(state, template.namespace, now)
+        request = reduce(add_usage, map(self._claim_demands, claims), dict(judgement.demands))
+        return room([*self.quotas[template.namespace].values()], self.used[template.namespace], request)
 
     def create_ephemeral_claims(self, state: ClusterState, pod: int, now: float) -> None:
         """Create the claims of the ephemeral volumes of *pod*; it waits for one that is refused, as an Event says."""

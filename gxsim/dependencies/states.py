@@ -179,15 +179,18 @@ def is_selector(dependency: Dependency) -> bool:
     return dependency.source.kind == SERVICE and dependency.target.kind not in (SERVICE, *HOSTS)
 
 
-def failing_without(graph: Graph, vertices: Collection[Vertex]) -> dict[Vertex, int]:
+def failing_without(
+    graph: Graph, vertices: Collection[Vertex], *, cut: Collection[Dependency] = (), down: Collection[Vertex] = ()
+) -> dict[Vertex, int]:
     """The state of everything that does not work once *vertices* have failed for a while, and nothing else has.
 
     Probes and panics count as needs to answer. Nodes count for what runs on them outside pods, as the graph does not
     know where pods are: name the workloads, too. What network policies refuse is no way to what is left.
+    The dependencies in *cut* lose their targets, too; what is *down* has failed before.
     """
     lost = set(vertices)
     lost |= {service for vertex in lost for service in graph.selecting(vertex) if lost >= {*graph.backends[service]}}
-    return _failing(graph, graph.above(lost), lost)
+    return _failing(graph, graph.above([*lost, *(need.source for need in cut)]), lost, cut=cut, down=down)
 
 
 def failing_by_policies(graph: Graph) -> list[Vertex]:
@@ -196,7 +199,14 @@ def failing_by_policies(graph: Graph) -> list[Vertex]:
     return [vertex for vertex, state in _failing(graph, graph.above(sources), set()).items() if state == FAILS]
 
 
-def _failing(graph: Graph, concerned: Sequence[Vertex], lost: set[Vertex]) -> dict[Vertex, int]:
+def _failing(
+    graph: Graph,
+    concerned: Sequence[Vertex],
+    lost: set[Vertex],
+    *,
+    cut: Collection[Dependency] = (),
+    down: Collection[Vertex] = (),
+) -> dict[Vertex, int]:
     begins = Steps(np.array([0.0, 1.0]), np.array([WORKS, FAILS]))
     lasting = [dependency.as_need_to_answer() for vertex in concerned for dependency in graph.needs(vertex)]
     cuts = {
@@ -204,5 +214,6 @@ def _failing(graph: Graph, concerned: Sequence[Vertex], lost: set[Vertex]) -> di
         for dependency, refused in graph.restrictions.refused.items()
         if (dependency.is_certain if refused.state == FAILS else refused.reached and lost.issuperset(refused.reached))
     }
-    states = States(graph, lambda vertex: begins if vertex in lost else WORKING, lasting, cuts)
+    cuts |= {dependency.as_need_to_answer(): begins for dependency in cut}
+    states = States(graph, lambda one: FAILING if one in down else begins if one in lost else WORKING, lasting, cuts)
     return {vertex: state for vertex in concerned if (state := int(states.of(vertex).states[-1])) != WORKS}

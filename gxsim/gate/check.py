@@ -8,11 +8,11 @@ from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
-from gxsim.gate import access_rules, selector_rules, standard_rules
+from gxsim.gate import access_rules, drain_rules, quota_rules, selector_rules, single_point_rules, standard_rules
 from gxsim.gate.bench_suite import read_policy
 from gxsim.gate.exceptions import Exceptions
 from gxsim.gate.expectation_rules import with_exceptions
-from gxsim.gate.findings import ERROR, Finding, check_fail_on, fails, findings_table
+from gxsim.gate.findings import ERROR, WARNING, Finding, check_fail_on, fails, findings_table
 from gxsim.gate.inspection import Inspection
 from gxsim.model.names import namespace_in
 from gxsim.observe.answer import Answer
@@ -22,7 +22,6 @@ from gxsim.plan.place import place_case
 from gxsim.study.beginning import PENDING_PODS, Beginning
 from gxsim.study.case import Input, case_of
 
-# In the order of their damage, in which findings of one severity are listed.
 RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     access_rules.open_grant_findings,
     access_rules.escalation_findings,
@@ -30,11 +29,23 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     standard_rules.standard_findings,
     standard_rules.refused_pod_findings,
     selector_rules.selector_findings,
+    single_point_rules.single_point_findings,
+    quota_rules.quota_findings,
+    drain_rules.drain_findings,
 ]
-NAMES = (  # of their findings
-    *(access_rules.OPEN_GRANT, access_rules.ESCALATION, access_rules.POWER, standard_rules.RULE),
+# The rules of their findings, by what is at stake: the whole cluster, pods that stay away, outages, work that is stuck.
+NAMES = (
+    access_rules.OPEN_GRANT,
+    access_rules.ESCALATION,
+    access_rules.POWER,
+    standard_rules.RULE,
     *selector_rules.NAMES,
+    single_point_rules.RULE,
+    quota_rules.RULE,
+    drain_rules.RULE,
 )
+# As warnings these have no effect, or none until a pod is compromised.
+LAST_WARNINGS = (*selector_rules.NAMES, access_rules.POWER, standard_rules.RULE)
 
 
 class BestCut(NamedTuple):
@@ -50,16 +61,19 @@ class BestCut(NamedTuple):
 class Checked(Answer):
     """The ``findings`` on a cluster, with their details; it ``fails`` if one has a severity that ``fail_on`` names.
 
-    ``workloads`` counts those of the user. ``unknown`` are sentences on what the input does not allow to judge.
+    ``workloads`` counts those of the user. ``lone_replicas`` have one ready pod that nothing is known to need.
+    ``unknown`` are sentences on what the input does not allow to judge.
     """
 
     findings: Table
     escalation_paths: Table
     powers: Table
     pod_security: Table
+    single_points: Table
     exceptions: Table
     best_cut: BestCut | None
     workloads: int
+    lone_replicas: tuple[str, ...]
     unknown: tuple[str, ...]
     fail_on: str
     namespace: str
@@ -83,7 +97,7 @@ def check(
     fail_on: str = "error",
     suite: str | Path | None = None,
 ) -> Checked:
-    """What is wrong in *paths*: too much power, paths from a pod to cluster-admin, violations of Pod Security.
+    """What is wrong in *paths* already, and shows only when a pod has to start again; one list, by damage.
 
     The input needs no nodes. With a *namespace* the answer is about it and what belongs to none; paths lead through
     all. *fail_on* is error, warning or never. *suite* is a BenchSuite with exceptions. The other arguments are as for
@@ -103,21 +117,33 @@ def check(
     findings = [with_exceptions(finding, exceptions) for rule in RULES for finding in rule(inspection)]
     findings = [finding for finding in findings if is_asked(finding.object)]
     own = {group.workload for group in inspection.groups if not group.is_shipped and is_asked(group.name)}
+    notes = [*access_rules.access_notes(inspection), *selector_rules.selector_notes(inspection), *exceptions.notes]
     return Checked(
-        findings=findings_table(findings, by_rule=False),
+        findings=findings_table(sorted(findings, key=_damage), by_rule=False),
         escalation_paths=access_rules.paths_table(inspection).where(lambda row: is_asked(row["workload"])),
         powers=access_rules.powers_table(inspection).where(lambda row: is_asked(row["subject"])),
         pod_security=standard_rules.violations_table(inspection).where(lambda row: is_asked(row["workload"])),
+        single_points=single_point_rules.single_points_table(inspection).where(lambda row: is_asked(row["object"])),
         exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in NAMES)),
         best_cut=_best_cut(inspection, findings),
         workloads=len(own),
-        unknown=(*access_rules.unknown_access(inspection), *standard_rules.unknown_standards(inspection)),
+        lone_replicas=tuple(filter(is_asked, single_point_rules.lone_replicas(inspection))),
+        unknown=(
+            *access_rules.unknown_access(inspection),
+            *standard_rules.unknown_standards(inspection),
+            *single_point_rules.unknown_without_nodes(inspection),
+        ),
         fail_on=fail_on,
         namespace=namespace,
-        beginning=_beginning(inspection).with_notes(
-            [*access_rules.access_notes(inspection), *selector_rules.selector_notes(inspection), *exceptions.notes]
-        ),
+        beginning=_beginning(inspection).with_needs(inspection.single_points.graph).with_notes(notes),
     )
+
+
+def _damage(finding: Finding) -> tuple[int, float]:
+    """The place of *finding* among those of its severity: by what its rule puts at stake, then by how much of that."""
+    if finding.severity == WARNING and finding.rule in LAST_WARNINGS:
+        return len(NAMES) + LAST_WARNINGS.index(finding.rule), -finding.weight
+    return NAMES.index(finding.rule), -finding.weight
 
 
 def _best_cut(inspection: Inspection, findings: Sequence[Finding]) -> BestCut | None:

@@ -8,11 +8,15 @@ from pathlib import Path
 from typing import TypeVar, cast
 
 from gxsim.controllers.named_node import allowed_nodes
+from gxsim.dependencies.single_points import SinglePoints
+from gxsim.gate.change import Side
 from gxsim.gate.edits import at_path
 from gxsim.gate.findings import Finding, Key
 from gxsim.loader.documents import Document
 from gxsim.loader.releases import release_of
+from gxsim.model.autoscaler import Autoscaler
 from gxsim.model.rbac import ACCOUNT, Subject
+from gxsim.plan.peak import autoscaled
 from gxsim.plan.place import Placed
 from gxsim.plan.server_nodes import server_nodes
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
@@ -48,6 +52,20 @@ class Inspection:
         return {
             (ACCOUNT, obj["metadata"].get("namespace") or "default", obj["metadata"]["name"]): obj for obj in objects
         }
+
+    @cached_property
+    def side(self) -> Side:
+        """The cluster as the rules that ``diff`` shares take it."""
+        return Side(self.placed)
+
+    @cached_property
+    def autoscalers(self) -> dict[Key, Autoscaler]:
+        """That of each workload which has one."""
+        return {self.state.owners[row].full_key: autoscaler for row, autoscaler in autoscaled(self.state)}
+
+    @cached_property
+    def single_points(self) -> SinglePoints:
+        return SinglePoints(self.state, self.case.model)
 
     @cached_property
     def groups(self) -> list[PodGroup]:

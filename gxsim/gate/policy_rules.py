@@ -2,47 +2,26 @@
 
 from collections.abc import Iterator, Sequence
 from functools import cache
-from math import ceil
-from typing import NamedTuple
 
 from gxsim.controllers.admission import Admission, Refused
-from gxsim.controllers.deployment import resolve
-from gxsim.controllers.disruption import budget_status, selecting
 from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, idle_selector, name_of
+from gxsim.gate.guards import BUDGET, guard_of
 from gxsim.gate.workload_rules import Pair, new_jobs, pairs, rollout_bounds
-from gxsim.model.cluster import WITH_REPLICAS, PodDisruptionBudget
+from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.model.denial import POD_SECURITY, Denial
 from gxsim.plan.refusals import who_refuses
 from gxsim.state import ClusterState
 from gxsim.units import listed
 
-BUDGET = "PodDisruptionBudget"
 POLICIES = ("ResourceQuota", "LimitRange")  # kinds that admission asks
 FINE, SMALLER_SURGE, NO_SURGE, STUCK, NOT_REPLACED = range(5)  # what it does to a workload, the worst last
-
-
-class Guard(NamedTuple):
-    """The *budgets* of a workload allow so many evictions at once of the *pods* that they cover, if all are ready."""
-
-    budgets: tuple[PodDisruptionBudget, ...]
-    allowed: int
-    pods: int
-
-    @property
-    def keys(self) -> list[Key]:
-        return [(BUDGET, one.namespace, one.name) for one in self.budgets]
-
-    @property
-    def written(self) -> str:
-        """``minAvailable 2``, of each budget."""
-        bounds = (
-            f"minAvailable {one.min_available or 0}"
-            if one.max_unavailable is None
-            else f"maxUnavailable {one.max_unavailable}"
-            for one in self.budgets
-        )
-        return listed([*bounds]) if self.budgets else "none"
+EFFECTS = {
+    SMALLER_SURGE: "its next rollout has no room for all pods of its surge",
+    NO_SURGE: "its next rollout has no pod to spare",
+    STUCK: "its next rollout gets stuck",
+    NOT_REPLACED: "a lost pod is not replaced",
+}
 
 
 def policy_findings(change: Change) -> Iterator[Finding]:
@@ -65,37 +44,8 @@ def policy_findings(change: Change) -> Iterator[Finding]:
         yield from _idle_selectors(change)
 
 
-def _guard(side: Side, key: Key) -> Guard:
-    state, pods = side.state, side.pods.get(key, ())
-    if not pods and key in side.workloads and side.workloads[key].replicas:
-        return _guard_as_written(side, key)
-    labels = (state.templates[row].labels for row in dict.fromkeys(state.pod_template[list(pods)].tolist()))
-    of_pods = [selecting(state, key[1], own) for own in labels] if state.cluster.disruption_budgets else []
-    budgets = tuple({id(budget): budget for own in of_pods for budget in own}.values())
-    if not budgets:
-        return Guard((), len(pods), len(pods))
-    statuses = [budget_status(state, budget) for budget in budgets]
-    spare = (0 if one.failure else max(0, one.expected_pods - one.desired_healthy) for one in statuses)
-    # The API refuses to evict a pod that has more than one budget (pkg/registry/core/pod/storage/eviction.go).
-    allowed = 0 if any(own[1:] for own in of_pods) else min(spare)
-    return Guard(budgets, allowed, max(one.expected_pods for one in statuses))
-
-
-def _guard_as_written(side: Side, key: Key) -> Guard:
-    """The guard of a workload that runs no pod, once all its replicas do."""
-    owner = side.workloads[key]
-    budgets, pods = tuple(selecting(side.state, key[1], owner.workload.template.labels)), owner.replicas
-    if len(budgets) != 1:
-        return Guard(budgets, 0 if budgets else pods, pods)
-    (budget,) = budgets
-    pods = max(pods, budget_status(side.state, budget).expected_pods)
-    if budget.max_unavailable is not None:
-        return Guard(budgets, min(pods, resolve(budget.max_unavailable, pods, ceil)), pods)
-    return Guard(budgets, max(0, pods - resolve(budget.min_available or 0, pods, ceil)), pods)
-
-
 def _budgets(change: Change, key: Key) -> Iterator[Finding]:
-    old, new, name = _guard(change.old, change.old_key(key)), _guard(change.new, key), name_of(key)
+    old, new, name = guard_of(change.old, change.old_key(key)), guard_of(change.new, key), name_of(key)
     if not (change.new.pods[key] or key in change.waiting) or not (old.budgets or new.budgets):
         return
     cause, names = (
@@ -104,9 +54,7 @@ def _budgets(change: Change, key: Key) -> Iterator[Finding]:
     )
     if new.budgets and not new.allowed and (old.allowed or not old.budgets):
         rule, severity = "drain", ERROR
-        why = f"{new.written} of {new.pods}" if len(new.budgets) == 1 else "a pod may have only one"
-        budgets = f"{BUDGET}s {names} allow" if new.budgets[1:] else f"{BUDGET} {names} allows"
-        text = f"its nodes can no longer be drained ({budgets} no eviction: {why})"
+        text = f"its nodes can no longer be drained ({new.refusal})"
     elif old.allowed < old.pods and not new.budgets:
         rule, severity = "budget", ERROR
         is_there = any(
@@ -147,16 +95,11 @@ def _denial(state: ClusterState, admission: Admission, owner: int) -> Denial | N
     return None
 
 
-def _denial_of_surge(state: ClusterState, owner: int, surge: int) -> Denial | None:
-    """Why not all of *surge* more pods of *owner* would be let in."""
-    state = state.copy()
-    admission, maker = Admission(state), state.owners[owner]
-    try:
-        for number in range(surge):
-            admission.create_pod(state, f"{maker.name}-surge-{number}", maker.template, now=0.0, owner=owner)
-    except Refused as refusal:
-        return None if refusal.denial.rule == POD_SECURITY else refusal.denial
-    return None
+def rollout_effect(room: int, surge: int, unavailable: int) -> int:
+    """What *room* for so many more pods does to a rollout that may add *surge* pods and take *unavailable* down."""
+    if room >= surge:
+        return FINE
+    return SMALLER_SURGE if room else NO_SURGE if unavailable else STUCK
 
 
 def _admitted(side: Side, admission: Admission, key: Key, *, whole_surge: bool) -> tuple[int, Denial | None]:
@@ -171,26 +114,21 @@ def _admitted(side: Side, admission: Admission, key: Key, *, whole_surge: bool) 
     owner = int(state.pod_owner[pods[-1]])
     surge, unavailable = rollout_bounds(side, key)
     if not (denial := _denial(state, admission, owner)):
-        denial = _denial_of_surge(state, owner, surge) if whole_surge and surge > 1 else None
-        return SMALLER_SURGE if denial else FINE, denial
+        room, denial = admission.room(state, owner, now=0.0) if whole_surge else (0, None)
+        return (SMALLER_SURGE, denial) if denial and room < surge else (FINE, None)
     without = state.copy()
     without.delete(pods[-1])
     if lasting := _denial(without, Admission(without), owner):
         return NOT_REPLACED, lasting
-    return FINE if not surge else NO_SURGE if unavailable else STUCK, denial
+    return rollout_effect(0, surge, unavailable), denial
 
 
 def _refused(pair: Pair, effect: int, denial: Denial, policies: Sequence[Key]) -> Finding:
     """A smaller surge is an error where one of the edited *policies* causes it, and not the growth of a workload."""
-    what = {
-        SMALLER_SURGE: "its next rollout has no room for all pods of its surge",
-        NO_SURGE: "its next rollout has no pod to spare",
-        STUCK: "its next rollout gets stuck",
-        NOT_REPLACED: "its next pod is refused" if pair.key[0] == "CronJob" else "a lost pod is not replaced",
-    }
+    what = "its next pod is refused" if pair.key[0] == "CronJob" else EFFECTS[effect]
     causes = sorted(policies, key=lambda key: (key[2] != denial.exceeded_quota, POLICIES.index(key[0])))
     is_error = effect >= STUCK or any(key[2] == denial.exceeded_quota or key[0] == "LimitRange" for key in causes)
-    cause, text = pair.change.edits.first((*causes, pair.key)), f"{what[effect]} ({who_refuses(denial)})"
+    cause, text = pair.change.edits.first((*causes, pair.key)), f"{what} ({who_refuses(denial)})"
     return pair.finding("quota", ERROR if is_error else WARNING, ("admitted", "refused"), text, path=(), cause=cause)
 
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from gxsim.gate.change import Change, Side
 from gxsim.gate.edits import at_path
 from gxsim.gate.findings import ERROR, NOT_JUDGED, WARNING, Finding, Key, name_of
-from gxsim.gate.policy_rules import BUDGET
+from gxsim.gate.guards import BUDGET
 from gxsim.gate.workload_rules import Pair
 from gxsim.loader.horizontal_autoscalers import KIND as AUTOSCALER
 from gxsim.model.cluster import WITH_REPLICAS

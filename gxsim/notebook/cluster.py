@@ -351,7 +351,7 @@ class Cluster:
         return Reply(answer, partial(advise_answer, answer, words), advice=lambda: gain_lists(answer, words))
 
     def check(self, **options: Any) -> Reply:
-        """What is wrong already: too much power, paths to cluster-admin, violations of Pod Security?"""
+        """What is wrong already, and shows only when a pod has to start again?"""
         from gxsim.gate.check import check
 
         return self._asked(check, options)

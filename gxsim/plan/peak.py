@@ -46,7 +46,7 @@ class Peak:
 def peak(state: ClusterState, profile: Profile = DEFAULT_PROFILE) -> Peak:
     """*state* at its peak. A rolling Deployment has ``maxSurge`` pods more than its autoscaler gave it."""
     growth = _Growth(trial_state(state), profile)
-    scaled = dict(_scaled(state))
+    scaled = dict(autoscaled(state))
     wanted = {row: autoscaler.most - state.owners[row].replicas for row, autoscaler in scaled.items()}
     growth.add(wanted)
     rows = [
@@ -65,7 +65,7 @@ def peak(state: ClusterState, profile: Profile = DEFAULT_PROFILE) -> Peak:
     return Peak(state=growth.state, pending=growth.lacking, autoscalers=table)
 
 
-def _scaled(state: ClusterState) -> Iterator[tuple[int, Autoscaler]]:
+def autoscaled(state: ClusterState) -> Iterator[tuple[int, Autoscaler]]:
     """The row of each workload with an autoscaler; of a kind that gxsim does not know, the largest that it owns.
 
     One that was scaled to 0 is left alone.

@@ -14,6 +14,7 @@ from gxsim.report.junit import Check, junit_xml
 from gxsim.version import VERSION
 
 NO_FILE = "."  # GitHub and GitLab take no finding without a place
+PASSED = {"diff": "nothing gets worse", "check": "no finding"}
 CODE_QUALITY_SEVERITIES = {ERROR: "critical", WARNING: "minor"}
 
 
@@ -69,8 +70,8 @@ def code_quality(findings: Table) -> str:
     return json.dumps(issues, indent=1) + "\n"
 
 
-def junit(findings: Table, fail_on: str) -> str:
-    """A test case for each finding, failed if it fails the change, skipped if accepted; else one that passes."""
+def junit(findings: Table, fail_on: str, command: str = "diff") -> str:
+    """A test case for each finding, failed if it fails *command*, skipped if accepted; else one that passes."""
     checks = [
         Check(
             group=row["object"],
@@ -81,7 +82,7 @@ def junit(findings: Table, fail_on: str) -> str:
         )
         for row in _rows(findings)
     ]
-    return junit_xml("gxsim diff", checks or [Check(CLUSTER, "nothing gets worse")])
+    return junit_xml(f"gxsim {command}", checks or [Check(CLUSTER, PASSED[command])])
 
 
 def _rows(findings: Table) -> Iterator[dict[str, Any]]:

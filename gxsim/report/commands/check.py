@@ -7,7 +7,11 @@ from typing import Any
 from gxsim.api.pod_security_checks import BASELINE
 from gxsim.gate.access_rules import BY_PLACEMENT, ESCALATION, OPEN_GRANT, PATH_STEPS, POWER, POWER_ROWS
 from gxsim.gate.check import Checked
+from gxsim.gate.drain_rules import RULE as DRAIN
 from gxsim.gate.findings import ACCEPTED, ERROR, WARNING
+from gxsim.gate.quota_rules import RULE as QUOTA
+from gxsim.gate.single_point_rules import RULE as SINGLE_POINT
+from gxsim.gate.single_point_rules import SINGLE_POINTS
 from gxsim.gate.standard_rules import RULE as POD_SECURITY
 from gxsim.gate.standard_rules import VIOLATIONS
 from gxsim.observe.table import Table, TableSchema
@@ -27,8 +31,13 @@ def check_answer(checked: Checked, *, full: bool = False) -> Answer:
     """The verdict, what is unknown, the change that helps most, and the findings; *full* cuts none."""
     return Answer(
         sentences=[f"{text}." for text in (_verdict(checked), *checked.unknown)],
-        lines=[*_best_cut(checked), *_finding_lines(checked, full=full), *(f"{text}." for text in _sums(checked))],
+        lines=[
+            *_best_cut(checked),
+            *_finding_lines(checked, full=full),
+            *(f"{text}." for text in _sums(checked, full=full)),
+        ],
         details=lambda: [
+            _failing_grid(checked.single_points),
             _grid(PATH_STEPS, checked.escalation_paths.where(_is_shipped), "Paths of shipped workloads", _OF_PATHS),
             _grid(POWER_ROWS, checked.powers, "Powers", ("subject", "power", "scope", "binding")),
             _grid(VIOLATIONS, checked.pod_security, "Pod Security", ("workload", "level", "field")),
@@ -70,6 +79,12 @@ def _summed(rule: str, severity: str, rows: Sequence[Row], workloads: int) -> st
         (POWER, WARNING): f"{count} accounts, users or groups have risky permissions",
         (POD_SECURITY, ERROR): f"Pod Security refuses the new pods of {count} workloads",
         (POD_SECURITY, WARNING): f"{count} workloads violate baseline",
+        (SINGLE_POINT, ERROR): f"{count} single points of failure stop a quorum",
+        (SINGLE_POINT, WARNING): f"{count} single points of failure",
+        (QUOTA, ERROR): f"quotas refuse the replicas or the next rollout of {count} workloads",
+        (QUOTA, WARNING): f"quotas slow the rollout or limit the autoscaler of {count} workloads",
+        (DRAIN, ERROR): f"budgets block each drain of the nodes of {count} workloads",
+        (DRAIN, WARNING): f"budgets hold up a drain of the nodes of {count} workloads",
     }
     first = str(rows[0]["summary"])
     return clauses.get((rule, severity), f"{first}, and {count - 1} more") if rows[1:] else first
@@ -127,8 +142,10 @@ def _place(one: Row) -> str:
     return f" ({one['file']}:{one['line']})" if one["file"] else ""
 
 
-def _sums(checked: Checked) -> Iterator[str]:
-    """What is no finding: the level restricted, what the distribution ships, and exceptions that accept nothing."""
+def _sums(checked: Checked, *, full: bool) -> Iterator[str]:
+    """What is no finding: lone replicas, the level restricted, what is shipped, and exceptions that accept nothing."""
+    if lone := checked.lone_replicas:
+        yield f"One ready pod, which nothing else is known to need: {listed(lone, len(lone) if full else 4)}"
     violations = [*checked.pod_security.rows()]
     own = [one for one in violations if not one["shipped"]]
     if count := _workloads(own):
@@ -148,6 +165,15 @@ def _sums(checked: Checked) -> Iterator[str]:
 
 def _workloads(rows: Sequence[Row]) -> int:
     return len({(one["kind"], one["workload"]) for one in rows})
+
+
+def _failing_grid(table: Table) -> Grid:
+    failing = defaultdict[tuple[str, str], list[str]](list)
+    for one in table.rows():
+        failing[one["lost"], one["state"]].append(one["failing"])
+    rows = tuple(row(*key, ", ".join(names)) for key, names in failing.items())
+    columns = headings(SINGLE_POINTS, "lost", "state", "failing")
+    return Grid(name=SINGLE_POINTS.name, title="Single points of failure", columns=tuple(columns), rows=rows)
 
 
 def _grid(schema: TableSchema, table: Table, title: str, names: Sequence[str]) -> Grid:
