@@ -467,7 +467,7 @@ def test_a_bare_pod_that_is_refused_is_an_error_at_its_field(tmp_path):
 
 
 def test_the_first_lines_have_the_verdict_the_best_change_and_the_shortest_path(tmp_path):
-    file = written(tmp_path, [*BASE, *granted("shop/web", "ops", "create pods/exec")])
+    file = written(tmp_path, [*BASE, *granted("shop/web", "ops", "create pods/exec"), node("worker")])
     lines = CliRunner().invoke(app, ["check", "-f", str(file)], env={"COLUMNS": "300"}).stdout.splitlines()
     assert [line.partition(" (all.yaml:")[0] for line in lines[:5]] == [
         "3 errors and 1 warning: a compromised pod of 2 of 2 workloads reaches cluster-admin; ServiceAccount ops/admin "

@@ -2,6 +2,7 @@
 
 import json
 import xml.etree.ElementTree as ET
+from collections import defaultdict
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.dependencies.single_points import SinglePoints
 from tests.manifest_sets import OTHER_PEOPLES, THIRD_PARTY
 from tests.test_check import PRIVILEGED, SNAPSHOT, deployment, findings, line_of, node, obj, written
 from tests.test_other_peoples_manifests import VARIABLES
@@ -270,14 +272,28 @@ def test_the_files_for_code_hosts_point_at_the_field(tmp_path):
 
 def test_a_file_of_the_input_is_not_overwritten(tmp_path):
     file = str(written(tmp_path, shop()))
-    assert CliRunner().invoke(app, ["check", "-f", file, "--sarif", file]).exit_code == 2
+    assert "would be overwritten" in str(CliRunner().invoke(app, ["check", "-f", file, "--sarif", file]).exception)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", ["gx", SNAPSHOT], ids=["gx", "snapshot"])
+def test_the_points_in_a_node_stop_the_services_that_its_played_loss_stops(path):
+    placed, played, worked_out = gxsim.place(path), defaultdict(set), defaultdict(set)
+    for row in gxsim.survive(path, jobs=1).tables["failing_by_loss"].rows():
+        if row["lost"] in placed.state.node_index and (row["kind"], row["state"]) == ("Service", "fails"):
+            played[row["lost"]].add(row["object"])
+    for point in SinglePoints(placed.state, placed.case.model).found:
+        for row in placed.state.pod_node[list(point.pods)] if point.lost.kind in ("Pod", "Node") else ():
+            services = (one.key for one in (*point.hit, *point.fails) if one.kind == "Service")
+            worked_out[placed.state.nodes[row].name].update(services)
+    assert played and worked_out == played
 
 
 # Why the findings of each input hold, as read in its manifests; model-labelled. The other sets have none.
 ONE_EACH = "Each Deployment has one replica, and its callers name its Service in their environment."
 REASONS = {
     "GoogleCloudPlatform+microservices-demo": ONE_EACH,
-    "argoproj+argo-cd": "Redis has one replica, and the network policy and settings of argocd-server name it.",
+    "argoproj+argo-cd": "Redis has one replica, and the environment of argocd-server names it.",
     "hyperledger+fabric-samples": "All pods of an organisation mount its one claim, the three orderers, too.",
     "np-guard+netpol-analyzer/tests/netpol-analysis-example-minimal": ONE_EACH,
     "np-guard+netpol-analyzer/tests/onlineboutique_workloads": ONE_EACH,

@@ -117,6 +117,7 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
     name = _object(points, point)
     if lost.kind == POD and points.workloads[point.pods[0]] in point.hit:  # its own Services go without saying
         fails = [one for one in fails if one not in point.hit or one.kind == GROUP]
+    fails = [one for one in fails if one.kind == GROUP or _key(one) not in workloads]
     effects = [f"stops {_listed(fails)}"] * bool(fails) + [f"may stop {_listed(may_fail)}"] * bool(may_fail)
     effect, is_by_chance = ", and ".join(effects), _is_by_chance(inspection, point)
     remarks = "; ".join([*["where gxsim places the pods"] * is_by_chance, *_remarks(inspection, point)])
