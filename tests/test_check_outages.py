@@ -286,14 +286,15 @@ def test_the_points_in_a_node_stop_the_services_that_its_played_loss_stops(path)
         for row in placed.state.pod_node[list(point.pods)] if point.lost.kind in ("Pod", "Node") else ():
             services = (one.key for one in (*point.hit, *point.fails) if one.kind == "Service")
             worked_out[placed.state.nodes[row].name].update(services)
-    assert played and worked_out == played
+    assert len(played) > 2
+    assert worked_out == played
 
 
 # Why the findings of each input hold, as read in its manifests; model-labelled. The other sets have none.
 ONE_EACH = "Each Deployment has one replica, and its callers name its Service in their environment."
 REASONS = {
     "GoogleCloudPlatform+microservices-demo": ONE_EACH,
-    "argoproj+argo-cd": "Redis has one replica, and the environment of argocd-server names it.",
+    "argoproj+argo-cd": "Redis has one replica. The need is guessed from its name; its network policy shows the call.",
     "hyperledger+fabric-samples": "All pods of an organisation mount its one claim, the three orderers, too.",
     "np-guard+netpol-analyzer/tests/netpol-analysis-example-minimal": ONE_EACH,
     "np-guard+netpol-analyzer/tests/onlineboutique_workloads": ONE_EACH,
