@@ -15,7 +15,7 @@ from gxsim.cli import COMMANDS, app
 from gxsim.cli.help import GROUPS, example_lines
 from gxsim.errors import ScenarioError
 
-WITHOUT_CLUSTER = {"bench", "scenarios", "validate"}
+WITHOUT_NAMESPACES = {"audit", "bench", "scenarios", "validate"}
 PARSED = typer.main.get_command(app).commands
 
 
@@ -41,7 +41,7 @@ def place(tmp_path):
 @pytest.mark.parametrize("name", sorted(COMMANDS.keys() - {"snapshot", "init"}))
 def test_each_command_has_the_options_of_the_output(name):
     options = {spelling for option in PARSED[name].params for spelling in option.opts}
-    assert {"-o", "--json", "--table", "-q", "-v", *["-n"] * (name not in WITHOUT_CLUSTER)} <= options
+    assert {"-o", "--json", "--table", "-q", "-v", *["-n"] * (name not in WITHOUT_NAMESPACES)} <= options
     offered = re.findall(r"\w+", CliRunner().invoke(app, [name, "-o", "other"]).output)
     assert {"table", "wide", "json", "yaml", "csv", "markdown", "rows"} <= set(offered)
 
