@@ -11,6 +11,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.dependencies.single_points import SinglePoints
+from tests import test_drain
 from tests.manifest_sets import OTHER_PEOPLES, THIRD_PARTY
 from tests.test_check import PRIVILEGED, SNAPSHOT, deployment, findings, line_of, node, obj, written
 from tests.test_other_peoples_manifests import VARIABLES
@@ -114,6 +115,15 @@ def test_a_budget_by_replicas_blocks_while_it_selects_the_pod_of_a_job(tmp_path,
     assert [text.startswith("warning") and "a pod of tidy exists" in text for text in found] == [True] * count
 
 
+@pytest.mark.parametrize("kind", test_drain.PRIMARIES)
+@pytest.mark.parametrize(("pods", "severity"), [(2, "warning"), (1, "error")])
+def test_the_budget_of_a_primary_is_a_warning_where_another_pod_can_take_over(tmp_path, kind, pods, severity):
+    database, role, _ = test_drain.PRIMARIES[kind]
+    file = tmp_path / "cluster.yaml"
+    file.write_text(test_drain.NODES + test_drain.documents(*database(pods), test_drain.budget(role, minAvailable=1)))
+    assert [row["severity"] for row in findings(gxsim.check(file), "drain").values()] == [severity]
+
+
 CLAIMS = [
     {
         "metadata": {"name": "data"},
@@ -142,6 +152,11 @@ QUOTAS = {
 def test_a_quota_is_held_against_replicas_surge_and_autoscaler(tmp_path, nodes, objects, severity, why):
     found = said(tmp_path, [*nodes, *objects], "quota")
     assert [text.startswith(f"{severity} shop/web") and why in text for text in found] == [True] * bool(why), found
+
+
+def test_pods_that_terminate_on_a_lost_node_are_not_held_against_a_quota():
+    names = findings(gxsim.check(SNAPSHOT.with_name("node_lost_400s.json.gz")), "quota")
+    assert {name.partition("/")[0] for name in names} == {"fabric-devnet", "fabric-testnet"}
 
 
 def test_a_daemon_set_needs_a_pod_for_each_node(tmp_path):
