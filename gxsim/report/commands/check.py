@@ -170,7 +170,7 @@ def _workloads(rows: Sequence[Row]) -> int:
 def _failing_grid(table: Table) -> Grid:
     failing = defaultdict[tuple[str, str], list[str]](list)
     for one in table.rows():
-        failing[one["lost"], one["state"]].append(one["failing"])
+        failing[one["lost"], one["state"]].append(one["failing"].removeprefix("Service "))
     rows = tuple(row(*key, ", ".join(names)) for key, names in failing.items())
     columns = headings(SINGLE_POINTS, "lost", "state", "failing")
     return Grid(name=SINGLE_POINTS.name, title="Single points of failure", columns=tuple(columns), rows=rows)
