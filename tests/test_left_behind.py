@@ -42,7 +42,10 @@ def test_every_form_names_a_member_that_pod_security_keeps_away(tmp_path: Path, 
         f"spec.template.spec.containers[0].securityContext.privileged in all.yaml:{line} (remove it). "
         "So the quorum of shop/web has no member to spare (2 of 3 vote)."
     )
-    assert headline(answer).endswith("keeps a ready endpoint; 1 pod of shop/web stays away for good.")
+    assert headline(answer).endswith(
+        "keeps a ready endpoint; 1 pod of shop/web stays away for good; "
+        "shop/web could not start again before the loss either (see gxsim check)."
+    )
     assert short_answer(answer)[1] == paragraphs(answer, width=400)[1] == sentence
     assert "Away for good" in markdown(answer)
     assert "missing_pods" in str(lose_answer(answer).document())

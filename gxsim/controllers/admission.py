@@ -34,7 +34,7 @@ from gxsim.controllers.refused_pods import RefusedTemplates, refused_template
 from gxsim.controllers.webhook_calls import failed_call
 from gxsim.loader.required_objects import without_account
 from gxsim.model.cluster import Claim, Cluster
-from gxsim.model.denial import INVALID, LIMIT_RANGE, POD_SECURITY, QUOTA_UNSTATED, WEBHOOK, Denial
+from gxsim.model.denial import INVALID, LIMIT_RANGE, POD_SECURITY, QUOTA_UNSTATED, TERMINATING, WEBHOOK, Denial
 from gxsim.model.pod import PodTemplate
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState, Event, top_owner
 from gxsim.state.applied_objects import AppliedObjects
@@ -116,6 +116,7 @@ class Admission:
         self.context = defaults_of(cluster)
         self._defaulted: dict[PodTemplate, PodTemplate] = {}
         self._namespaces, self._without_account = cluster.namespaces, partial(without_account, cluster)
+        self._terminating = cluster.terminating_namespaces
         self._insecure: dict[tuple[PodTemplate, int, Standard], Denial | None] = {}  # by template, owner and level
 
     def follow_policies(self, state: ClusterState, applied: Cluster) -> None:
@@ -172,7 +173,7 @@ class Admission:
         ordinal: int = -1,
     ) -> int:
         """Create a pod and return its row; raises Refused when a quota is spent, a limit broken or a webhook away."""
-        template = self._with_defaults(template, admitted(state, owner, template))
+        template = self.stored(state, template, owner)
         judgement = self._judge_new(state, template, owner)
         refused = refused_template(state, owner)
         if judgement.refusal is None and (unanswered := failed_call(state, template)):
@@ -195,7 +196,7 @@ class Admission:
 
     def check_pod(self, state: ClusterState, name: str, template: PodTemplate, *, now: float, owner: int) -> None:
         """Raise Refused where the policies of the input would keep a pod out now; nothing is created."""
-        judgement = self._judge_new(state, self._with_defaults(template, admitted(state, owner, template)), owner)
+        judgement = self._judge_new(state, self.stored(state, template, owner), owner)
         self._admit(state, template.namespace, judgement, now, plural="pods", name=name)
 
     def room(
@@ -203,12 +204,25 @@ class Admission:
     ) -> tuple[int, Denial | None]:
         """How many more pods of *owner*, each with such *claims*, are let in, and why no more; None: no bound."""
         template = state.owners[owner].template
-        judgement = self._judge_new(state, self._with_defaults(template, admitted(state, owner, template)), owner)
+        judgement = self._judge_new(state, self.stored(state, template, owner), owner)
         if judgement.refusal:
             return 0, judgement.refusal
         self._follow(state, template.namespace, now)
         request = reduce(add_usage, map(self._claim_demands, claims), dict(judgement.demands))
         return room([*self.quotas[template.namespace].values()], self.used[template.namespace], request)
+
+    def stored(self, state: ClusterState, template: PodTemplate, owner: int) -> PodTemplate:
+        """What admission makes of a new pod that *owner* creates from *template*."""
+        return self._with_defaults(template, admitted(state, owner, template))
+
+    def refusal_in_place_of(self, state: ClusterState, pod: int, stored: PodTemplate) -> Denial | None:
+        """Why a pod like *stored* is refused at the start, once *pod* of the same owner has freed its quota."""
+        judgement, namespace = self._judge_new(state, stored, int(state.pod_owner[pod])), stored.namespace
+        if judgement.refusal or not any(judgement.demands.values()):
+            return judgement.refusal
+        self._follow(state, namespace, 0.0)
+        used = subtract_usage(self.used[namespace], self._judge(state.templates[state.pod_template[pod]]).demands)
+        return exceeded(self.quotas[namespace].values(), used, judgement.demands)
 
     def create_ephemeral_claims(self, state: ClusterState, pod: int, now: float) -> None:
         """Create the claims of the ephemeral volumes of *pod*; it waits for one that is refused, as an Event says."""
@@ -289,7 +303,8 @@ class Admission:
             quotas = list(self.quotas.get(namespace, {}).values())
             missing_class = missing_priority_class(template.priority_class_name, self.priority_classes)
             refusal = (
-                (Denial(problem=missing_class) if missing_class else None)
+                self._in_terminating(namespace)
+                or (Denial(problem=missing_class) if missing_class else None)
                 or (Denial(problem=template.refusal) if template.refusal else None)
                 or (Denial(problem=lacking) if (lacking := self._without_account(template)) else None)
                 or self._without_runtime_class(manifest)
@@ -299,6 +314,13 @@ class Admission:
             )
             judgements[template] = Judgement(refusal, demands(quotas, manifest))
         return judgements[template]
+
+    def _in_terminating(self, namespace: str) -> Denial | None:
+        """The refusal in a *namespace* that is being deleted (k8s.io/apiserver, plugin namespace/lifecycle)."""
+        if namespace not in self._terminating:
+            return None
+        problem = f"unable to create new content in namespace {namespace} because it is being terminated"
+        return Denial(problem=problem, rule=TERMINATING, rule_name=namespace)
 
     def _without_runtime_class(self, pod: dict[str, Any]) -> Denial | None:
         """Why *pod* is refused where the cluster is known to lack its class (plugin/pkg/admission/runtimeclass)."""

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from gxsim.controllers.bad_revisions import CRASHES_AFTER_S, fail_by_revision
+from gxsim.loader.required_objects import missing_configuration
 from gxsim.model.pod import PodTemplate
 from gxsim.state import NO_OWNER, ClusterState
 
@@ -35,7 +36,8 @@ def fail_alike(state: ClusterState, pod: int) -> None:
     """Let the new *pod* fail if it is made from a template whose pods do, or takes the place of one that does."""
     _take_place(state, pod)
     fail_by_revision(state, pod)
-    if _cannot_start(state.templates[state.pod_template[pod]]):
+    template = state.templates[state.pod_template[pod]]
+    if _cannot_start(template) or missing_configuration(state.cluster, template):
         state.details.pod_stuck[pod] = True
     owner = int(state.pod_owner[pod])
     failing = state.records.take(FailingTemplates).owners.get(owner)

@@ -9,23 +9,28 @@ from gxsim.state.selection import selected
 
 
 def failed_call(state: ClusterState, template: PodTemplate) -> Denial | None:
-    """The refusal by the first webhook that matches pods of *template* and does not answer now; None without one.
-
-    The words are those of callHook in k8s.io/apiserver pkg/admission/plugin/webhook/validating/dispatcher.go.
-    """
+    """The refusal by the first webhook that matches pods of *template* and does not answer now; None without one."""
     cluster = state.cluster
     for webhook in cluster.webhooks:
         is_failing = webhook.service in state.records.take(FailingServices).names
         if is_failing and webhook.matches(template.namespace, template.labels, cluster.namespaces):
-            call = f'failed to call webhook: Post "{webhook.url}": {_error(state, webhook)}'
-            problem = f'Internal error occurred: failed calling webhook "{webhook.name}": {call}'
-            return Denial(problem=problem, rule=WEBHOOK, rule_name=webhook.name)
+            return unanswered(webhook, has_endpoint=_has_endpoint(state, webhook))
     return None
 
 
-def _error(state: ClusterState, webhook: Webhook) -> str:
-    """How the call ends: it times out while an endpoint counts as ready (k8s.io/apiserver pkg/util/proxy/proxy.go)."""
+def unanswered(webhook: Webhook, *, has_endpoint: bool) -> Denial:
+    """The refusal by a *webhook* that does not answer; the call times out while its Service *has an endpoint*.
+
+    The words are those of k8s.io/apiserver: callHook in pkg/admission/plugin/webhook/validating/dispatcher.go, and
+    pkg/util/proxy/proxy.go.
+    """
+    name = webhook.service.partition("/")[2]
+    error = "context deadline exceeded" if has_endpoint else f'no endpoints available for service "{name}"'
+    call = f'failed to call webhook: Post "{webhook.url}": {error}'
+    problem = f'Internal error occurred: failed calling webhook "{webhook.name}": {call}'
+    return Denial(problem=problem, rule=WEBHOOK, rule_name=webhook.name)
+
+
+def _has_endpoint(state: ClusterState, webhook: Webhook) -> bool:
     service = next(service for service in state.cluster.services if service.key == webhook.service)
-    if (state.pod_endpoint[selected(state, service)] == ENDPOINT_READY).any():
-        return "context deadline exceeded"
-    return f'no endpoints available for service "{service.name}"'
+    return bool((state.pod_endpoint[selected(state, service)] == ENDPOINT_READY).any())

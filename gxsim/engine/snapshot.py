@@ -159,7 +159,8 @@ class ShownVolumes:
         """A claim that the running *pod* proves to exist, of the likeliest class.
 
         That is the one that its StatefulSet names, else the default class, else that of most other claims, else any.
-        One node at a time can have the volume, unless pods on several nodes use it.
+        One node at a time can have the volume, unless pods on several nodes use it. Where the snapshot lists the claims
+        of the namespace, the next pod does not find it, unless its StatefulSet makes it anew.
         """
         namespace, classes = pod.template.namespace, self.state.cluster.storage_classes
         templates = self._claim_templates.get(("StatefulSet", namespace, pod.owner.name if pod.owner else ""), ())
@@ -170,7 +171,9 @@ class ShownVolumes:
             *(storage_class.name for storage_class in classes),
         ]
         metadata = {"namespace": namespace, "name": name}
+        is_listed = bool(pod.uid) and self.state.cluster.lists("PersistentVolumeClaim", namespace)
         return Claim(
+            missing=is_listed and all(f"{claim.name}-{pod.name}" != name for claim in templates),
             namespace=namespace,
             name=name,
             storage_class=likely[0] if likely else None,

@@ -8,7 +8,15 @@ from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
-from gxsim.gate import access_rules, drain_rules, quota_rules, selector_rules, single_point_rules, standard_rules
+from gxsim.gate import (
+    access_rules,
+    drain_rules,
+    quota_rules,
+    restart_rules,
+    selector_rules,
+    single_point_rules,
+    standard_rules,
+)
 from gxsim.gate.bench_suite import read_policy
 from gxsim.gate.exceptions import Exceptions
 from gxsim.gate.expectation_rules import with_exceptions
@@ -19,10 +27,12 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.scope import unknown_namespace
 from gxsim.observe.table import Table
 from gxsim.plan.place import place_case
+from gxsim.plan.restart_tables import not_restartable, restart_unknown
 from gxsim.study.beginning import PENDING_PODS, Beginning
 from gxsim.study.case import Input, case_of
 
 RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
+    restart_rules.restart_findings,
     access_rules.open_grant_findings,
     access_rules.escalation_findings,
     access_rules.power_findings,
@@ -43,6 +53,7 @@ NAMES = (
     single_point_rules.RULE,
     quota_rules.RULE,
     drain_rules.RULE,
+    restart_rules.RULE,
 )
 # As warnings these have no effect, or none until a pod is compromised.
 LAST_WARNINGS = (*selector_rules.NAMES, access_rules.POWER, standard_rules.RULE)
@@ -70,6 +81,8 @@ class Checked(Answer):
     powers: Table
     pod_security: Table
     single_points: Table
+    not_restartable: Table
+    restart_unknown: Table
     exceptions: Table
     best_cut: BestCut | None
     workloads: int
@@ -117,13 +130,20 @@ def check(
     findings = [with_exceptions(finding, exceptions) for rule in RULES for finding in rule(inspection)]
     findings = [finding for finding in findings if is_asked(finding.object)]
     own = {group.workload for group in inspection.groups if not group.is_shipped and is_asked(group.name)}
-    notes = [*access_rules.access_notes(inspection), *selector_rules.selector_notes(inspection), *exceptions.notes]
+    notes = [
+        *access_rules.access_notes(inspection),
+        *selector_rules.selector_notes(inspection),
+        *restart_rules.restart_notes(inspection),
+        *exceptions.notes,
+    ]
     return Checked(
         findings=findings_table(sorted(findings, key=_damage), by_rule=False),
         escalation_paths=access_rules.paths_table(inspection).where(lambda row: is_asked(row["workload"])),
         powers=access_rules.powers_table(inspection).where(lambda row: is_asked(row["subject"])),
         pod_security=standard_rules.violations_table(inspection).where(lambda row: is_asked(row["workload"])),
         single_points=single_point_rules.single_points_table(inspection).where(lambda row: is_asked(row["object"])),
+        not_restartable=not_restartable(case, inspection.state, inspection.restarts, namespace),
+        restart_unknown=restart_unknown(inspection.state, inspection.restarts, namespace),
         exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in NAMES)),
         best_cut=_best_cut(inspection, findings),
         workloads=len(own),
@@ -132,6 +152,7 @@ def check(
             *access_rules.unknown_access(inspection),
             *standard_rules.unknown_standards(inspection),
             *single_point_rules.unknown_without_nodes(inspection),
+            *restart_rules.unknown_restarts(inspection, namespace),
         ),
         fail_on=fail_on,
         namespace=namespace,

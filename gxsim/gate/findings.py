@@ -22,6 +22,7 @@ RULES = {
     "no-endpoint": "A Service has no ready endpoint after the change, or for a time during its rollout",
     "connection": "A network policy refuses what is needed: a call, a name lookup, a link of a group, a scrape",
     "not-ready": "New pods stay Pending, are refused or do not get ready",
+    "restart": "A running pod could not be created again: admission, scheduler, a volume or the kubelet stops it",
     "escalation": "A compromised pod of a workload reaches cluster-admin",
     "node-loss": "The loss of one node stops a Service, a workload, a quorum or the control plane, or for longer",
     "zone-loss": "The same for the loss of one zone",

@@ -18,6 +18,7 @@ from gxsim.model.autoscaler import Autoscaler
 from gxsim.model.rbac import ACCOUNT, Subject
 from gxsim.plan.peak import autoscaled
 from gxsim.plan.place import Placed
+from gxsim.plan.restarts import Restarts, judge_restarts
 from gxsim.plan.server_nodes import server_nodes
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.security.escalation import Escalation
@@ -119,6 +120,11 @@ class Inspection:
     def failures(self) -> list[list[Failed]]:
         """The checks of Pod Security that the pods of each workload fail."""
         return failures_by_workload(self.cluster, self.groups, self.minor)
+
+    @cached_property
+    def restarts(self) -> Restarts:
+        """What the successor of each running pod would meet."""
+        return judge_restarts(self.case, self.state)
 
     def is_shipped(self, grant: Grant) -> bool:
         """Whether *grant* is of Kubernetes or its distribution.

@@ -186,6 +186,11 @@ def _new_cluster(documents: list[Document], overlays: list[Document], flaws: Fla
         access_objects=tuple((obj, document) for document, obj in objects if obj["kind"] in _ACCESS_KINDS),
         accounts=frozenset(key[2:] for key in stored if key[1] == ACCOUNT),
         whole_lists=whole_lists(objects),
+        terminating_namespaces=frozenset(
+            name_of(obj)
+            for _, obj in objects
+            if obj["kind"] == "Namespace" and obj["metadata"].get("deletionTimestamp")
+        ),
         not_listed={kind: why for origin in origins for kind, why in origin.not_listed.items()},
         applied_kinds=_applied_kinds(applied, written, replaced),
         exported_namespaces=_exported_namespaces(applied),

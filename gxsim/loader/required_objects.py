@@ -2,7 +2,8 @@
 
 Every namespace has the ServiceAccount ``default`` and the ConfigMap ``kube-root-ca.crt`` (kubernetes pkg/controller/
 serviceaccount and pkg/controller/certificates/rootcacertpublisher). An export with one of them is taken to have all
-of that kind and namespace: what it lacks is missing. Anything else is taken to exist, and a note says so.
+of that kind and namespace: what it lacks is missing. So is one file with pods and Secrets of a namespace taken to have
+all its Secrets. Anything else is taken to exist, and a note says so.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -18,6 +19,7 @@ from gxsim.model.pod import Pod, PodTemplate
 
 Object = Mapping[str, Any]
 Key = tuple[str, str, str]  # kind, namespace, name
+FieldPath = tuple[str | int, ...]
 User = TypeVar("User", Workload, Pod)
 
 ACCOUNT = "ServiceAccount"
@@ -54,13 +56,14 @@ class Required(NamedTuple):
 
 def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[str, str]]:
     """The kinds and namespaces of which *objects* have all; ``gxsim snapshot`` keeps some ConfigMaps at most."""
-    return frozenset(
-        (obj["kind"], namespace_of(obj))
-        for document, obj in objects
-        if obj["kind"] in IN_EACH_NAMESPACE
-        and name_of(obj) == IN_EACH_NAMESPACE[obj["kind"]]
-        and (obj["kind"] in document.origin.kinds if document.origin else is_returned(obj))
-    )
+    lists, files = set[tuple[str, str]](), {"Pod": set[tuple[str, str]](), "Secret": set[tuple[str, str]]()}
+    for document, obj in objects:
+        kind = obj["kind"]
+        if kind not in files and name_of(obj) != IN_EACH_NAMESPACE.get(kind):
+            continue
+        if kind in document.origin.kinds if document.origin else is_returned(obj):
+            files.get(kind, lists).add((document.file if kind in files else kind, namespace_of(obj)))
+    return frozenset(lists | {("Secret", namespace) for _, namespace in files["Pod"] & files["Secret"]})
 
 
 def with_required_objects(
@@ -68,8 +71,8 @@ def with_required_objects(
 ) -> tuple[Cluster, list[Note]]:
     """*cluster*, in which new templates say what they are known to lack, and a note on each object that is lacking.
 
-    New are the templates of manifests, and those of the *edited* objects. What running pods use exists, and so does
-    what the workloads *before* the edit needed; only admission asks for their accounts again (``without_account``).
+    New are the templates of manifests, and those of the *edited* objects. What running pods use, and what the workloads
+    *before* the edit needed, is asked for when a pod is created (``without_account``, ``missing_configuration``).
     """
     workloads = [one for one in cluster.workloads if one.full_key in edited or _has_new_template(one)]
     pods = [pod for pod in cluster.pods if not pod.node_name and not pod.uid and pod.owner is None]
@@ -83,9 +86,9 @@ def with_required_objects(
     notes, changed = dict[Required, Note](), _repaired(cluster)
     for user in users:
         for required in (required for required in needs[user.template] if required not in used):
-            is_missing = (required.kind, required.namespace) in cluster.whole_lists
-            notes.setdefault(required, _note(required, user.source, missing=is_missing, first=bool(old)))
-            if is_missing:
+            missing = is_missing(cluster, required)
+            notes.setdefault(required, _note(required, user.source, missing=missing, first=bool(old)))
+            if missing:
                 changed.setdefault(user.template, _marked(user.template, required))
     if changed:
         cluster = replace(
@@ -115,8 +118,8 @@ def _repaired(cluster: Cluster) -> dict[PodTemplate, PodTemplate]:
 
 
 def lacks_for_certain(cluster: Cluster, template: PodTemplate) -> bool:
-    """Whether *template* needs an object that is missing from a whole list of *cluster*."""
-    return any((one.kind, one.namespace) in cluster.whole_lists for one in lacking_objects(cluster, template))
+    """Whether *template* needs an object that is known to be missing in *cluster*."""
+    return any(is_missing(cluster, one) for one in lacking_objects(cluster, template))
 
 
 def without_account(cluster: Cluster, template: PodTemplate) -> str:
@@ -124,6 +127,30 @@ def without_account(cluster: Cluster, template: PodTemplate) -> str:
     is_listed = (ACCOUNT, template.namespace) in cluster.whole_lists
     first = next(lacking_objects(cluster, template), None) if is_listed else None
     return first.message if first and first.kind == ACCOUNT else ""
+
+
+def is_missing(cluster: Cluster, required: Required) -> bool:
+    """Whether what *cluster* lacks is known not to exist: by a whole list, or as a key of an export that has others."""
+    if not required.key:
+        return (required.kind, required.namespace) in cluster.whole_lists
+    obj = cluster.configurations[required[:3]]
+    is_whole = required.kind == "ConfigMap" and (required.kind, required.namespace) in cluster.whole_lists
+    return is_whole or bool(obj["metadata"].get("resourceVersion") and obj.get("data"))
+
+
+def missing_configuration(cluster: Cluster, template: PodTemplate) -> Required | None:
+    """The first ConfigMap, Secret or key without which no kubelet starts a pod of *template*, and that is missing."""
+    lacking = lacking_objects(cluster, template) if cluster.configurations else ()
+    return next((one for one in lacking if one.kind != ACCOUNT and is_missing(cluster, one)), None)
+
+
+def reference_path(template: PodTemplate, required: Required) -> FieldPath:
+    """The field that names the ConfigMap or Secret *required*, from the spec of a pod of *template* on."""
+    for kind, reference, path in _references(template.manifest["spec"]):
+        is_named = (kind, _name_in(reference)) == (required.kind, required.name) and not reference.get("optional")
+        if is_named and required.key in ("", *_keys_in(reference)):
+            return path
+    return ()
 
 
 def _has_new_template(workload: Workload) -> bool:
@@ -161,28 +188,43 @@ def lacking_objects(cluster: Cluster, template: PodTemplate) -> Iterator[Require
     account = spec.get("serviceAccountName") or spec.get("serviceAccount") or IN_EACH_NAMESPACE[ACCOUNT]
     if account != IN_EACH_NAMESPACE[ACCOUNT] and (namespace, account) not in cluster.accounts:
         yield Required(ACCOUNT, namespace, account)
-    for kind, reference in _references(spec):
-        name = reference.get("name") or reference.get("secretName")
+    for kind, reference, _ in _references(spec):
+        name = _name_in(reference)
         if not name or reference.get("optional") or name == IN_EACH_NAMESPACE.get(kind):
             continue
         obj = cluster.configurations.get((kind, namespace, name))
         if obj is None:
             yield Required(kind, namespace, name)
             continue
-        keys = [entry.get("key") for entry in (reference, *(reference.get("items") or ()))]
         parts = [part for part in map(obj.get, ("data", "binaryData", "stringData")) if isinstance(part, dict)]
-        lacking = [key for key in keys if key and not any(key in part for part in parts)]
+        lacking = [key for key in _keys_in(reference) if not any(key in part for part in parts)]
         yield from (Required(kind, namespace, name, key) for key in lacking)
 
 
-def _references(spec: Object) -> Iterator[tuple[str, Object]]:
+def _name_in(reference: Object) -> str:
+    return str(reference.get("name") or reference.get("secretName") or "")
+
+
+def _keys_in(reference: Object) -> list[str]:
+    return [entry["key"] for entry in (reference, *(reference.get("items") or ())) if entry.get("key")]
+
+
+def _references(spec: Object) -> Iterator[tuple[str, Object, FieldPath]]:
     """The references to ConfigMaps and Secrets in the variables of a pod *spec* and in the volumes that it mounts."""
-    containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
-    mounted = {mount.get("name") for container in containers for mount in container.get("volumeMounts") or ()}
-    sources = [volume for volume in spec.get("volumes") or () if volume.get("name") in mounted]
-    sources += [source for volume in sources for source in (volume.get("projected") or {}).get("sources") or ()]
-    for container in containers:
-        sources += container.get("envFrom") or ()
-        sources += [variable.get("valueFrom") or {} for variable in container.get("env") or ()]
-    for source in sources:
-        yield from ((kind, source[field]) for field, kind in _REFERENCES.items() if source.get(field))
+    containers = [*_entries(spec, (), "initContainers"), *_entries(spec, (), "containers")]
+    mounted = {mount.get("name") for container, _ in containers for mount in container.get("volumeMounts") or ()}
+    volumes = [(volume, path) for volume, path in _entries(spec, (), "volumes") if volume.get("name") in mounted]
+    sources = [*volumes]
+    for volume, path in volumes:
+        sources += _entries(volume.get("projected") or {}, (*path, "projected"), "sources")
+    for container, path in containers:
+        sources += _entries(container, path, "envFrom")
+        variables = _entries(container, path, "env")
+        sources += [(one["valueFrom"], (*at, "valueFrom")) for one, at in variables if one.get("valueFrom")]
+    for source, path in sources:
+        yield from ((kind, source[field], (*path, field)) for field, kind in _REFERENCES.items() if source.get(field))
+
+
+def _entries(parent: Object, path: FieldPath, field: str) -> list[tuple[Object, FieldPath]]:
+    """The entries of the list *field* of *parent*, which is at *path*, each with its own path."""
+    return [(entry, (*path, field, index)) for index, entry in enumerate(parent.get(field) or ())]

@@ -24,7 +24,8 @@ class Claim:
     """A PersistentVolumeClaim; ``volume`` names the PersistentVolume once it is bound.
 
     ``storage_class`` None means that the field is absent and no default class filled it. ``manifest`` is the object
-    as admission judges it. *assumed* says that the input lacks it, and that a pod needs it.
+    as admission judges it. *assumed* says that the input lacks it, and that a pod needs it; *missing* that it only
+    stands in for the claim of a running pod which the cluster no longer has, so that no other pod finds it.
     """
 
     namespace: str
@@ -43,6 +44,7 @@ class Claim:
     manifest: Mapping[str, Any] = field(default_factory=dict)
     source: str = ""
     assumed: bool = False
+    missing: bool = False
     pod: str = ""  # for whose ephemeral volume gxsim made it
     pod_row: int = -1  # tells the volumes of pods of one name apart
 
@@ -476,6 +478,7 @@ class Cluster:
     webhooks: tuple[Webhook, ...] = ()
     pod_security: Mapping[str, NamespaceSecurity] = field(default_factory=dict)
     has_new_defaults: bool = False
+    terminating_namespaces: frozenset[str] = frozenset()  # being deleted, so that nothing is created in them
 
     @property
     def templates(self) -> list[PodTemplate]:
@@ -524,6 +527,10 @@ class Cluster:
         if namespace in self.partial_kinds.get(kind, ()):
             return True
         return bool(self.exported_kinds & RUNNING_KINDS) and kind not in self.exported_kinds
+
+    def lists(self, kind: str, namespace: str = "") -> bool:
+        """Whether a snapshot has the objects of *kind*, in *namespace* if one is given, so that others do not exist."""
+        return kind in self.exported_kinds and not self.lacks(kind, namespace)
 
     def lacking(self, *kinds: str, namespace: str = "") -> tuple[str, ...]:
         """Those of *kinds* that a snapshot lacks, for the note on what is assumed in their place."""

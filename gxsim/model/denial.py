@@ -7,6 +7,7 @@ QUOTA_UNSTATED = "quota unstated"  # a ResourceQuota bounds what a container doe
 LIMIT_RANGE = "LimitRange"
 POD_SECURITY = "Pod Security"  # the level that the namespace enforces
 INVALID = "invalid"  # validation, after admission has changed the object
+TERMINATING = "namespace terminating"
 WEBHOOK = "webhook"  # with failurePolicy Fail, and the call to it failed
 
 

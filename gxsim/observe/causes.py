@@ -13,6 +13,7 @@ from gxsim.dependencies.graph import DNS
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.stated import PROBES
 from gxsim.dependencies.states import FAILS
+from gxsim.loader.required_objects import missing_configuration
 from gxsim.model.denial import POD_SECURITY, WEBHOOK, Denial
 from gxsim.observe.degradations import OVER_QUOTA, too_slow
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event, kind_of
@@ -25,7 +26,9 @@ from gxsim.units import counted, human_duration
 OUT_OF_SERVICE = "taint it node.kubernetes.io/out-of-service, which lets its pods go"
 FAILED_JOB = "failed Job"
 OLD_REVISION = "old revision"
-OF_TEMPLATE = ("nothing fits", "image", "image never pulled", "probe", "not ready")  # causes that a template can have
+CONFIGURATION = "configuration"
+# Causes that a template can have.
+OF_TEMPLATE = ("nothing fits", "image", "image never pulled", "probe", "not ready", CONFIGURATION)
 
 REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     "volume": "bring the node back; or give this copy up: delete claim and pod, then restore the data elsewhere",
@@ -54,6 +57,7 @@ REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     OLD_REVISION: "delete the pod: its StatefulSet waits for it to get Ready, and only then gives it the new template",
     "image": "bring the registry back",
     "image never pulled": "bring the image to the node, or let it be pulled with another imagePullPolicy",
+    CONFIGURATION: "create the ConfigMap, the Secret or the key that is missing, or take it out of the pod template",
     "dependency": "bring back what it needs; a probe that asks other Services spreads their failures",
     "probe": "give it a startup probe that waits as long as its start takes, or repair what the probe asks",
     "cut off": "repair the network of the pod",
@@ -320,6 +324,8 @@ class Causes:
                     return Cause(word, self.last_events["Pod", key, reason].message)
             if state.pod_restarts[pod]:
                 return Cause("not ready", f"its containers end again and again ({state.pod_restarts[pod]} restarts)")
+            if missing := missing_configuration(state.cluster, state.templates[state.pod_template[pod]]):
+                return Cause(CONFIGURATION, f"its containers do not start: {missing.message}")
             return Cause("starting", "its containers have not started yet")
         if pod in state.degradations.severed:
             return Cause("cut off", "its containers run, and the network does not reach them")

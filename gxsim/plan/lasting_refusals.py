@@ -1,16 +1,27 @@
-"""Workloads that admission gives no new pod, and where the input has the field that decides it."""
+"""Why admission gives a workload no new pod, and where the input has the field that decides it."""
 
-import numpy as np
-
+from gxsim.api.pod_security_enforcement import NOTHING_SHOWN, enforced_in, remaining_violations
 from gxsim.controllers.admission import Admission
 from gxsim.controllers.admitted_pods import admitted
 from gxsim.controllers.refused_pods import refused_template
-from gxsim.loader.case import Case
-from gxsim.model.cluster import WITH_REPLICAS
-from gxsim.model.denial import LIMIT_RANGE, QUOTA_EXCEEDED, QUOTA_UNSTATED, WEBHOOK, Denial
+from gxsim.loader.pod_security import template_path
+from gxsim.model.cluster import Cluster
+from gxsim.model.denial import (
+    LIMIT_RANGE,
+    POD_SECURITY,
+    QUOTA_EXCEEDED,
+    QUOTA_UNSTATED,
+    TERMINATING,
+    WEBHOOK,
+    Denial,
+)
+from gxsim.model.pod import PodTemplate
+from gxsim.model.rbac import Key
 from gxsim.plan.one_connection import Written
 from gxsim.plan.refusals import who_refuses
-from gxsim.state import NO_OWNER, ClusterState, top_owner
+from gxsim.security.host_access import FieldPath
+from gxsim.security.pod_groups import Place
+from gxsim.state import ClusterState
 
 QUOTA = "ResourceQuota", ("spec", "hard")
 OF_RULES = {QUOTA_EXCEEDED: QUOTA, QUOTA_UNSTATED: QUOTA, LIMIT_RANGE: ("LimitRange", ("spec", "limits"))}
@@ -23,36 +34,49 @@ NAMING = {  # the field of a pod that names an object, by the word of the API se
 
 def lasting_denial(state: ClusterState, admission: Admission, owner: int) -> Denial | None:
     """Why *owner* gets no new pod, whatever is used of quotas and whichever webhook answers; None if it gets one."""
+    template = admitted(state, owner, state.owners[owner].template)
+    return admission.refusal(state, template, owner) or shown_denial(state, owner)
+
+
+def shown_denial(state: ClusterState, owner: int) -> Denial | None:
+    """The same as far as only the status or the Events of a snapshot show it."""
     shown = refused_template(state, owner)
-    known = shown.denial if shown and shown.share is None and shown.denial.rule != WEBHOOK else None
-    return admission.refusal(state, admitted(state, owner, state.owners[owner].template), owner) or known
+    return shown.denial if shown and shown.share is None and shown.denial.rule != WEBHOOK else None
 
 
-def never_replaced(case: Case, state: ClusterState, namespace: str = "") -> dict[str, str]:
-    """Why admission refuses the successors of ready pods, by the name of each such workload with replicas."""
-    admission, written, reasons = Admission(state), Written(case), dict[str, str]()
-    owned = state.pod_active & state.pod_ready & (state.pod_owner != NO_OWNER)
-    for owner in np.unique(state.pod_owner[owned]).tolist():
-        top = state.owners[top_owner(state, owner)]
-        is_asked_for = top.kind in WITH_REPLICAS and namespace in ("", top.namespace)
-        if is_asked_for and (denial := lasting_denial(state, admission, owner)):
-            reasons[f"{top.namespace}/{top.name}"] = refusal_with_place(written, denial, top.full_key)
-    return dict(sorted(reasons.items()))
+def denied_field(cluster: Cluster, denial: Denial, workload: Key, template: PodTemplate | None = None) -> Place:
+    """The field that decides *denial* of a pod of *workload*; that of Pod Security needs the pod's *template*."""
+    namespace = workload[1]
+    if denial.rule in OF_RULES and denial.rule_name:
+        kind, path = OF_RULES[denial.rule]
+        return Place((kind, namespace, denial.rule_name), path)
+    if denial.rule == TERMINATING:
+        return Place(("Namespace", "", namespace), ("metadata", "deletionTimestamp"))
+    if denial.rule == WEBHOOK and (webhook := next((w for w in cluster.webhooks if w.name == denial.rule_name), None)):
+        return Place((webhook.kind, "", webhook.configuration), ("webhooks",))
+    if denial.rule == POD_SECURITY and template is not None:
+        shown = cluster.pod_security.get(namespace, NOTHING_SHOWN)
+        if violations := remaining_violations(template, enforced_in(cluster, namespace), shown, workload):
+            return Place(workload, (*template_path(workload[0]), *violations[0].fixes[0].steps))
+    return in_template(workload, *[field for word, field in NAMING.items() if word in denial.problem][:1])
 
 
-def refusal_with_place(written: Written, denial: Denial, workload: tuple[str, str, str]) -> str:
-    """``quota team refuses new pods (spec.hard in quota.yaml:7)``; *workload* is kind, namespace and name."""
-    place = _place(written, denial, workload)
-    return f"{who_refuses(denial)} ({place})" if place else who_refuses(denial)
+def in_template(workload: Key, *path: str | int) -> Place:
+    """The field at *path* in the spec of the pods of *workload*."""
+    return Place(workload, (*template_path(workload[0]), "spec", *path))
 
 
-def _place(written: Written, denial: Denial, workload: tuple[str, str, str]) -> str:
-    """``spec.hard in quota.yaml:7``; empty where *denial* names its place itself, or the input has none."""
-    if denial.advice:
-        return ""
-    kind, path = OF_RULES.get(denial.rule, ("", ()))
-    if place := written.field_place((kind, workload[1], denial.rule_name), path):
-        return f"{'.'.join(path)} in {place}"
-    own = ("spec", "template", "spec", *[field for word, field in NAMING.items() if word in denial.problem][:1])
-    place = written.field_place(workload, own)
-    return place and f"{'.'.join(own)} in {place}"
+def refusal_with_place(written: Written, denial: Denial, place: Place) -> str:
+    """``quota team refuses new pods (spec.hard in quota.yaml:7)``; a denial with advice names its place itself."""
+    return who_refuses(denial) if denial.advice else with_place(written, who_refuses(denial), place)
+
+
+def with_place(written: Written, reason: str, place: Place) -> str:
+    """*reason* with field, file and line of *place*, where the input has its object."""
+    source = written.field_place(*place)
+    return f"{reason} ({field_name(place.path)} in {source})" if source else reason
+
+
+def field_name(path: FieldPath) -> str:
+    """``spec.volumes[1].configMap``."""
+    return "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in path).removeprefix(".")

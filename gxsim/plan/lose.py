@@ -63,6 +63,7 @@ from gxsim.plan.majorities import (
 )
 from gxsim.plan.missing_pods import missing_pods
 from gxsim.plan.out_of_memory import out_of_memory
+from gxsim.plan.restart_tables import not_restartable
 from gxsim.plan.roles import back_earlier
 from gxsim.plan.starting import expected
 from gxsim.plan.webhook_refusals import refused_by_webhooks
@@ -311,6 +312,7 @@ class _Answer:
             out_of_memory=out_of_memory(self.loss),
             refused_by_webhooks=refused_by_webhooks(self.loss),
             missing_pods=missing,
+            not_restartable=not_restartable(case, self.loss.start.state, self.loss.restarts),
             refused_connections=self._newly_refused(),
             node_losses=self.loss.future.tables["node_losses"],
             pods=self.loss.future.tables["pods"].where(lambda row: self._is_asked_for(row["workload"])),

@@ -21,6 +21,7 @@ from gxsim.observe.pods import key_of_pod
 from gxsim.plan.contention import UNREACHABLE, contending
 from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.plan.refusals import gets_own_node
+from gxsim.plan.restarts import Restarts, judge_restarts
 from gxsim.state import ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import pods_on_unknown_nodes
@@ -84,6 +85,13 @@ class PlayedLoss:
     def hidden(self) -> NDArray[np.bool_]:
         """(pods,) True where a loss of nodes may or may not concern a pod, as nothing tells its node."""
         return pods_on_unknown_nodes(self.state) & bool(self.nodes)
+
+    @cached_property
+    def restarts(self) -> Restarts:
+        """What the successors of the pods that the loss takes would have met without it."""
+        state = self.start.state
+        pods = {*np.flatnonzero(np.isin(state.pod_node, self.nodes)).tolist(), *self.failed}
+        return judge_restarts(self.start.case, state, filter(self.is_asked_for, pods))
 
     @cached_property
     def quiet(self) -> Future:

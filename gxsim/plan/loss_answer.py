@@ -62,6 +62,7 @@ class LossAnswer(Answer):
     out_of_memory: Table
     refused_by_webhooks: Table
     missing_pods: Table  # those that are not replaced
+    not_restartable: Table  # the lost pods that could not have been created again before the loss either
     refused_connections: Table | None  # what network policies refuse by the loss; None without policies
     node_losses: Table
     pods: Table

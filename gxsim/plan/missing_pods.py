@@ -1,19 +1,23 @@
 """Pods that a loss takes and that nothing brings back, whether or not their Service keeps an endpoint."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
 from gxsim.controllers.admission import Admission
 from gxsim.dependencies.graph import group_vertex
-from gxsim.observe.causes import REFUSERS, Cause, stays
+from gxsim.model.denial import QUOTA_EXCEEDED, WEBHOOK
+from gxsim.observe.causes import CONFIGURATION, REFUSERS, Cause, stays
 from gxsim.observe.table import Column, Table, TableSchema
-from gxsim.plan.lasting_refusals import lasting_denial, refusal_with_place
+from gxsim.plan.lasting_refusals import denied_field, lasting_denial, refusal_with_place
 from gxsim.plan.loss import RECOVERY_S, PlayedLoss
 from gxsim.plan.majorities import judged_groups
 from gxsim.plan.one_connection import Written
 from gxsim.plan.refusals import why_no_node_fits
+from gxsim.plan.restart_tables import why_stopped
+from gxsim.plan.restarts import ADMISSION, SCHEDULER, VOLUME, Obstacle
+from gxsim.plan.successor_places import KUBELET
 from gxsim.state import NO_OWNER, workload_of
 from gxsim.state.names import is_in_namespace
 
@@ -32,8 +36,9 @@ MISSING_PODS = TableSchema(
     ),
     given_by=("gxsim lose",),
 )
-LASTING = ("admission", "quota", "bare pod", "data lost", "gated")  # causes that no repair of the loss ends
+LASTING = ("admission", "quota", "bare pod", "data lost", "gated", CONFIGURATION)  # no repair of the loss ends them
 WITHOUT_PLACE = ("nothing fits", "image never pulled")  # the same once it is repaired
+OF_STAGES = {ADMISSION: "admission", SCHEDULER: "nothing fits", VOLUME: "volume", KUBELET: CONFIGURATION}
 
 
 def missing_pods(loss: PlayedLoss, down: Collection[str]) -> Table:
@@ -61,24 +66,46 @@ class _Missing:
                 or not is_in_namespace(name, loss.namespace)
             ):
                 continue
-            cause = self._cause(place)
-            if is_over or cause.word in (*LASTING, *REFUSERS, *WITHOUT_PLACE):
+            cause, obstacle = self._cause(place), self._obstacle(place)
+            if obstacle and not cause.denial:
+                cause = Cause(OF_STAGES[obstacle.stage], obstacle.reason)
+            if is_over or obstacle or cause.word in (*LASTING, *REFUSERS, *WITHOUT_PLACE):
                 key = name, place["kind"], cause.word
                 if key not in alike:
                     alike[key] = {
                         "workload": name,
                         "kind": place["kind"],
                         "pods": 0,
-                        "for_good": cause.word in LASTING or (is_over and cause.word in WITHOUT_PLACE),
+                        "for_good": bool(obstacle)
+                        or cause.word in LASTING
+                        or (is_over and cause.word in WITHOUT_PLACE),
                         "cause": cause.word,
-                        "why": self._why(place, cause),
+                        "why": why_stopped(self._written, obstacle) if obstacle else self._why(place, cause),
                         "leaves": self._quorums.get(name, ""),
-                        "is_outage": name in down and (cause.word == place["cause"] or not cause.denial),
+                        "is_outage": name in down and (cause.word == place["cause"] or not (cause.denial or obstacle)),
                     }
                 alike[key]["pods"] += pods
         more = _counts(places) - _counts(loss.unrecovered_anyway) if alike else {}
         rows = (row for row in alike.values() if row["workload"] in more)
         return iter(sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"])))
+
+    def _obstacle(self, place: Mapping[str, Any]) -> Obstacle | None:
+        """What stopped the successor before the loss, too; None also while the lost pod is not deleted."""
+        workload, pod = place["workload"], self._pods.get((place["workload"], place["pod"]))
+        if pod is not None and pod < len(self.loss.start.state.pod_names) and not self.state.pod_terminating[pod]:
+            return None
+        own = self._obstacles.get(workload, {})
+        is_named = place["kind"] == "StatefulSet" and pod is not None
+        return own.get(place["pod"]) if is_named else next(iter(own.values()), None)
+
+    @cached_property
+    def _obstacles(self) -> dict[str, dict[str, Obstacle]]:
+        """By workload and pod; whether a webhook answers, and what several lost pods free of a quota, the run shows."""
+        state, obstacles = self.loss.start.state, defaultdict[str, dict[str, Obstacle]](dict)
+        for pod, obstacle in self.loss.restarts.obstacles.items():
+            if obstacle.stops and not (obstacle.denial and obstacle.denial.rule in (WEBHOOK, QUOTA_EXCEEDED)):
+                obstacles[workload_of(state, pod)][state.pod_names[pod]] = obstacle
+        return obstacles
 
     def _cause(self, place: Mapping[str, Any]) -> Cause:
         """Of a pod that waits for its node to confirm its end: what keeps its successor away after that."""
@@ -97,7 +124,8 @@ class _Missing:
     def _why(self, place: Mapping[str, Any], cause: Cause) -> str:
         if cause.denial:
             namespace, _, name = place["workload"].partition("/")
-            return refusal_with_place(self._written, cause.denial, (place["kind"], namespace, name))
+            field = denied_field(self.state.cluster, cause.denial, (place["kind"], namespace, name))
+            return refusal_with_place(self._written, cause.denial, field)
         pod = self._pods.get((place["workload"], place["pod"]))
         if cause.word == "nothing fits" and pod is not None:
             lost = [self.state.nodes[node].name for node in self.loss.nodes if self.loss.duration_s is None]

@@ -86,7 +86,7 @@ class Written:
         place = document.at(("spec", *steps(rule.path))) if document and rule else policy.source
         return source_in_documents(place, self._file_names) if Path(place).is_absolute() else place
 
-    def field_place(self, key: tuple[str, str, str], path: tuple[str, ...]) -> str:
+    def field_place(self, key: tuple[str, str, str], path: tuple[str | int, ...]) -> str:
         """``file:line`` of a field of the object with *key*; empty where the input lacks the object."""
         document = self.document(*key)
         return source_in_documents(document.at(path), self._file_names) if document else ""

@@ -48,10 +48,11 @@ from gxsim.plan.damage import (
     without_endpoint,
     worst_first,
 )
-from gxsim.plan.lasting_refusals import never_replaced
 from gxsim.plan.majorities import without_majority_at_end
 from gxsim.plan.owner_labels import owners_by_label
 from gxsim.plan.quality import quorum_tolerance
+from gxsim.plan.restart_tables import NOT_RESTARTABLE, never_replaced, not_restartable
+from gxsim.plan.restarts import judge_restarts
 from gxsim.plan.roles import back_earlier
 from gxsim.state import ClusterState
 from gxsim.state.names import is_in_namespace
@@ -152,7 +153,8 @@ class Survival(Answer):
     failing_before: Table = field(default_factory=lambda: FAILING_BEFORE.table(()))
     down_before: Mapping[str, str] = field(default_factory=dict)
     anyway: tuple[str, ...] = ()
-    never_replaced: Mapping[str, str] = field(default_factory=dict)  # why admission refuses new pods, by workload
+    never_replaced: Mapping[str, str] = field(default_factory=dict)  # what stops new pods, by workload
+    not_restartable: Table = field(default_factory=lambda: NOT_RESTARTABLE.table(()))
     namespace: str = ""
     damages: tuple[Damage, ...] = field(default=(), repr=False)
     nodes: tuple[str, ...] = field(default=(), repr=False)
@@ -237,6 +239,7 @@ def survive(
     unsteady = _unsteady(start, workloads, until_s, namespace)
     groups = (*quorum_tolerance(state, case.model), *store_names(state, case.model))
     possible = {f"{size} node{'s' if size > 1 else ''}": math.comb(len(state.nodes), size) for size in sizes}
+    restarts = judge_restarts(case, state)
     asked = Survival(
         matrix=SURVIVAL.table(()),
         asked={kind: len(named) for kind, named in sets.items()},
@@ -244,7 +247,8 @@ def survive(
         warnings=warnings,
         groups=tuple(name for name in groups if concerns(namespace, GROUP, name, case.model)),
         anyway=tuple(dict.fromkeys(name for _, name, state in unsteady if state == STATES[FAILS])),
-        never_replaced=never_replaced(case, state, namespace),
+        never_replaced=never_replaced(case, state, restarts, namespace),
+        not_restartable=not_restartable(case, state, restarts, namespace),
         namespace=namespace,
         usage=usage_coverage(state, case.model.usage, case.model.host_usage),
         nodes=tuple(node.name for node in state.nodes),

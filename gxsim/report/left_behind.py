@@ -16,6 +16,8 @@ def left_behind_clauses(answer: LossAnswer) -> list[str]:
     if rows := [row for row in _missing(answer) if row["for_good"]]:
         pods, names = sum(row["pods"] for row in rows), listed(sorted({row["workload"] for row in rows}), 2)
         clauses.append(f"{counted(pods, 'pod')} of {names} {'stays' if pods == 1 else 'stay'} away for good")
+    if broken := sorted({row["workload"] for row in answer.not_restartable.rows() if row["stops"]}):
+        clauses.append(f"{listed(broken, 2)} could not start again before the loss either (see gxsim check)")
     if refused := [row for row in _refused(answer) if row["is_certain"] and row["to_s"] is None]:
         clauses.append(f"network policies then refuse {counted(len(refused), 'connection')}")
     return clauses

@@ -59,12 +59,13 @@ def single_node_sentences(answer: Survival) -> list[str]:
 
 
 def _never_replaced(answer: Survival) -> list[str]:
-    """Whose lost pods admission keeps away, also once their node is back."""
+    """Whose lost pods stay away, also once their node is back."""
     if not answer.never_replaced:
         return []
     (first, why), *others = answer.never_replaced.items()
     names = listed(list(answer.never_replaced), MOST_OUTAGES)
-    return [f"A lost pod of {names} stays away for good{f'. For {first}' if others else ''}: {why}."]
+    lost = f"A lost pod of {names} stays away for good{f'. For {first}' if others else ''}: {why}."
+    return [f"{lost} That is broken before any loss: see gxsim check."]
 
 
 def _if_placed(verdict: str, answer: Survival) -> str:

@@ -126,6 +126,16 @@ class Framework:
         """(nodes,) True where *pod* fits."""
         return self._feasible(pod, *self._look_up(pod))
 
+    def fits_in_place_of(self, pod: int, others: Iterable[int]) -> list[bool]:
+        """For each of the bound pods *others*, whether its node would take *pod* if that one alone were gone."""
+        demand, _ = self._look_up(pod)
+        trial, fits = Trial(self._plugins, self._requested_resources, demand, {}), []
+        for other in others:
+            trial.remove(other, node := self.state.pod_node.item(other))
+            fits.append(demand.mask.item(node) and trial.admits(node))
+            trial.undo()
+        return fits
+
     def pods_per_node(self, pod: int) -> dict[str, float]:
         """``PodFilter.pods_per_node`` for *pod*, by the filters that look at other pods for it."""
         demand, _ = self._look_up(pod)

@@ -10,6 +10,7 @@ from gxsim.gate.check import Checked
 from gxsim.gate.drain_rules import RULE as DRAIN
 from gxsim.gate.findings import ACCEPTED, ERROR, WARNING
 from gxsim.gate.quota_rules import RULE as QUOTA
+from gxsim.gate.restart_rules import RULE as RESTART
 from gxsim.gate.single_point_rules import RULE as SINGLE_POINT
 from gxsim.gate.single_point_rules import SINGLE_POINTS
 from gxsim.gate.standard_rules import RULE as POD_SECURITY
@@ -75,6 +76,7 @@ def _summed(rule: str, severity: str, rows: Sequence[Row], workloads: int) -> st
     count = len(rows)
     clauses = {
         (ESCALATION, ERROR): f"a compromised pod of {count} of {workloads} workloads reaches cluster-admin",
+        (RESTART, ERROR): f"running pods of {count} workloads could not be created again",
         (POWER, ERROR): f"{count} accounts are cluster-admin",
         (POWER, WARNING): f"{count} accounts, users or groups have risky permissions",
         (POD_SECURITY, ERROR): f"Pod Security refuses the new pods of {count} workloads",

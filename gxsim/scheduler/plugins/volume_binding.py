@@ -55,7 +55,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
             problem = ""
             if claim is None and name in template.ephemeral_claims:
                 problem = f'waiting for ephemeral volume controller to create the persistentvolumeclaim "{name}"'
-            elif claim is None:
+            elif claim is None or claim.missing:
                 problem = f'persistentvolumeclaim "{name}" not found'
             elif claim.lost:
                 problem = f'persistentvolumeclaim "{name}" bound to non-existent persistentvolume "{claim.volume}"'

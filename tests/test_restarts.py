@@ -1,0 +1,271 @@
+"""Running pods that could not be created again: one thing is changed in a snapshot, and exactly these are named."""
+
+import gzip
+import json
+from collections.abc import Callable, Iterator
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+import gxsim
+from gxsim.observe.table import Table
+from gxsim.report.lose import headline
+from gxsim.report.survive import survival_sentences
+from tests.test_check import SNAPSHOT
+from tests.test_left_behind import members, of_shop
+from tests.test_pod_security import LABELS, Object, live, namespace, node, saved, snapshot, spec, web
+
+Change = Callable[[list[Object]], list[Object]]  # changes the objects, and returns the pods that this concerns
+
+
+@cache
+def recording() -> bytes:
+    return gzip.decompress(SNAPSHOT.read_bytes())
+
+
+def name(obj: Object) -> str:
+    return "/".join(filter(None, (obj["metadata"].get("namespace"), obj["metadata"]["name"])))
+
+
+def one(items: list[Object], kind: str, key: str) -> Object:
+    return next(obj for obj in items if (obj["kind"], name(obj)) == (kind, key))
+
+
+def running(items: list[Object], space: str = "") -> list[Object]:
+    pods = (obj for obj in items if obj["kind"] == "Pod" and obj["status"]["phase"] == "Running")
+    return [pod for pod in pods if space in ("", pod["metadata"]["namespace"])]
+
+
+def values(value: object, *fields: str) -> Iterator[Object]:
+    """All that stands under one of *fields*, at any depth."""
+    for key, inner in value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ():
+        yield from [inner] if key in fields else values(inner, *fields)
+
+
+def baseline(items: list[Object]) -> list[Object]:
+    one(items, "Namespace", "monitoring")["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] = "baseline"
+    return [pod for pod in running(items, "monitoring") if any(values(pod["spec"], "hostPath", "hostNetwork"))]
+
+
+def quota_of_pods(spare: int) -> Change:
+    def change(items: list[Object]) -> list[Object]:
+        quota, pods = one(items, "ResourceQuota", "backend-testnet/backend-testnet"), running(items, "backend-testnet")
+        quota["spec"]["hard"]["pods"] = quota["status"]["hard"]["pods"] = str(len(pods) + spare)
+        return pods if spare < 0 else []
+
+    return change
+
+
+def of_claim(items: list[Object], claim: str) -> list[Object]:
+    return [pod for pod in running(items) if claim in values(pod["spec"], "claimName")]
+
+
+def no_claim(items: list[Object]) -> list[Object]:
+    items.remove(one(items, "PersistentVolumeClaim", "monitoring/loki-data"))
+    return of_claim(items, "loki-data")
+
+
+def deleted_claim(items: list[Object]) -> list[Object]:
+    metadata = one(items, "PersistentVolumeClaim", "monitoring/loki-data")["metadata"]
+    metadata["deletionTimestamp"] = metadata["creationTimestamp"]
+    return of_claim(items, "loki-data")
+
+
+def lost_claim(items: list[Object]) -> list[Object]:
+    one(items, "PersistentVolumeClaim", "fabric/orderer-data-orderer0-0")["status"]["phase"] = "Lost"
+    return of_claim(items, "orderer-data-orderer0-0")
+
+
+def no_config_map(items: list[Object]) -> list[Object]:
+    items.remove(one(items, "ConfigMap", "backend-mainnet/backend"))
+    fields = "configMap", "configMapRef", "configMapKeyRef"
+    pods = running(items, "backend-mainnet")
+    return [pod for pod in pods if any(ref["name"] == "backend" for ref in values(pod["spec"], *fields))]
+
+
+def no_priority_class(items: list[Object]) -> list[Object]:
+    items.remove(one(items, "PriorityClass", "testnet"))
+    return [pod for pod in running(items) if pod["spec"].get("priorityClassName") == "testnet"]
+
+
+def no_account(items: list[Object]) -> list[Object]:
+    items.remove(one(items, "ServiceAccount", "backend-devnet/service-default"))
+    return [pod for pod in running(items, "backend-devnet") if pod["spec"]["serviceAccountName"] == "service-default"]
+
+
+def terminating(items: list[Object]) -> list[Object]:
+    metadata = one(items, "Namespace", "backend-devnet")["metadata"]
+    metadata["deletionTimestamp"] = metadata["creationTimestamp"]
+    return running(items, "backend-devnet")
+
+
+def tied(items: list[Object], host: str) -> list[Object]:
+    """The pods on *host* that a local volume or a selector keeps there."""
+    pods = (pod for pod in running(items) if pod["spec"]["nodeName"] == host)
+    selectors = [obj["metadata"]["labels"].items() for obj in items if obj["kind"] == "Node" and name(obj) != host]
+    return [
+        pod
+        for pod in pods
+        if any(values(pod["spec"], "claimName"))
+        or not any(pod["spec"].get("nodeSelector", {}).items() <= labels for labels in selectors)
+    ]
+
+
+def cordon(items: list[Object]) -> list[Object]:
+    one(items, "Node", "srv1089624")["spec"]["unschedulable"] = True
+    return tied(items, "srv1089624")
+
+
+def taint(items: list[Object]) -> list[Object]:
+    one(items, "Node", "srv1089624")["spec"]["taints"] = [{"key": "later", "effect": "NoSchedule"}]
+    daemons = [pod for pod in running(items) if "matchFields" in str(pod["spec"].get("affinity"))]
+    pods = [*tied(items, "srv1089624"), *(pod for pod in daemons if pod["spec"]["nodeName"] == "srv1089624")]
+    any_taint = {"operator": "Exists"}, {"operator": "Exists", "effect": "NoSchedule"}
+    return [pod for pod in pods if not any(toleration in any_taint for toleration in pod["spec"]["tolerations"])]
+
+
+CHANGES: dict[str, tuple[Change, str, str]] = {  # with the stage, and words of the reason
+    "Pod Security": (baseline, "admission", 'violates PodSecurity "baseline:'),
+    "quota": (quota_of_pods(-8), "admission", "exceeded quota: backend-testnet, requested: pods=1, used: pods=7,"),
+    "claim": (no_claim, "volume", 'persistentvolumeclaim "loki-data" not found'),
+    "claim being deleted": (deleted_claim, "volume", 'persistentvolumeclaim "loki-data" is being deleted'),
+    "lost claim": (lost_claim, "volume", "bound to non-existent persistentvolume"),
+    "ConfigMap": (no_config_map, "kubelet", 'configmap "backend" not found'),
+    "PriorityClass": (no_priority_class, "admission", "no PriorityClass with name testnet was found"),
+    "ServiceAccount": (no_account, "admission", 'serviceaccount "service-default" not found'),
+    "namespace": (terminating, "admission", "because it is being terminated"),
+    "cordon": (cordon, "scheduler", "1 node(s) were unschedulable"),
+    "taint": (taint, "scheduler", "1 node(s) had untolerated taint"),
+}
+
+
+def changed(folder: Path, change: Change) -> tuple[Path, list[Object]]:
+    whole = json.loads(recording())
+    pods = change(whole["items"])
+    (folder / "cluster.json").write_text(json.dumps(whole, indent=1))
+    return folder / "cluster.json", pods
+
+
+def stopped(table: Table) -> list[Object]:
+    return [row for row in table.rows() if row["stops"]]
+
+
+def test_the_unchanged_snapshot_has_no_error_and_its_secrets_are_unknown() -> None:
+    pods, checked = running(json.loads(recording())["items"]), gxsim.check(SNAPSHOT)
+    with_secret = {name(pod) for pod in pods if any(values(pod["spec"], "secret", "secretRef", "secretKeyRef"))}
+    bare = [name(pod) for pod in pods if "ownerReferences" not in pod["metadata"]]
+    assert [(row["pod"], row["stops"]) for row in checked.not_restartable.rows()] == [(pod, False) for pod in bare]
+    assert {(row["pod"], row["kind"]) for row in checked.restart_unknown.rows()} == {(p, "Secret") for p in with_secret}
+    assert "Whether 65 of 86 running pods could be created again is unknown" in " ".join(checked.unknown)
+    assert not checked.fails
+
+
+@pytest.mark.parametrize("spare", [0, -1])
+def test_a_pod_frees_its_own_share_of_a_quota_and_no_more(tmp_path: Path, spare: int) -> None:
+    path, pods = changed(tmp_path, quota_of_pods(spare))
+    assert {row["pod"] for row in stopped(gxsim.check(path).not_restartable)} == set(map(name, pods))
+
+
+@pytest.mark.parametrize("what", CHANGES)
+def test_check_names_exactly_the_pods_concerned_and_they_stay_away_after_a_loss(tmp_path: Path, what: str) -> None:
+    change, stage, words = CHANGES[what]
+    path, pods = changed(tmp_path, change)
+    checked = gxsim.check(path)
+    rows = stopped(checked.not_restartable)
+    assert {row["pod"] for row in rows} == set(map(name, pods)) != set()
+    lines = path.read_text().splitlines()
+    for row in rows:
+        field = row["field"].partition(" of ")[0].rpartition(".")[2].partition("[")[0]
+        assert (row["stage"], words in row["reason"], f'"{field}"' in lines[row["line"] - 1]) == (stage, True, True)
+    errors = [(row["object"], row["rule"]) for row in checked.findings.rows() if row["severity"] == "error"]
+    rule = "pod-security" if change is baseline else "restart"
+    assert sorted(errors) == sorted({(row["workload"], rule) for row in rows})
+
+    host = rows[0]["node"]
+    lost, answer = [row for row in rows if row["node"] == host], gxsim.lose(path, host, duration_s="20m")
+    assert stopped(answer.not_restartable) == lost
+    away = {row["workload"] for row in answer.missing_pods.rows() if row["for_good"] and row["cause"] != "bare pod"}
+    assert away == {row["workload"] for row in lost if row["kind"] != "DaemonSet"}  # their pods are never deleted
+    assert "before the loss either (see gxsim check)" in headline(answer)
+
+
+def configured(folder: Path, *others: Object, **container: object) -> Path:
+    root = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kube-root-ca.crt", "namespace": "shop"}}
+    return saved(folder, [*snapshot(namespace(), spec(**container)), *map(live, (root, *others))])
+
+
+def secret(title: str, **data: str) -> Object:
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": title, "namespace": "shop"}, "data": data}
+
+
+@pytest.mark.parametrize(
+    ("others", "optional", "reasons", "unknown"),
+    [
+        ([], False, [], ["Secret shop/db"]),
+        ([secret("other")], False, ['secret "db" not found'], []),
+        ([secret("other")], True, [], []),
+        ([secret("db", user="eA==")], False, ["couldn't find key password in Secret shop/db"], []),
+        ([secret("db")], False, [], ["key password of Secret shop/db"]),
+        ([secret("db", password="eA==")], False, [], []),
+    ],
+)
+def test_a_secret_is_missing_only_where_the_input_shows_that(
+    tmp_path: Path, others: list[Object], optional: bool, reasons: list[str], unknown: list[str]
+) -> None:
+    variable = {"name": "P", "valueFrom": {"secretKeyRef": {"name": "db", "key": "password", "optional": optional}}}
+    checked = gxsim.check(configured(tmp_path, *others, env=[variable]))
+    assert [*checked.not_restartable.columns["reason"]] == reasons
+    assert [*checked.restart_unknown.columns["needs"]] == unknown
+
+
+def test_a_missing_pull_secret_is_a_warning(tmp_path: Path) -> None:
+    objects = snapshot(namespace(), spec() | {"imagePullSecrets": [{"name": "registry"}]})
+    findings = gxsim.check(saved(tmp_path, [*objects, live(secret("other"))])).findings
+    assert [(row["rule"], row["severity"]) for row in findings.rows()] == [("restart", "warning")]
+
+
+def test_survive_says_what_is_broken_before_any_loss(tmp_path: Path) -> None:
+    path = configured(tmp_path, envFrom=[{"configMapRef": {"name": "gone"}}])
+    answer = gxsim.survive(path, sizes=1, jobs=1)
+    assert [*answer.tables["not_restartable"].rows()] == [*gxsim.check(path).not_restartable.rows()] != []
+    assert any(
+        'configmap "gone" not found' in text and "see gxsim check" in text for text in survival_sentences(answer)
+    )
+    assert answer.matrix.columns["pods_short"][0] == 1
+
+
+def test_the_successor_has_the_template_of_its_owner_and_the_room_of_its_predecessor(tmp_path: Path) -> None:
+    def reasons(cpu: str) -> list[str]:
+        template, pod = (spec(resources={"requests": {"cpu": amount}}) for amount in (cpu, "3"))
+        objects = [obj for obj in snapshot(namespace(), template, pod) if (obj["kind"], name(obj)) != ("Node", "b")]
+        objects[-1]["metadata"]["labels"] = LABELS | {"pod-template-hash": "old"}
+        return [*gxsim.check(saved(tmp_path, objects)).not_restartable.columns["reason"]]
+
+    assert reasons("4") == []
+    assert reasons("5") == ["0/1 nodes are available: 1 Insufficient cpu"]
+
+
+def test_a_pod_is_not_in_the_way_of_its_own_successor(tmp_path: Path) -> None:
+    term = {"labelSelector": {"matchLabels": LABELS}, "topologyKey": "kubernetes.io/hostname"}
+    apart = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    assert len(gxsim.check(members(tmp_path, affinity=apart)).not_restartable) == 0
+
+
+def test_a_webhook_refuses_the_successor_of_its_only_pod(tmp_path: Path) -> None:
+    hook = {"name": "all.shop.io", "clientConfig": {"service": {"namespace": "shop", "name": "web"}}}
+    hook |= {"admissionReviewVersions": ["v1"], "sideEffects": "None"}
+    hook["rules"] = [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}]
+    hooks = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
+    hooks |= {"metadata": {"name": "all"}, "webhooks": [hook]}
+    service = of_shop("Service", "web", {"selector": LABELS, "ports": [{"port": 443}]})
+    checked = gxsim.check(saved(tmp_path, [*snapshot(namespace(), spec()), live(hooks), live(service)]))
+    (finding,) = checked.findings.rows()
+    assert "the only ready endpoint of Service shop/web" in finding["message"]
+    assert finding["after"].endswith('no endpoints available for service "web"')
+
+
+def test_manifests_say_that_no_pod_runs(tmp_path: Path) -> None:
+    checked = gxsim.check(saved(tmp_path, [node("a"), namespace(), web(spec())]))
+    assert len(checked.not_restartable) == 0
+    assert any("no pod runs in the input" in note.reason for note in checked.notes)
