@@ -56,7 +56,10 @@ def test_a_webhook_that_matches_its_own_pods_locks_itself_out(tmp_path: Path, ki
     assert refused(answer) == {"shop/cart": None, "shop/gate": None, "shop/web": None}
     assert {row["service"]: row["none_to_s"] for row in answer.lost} == {"shop/cart": None, "shop/gate": None}
     assert all(row["why"].endswith(REFUSES) for row in answer.lost)
-    assert headline(answer).endswith("; webhook gate.example.com refuses new pods.")
+    assert headline(answer).endswith(
+        "; webhook gate.example.com refuses new pods; "
+        "shop/gate could not start again before the loss either (see gxsim check)."
+    )
     assert "Pods that do not return: shop/cart, shop/gate (its own) and shop/web." in paragraphs(answer, width=300)[3]
 
 
