@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.gate.check import Checked
 from gxsim.observe.table import Table
 from gxsim.report.lose import headline
 from gxsim.report.survive import survival_sentences
@@ -151,6 +152,10 @@ def stopped(table: Table) -> list[Object]:
     return [row for row in table.rows() if row["stops"]]
 
 
+def findings(checked: Checked, *others: str) -> list[Object]:
+    return [row for row in checked.findings.rows() if row["rule"] in ("restart", *others)]
+
+
 def test_the_unchanged_snapshot_has_no_error_and_its_secrets_are_unknown() -> None:
     pods, checked = running(json.loads(recording())["items"]), gxsim.check(SNAPSHOT)
     with_secret = {name(pod) for pod in pods if any(values(pod["spec"], "secret", "secretRef", "secretKeyRef"))}
@@ -158,7 +163,7 @@ def test_the_unchanged_snapshot_has_no_error_and_its_secrets_are_unknown() -> No
     assert [(row["pod"], row["stops"]) for row in checked.not_restartable.rows()] == [(pod, False) for pod in bare]
     assert {(row["pod"], row["kind"]) for row in checked.restart_unknown.rows()} == {(p, "Secret") for p in with_secret}
     assert "Whether 65 of 86 running pods could be created again is unknown" in " ".join(checked.unknown)
-    assert not checked.fails
+    assert [row["severity"] for row in findings(checked)] == ["warning"]
 
 
 @pytest.mark.parametrize("spare", [0, -1])
@@ -178,7 +183,7 @@ def test_check_names_exactly_the_pods_concerned_and_they_stay_away_after_a_loss(
     for row in rows:
         field = row["field"].partition(" of ")[0].rpartition(".")[2].partition("[")[0]
         assert (row["stage"], words in row["reason"], f'"{field}"' in lines[row["line"] - 1]) == (stage, True, True)
-    errors = [(row["object"], row["rule"]) for row in checked.findings.rows() if row["severity"] == "error"]
+    errors = [(row["object"], row["rule"]) for row in findings(checked, "pod-security") if row["severity"] == "error"]
     rule = "pod-security" if change is baseline else "restart"
     assert sorted(errors) == sorted({(row["workload"], rule) for row in rows})
 
@@ -221,8 +226,8 @@ def test_a_secret_is_missing_only_where_the_input_shows_that(
 
 def test_a_missing_pull_secret_is_a_warning(tmp_path: Path) -> None:
     objects = snapshot(namespace(), spec() | {"imagePullSecrets": [{"name": "registry"}]})
-    findings = gxsim.check(saved(tmp_path, [*objects, live(secret("other"))])).findings
-    assert [(row["rule"], row["severity"]) for row in findings.rows()] == [("restart", "warning")]
+    checked = gxsim.check(saved(tmp_path, [*objects, live(secret("other"))]))
+    assert [(row["severity"], "registry" in row["after"]) for row in findings(checked)] == [("warning", True)]
 
 
 def test_survive_says_what_is_broken_before_any_loss(tmp_path: Path) -> None:
@@ -260,7 +265,7 @@ def test_a_webhook_refuses_the_successor_of_its_only_pod(tmp_path: Path) -> None
     hooks |= {"metadata": {"name": "all"}, "webhooks": [hook]}
     service = of_shop("Service", "web", {"selector": LABELS, "ports": [{"port": 443}]})
     checked = gxsim.check(saved(tmp_path, [*snapshot(namespace(), spec()), live(hooks), live(service)]))
-    (finding,) = checked.findings.rows()
+    (finding,) = findings(checked)
     assert "the only ready endpoint of Service shop/web" in finding["message"]
     assert finding["after"].endswith('no endpoints available for service "web"')
 
