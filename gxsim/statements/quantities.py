@@ -72,4 +72,9 @@ def shown_range(kind: Kind, low: float, high: float, unit: str = "") -> str:
     if unit and math.isfinite(high):
         size = size_of_unit(kind, unit)
         return f"{'–'.join(dict.fromkeys(figure(end / size) for end in (low, high)))} {unit}"
-    return "–".join(dict.fromkeys(map(kind.show, (low, high))))
+    return "–".join(dict.fromkeys(shown(kind, end) for end in (low, high)))
+
+
+def shown(kind: Kind, amount: float) -> str:
+    """An *amount* in the base unit of *kind*."""
+    return "unlimited" if math.isinf(amount) and kind is not DURATION else kind.show(amount)

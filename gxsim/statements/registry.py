@@ -1,9 +1,14 @@
 """All measures by their names."""
 
 from gxsim.statements.measure import Measure
-from gxsim.statements.measures import runs, volumes
+from gxsim.statements.measures import nodes, placement, quotas, runs, usage, volumes, workloads
 
 SUBJECTS = {
+    "Nodes": nodes.MEASURES,
+    "Workloads": workloads.MEASURES,
+    "Usage": usage.MEASURES,
+    "Placement": placement.MEASURES,
+    "Quotas": quotas.MEASURES,
     "The run of a scenario": runs.MEASURES,
     "Volumes": volumes.MEASURES,
 }

@@ -1,12 +1,12 @@
 """NodeAffinity: nodeSelector and required terms filter, preferred terms score."""
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kernels.normalise import by_maximum
-from gxsim.model.pod import PodTemplate
+from gxsim.model.pod import PodTemplate, PreferredNodeTerm
 from gxsim.model.selectors import NodeSelector
 from gxsim.scheduler.nodes import NAME_FIELD, NodeTable
 from gxsim.scheduler.plugin import NODE_CHANGED, Handle, NormalisedTemplateScore, PreFilter, TemplateFilter
@@ -60,15 +60,18 @@ class NodeAffinity(PreFilter, TemplateFilter, NormalisedTemplateScore):
     def score(self, template: PodTemplate) -> NDArray[np.int64] | None:
         """(nodes,) sum of the weights of matching preferred terms; None skips the score."""
         terms = (*self._added_preferences, *template.preferred_node_terms)
-        if not terms:
-            return None
-        total = np.zeros(self._nodes.count, np.int64)
-        for preferred in terms:
-            total += preferred.weight * self._nodes.selected_by(NodeSelector((preferred.term,)))
-        return total
+        return preference(self._nodes, terms) if terms else None
 
     def normalise(self, scores: NDArray[np.int64], feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         return by_maximum(scores, feasible)
+
+
+def preference(nodes: NodeTable, terms: Iterable[PreferredNodeTerm]) -> NDArray[np.int64]:
+    """(nodes,) sum of the weights of the *terms* that match."""
+    total = np.zeros(nodes.count, np.int64)
+    for preferred in terms:
+        total += preferred.weight * nodes.selected_by(NodeSelector((preferred.term,)))
+    return total
 
 
 def required_nodes(nodes: NodeTable, template: PodTemplate) -> NDArray[np.bool_] | None:

@@ -1,0 +1,168 @@
+"""The pods and nodes that the arguments of a measure name, and what is open about them."""
+
+import math
+from collections import Counter
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.loader.fields import unknown_name
+from gxsim.model.cluster import WITH_REPLICAS
+from gxsim.model.pod import PodTemplate
+from gxsim.scheduler.nodes import NodeTable
+from gxsim.scheduler.plugins.node_affinity import preference, required_nodes
+from gxsim.state import NO_OWNER, PENDING, kind_of, roots, workload_of
+from gxsim.statements.measure import Measured
+from gxsim.statements.quantities import BYTES, CORES, Kind
+from gxsim.statements.subject import Subject
+from gxsim.units import listed
+
+NOT_CREATED = -1
+BY_INPUT, BY_RULE, BY_PLACEMENT, BY_SCHEDULER = "the input", "a rule", "the Placement", "the scheduler's choice"
+REQUESTS, LIMITS, USAGE = "requests", "limits", "usage"
+
+
+class Resource(NamedTuple):
+    """*name* is that in manifests, where *scale* amounts are one base unit of *kind*."""
+
+    name: str
+    kind: Kind
+    scale: int
+
+
+CPU, MEMORY = Resource("cpu", CORES, 1000), Resource("memory", BYTES, 1)
+
+
+class AskedPod(NamedTuple):
+    """A pod of ``namespace/workload``: its *row* in the state or NOT_CREATED, and its *node* if it has one."""
+
+    workload: str
+    kind: str
+    template: PodTemplate
+    row: int = NOT_CREATED
+    node: str = ""
+
+    def amount(self, resource: Resource, counting: str) -> float:
+        """Its requests or limits in the base unit; a container without a limit makes that of the pod infinite."""
+        template, name = self.template, resource.name
+        if counting == REQUESTS:
+            return template.requests.get(name, 0) / resource.scale
+        as_a_whole = ((template.manifest.get("spec") or {}).get("resources") or {}).get(LIMITS) or ()
+        is_limited = name in as_a_whole or all(name in container.limits for container in template.containers)
+        return template.limits.get(name, math.inf) / resource.scale if is_limited else math.inf
+
+
+def _by_workload(subject: Subject) -> dict[str, list[AskedPod]]:
+    state, pods = subject.placed.state, dict[str, list[AskedPod]]()
+    for row in np.flatnonzero(state.pod_active).tolist():
+        node = "" if state.pod_node[row] == PENDING else state.nodes[state.pod_node[row]].name
+        pod = AskedPod(
+            workload_of(state, row), kind_of(state, row), state.templates[state.pod_template[row]], row, node
+        )
+        pods.setdefault(pod.workload, []).append(pod)
+    active = Counter(roots(state)[state.pod_active].tolist())
+    for row, owner in enumerate(state.owners):
+        if owner.parent == NO_OWNER and not owner.deleted:
+            pod = AskedPod(f"{owner.namespace}/{owner.name}", owner.kind, owner.template)
+            missing = owner.replicas - active[row] if owner.kind in WITH_REPLICAS else 0
+            pods.setdefault(pod.workload, []).extend([pod] * missing)
+    return dict(sorted(pods.items()))
+
+
+def matching_pods(subject: Subject, patterns: str) -> list[AskedPod]:
+    """The pods that the workloads which match any of the *patterns* ask for, admitted or not."""
+    own = patterns.split()
+    known = subject.once(_by_workload)
+    return [pod for name, pods in known.items() if any(fnmatchcase(name, one) for one in own) for pod in pods]
+
+
+def named_pods(subject: Subject, patterns: str) -> list[AskedPod]:
+    """As ``matching_pods``; raises ValueError for a pattern that matches no workload."""
+    known = subject.once(_by_workload)
+    for pattern in patterns.split():
+        if pattern != "*" and not any(fnmatchcase(name, pattern) for name in known):
+            raise ValueError(f"no workload matches {pattern!r}; {unknown_name(pattern, known)}")
+    return matching_pods(subject, patterns)
+
+
+def named_nodes(subject: Subject, patterns: str) -> list[int]:
+    """The rows of the nodes that match any of the *patterns*; raises ValueError for one that matches none."""
+    names, rows = [node.name for node in subject.placed.state.nodes], set[int]()
+    for pattern in patterns.split() or [""]:
+        if not (own := {row for row, name in enumerate(names) if fnmatchcase(name, pattern)}):
+            raise ValueError(f"no node matches {pattern!r}; {unknown_name(pattern, names)}")
+        rows |= own
+    return sorted(rows)
+
+
+def node_names(subject: Subject, patterns: str) -> frozenset[str]:
+    """The names of ``named_nodes``."""
+    return frozenset(subject.placed.state.nodes[row].name for row in named_nodes(subject, patterns))
+
+
+def check_word(word: str, known: Collection[str]) -> None:
+    """Raise ValueError unless *word* is one of those *known*."""
+    if word not in known:
+        raise ValueError(f"unknown word {word!r}; {unknown_name(word, known)}")
+
+
+def allowed_nodes(subject: Subject, template: PodTemplate) -> NDArray[np.bool_]:
+    """(nodes,) True where node name, node selector and required node affinity let a pod of *template* run."""
+    nodes = NodeTable(subject.placed.state)
+    allowed = nodes.named([template.node_name]) if template.node_name else required_nodes(nodes, template)
+    return np.ones(nodes.count, bool) if allowed is None else allowed
+
+
+def preferred_nodes(subject: Subject, template: PodTemplate) -> NDArray[np.bool_]:
+    """(nodes,) True for those of the allowed nodes that the preferred node affinity of *template* scores highest."""
+    allowed = allowed_nodes(subject, template)
+    scores = preference(NodeTable(subject.placed.state), template.preferred_node_terms)
+    return allowed & (scores == scores[allowed].max(initial=0))
+
+
+def _given(subject: Subject) -> dict[str, str]:
+    """BY_INPUT or BY_PLACEMENT for the pods and Deployments of which these name the nodes."""
+    case = subject.case
+    entries = case.placement.pods if case.placement else ()
+    placed = {f"{entry.namespace}/{entry.pod or entry.deployment}": BY_PLACEMENT for entry in entries}
+    return placed | {pod.key: BY_INPUT for pod in case.cluster.pods if pod.node_name and not pod.placed}
+
+
+def placed_by(subject: Subject, pod: AskedPod) -> str:
+    """What decides the node of a *pod* that has one."""
+    given = subject.once(_given)
+    source = given.get(subject.placed.state.pod_key(pod.row)) or given.get(pod.workload, BY_SCHEDULER)
+    if source == BY_INPUT:
+        return source
+    only = np.flatnonzero(subject.once(preferred_nodes, pod.template)).tolist()
+    return BY_RULE if pod.kind == "DaemonSet" or only == [subject.placed.state.node_index[pod.node]] else source
+
+
+def summed(
+    subject: Subject, pods: Sequence[AskedPod], amounts: Sequence[float], nodes: Collection[str], evidence: str
+) -> Measured:
+    """The sum of the *amounts* of the *pods* on these *nodes*; it is open where the scheduler chose their nodes."""
+    on_nodes = [(pod, amount) for pod, amount in zip(pods, amounts, strict=True) if pod.node]
+    total = sum(amount for pod, amount in on_nodes if pod.node in nodes)
+    has_others = any(node.ready and node.name not in nodes for node in subject.placed.state.nodes)
+    least = most = 0.0
+    for pod, amount in on_nodes:
+        is_open = (has_others or pod.node not in nodes) and placed_by(subject, pod) == BY_SCHEDULER
+        least += amount if pod.node in nodes and not is_open else 0
+        most += amount if pod.node in nodes or is_open else 0
+    if least == most:
+        return Measured(value=total, evidence=evidence)
+    return Measured(value=total, evidence=evidence, depends_on=BY_SCHEDULER, bounds=(least, most))
+
+
+def as_far_as_shown(subject: Subject, patterns: str, measured: Measured) -> Measured:
+    """A sum over the workloads of *patterns*, as a lower bound where a snapshot has some namespaces only."""
+    shown = subject.case.cluster.exported_namespaces
+    if not shown or all(pattern.partition("/")[0] in shown for pattern in patterns.split()):
+        return measured
+    least = measured.bounds[0] if measured.bounds else measured.value if isinstance(measured.value, int | float) else 0
+    return replace(measured, depends_on=f"the namespaces beside {listed(sorted(shown), 2)}", bounds=(least, math.inf))

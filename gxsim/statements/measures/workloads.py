@@ -1,0 +1,130 @@
+"""Workloads: how many pods they ask for, and the requests and limits of these."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+from gxsim.statements.measure import Measure, Measured, not_measured
+from gxsim.statements.measures.asked_pods import (
+    CPU,
+    LIMITS,
+    MEMORY,
+    NOT_CREATED,
+    REQUESTS,
+    AskedPod,
+    Resource,
+    as_far_as_shown,
+    check_word,
+    matching_pods,
+    named_pods,
+    node_names,
+    summed,
+)
+from gxsim.statements.quantities import NUMBER, TEXT, shown
+from gxsim.statements.subject import Subject
+from gxsim.units import counted, listed
+
+MOST_TERMS = 5  # of a sum that is written out
+
+
+def without_pods(patterns: str) -> Measured:
+    """That there is no value, as the workloads of *patterns* have no pod."""
+    return not_measured(f"{patterns} has no pod.", lacking="its pods")
+
+
+def _names(pods: Sequence[AskedPod]) -> str:
+    return listed([*dict.fromkeys(pod.workload.partition("/")[2] for pod in pods)], 3)
+
+
+def _ending(pods: Sequence[AskedPod], nodes: str) -> str:
+    missing = sum(pod.row == NOT_CREATED for pod in pods)
+    return f"; {'not counted, as ' * bool(nodes)}not created: {counted(missing, 'pod')}." if missing else "."
+
+
+def _total(subject: Subject, pods: list[AskedPod], amounts: list[float], nodes: str, evidence: str) -> Measured:
+    evidence += _ending(pods, nodes)
+    if nodes:
+        return summed(subject, pods, amounts, node_names(subject, nodes), evidence)
+    return Measured(value=sum(amounts), evidence=evidence)
+
+
+def _on(subject: Subject, pods: list[AskedPod], nodes: str) -> list[AskedPod]:
+    names = node_names(subject, nodes) if nodes else None
+    return [pod for pod in pods if names is None or pod.node in names]
+
+
+def _count(subject: Subject, patterns: str, nodes: str = "") -> Measured:
+    pods = matching_pods(subject, patterns)
+    if own := _on(subject, pods, nodes):
+        evidence = f"{counted(len(own), 'pod')}{f' on {nodes}' * bool(nodes)}, of {_names(own)}"
+    else:
+        evidence = f"No pod of {patterns} is {f'on {nodes}' if nodes else 'in the input'}"
+        anywhere = " ".join(f"*/{pattern.rpartition('/')[2]}" for pattern in patterns.split())
+        others = {pod.workload for pod in matching_pods(subject, anywhere)}
+        evidence += f"; there is {others.pop()}" if len(others) == 1 and not nodes else ""
+    total = _total(subject, pods, [1] * len(pods), nodes, evidence)
+    return as_far_as_shown(subject, patterns, replace(total, command=subject.command("place", "-v")))
+
+
+def _kind(subject: Subject, patterns: str) -> Measured:
+    if not (pods := named_pods(subject, patterns)):
+        return without_pods(patterns)
+    kinds = ", ".join(sorted({pod.kind for pod in pods}))
+    evidence = f"The kind of {_names(pods)} is {kinds}, with {counted(len(pods), 'pod')}."
+    return Measured(value=kinds, evidence=evidence, command=subject.command("place", "-v", "-o", "json"))
+
+
+def _of_each(resource: Resource, subject: Subject, patterns: str, counting: str) -> Measured:
+    check_word(counting, (REQUESTS, LIMITS))
+    if not (pods := named_pods(subject, patterns)):
+        return without_pods(patterns)
+    amounts = [pod.amount(resource, counting) for pod in pods]
+    evidence = f"The {resource.name} {counting} of {_names(pods)} are {_terms(resource, amounts)}."
+    return Measured(value=(min(amounts), max(amounts)), of_each=True, evidence=evidence)
+
+
+def _sum(resource: Resource, subject: Subject, patterns: str, counting: str, nodes: str = "") -> Measured:
+    check_word(counting, (REQUESTS, LIMITS))
+    pods = named_pods(subject, patterns)
+    own = [pod.amount(resource, counting) for pod in _on(subject, pods, nodes)]
+    evidence = f"The {resource.name} {counting} are {_terms(resource, own)} = {shown(resource.kind, sum(own))}"
+    total = _total(subject, pods, [pod.amount(resource, counting) for pod in pods], nodes, evidence)
+    return as_far_as_shown(subject, patterns, total)
+
+
+def _terms(resource: Resource, amounts: Sequence[float]) -> str:
+    """``3 × 500m + 2 × 250m``; the number of pods where that would be long."""
+    counts = sorted(Counter(amounts).items(), reverse=True)
+    if not 0 < len(counts) <= MOST_TERMS:
+        return f"those of {counted(len(amounts), 'pod')}"
+    return " + ".join(f"{count} × {shown(resource.kind, amount)}" for amount, count in counts)
+
+
+MEASURES = {
+    "pods": Measure(
+        NUMBER,
+        ("PODS", "[NODES]"),
+        "Pods that the workloads matching patterns such as `shop/*` ask for, admitted or not; with NODES, those there",
+        _count,
+    ),
+    "workload_kind": Measure(TEXT, ("PODS",), "Kind of these workloads, such as DaemonSet", _kind),
+    **{
+        f"pod_{resource.name}": Measure(
+            resource.kind,
+            ("PODS", "COUNTING"),
+            f"The {resource.name} of each of these pods; COUNTING is requests or limits",
+            partial(_of_each, resource),
+        )
+        for resource in (CPU, MEMORY)
+    },
+    **{
+        resource.name: Measure(
+            resource.kind,
+            ("PODS", "COUNTING", "[NODES]"),
+            f"Sum of the {resource.name} requests or limits of these pods",
+            partial(_sum, resource),
+        )
+        for resource in (CPU, MEMORY)
+    },
+}
