@@ -1,7 +1,18 @@
 """All measures by their names."""
 
 from gxsim.statements.measure import Measure
-from gxsim.statements.measures import nodes, placement, quotas, runs, usage, volumes, workloads
+from gxsim.statements.measures import (
+    latency,
+    ledgers,
+    nodes,
+    placement,
+    quotas,
+    routing,
+    runs,
+    usage,
+    volumes,
+    workloads,
+)
 
 SUBJECTS = {
     "Nodes": nodes.MEASURES,
@@ -11,6 +22,9 @@ SUBJECTS = {
     "Quotas": quotas.MEASURES,
     "The run of a scenario": runs.MEASURES,
     "Volumes": volumes.MEASURES,
+    "Where requests go": routing.MEASURES,
+    "Latency": latency.MEASURES,
+    "Ledgers": ledgers.MEASURES,
 }
 MEASURES: dict[str, Measure] = {name: measure for own in SUBJECTS.values() for name, measure in own.items()}
 assert len(MEASURES) == sum(map(len, SUBJECTS.values())), "two measures have one name"
