@@ -72,7 +72,7 @@ def _verdict(connections: Connections, written: Written, text: str, where: str) 
         raise ScenarioError(where, str(error)) from None
     parties, patterns = connections.parties, [[name.strip() for name in match[side].split(",")] for side in (1, 3)]
     lacking = [*dict.fromkeys(filter(None, map(parties.lacking_namespace, chain(*patterns))))]
-    left, right = (_parties(parties, own, where) for own in patterns)
+    left, right = (parties_matching(parties, own, where) for own in patterns)
     directions = [(left, right), (right, left)] if match[2] == "<->" and left != right else [(left, right)]
     row = _judged(connections, written, directions, expected=match[5], asked=asked, where=where)
     if lacking and row["verdict"] == HOLDS:
@@ -93,7 +93,9 @@ def _judged(
     pairs = sum(len(sources) * len(targets) for sources, targets in directions)
     if pairs and lacks_policies(connections.parties.state.cluster, [*chain(*directions[0])]):
         return {"verdict": UNKNOWN, "pairs": pairs, "failing": pairs, "why": NOT_IN_SNAPSHOT}
-    groups = (one for sides in directions for one in _by_verdict(connections, written, sides, asked=asked, where=where))
+    groups = (
+        one for sides in directions for one in pairs_by_verdict(connections, written, sides, asked=asked, where=where)
+    )
     wrong = sorted((one for one in groups if one.verdict != expected), key=lambda one: one.verdict == UNKNOWN)
     if not wrong:
         return {"verdict": HOLDS, "pairs": pairs, "failing": 0, "why": ""}
@@ -107,13 +109,13 @@ def _judged(
     }
 
 
-def _parties(parties: Parties, patterns: Sequence[str], where: str) -> list[Party]:
+def parties_matching(parties: Parties, patterns: Sequence[str], where: str) -> list[Party]:
     """What *patterns* match, but for those of namespaces that the input lacks."""
     found = (party for one in patterns if not parties.lacking_namespace(one) for party in parties.matching(one, where))
     return list({party.vertex: party for party in found}.values())
 
 
-class _Pairs(NamedTuple):
+class AlikePairs(NamedTuple):
     """So many *pairs* have one *verdict*; *source*, *target* and the ports *asked* are those of the first."""
 
     verdict: str
@@ -123,14 +125,14 @@ class _Pairs(NamedTuple):
     pairs: int
 
 
-def _by_verdict(
+def pairs_by_verdict(
     connections: Connections,
     written: Written,
     sides: tuple[Sequence[Party], Sequence[Party]],
     *,
     asked: PortSet | None,
     where: str,
-) -> Iterator[_Pairs]:
+) -> Iterator[AlikePairs]:
     """All pairs of the two *sides*: those of pods at once, and one by one what goes through a Service."""
     sources, targets = sides
     inside, direct = [one for one in sources if not one.is_outside], [one for one in targets if not is_proxied(one)]
@@ -138,8 +140,8 @@ def _by_verdict(
         codes, ports = matrix_of(connections.policies, inside, direct)
         for code, first, count in zip(*np.unique(codes, return_index=True, return_counts=True), strict=True):
             row, column = divmod(int(first), len(direct))
-            yield _Pairs(verdict_on(ports[code], asked), inside[row], direct[column], asked, int(count))
+            yield AlikePairs(verdict_on(ports[code], asked), inside[row], direct[column], asked, int(count))
     from_outside = product((one for one in sources if one.is_outside), direct)
     for source, target in (*from_outside, *product(sources, filter(is_proxied, targets))):
         own = in_terms_of(target, asked, written, where)
-        yield _Pairs(verdict_on(connections.between(source, target), own), source, target, own, 1)
+        yield AlikePairs(verdict_on(connections.between(source, target), own), source, target, own, 1)

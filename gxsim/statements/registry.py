@@ -2,10 +2,14 @@
 
 from gxsim.statements.measure import Measure
 from gxsim.statements.measures import (
+    alerting,
+    connections,
     latency,
     ledgers,
+    monitoring,
     nodes,
     placement,
+    privileges,
     quotas,
     routing,
     runs,
@@ -25,6 +29,10 @@ SUBJECTS = {
     "Where requests go": routing.MEASURES,
     "Latency": latency.MEASURES,
     "Ledgers": ledgers.MEASURES,
+    "Network policies": connections.MEASURES,
+    "Accounts and containers": privileges.MEASURES,
+    "How the monitoring is set up": monitoring.MEASURES,
+    "What the monitoring does": alerting.MEASURES,
 }
 MEASURES: dict[str, Measure] = {name: measure for own in SUBJECTS.values() for name, measure in own.items()}
 assert len(MEASURES) == sum(map(len, SUBJECTS.values())), "two measures have one name"

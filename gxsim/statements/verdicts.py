@@ -52,8 +52,9 @@ def allowed(assertion: Assertion) -> Range:
 
 
 def same_words(one: object, other: object) -> bool:
-    """Whether two texts differ in nothing but case and spaces."""
-    return "".join(str(one).split()).casefold() == "".join(str(other).split()).casefold()
+    """Whether two texts differ in nothing but case, spaces and the kind of quotation marks."""
+    first, second = ("".join(str(text).split()).casefold().replace("'", '"') for text in (one, other))
+    return first == second
 
 
 def _verdict(assertion: Assertion, measured: Measured) -> str:

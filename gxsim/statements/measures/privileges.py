@@ -1,0 +1,144 @@
+"""What ServiceAccounts and containers may do, as measures."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from fnmatch import fnmatchcase
+from functools import partial
+from typing import Any
+
+from gxsim.api import pod_security_checks
+from gxsim.gate.inspection import Inspection
+from gxsim.loader.fields import unknown_name
+from gxsim.model.rbac import ACCOUNT
+from gxsim.security.accounts import stated_accounts
+from gxsim.security.permissions import Grant
+from gxsim.security.powers import makes_account_admin
+from gxsim.statements.measure import Measure, Measured, not_measured
+from gxsim.statements.quantities import NAMES, NUMBER, TEXT, TRUTH
+from gxsim.statements.subject import Subject
+from gxsim.units import counted, listed
+
+
+def _inspection(subject: Subject) -> Inspection:
+    return Inspection(subject.placed, subject.case.objects)
+
+
+def _matches(key: str, patterns: str) -> bool:
+    """Whether one of *patterns* matches ``namespace/name``, or the name if it has no slash."""
+    return any(fnmatchcase(key if "/" in one else key.partition("/")[2], one) for one in patterns.split())
+
+
+def _accounts(subject: Subject, patterns: str) -> Measured:
+    cluster = subject.case.cluster
+    if cluster.lacks(ACCOUNT):
+        return not_measured("The snapshot does not show the ServiceAccounts.", lacking="the ServiceAccounts")
+    keys = sorted(one.key for one in stated_accounts(cluster) if _matches(one.key, patterns))
+    if not keys:
+        return Measured(value=0, evidence=f"No account matches {patterns}.")
+    evidence = f"The input has the account{'s' * (len(keys) > 1)} {listed(keys, 3)}."
+    return Measured(value=len(keys), evidence=evidence, command=subject.command("can-i", "--as", keys[0]))
+
+
+def _accounts_with(is_meant: Callable[[Grant, str], bool], words: str, subject: Subject, patterns: str) -> Measured:
+    """How many accounts have a grant that *is_meant*, given their namespace; *words* say what it lets them do."""
+    permissions, all_accounts = subject.once(_inspection).permissions, _accounts(subject, patterns)
+    if all_accounts.value is None:
+        return all_accounts
+    if missing := permissions.missing:
+        return not_measured(f"The snapshot lacks the kinds {listed(missing)}.", lacking="the roles and bindings")
+    accounts = sorted(one for one in stated_accounts(subject.case.cluster) if _matches(one.key, patterns))
+    grants = {one: [grant for grant in permissions.grants(one) if is_meant(grant, one.namespace)] for one in accounts}
+    if not (found := [one for one in accounts if grants[one]]):
+        return Measured(value=0, evidence=f"No binding lets {patterns} {words}.", command=all_accounts.command)
+    evidence = f"{grants[found[0]][0].binding} lets the account {found[0].key} {words}."
+    return Measured(value=len(found), evidence=evidence, command=subject.command("can-i", "--as", found[0].key))
+
+
+def _is_elsewhere(grant: Grant, namespace: str) -> bool:
+    """What every cluster gives to all accounts, such as discovery, does not count."""
+    return grant.namespace != namespace and bool(grant.rule.resources) and not grant.is_built_in
+
+
+def _settings(subject: Subject, patterns: str, *steps: str) -> Iterator[tuple[str, Any]]:
+    """The workload of each container, and a field of its securityContext, or else of that of its pod."""
+    groups = subject.once(_inspection).groups
+    for pattern in patterns.split() or [""]:
+        if not any(_matches(group.name, pattern) for group in groups):
+            raise ValueError(f"no workload matches {pattern!r}; {unknown_name(pattern, [one.name for one in groups])}")
+    for group in (one for one in groups if _matches(one.name, patterns)):
+        pod = pod_security_checks.Subject(group.template.manifest, subject.once(_inspection).minor)
+        of_pod, *of_containers = pod.of_contexts(*steps)
+        yield from ((group.name, of_pod.value if one.value is None else one.value) for one in of_containers)
+
+
+def _by_value(subject: Subject, patterns: str, *steps: str) -> tuple[list[Any], str]:
+    """The values that containers have in a field, None where it is not set, and a sentence on that or the rarest."""
+    workloads = defaultdict[Any, list[str]](list)
+    for name, value in _settings(subject, patterns, *steps):
+        workloads[tuple(value) if isinstance(value, list) else value].append(name)
+    rarest = min(workloads, key=lambda value: (value is not None, len(workloads[value])))
+    names = sorted(set(workloads[rarest]))
+    where = listed(names, 2) if len(workloads) > 1 else f"all containers of {counted(len(names), 'workload')}"
+    return [*workloads], f"{'.'.join(steps)} is {_as_written(rarest)} in {where}."
+
+
+def _as_written(value: Any) -> str:
+    if isinstance(value, tuple):
+        return f"[{', '.join(value)}]"
+    return "not set" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _runs_as_non_root(subject: Subject, patterns: str) -> Measured:
+    values, evidence = _by_value(subject, patterns, "runAsNonRoot")
+    return Measured(value=all(values), evidence=evidence)
+
+
+def _runs_as_user(subject: Subject, patterns: str) -> Measured:
+    values, evidence = _by_value(subject, patterns, "runAsUser")
+    if None in values:
+        return not_measured(evidence, lacking="the users of the images")
+    return Measured(value=(min(values), max(values)), of_each=True, evidence=evidence)
+
+
+def _allows_privilege_escalation(subject: Subject, patterns: str) -> Measured:
+    values, evidence = _by_value(subject, patterns, "allowPrivilegeEscalation")
+    return Measured(value=values != [False], evidence=evidence)
+
+
+def _dropped_capabilities(subject: Subject, patterns: str) -> Measured:
+    values, evidence = _by_value(subject, patterns, "capabilities", "drop")
+    return Measured(value=frozenset.intersection(*(frozenset(one or ()) for one in values)), evidence=evidence)
+
+
+def _seccomp_profile(subject: Subject, patterns: str) -> Measured:
+    values, evidence = _by_value(subject, patterns, "seccompProfile", "type")
+    return Measured(value=", ".join(sorted(map(_as_written, values))), evidence=evidence)
+
+
+MEASURES = {
+    "accounts": Measure(NUMBER, ("ACCOUNTS",), "ServiceAccounts that match NAME or NAMESPACE/NAME", _accounts),
+    "cluster_admins": Measure(
+        NUMBER,
+        ("ACCOUNTS",),
+        "those of them that a binding lets do everything; `gxsim check` has the ways to get there",
+        partial(_accounts_with, lambda grant, _: makes_account_admin(grant), "do everything in the cluster"),
+    ),
+    "accounts_across_namespaces": Measure(
+        NUMBER,
+        ("ACCOUNTS",),
+        "those of them with rights outside their namespace, beyond those of every account",
+        partial(_accounts_with, _is_elsewhere, "use the API outside its namespace"),
+    ),
+    "runs_as_non_root": Measure(TRUTH, ("WORKLOADS",), "whether each container has runAsNonRoot", _runs_as_non_root),
+    "runs_as_user": Measure(NUMBER, ("WORKLOADS",), "the runAsUser of each container", _runs_as_user),
+    "allows_privilege_escalation": Measure(
+        TRUTH,
+        ("WORKLOADS",),
+        "whether a container lacks `allowPrivilegeEscalation: false`",
+        _allows_privilege_escalation,
+    ),
+    "dropped_capabilities": Measure(
+        NAMES, ("WORKLOADS",), "the capabilities that each container drops", _dropped_capabilities
+    ),
+    "seccomp_profile": Measure(TEXT, ("WORKLOADS",), "the types of the containers' seccomp profiles", _seccomp_profile),
+}
