@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
+from gxsim.errors import ScenarioError
 from gxsim.statements.measure import Measured
 from gxsim.statements.registry import MEASURES
 from gxsim.statements.subject import Subject
@@ -26,6 +27,7 @@ populations: [{name: locals, latitude: 0, longitude: 0, edge: west, rate: 5, cli
 paths:
   - {name: buy, steps: [proxy, shop/web, shop/db], share: 1, source: trace}
   - {name: old, steps: [proxy, shop/gone], share: 0, source: trace}
+  - {name: local, steps: [shop/web, shop/near], share: 0, source: trace}
 stations:
   - {step: shop/near, serviceTime: 1ms, balancing: roundRobin, source: trace}
   - {step: "*", serviceTime: 2ms, servers: 8, source: chosen}
@@ -189,3 +191,13 @@ def test_without_a_model_nothing_is_decided(without_model: Subject, call: str) -
 def test_a_wrong_name_gets_the_nearest(shop: Subject, call: str, nearest: str) -> None:
     with pytest.raises(ValueError, match=f"did you mean '{nearest}'"):
         measured(shop, call)
+
+
+@pytest.mark.parametrize(
+    ("name", "call"), [("step: shop/near", "request_latency"), ("projector: shop/web-east", "block_interval orders")]
+)
+def test_a_wrong_name_in_the_model_is_refused(shop: Subject, tmp_path: Path, name: str, call: str) -> None:
+    manifests, model = shop.paths
+    (tmp_path / "model.yaml").write_text(Path(model).read_text().replace(name, f"{name}x"))
+    with pytest.raises(ScenarioError, match="did you mean"):
+        measured(Subject([manifests, tmp_path / "model.yaml"]), call)

@@ -144,7 +144,9 @@ def _own(key: str) -> str:
 
 
 def _with_requests(subject: Subject) -> Case:
-    return with_requests(subject.case)
+    case = with_requests(subject.case)
+    case.check_names("traffic")
+    return case
 
 
 def _at_its_fastest(model: Model) -> Model:

@@ -59,6 +59,7 @@ def _at_its_fastest(model: Model) -> Model:
 def _series(subject: Subject, is_fastest: bool) -> dict[str, LedgerSeries]:
     """The channels whose orderers are there in the calm run, by their names."""
     case, health, streams = subject.case, subject.once(calm_health), Streams(subject.case.scenario.seed)
+    case.check_names("ledger")
     case = replace(case, model=_at_its_fastest(case.model)) if is_fastest else case
     with case.located():
         histories, _ = consensus_tables(case, health.timeline, streams, with_answers=False)
