@@ -43,8 +43,9 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     quota_rules.quota_findings,
     drain_rules.drain_findings,
 ]
-# The rules of their findings, by what is at stake: the whole cluster, pods that stay away, outages, work that is stuck.
+# The rules of their findings, by what is at stake: pods that stay away, the whole cluster, outages, work that is stuck.
 NAMES = (
+    restart_rules.RULE,
     access_rules.OPEN_GRANT,
     access_rules.ESCALATION,
     access_rules.POWER,
@@ -53,10 +54,9 @@ NAMES = (
     single_point_rules.RULE,
     quota_rules.RULE,
     drain_rules.RULE,
-    restart_rules.RULE,
 )
-# As warnings these have no effect, or none until a pod is compromised.
-LAST_WARNINGS = (*selector_rules.NAMES, access_rules.POWER, standard_rules.RULE)
+# As warnings these stop nothing else, or not until a pod is compromised.
+LAST_WARNINGS = (restart_rules.RULE, *selector_rules.NAMES, access_rules.POWER, standard_rules.RULE)
 
 
 class BestCut(NamedTuple):

@@ -8,7 +8,7 @@ from gxsim.api.pod_security_checks import BASELINE
 from gxsim.gate.access_rules import BY_PLACEMENT, ESCALATION, OPEN_GRANT, PATH_STEPS, POWER, POWER_ROWS
 from gxsim.gate.check import Checked
 from gxsim.gate.drain_rules import RULE as DRAIN
-from gxsim.gate.findings import ACCEPTED, ERROR, WARNING
+from gxsim.gate.findings import ACCEPTED, ERROR, SELECTOR, WARNING
 from gxsim.gate.quota_rules import RULE as QUOTA
 from gxsim.gate.restart_rules import RULE as RESTART
 from gxsim.gate.single_point_rules import RULE as SINGLE_POINT
@@ -81,6 +81,7 @@ def _summed(rule: str, severity: str, rows: Sequence[Row], workloads: int) -> st
         (POWER, WARNING): f"{count} accounts, users or groups have risky permissions",
         (POD_SECURITY, ERROR): f"Pod Security refuses the new pods of {count} workloads",
         (POD_SECURITY, WARNING): f"{count} workloads violate baseline",
+        (SELECTOR, WARNING): f"selectors of {count} objects match nothing or too much",
         (SINGLE_POINT, ERROR): f"{count} single points of failure stop a quorum",
         (SINGLE_POINT, WARNING): f"{count} single points of failure",
         (QUOTA, ERROR): f"quotas refuse the replicas or the next rollout of {count} workloads",
