@@ -36,7 +36,7 @@ def _accounts(subject: Subject, patterns: str) -> Measured:
     if not keys:
         return Measured(value=0, evidence=f"No account matches {patterns}.")
     evidence = f"The input has the account{'s' * (len(keys) > 1)} {listed(keys, 3)}."
-    return Measured(value=len(keys), evidence=evidence, command=subject.command("can-i", "--as", keys[0]))
+    return Measured(value=len(keys), evidence=evidence, command=subject.command("can-i", "--list", "--as", keys[0]))
 
 
 def _accounts_with(is_meant: Callable[[Grant, str], bool], words: str, subject: Subject, patterns: str) -> Measured:
@@ -51,7 +51,9 @@ def _accounts_with(is_meant: Callable[[Grant, str], bool], words: str, subject: 
     if not (found := [one for one in accounts if grants[one]]):
         return Measured(value=0, evidence=f"No binding lets {patterns} {words}.", command=all_accounts.command)
     evidence = f"{grants[found[0]][0].binding} lets the account {found[0].key} {words}."
-    return Measured(value=len(found), evidence=evidence, command=subject.command("can-i", "--as", found[0].key))
+    return Measured(
+        value=len(found), evidence=evidence, command=subject.command("can-i", "--list", "--as", found[0].key)
+    )
 
 
 def _is_elsewhere(grant: Grant, namespace: str) -> bool:
