@@ -188,7 +188,7 @@ def test_check_names_exactly_the_pods_concerned_and_they_stay_away_after_a_loss(
     assert sorted(errors) == sorted({(row["workload"], rule) for row in rows})
 
     host = rows[0]["node"]
-    lost, answer = [row for row in rows if row["node"] == host], gxsim.lose(path, host, duration_s="20m")
+    lost, answer = [row for row in rows if row["node"] == host], gxsim.lose(path, host, duration_s="20m", advise=False)
     assert stopped(answer.not_restartable) == lost
     away = {row["workload"] for row in answer.missing_pods.rows() if row["for_good"] and row["cause"] != "bare pod"}
     assert away == {row["workload"] for row in lost if row["kind"] != "DaemonSet"}  # their pods are never deleted
@@ -249,6 +249,43 @@ def test_the_successor_has_the_template_of_its_owner_and_the_room_of_its_predece
 
     assert reasons("4") == []
     assert reasons("5") == ["0/1 nodes are available: 1 Insufficient cpu"]
+
+
+LIMITS = of_shop("LimitRange", "small", {"limits": [{"type": "Container", "max": {"cpu": "1"}}]})
+REQUESTS = of_shop("ResourceQuota", "team", {"hard": {"requests.memory": "1Gi"}})
+SCOPED = of_shop("ResourceQuota", "team", {"hard": {"pods": "0"}, "scopes": ["BestEffort"]})
+OTHER_CLASS = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "other"}, "handler": "runc"}
+
+
+@pytest.mark.parametrize(
+    ("other", "fields", "expected"),
+    [
+        (LIMITS, {}, ["spec.limits of LimitRange shop/small"]),
+        (REQUESTS, {}, ["spec.hard of ResourceQuota shop/team"]),
+        (SCOPED, {}, []),
+        (OTHER_CLASS, {"runtimeClassName": "kata"}, ["spec.template.spec.runtimeClassName of ReplicaSet shop/web"]),
+        (OTHER_CLASS, {"nodeSelector": {"disk": "ssd"}}, ["spec.template.spec.nodeSelector of ReplicaSet shop/web"]),
+    ],
+)
+def test_the_field_to_change_is_named(tmp_path: Path, other: Object, fields: Object, expected: list[str]) -> None:
+    objects = snapshot(namespace(), spec(resources={"limits": {"cpu": "2"}}) | fields)
+    assert [*gxsim.check(saved(tmp_path, [*objects, live(other)])).not_restartable.columns["field"]] == expected
+
+
+def test_a_template_that_the_kubelet_refuses_counts_where_the_pod_has_another(tmp_path: Path) -> None:
+    objects = snapshot(namespace(), spec({"runAsNonRoot": True, "runAsUser": 0}), spec())
+    (row,) = gxsim.check(saved(tmp_path, objects)).not_restartable.rows()
+    assert (row["stage"], "runAsNonRoot" in row["reason"]) == ("kubelet", True)
+
+
+def test_a_stateful_set_makes_a_missing_claim_anew_which_is_a_warning(tmp_path: Path) -> None:
+    def change(items: list[Object]) -> list[Object]:
+        items.remove(one(items, "PersistentVolumeClaim", "fabric/orderer-data-orderer0-0"))
+        return of_claim(items, "orderer-data-orderer0-0")
+
+    path, pods = changed(tmp_path, change)
+    rows = gxsim.check(path, namespace="fabric").not_restartable.rows()
+    assert [(row["pod"], row["stage"], row["stops"]) for row in rows] == [(name(pods[0]), "volume", False)]
 
 
 def test_a_pod_is_not_in_the_way_of_its_own_successor(tmp_path: Path) -> None:

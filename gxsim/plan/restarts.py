@@ -136,7 +136,7 @@ class _Judge:
         doubts += [Unknown("new volume", f"a volume for the new claim {claim.key}") for claim in new.claims]
         if admitted and not doubts:
             obstacles |= self._unplaced(admitted, stored, key)
-        if last := self._at_start(stored, key) or self._warning(stored, key, pods[0]):
+        if last := self._at_start(stored, key, pods[0]) or self._warning(stored, key, pods[0]):
             for pod in admitted:
                 if pod not in obstacles or (last.stops and not obstacles[pod].stops):
                     obstacles[pod] = last
@@ -219,10 +219,14 @@ class _Judge:
 
     # ---- kubelet ------------------------------------------------------------------------------------------------
 
-    def _at_start(self, stored: PodTemplate, key: Key) -> Obstacle | None:
-        """Why no kubelet starts the containers."""
+    def _at_start(self, stored: PodTemplate, key: Key, pod: int) -> Obstacle | None:
+        """Why the containers do not start or get ready; not by what the running *pod* has, too, and disproves."""
         if missing := missing_configuration(self.cluster, stored):
             return Obstacle(KUBELET, missing.message, in_template(key, *reference_path(stored, missing)))
+        if (why := stored.why_never_ready) and why != self.state.templates[
+            self.state.pod_template[pod]
+        ].why_never_ready:
+            return Obstacle(KUBELET, why, in_template(key, "containers"))
         return None
 
     def _warning(self, stored: PodTemplate, key: Key, pod: int) -> Obstacle | None:

@@ -16,6 +16,7 @@ from gxsim.gate.single_point_rules import SINGLE_POINTS
 from gxsim.gate.standard_rules import RULE as POD_SECURITY
 from gxsim.gate.standard_rules import VIOLATIONS
 from gxsim.observe.table import Table, TableSchema
+from gxsim.plan.restart_tables import NOT_RESTARTABLE
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Grid, Heading, headings, row
@@ -38,6 +39,7 @@ def check_answer(checked: Checked, *, full: bool = False) -> Answer:
             *(f"{text}." for text in _sums(checked, full=full)),
         ],
         details=lambda: [
+            _grid(NOT_RESTARTABLE, checked.not_restartable, "Pods that would not come back", ("pod", "stage", "field")),
             _failing_grid(checked.single_points),
             _grid(PATH_STEPS, checked.escalation_paths.where(_is_shipped), "Paths of shipped workloads", _OF_PATHS),
             _grid(POWER_ROWS, checked.powers, "Powers", ("subject", "power", "scope", "binding")),
