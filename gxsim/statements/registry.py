@@ -4,6 +4,8 @@ from gxsim.statements.measure import Measure
 from gxsim.statements.measures import (
     alerting,
     connections,
+    consensus,
+    data,
     latency,
     ledgers,
     monitoring,
@@ -11,6 +13,7 @@ from gxsim.statements.measures import (
     placement,
     privileges,
     quotas,
+    recovery,
     routing,
     runs,
     usage,
@@ -33,6 +36,9 @@ SUBJECTS = {
     "Accounts and containers": privileges.MEASURES,
     "How the monitoring is set up": monitoring.MEASURES,
     "What the monitoring does": alerting.MEASURES,
+    "Data and backups": data.MEASURES,
+    "Recovery": recovery.MEASURES,
+    "Consensus groups": consensus.MEASURES,
 }
 MEASURES: dict[str, Measure] = {name: measure for own in SUBJECTS.values() for name, measure in own.items()}
 assert len(MEASURES) == sum(map(len, SUBJECTS.values())), "two measures have one name"

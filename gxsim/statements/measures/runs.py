@@ -1,7 +1,9 @@
 """What a Scenario can expect, as measures of its run."""
 
 import math
+from collections.abc import Sequence
 from dataclasses import replace
+from fnmatch import fnmatchcase
 from functools import partial
 
 from gxsim.errors import ScenarioError
@@ -12,9 +14,11 @@ from gxsim.statements.quantities import DURATION, NUMBER, SHARE, TEXT
 from gxsim.statements.subject import Subject
 from gxsim.study.result import Result
 from gxsim.study.simulate import simulate
-from gxsim.units import listed
+from gxsim.units import human_duration, listed
 
 _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER, "percent": SHARE}
+SEEDS = 3  # of a time that hangs on chance, such as the phase of a probe; chosen
+_BY_CHANCE = ("unavailable", "no_endpoint", "degraded", "undetected", "detected", "without", "write_gap")
 
 
 def played(subject: Subject) -> Result:
@@ -22,28 +26,60 @@ def played(subject: Subject) -> Result:
     return simulate(subject.case)
 
 
-def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
-    kind, result, command = _KINDS[expectation.MEASURES[name][1]], subject.once(played), subject.command("run")
+def played_with_seeds(subject: Subject) -> list[Result]:
+    """The runs of ``gxsim run --runs``; the first alone without a fault, or with a data plane, which takes long."""
+    scenario, first = subject.case.scenario, subject.once(played)
+    further = range(1, SEEDS) if scenario.faults and not scenario.data_plane else ()
+    return [first, *(simulate(subject.case, seed=scenario.seed + later) for later in further)]
 
-    def asked(comparison: str, value: float | str) -> Verdict:
+
+def run_command(subject: Subject, results: Sequence[Result]) -> str:
+    """The command that plays *results*."""
+    return subject.command("run", *(("--runs", str(len(results))) if results[1:] else ()))
+
+
+def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
+    kind = _KINDS[expectation.MEASURES[name][1]]
+    results = subject.once(played_with_seeds) if name in _BY_CHANCE else [subject.once(played)]
+    command = run_command(subject, results)
+
+    def asked(result: Result, comparison: str, value: float | str) -> Verdict:
         own = expectation.Expectation(text="", measure=name, argument=argument, comparison=comparison, value=value)
         try:
             return judge((own,), result.tables)[0]
         except ScenarioError as error:
             raise ValueError(error.problem.removeprefix(": ")) from None
 
-    seen = asked(">=", "" if kind is TEXT else 0.0)
-    if seen.why_unknown:
-        return not_measured(f"The run does not say: {seen.why_unknown}.", lacking="the scenario", command=command)
-    evidence = f"{name}({argument}) is {seen.observed_text} in the run of {result.case.scenario.name}."
-    if isinstance(seen.observed, str):
-        return Measured(value=seen.observed, evidence=evidence, command=command)
-    value = seen.observed / 100 if kind is SHARE else seen.observed
-    measured = Measured(value=value, evidence=evidence, command=command)
-    for comparison, bounds in (("<=", (value, math.inf)), (">=", (0.0, value))):
-        if doubt := _doubt(asked(comparison, seen.observed)):
-            return replace(measured, depends_on=doubt, bounds=bounds)
+    seen = [asked(result, ">=", "" if kind is TEXT else 0.0) for result in results]
+    if why := next((one.why_unknown for one in seen if one.why_unknown), ""):
+        return not_measured(f"The run does not say: {why}.", lacking="the scenario", command=command)
+    evidence = _evidence(name, argument, results)
+    if isinstance(seen[0].observed, str):
+        return Measured(value=seen[0].observed, evidence=evidence, command=command)
+    values = [float(one.observed) / (100 if kind is SHARE else 1) for one in seen]
+    low, high = min(values), max(values)
+    measured = Measured(value=low if low == high else (low, high), evidence=evidence, command=command)
+    for comparison, bounds in (("<=", (low, math.inf)), (">=", (0.0, high))):
+        for result, one in zip(results, seen, strict=True):
+            if doubt := _doubt(asked(result, comparison, one.observed)):
+                return replace(measured, depends_on=doubt, bounds=bounds)
     return measured
+
+
+def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
+    """What happens in the runs, and what of it is measured."""
+    scenario = results[0].case.scenario
+    where = f"In {len(results)} runs of {scenario.name}" if results[1:] else f"In the run of {scenario.name}"
+    rows = (row for result in results for row in result.tables["pods"].rows()) if name == "without" else ()
+    if lost := [row for row in rows if fnmatchcase(row["workload"], argument)]:
+        worst = max(lost, key=lambda row: row["without_s"])
+        end = ", ".join(filter(None, (worst["outcome"], worst["cause"] and f"cause: {worst['cause']}")))
+        return f"{where} a pod of {worst['workload']} is away for up to {human_duration(worst['without_s'])} ({end})."
+    meaning = expectation.MEASURES[name][2].split(";")[0]
+    for article in ("a matching", "the"):
+        for noun in ("consensus group", "group", "Service", "CronJob", "channel", "alert", "receiver", "node"):
+            meaning = meaning.replace(f"{article} {noun}", argument) if argument else meaning
+    return f"{where}: {meaning}."
 
 
 def _doubt(verdict: Verdict) -> str:

@@ -1,14 +1,18 @@
 """Volume claims: how much they ask for, and of which kind of storage."""
 
+from collections.abc import Callable
 from fnmatch import fnmatchcase
+from functools import partial
 
 from gxsim.loader.fields import unknown_name
+from gxsim.model.cluster import Claim, StorageClass
 from gxsim.state import Owner
 from gxsim.statements.measure import Measure, Measured, not_measured
-from gxsim.statements.quantities import BYTES
+from gxsim.statements.quantities import BYTES, NAMES, SHARE, TRUTH
 from gxsim.statements.subject import Subject
+from gxsim.storage.amounts import decimal
+from gxsim.storage.figures import NO_DISK_SIZE, counted_claims, disks_bytes
 from gxsim.storage.places import AskedClaim, asked_claims, places
-from gxsim.storage.statements import counted_claims
 from gxsim.units import human_bytes, listed
 
 
@@ -56,6 +60,7 @@ def _claimed(subject: Subject, patterns: str, node: str = "") -> Measured:
     total, where = sum(claim.size_bytes for claim in claims.values()), f" on {node}" * bool(node)
     refused = sum(key not in subject.placed.state.storage.claims for key in claims)
     evidence = f"The claims{where} are {counted_claims([*claims.values()])} = {human_bytes(total)}"
+    evidence += f" = {decimal(total)}" * (total >= 1e12)
     evidence += f"; {refused} of them are asked for and not made." if refused else "."
     return _without_size(claims) or Measured(
         value=total,
@@ -75,6 +80,60 @@ def _claim_size(subject: Subject, patterns: str) -> Measured:
     )
 
 
+def _of_disks(subject: Subject, patterns: str, *, left: bool) -> Measured:
+    """The share of all disks that is claimed, or the bytes that are *left*."""
+    claims, disks = claims_of(subject, patterns), disks_bytes(subject.placed.state)
+    if disks is None:
+        return not_measured(f"The sum of the disks is unknown: {NO_DISK_SIZE}.", lacking="the sizes of the disks")
+    total = sum(claim.size_bytes for claim in claims.values())
+    sums = f"{len(claims)} claims ask for {human_bytes(total)} = {decimal(total)} of {decimal(disks)} of disks"
+    return _without_size(claims) or Measured(
+        value=max(disks - total, 0) if left else total / disks,
+        evidence=f"{sums}, which leaves {decimal(max(disks - total, 0))}.",
+        command=subject.command("forecast"),
+    )
+
+
+def _made(subject: Subject, patterns: str) -> list[Claim]:
+    """The claims of these workloads that exist."""
+    made = subject.placed.state.storage.claims
+    return [made[key] for key in claims_of(subject, patterns) if key in made]
+
+
+def _unseen(claims: list[Claim], patterns: str) -> Measured | None:
+    if claims and not any(claim.assumed for claim in claims):
+        return None
+    return not_measured(f"The input does not show the volume claims of {patterns}.", lacking="the claims")
+
+
+def _access_modes(subject: Subject, patterns: str) -> Measured:
+    claims = _made(subject, patterns)
+    modes = frozenset(mode for claim in claims for mode in claim.access_modes)
+    evidence = f"{len(claims)} claims ask for {listed(sorted(modes), 3)}."
+    return _unseen(claims, patterns) or Measured(value=modes, evidence=evidence)
+
+
+def _of_classes(field: str, read: Callable[[StorageClass], str | bool], subject: Subject, patterns: str) -> Measured:
+    """What the classes of the claims have in a *field*: all their texts, or whether it is true of all."""
+    state, claims = subject.placed.state, _made(subject, patterns)
+    if unseen := _unseen(claims, patterns):
+        return unseen
+    classes = {own.name: own for own in state.cluster.storage_classes if not own.missing}
+    names = sorted({claim.storage_class or "" for claim in claims})
+    if absent := [name or "none" for name in names if name not in classes]:
+        why = f"Claims of {patterns} have a class that is not in the input: {listed(absent, 2)}."
+        return not_measured(why, lacking="the StorageClass")
+    values = {read(classes[name]) for name in names}
+    is_flag = values <= {True, False}
+    words = sorted(str(value).lower() if is_flag else str(value) for value in values)
+    local = len({claim.key for claim in claims} & {place.claim for place in places(state)})
+    return Measured(
+        value=all(values) if is_flag else frozenset(words),
+        evidence=f"StorageClass {listed(names, 2)} has {field}: {', '.join(words)}; "
+        f"{local} of its {len(claims)} claims are tied to one node's disk.",
+    )
+
+
 MEASURES = {
     "claimed": Measure(
         BYTES,
@@ -83,4 +142,29 @@ MEASURES = {
         _claimed,
     ),
     "claim_size": Measure(BYTES, ("PODS",), "Size of each volume claim of these workloads", _claim_size),
+    "claimed_share": Measure(
+        SHARE, ("PODS",), "`claimed`, as a share of the disks of all nodes", partial(_of_disks, left=False)
+    ),
+    "unclaimed": Measure(
+        BYTES, ("PODS",), "What their claims leave of the disks of all nodes", partial(_of_disks, left=True)
+    ),
+    "access_modes": Measure(NAMES, ("PODS",), "Access modes of their claims", _access_modes),
+    "provisioner": Measure(
+        NAMES,
+        ("PODS",),
+        "Provisioners of the StorageClasses of their claims",
+        partial(_of_classes, "provisioner", lambda own: own.provisioner),
+    ),
+    "reclaim_policy": Measure(
+        NAMES,
+        ("PODS",),
+        "Reclaim policies of the StorageClasses of their claims",
+        partial(_of_classes, "reclaimPolicy", lambda own: own.reclaim_policy),
+    ),
+    "expandable": Measure(
+        TRUTH,
+        ("PODS",),
+        "Whether the StorageClasses of all their claims allow a volume to be expanded",
+        partial(_of_classes, "allowVolumeExpansion", lambda own: own.allow_volume_expansion),
+    ),
 }
