@@ -104,7 +104,7 @@ def _monthly_growth(subject: Subject, patterns: str) -> Measured:
         evidence=f"By the Model {how} make {span(*month.amount)} a month.",
         depends_on=_chosen_amounts(entries),
         bounds=(stated.amount[0] if stated else 0.0, math.inf),
-        command=subject.command("forecast"),
+        command=subject.command("forecast", "-v"),
     )
 
 
@@ -117,7 +117,7 @@ def _kept_data(subject: Subject, patterns: str) -> Measured:
     if kept is None:
         return _lacks("growth", patterns)
     evidence = f"The volume keeps {kept.how} = {span(*kept.amount)}."
-    return Measured(value=kept.amount, evidence=evidence, depends_on=chosen, command=subject.command("forecast"))
+    return Measured(value=kept.amount, evidence=evidence, depends_on=chosen, command=subject.command("forecast", "-v"))
 
 
 def _retention(subject: Subject, patterns: str) -> Measured:
@@ -145,7 +145,9 @@ def _backup_interval(subject: Subject, patterns: str, name: str = "") -> Measure
     evidence = f"The interval is an input of the Model{'' if has_job else ', and no CronJob is there'}"
     evidence += f"; a restore loses up to {lost}"
     evidence += "." if all(backup.off_node for backup in backups) else ", and a lost disk takes the copies along."
-    return Measured(value=every_s, evidence=evidence, depends_on=_BACKUP_IS_INPUT, command=subject.command("forecast"))
+    return Measured(
+        value=every_s, evidence=evidence, depends_on=_BACKUP_IS_INPUT, command=subject.command("forecast", "-v")
+    )
 
 
 def _backups_kept(subject: Subject, patterns: str, name: str = "") -> Measured:
@@ -164,7 +166,7 @@ def _backup_reach(subject: Subject, patterns: str, name: str = "") -> Measured:
         return _lacks("backups", patterns)
     back, backup = min(((figures.reach(own), own) for own in backups), key=lambda pair: pair[0].amount)
     evidence = f"The Model's {backup.name} has {back.how} = {human_duration(back.amount[0])}."
-    return Measured(value=back.amount, evidence=evidence, command=subject.command("forecast"))
+    return Measured(value=back.amount, evidence=evidence, command=subject.command("forecast", "-v"))
 
 
 def _backup_size(subject: Subject, patterns: str, name: str = "") -> Measured:
@@ -177,7 +179,7 @@ def _backup_size(subject: Subject, patterns: str, name: str = "") -> Measured:
         value=size.amount,
         evidence=f"{size.how} = {span(*size.amount)}.",
         depends_on=chosen or "the size of a copy, which is chosen" * any(_CHOSEN.search(own.source) for own in backups),
-        command=subject.command("forecast"),
+        command=subject.command("forecast", "-v"),
     )
 
 
@@ -197,7 +199,7 @@ def _restore_time(subject: Subject, patterns: str, name: str = "") -> Measured:
         value=took.amount,
         evidence=f"{took.how} take {shown_range(DURATION, *took.amount)}.",
         depends_on=next((chosen for _, chosen in restores if chosen), ""),
-        command=subject.command("forecast"),
+        command=subject.command("forecast", "-v"),
     )
 
 
@@ -222,7 +224,7 @@ def _writes_lost(subject: Subject, patterns: str, loss: str) -> Measured:
         evidence=f"{loss.capitalize()} of {worst.workload}, whose store in the Model is '{worst.store.name}': "
         f"{worst.how}.",
         depends_on="how it keeps its data, which is chosen" * bool(_CHOSEN.search(worst.store.source)),
-        command=subject.command("forecast"),
+        command=subject.command("forecast", "-v"),
     )
 
 
@@ -235,7 +237,7 @@ def _data_replicas(subject: Subject, patterns: str) -> Measured:
         of_each=True,
         evidence=f"The Model gives {least.workload} {least.store.replicas or 'no'} replicas; "
         f"when its disk is lost, {least.how}.",
-        command=subject.command("forecast"),
+        command=subject.command("forecast", "-v"),
     )
 
 

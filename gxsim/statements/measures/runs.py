@@ -74,7 +74,8 @@ def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
     if lost := [row for row in rows if fnmatchcase(row["workload"], argument)]:
         worst = max(lost, key=lambda row: row["without_s"])
         end = ", ".join(filter(None, (worst["outcome"], worst["cause"] and f"cause: {worst['cause']}")))
-        return f"{where} a pod of {worst['workload']} is away for up to {human_duration(worst['without_s'])} ({end})."
+        away = f"{human_duration(worst['without_s'])} ({end})"
+        return f"{where} a pod of {worst['workload']} is away for up to {away}, with its start-up by the Model."
     meaning = expectation.MEASURES[name][2].split(";")[0]
     for article in ("a matching", "the"):
         for noun in ("consensus group", "group", "Service", "CronJob", "channel", "alert", "receiver", "node"):

@@ -55,17 +55,21 @@ def _without_size(claims: dict[str, AskedClaim]) -> Measured | None:
     return not_measured(f"The input has no size for {listed(keys, 2)}.", lacking="the claims' sizes") if keys else None
 
 
+def _sum(total_bytes: int) -> str:
+    """As claims are written, and from a terabyte on also as disks are sold."""
+    return human_bytes(total_bytes) if total_bytes < 1e12 else f"{total_bytes / 2**30:.0f}Gi = {decimal(total_bytes)}"
+
+
 def _claimed(subject: Subject, patterns: str, node: str = "") -> Measured:
     claims = claims_of(subject, patterns, node)
     total, where = sum(claim.size_bytes for claim in claims.values()), f" on {node}" * bool(node)
     refused = sum(key not in subject.placed.state.storage.claims for key in claims)
-    evidence = f"The claims{where} are {counted_claims([*claims.values()])} = {human_bytes(total)}"
-    evidence += f" = {decimal(total)}" * (total >= 1e12)
-    evidence += f"; {refused} of them are asked for and not made." if refused else "."
+    evidence = f"The claims{where} are {counted_claims([*claims.values()])} = {_sum(total)}"
+    evidence += f"; the cluster has not made {refused} of them." if refused else "."
     return _without_size(claims) or Measured(
         value=total,
         evidence=evidence if claims else f"No volume claim of {patterns} is in the input{where}.",
-        command=subject.command("forecast"),
+        command=subject.command("forecast", "-v"),
     )
 
 
@@ -76,7 +80,7 @@ def _claim_size(subject: Subject, patterns: str) -> Measured:
         value=(min(sizes), max(sizes)),
         of_each=True,
         evidence=f"The claims of {patterns} are {counted_claims([*claims.values()]) or 'none'}.",
-        command=subject.command("forecast"),
+        command=subject.command("forecast", "-v"),
     )
 
 
@@ -86,11 +90,11 @@ def _of_disks(subject: Subject, patterns: str, *, left: bool) -> Measured:
     if disks is None:
         return not_measured(f"The sum of the disks is unknown: {NO_DISK_SIZE}.", lacking="the sizes of the disks")
     total = sum(claim.size_bytes for claim in claims.values())
-    sums = f"{len(claims)} claims ask for {human_bytes(total)} = {decimal(total)} of {decimal(disks)} of disks"
+    sums = f"{len(claims)} claims ask for {_sum(total)} of {decimal(disks)} of disks"
     return _without_size(claims) or Measured(
         value=max(disks - total, 0) if left else total / disks,
         evidence=f"{sums}, which leaves {decimal(max(disks - total, 0))}.",
-        command=subject.command("forecast"),
+        command=subject.command("forecast", "-v"),
     )
 
 
