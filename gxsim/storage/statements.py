@@ -107,8 +107,8 @@ def _reach(cluster: Cluster, statement: StorageStatement) -> Finding:
 def _restore(cluster: Cluster, statement: StorageStatement) -> Finding:
     """How long the restore of a backup takes."""
     backup = _backup(cluster, statement)
-    store = backup and store_of(cluster, backup)
-    figure = backup and store and restore(cluster, backup, store)
+    store = store_of(cluster, backup) if backup else None
+    figure = restore(cluster, backup, store) if backup and store else None
     if figure is None:
         return _absent(statement)
     took, how = figure

@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import NamedTuple
@@ -82,11 +82,18 @@ def matching_pods(subject: Subject, patterns: str) -> list[AskedPod]:
 
 def named_pods(subject: Subject, patterns: str) -> list[AskedPod]:
     """As ``matching_pods``; raises ValueError for a pattern that matches no workload."""
-    known = subject.once(_by_workload)
-    for pattern in patterns.split():
-        if pattern != "*" and not any(fnmatchcase(name, pattern) for name in known):
-            raise ValueError(f"no workload matches {pattern!r}; {unknown_name(pattern, known)}")
+    named_workloads(subject, patterns)
     return matching_pods(subject, patterns)
+
+
+def named_workloads(subject: Subject, patterns: str, further: Iterable[str] = ()) -> set[str]:
+    """The workloads, and *further* names, that match any of the *patterns*; ValueError for one that matches none."""
+    known, found = sorted({*subject.once(_by_workload), *further}), set[str]()
+    for pattern in patterns.split():
+        if not (own := {name for name in known if fnmatchcase(name, pattern)}) and pattern != "*":
+            raise ValueError(f"no workload matches {pattern!r}; {unknown_name(pattern, known)}")
+        found |= own
+    return found
 
 
 def named_nodes(subject: Subject, patterns: str) -> list[int]:

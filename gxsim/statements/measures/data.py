@@ -123,7 +123,8 @@ def _kept_data(subject: Subject, patterns: str) -> Measured:
 def _retention(subject: Subject, patterns: str) -> Measured:
     workloads = workloads_of(subject, patterns)
     own = (one for one in subject.placed.state.cluster.workloads if f"{one.namespace}/{one.name}" in workloads)
-    if flags := [flag for one in own if (flag := _RETENTION.search(command_line(one.template)))]:
+    flags = [flag for one in own if (flag := _RETENTION.search(command_line(one.template)))]
+    if flags and len(flags) == len(workloads):
         times_s = [duration_s(flag[1]) for flag in flags]
         return Measured(value=(min(times_s), max(times_s)), of_each=True, evidence=f"The pod runs with {flags[0][0]}.")
     times_s = [entry.retention_s or math.inf for entry in _growth_of(subject, patterns) if entry.per_day_bytes[1]]

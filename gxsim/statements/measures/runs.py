@@ -14,7 +14,7 @@ from gxsim.statements.quantities import DURATION, NUMBER, SHARE, TEXT
 from gxsim.statements.subject import Subject
 from gxsim.study.result import Result
 from gxsim.study.simulate import simulate
-from gxsim.units import human_duration, listed
+from gxsim.units import human_duration
 
 _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER, "percent": SHARE}
 SEEDS = 3  # of a time that hangs on chance, such as the phase of a probe; chosen
@@ -86,7 +86,8 @@ def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
 def _doubt(verdict: Verdict) -> str:
     """What keeps the value of a run from being a bound."""
     if verdict.may_fail_s:
-        return f"the needs of {listed([*verdict.may_fail_s], 3)}, which are only inferred"
+        first, *others = verdict.may_fail_s
+        return f"the inferred needs of {first}" + f" and {len(others)} more" * bool(others)
     return f"the scenario: {verdict.why_unknown}" if verdict.why_unknown else ""
 
 

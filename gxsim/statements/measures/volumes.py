@@ -1,13 +1,12 @@
 """Volume claims: how much they ask for, and of which kind of storage."""
 
 from collections.abc import Callable
-from fnmatch import fnmatchcase
 from functools import partial
 
 from gxsim.loader.fields import unknown_name
 from gxsim.model.cluster import Claim, StorageClass
-from gxsim.state import Owner
 from gxsim.statements.measure import Measure, Measured, not_measured
+from gxsim.statements.measures.asked_pods import named_workloads
 from gxsim.statements.quantities import BYTES, NAMES, SHARE, TRUTH
 from gxsim.statements.subject import Subject
 from gxsim.storage.amounts import decimal
@@ -20,22 +19,10 @@ def _asked(subject: Subject) -> dict[str, AskedClaim]:
     return asked_claims(subject.placed.state)
 
 
-def _workloads(subject: Subject) -> set[str]:
-    """As ``namespace/name``; a claim that no pod uses is of a workload without a name."""
-    state = subject.placed.state
-    owners = (*map(Owner.of, state.cluster.workloads), *state.owners)
-    users = {f"{claim.namespace}/{claim.workload}" for claim in subject.once(_asked).values()}
-    return users | {f"{owner.namespace}/{owner.name}" for owner in owners}
-
-
 def workloads_of(subject: Subject, patterns: str) -> set[str]:
-    """The workloads that match any of the *patterns*; raises ValueError for one that matches none."""
-    known, found = subject.once(_workloads), set()
-    for pattern in patterns.split():
-        if not (own := {name for name in known if fnmatchcase(name, pattern)}) and pattern != "*":
-            raise ValueError(f"no workload matches {pattern!r}; {unknown_name(pattern, sorted(known))}")
-        found |= own
-    return found
+    """As ``named_workloads``; a claim that no pod uses is of a workload without a name, ``namespace/``."""
+    users = (f"{claim.namespace}/{claim.workload}" for claim in subject.once(_asked).values())
+    return named_workloads(subject, patterns, users)
 
 
 def claims_of(subject: Subject, patterns: str, node: str = "") -> dict[str, AskedClaim]:
