@@ -22,7 +22,7 @@ from gxsim.plan.contention import UNREACHABLE, contending
 from gxsim.plan.loss_answer import BEGIN_S
 from gxsim.plan.refusals import gets_own_node
 from gxsim.plan.restarts import Restarts, judge_restarts
-from gxsim.state import ClusterState, kind_of, roots, workload_of
+from gxsim.state import NO_OWNER, ClusterState, kind_of, roots, workload_of
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import pods_on_unknown_nodes
 from gxsim.study.node_loss_headroom import may_move
@@ -88,10 +88,11 @@ class PlayedLoss:
 
     @cached_property
     def restarts(self) -> Restarts:
-        """What the successors of the pods that the loss takes would have met without it."""
+        """What the successors of the pods that the loss takes would have met without it; bare pods have none."""
         state = self.start.state
         pods = {*np.flatnonzero(np.isin(state.pod_node, self.nodes)).tolist(), *self.failed}
-        return judge_restarts(self.start.case, state, filter(self.is_asked_for, pods))
+        owned = (pod for pod in pods if self.is_asked_for(pod) and self.state.pod_owner[pod] != NO_OWNER)
+        return judge_restarts(self.start.case, state, owned)
 
     @cached_property
     def quiet(self) -> Future:
