@@ -6,7 +6,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.output import MoreFiles, Shapes, Strict, Variables, echo
-from gxsim.cli.view import Format, View, with_view
+from gxsim.cli.view import View, with_view
 
 
 @with_view(has_namespaces=False)
@@ -55,7 +55,7 @@ def audit(
         variables=variables_of(set_var),
         strict=strict,
     )
-    show_answer(audit_answer(answer, as_text=view.output == Format.table, full=view.verbose), view)
+    show_answer(audit_answer(answer), view)
     if out is not None:
         from gxsim.report.audit_page import write_audit  # start-up time
         from gxsim.report.files import summary

@@ -46,7 +46,7 @@ class FittedGrid:
         yield text_line(grid.title, "bold underline")
         yield from (text_line(text, "" if text in grid.missing else "dim") for text in paragraphs)
         if rows:
-            yield from _fitted(console, grid.columns, columns, rows, width)
+            yield from _fitted(console, grid, columns, rows, width)
         if len(grid.rows) > self.most_rows:
             yield Text(f"… and {len(grid.rows) - self.most_rows} more", style="dim")
         yield Text("")
@@ -75,14 +75,12 @@ def _with_room(headings: Sequence[Heading], rows: Rows, width: int) -> dict[int,
     return columns
 
 
-def _fitted(
-    console: Console, headings: Sequence[Heading], columns: dict[int, MeasuredColumn], rows: Rows, width: int
-) -> RenderResult:
+def _fitted(console: Console, grid: Grid, columns: dict[int, MeasuredColumn], rows: Rows, width: int) -> RenderResult:
     """These *columns* of *rows* as a table of this *width*, and the names of the others."""
     shown, kept = list(columns.values()), [[cells[place] for place in columns] for cells in rows]
-    layout = shared_width(shown, width) if width >= LEAST_WIDTH else None
+    layout = shared_width(shown, width) if width >= max(LEAST_WIDTH, grid.records_below) else None
     yield from _table(console, shown, kept, *layout) if layout else _records(shown, kept, width)
-    if hidden := [heading.title for place, heading in enumerate(headings) if place not in columns]:
+    if hidden := [heading.title for place, heading in enumerate(grid.columns) if place not in columns]:
         yield text_line(f"With -o wide: {listed(hidden, len(hidden))}.", "dim")
 
 

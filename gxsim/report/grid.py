@@ -45,7 +45,8 @@ class Grid:
 
     ``name`` is that of the result's table with the figures behind it. ``note`` has the verdict, if there is one,
     ``missing`` the lines on what the input lacks for it, ``legend`` how to read it beside the meanings of its columns.
-    ``narrow`` says the same in fewer columns, for a terminal in which these do not fit.
+    ``narrow`` says the same in fewer columns, for a terminal in which these do not fit. In one of fewer
+    characters than ``records_below``, each row is a record.
     """
 
     name: str
@@ -56,6 +57,7 @@ class Grid:
     columns: tuple[Heading, ...]
     rows: tuple[tuple[Cell, ...], ...]
     narrow: "Grid | None" = None
+    records_below: int = 0
 
     @property
     def whole_legend(self) -> str:

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.parts import Part
@@ -14,7 +14,7 @@ from gxsim.statements.registry import MEASURES
 
 EQUAL, ABOUT, AT_MOST, AT_LEAST = "", "about", "at most", "at least"
 OPERATORS = {"==": EQUAL, "<=": AT_MOST, ">=": AT_LEAST}
-KEY, ITEM, OTHERS = "{key}", "{item}", "*"
+KEY, ITEM, ANY = "{key}", "{item}", "*"
 _GRAMMAR = re.compile(
     r"(?P<name>\w+)\s*(?:\((?P<arguments>[^()]*)\))?"
     r"(?:\s*(?P<operator>[=<>]=)\s*(?P<literal>.+)|(?:\s+in\s+(?P<unit>[^,]+?))?(?:\s*,\s*(?P<bound>.+))?)"
@@ -37,6 +37,8 @@ class Assertion:
     """That *call*, written at *place*, gives what is *stated*, as exactly as *bound* says; no call if none is written.
 
     *label* has the keys and words of the statement's value that lead to it, *unit* is the one to show numbers in.
+    One that *is a condition* says what the last words of its label mean; with *names from the value* these are
+    among the arguments of its call.
     """
 
     label: str
@@ -44,6 +46,8 @@ class Assertion:
     stated: Stated
     bound: str = EQUAL
     unit: str = ""
+    is_condition: bool = False
+    names_from_value: bool = False
     place: Part
 
     @property
@@ -70,12 +74,15 @@ class _Written(NamedTuple):
     part: Part
     placeholders: Mapping[str, str] = {}
 
-    def below(self, name: Any, placeholder: str) -> "_Written":
-        """That for the key or the words *name*."""
-        names = {str(own): own for own in self.part.names()} if isinstance(self.part.value, dict) else None
-        part = self.part if names is None else self.part[names.get(str(name), OTHERS)]
-        is_general = names is None or str(name) not in names
-        return _Written(part, {**self.placeholders, placeholder: str(name)} if is_general else self.placeholders)
+    def below(self, name: str, placeholder: str) -> "_Written":
+        """That for the key or the words *name*; what a ``*`` in its own key stands for replaces *placeholder*."""
+        if not isinstance(self.part.value, dict):
+            return _Written(self.part, {**self.placeholders, placeholder: name})
+        keys = {str(key): key for key in self.part.names()}
+        for pattern in () if name in keys else sorted(keys, key=len, reverse=True):
+            if ANY in pattern and (match := re.fullmatch("(.+)".join(map(re.escape, pattern.split(ANY, 1))), name)):
+                return _Written(self.part[keys[pattern]], {**self.placeholders, placeholder: match[1]})
+        return _Written(self.part[keys.get(name, name)], self.placeholders)
 
     def lacks(self, placeholder: str) -> bool:
         """Whether it is a text in which *placeholder* is still to be replaced."""
@@ -97,7 +104,7 @@ def _assertions(value: Part, measure: _Written, label: tuple[str, ...]) -> Itera
         if not (written is None or isinstance(written, dict) or measure.lacks(KEY)):
             raise measure.part.error(f"the value has keys; expected a measure for each, or one with {KEY} in it")
         for key in value.names():
-            yield from _assertions(value[key], measure.below(key, KEY), (*label, str(key)))
+            yield from _assertions(value[key], measure.below(str(key), KEY), (*label, str(key)))
     elif written is None:
         yield Assertion(label=" ".join(label), call=None, stated=_as_text(value), place=value)
     elif isinstance(written, dict) or measure.lacks(ITEM):
@@ -141,7 +148,16 @@ def _assertion(measure: _Written, label: tuple[str, ...], value: Part | None) ->
         place.parsed(lambda _: size_of_unit(kind, unit))
     written = replace(place, value=_literal(kind, match["literal"] or "true")) if value is None else value
     stated = _stated(kind, written, unit)
-    return Assertion(label=" ".join(label), call=call, stated=stated, bound=bound, unit=unit, place=place)
+    return Assertion(
+        label=" ".join(label),
+        call=call,
+        stated=stated,
+        bound=bound,
+        unit=unit,
+        is_condition=not value,
+        names_from_value=text != place.text().strip(),
+        place=place,
+    )
 
 
 def _call(name: str, written: str, place: Part) -> Call:

@@ -56,5 +56,5 @@ def _of_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
     for one in (one for one in claims if one.verdict == CONTRADICTED):
         assertion, value = one.deciding[0].assertion, one.deciding[0].value
         for other in (other for other in one.claim.follows_from.texts() if verdicts.get(other) == HOLDS):
-            why = f"{assertion.call} is {assertion.text} in the first; the second holds and gives {value}."
+            why = f"The second holds, and with it {assertion.call} is {value}; the first states {assertion.text}."
             yield Contradiction(one.claim.id, other, why)

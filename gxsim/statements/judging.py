@@ -36,10 +36,14 @@ def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
 
 def _measured(assertion: Assertion, subject: Subject) -> Measured:
     if assertion.call is None:
-        return not_measured("The list names no measure for this.", lacking="a measure")
+        return not_measured("It is not judged.", lacking="a measure for it, which the list lacks")
     try:
         return subject.once(_called, assertion.call)
     except ValueError as error:
+        if assertion.names_from_value:  # the documentation may name what the cluster lacks
+            return not_measured(
+                f"{assertion.call}: {error}.", lacking="what the statement names, which the input lacks"
+            )
         raise assertion.place.error(f"{assertion.call}: {error}") from None
 
 

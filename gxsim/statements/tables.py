@@ -1,8 +1,10 @@
 """The tables of an audit."""
 
 import shlex
-from collections.abc import Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from gxsim.loader.own_kinds import bundled
 from gxsim.observe.table import Column, Table, TableSchema
@@ -10,6 +12,7 @@ from gxsim.statements.contradictions import Contradiction
 from gxsim.statements.judging import JudgedClaim
 from gxsim.statements.verdicts import Judged
 
+Row = Mapping[str, Any]
 _BY = ("gxsim audit",)
 _ID = Column("id", str, "Name of the statement", "Statement")
 _JUDGED = (
@@ -27,6 +30,7 @@ CLAIMS = TableSchema(
         _ID,
         Column("section", str, "Where the documentation states it", "Section"),
         *_JUDGED,
+        Column("unit", str, "The unit that the list names for the reader"),
         Column("says", str, "The documentation's words, if the list has them"),
         Column("file", str, "The list"),
         Column("line", int, "The line of the statement in it"),
@@ -40,6 +44,7 @@ ASSERTIONS = TableSchema(
         _ID,
         Column("part", str, "The keys or words of the statement's value that lead to it", "Part"),
         Column("measure", str, "The measure that it is held against; empty where the list names none", "Measure"),
+        Column("is_condition", bool, "Whether the list gives it as the meaning of words"),
         *_JUDGED,
     ),
     given_by=_BY,
@@ -61,26 +66,16 @@ def claims_table(claims: Iterable[JudgedClaim], again: str) -> Table:
     rows = []
     for one in claims:
         file, _, line = one.claim.source.rpartition(":")
-        own = {
-            "id": one.claim.id,
-            "section": one.claim.section,
-            "stated": _joined(one.parts, [part.assertion.text for part in one.parts]),
-            "value": _joined(one.parts, [part.value for part in one.parts]),
-            "says": one.claim.says,
-            "file": _in_documents(file),
-            "line": int(line),
-        }
+        stated, value = stated_and_found([*_of_parts(one, again)])
+        texts = {"section": one.claim.section, "unit": one.claim.unit, "says": one.claim.says}
+        own = {"stated": stated, "value": value, **texts, "file": _in_documents(file), "line": int(line)}
         rows.append(_row(one, one.deciding[0], again) | own)
     return CLAIMS.table(rows)
 
 
 def assertions_table(claims: Iterable[JudgedClaim], again: str) -> Table:
     """*again* is as for ``claims_table``."""
-    return ASSERTIONS.table(
-        _row(one, part, again) | {"part": part.assertion.label, "measure": str(part.assertion.call or "")}
-        for one in claims
-        for part in one.parts
-    )
+    return ASSERTIONS.table(row for one in claims for row in _of_parts(one, again))
 
 
 def contradictions_table(pairs: Iterable[Contradiction]) -> Table:
@@ -100,16 +95,33 @@ def _row(claim: JudgedClaim, part: Judged, again: str) -> dict[str, object]:
     }
 
 
-def _joined(parts: Sequence[Judged], texts: Sequence[str]) -> str:
-    return joined_values((part.assertion.label, text) for part, text in zip(parts, texts, strict=True))
+def _of_parts(claim: JudgedClaim, again: str) -> Iterator[Row]:
+    for part in claim.parts:
+        one = part.assertion
+        yield _row(claim, part, again) | {
+            "part": one.label,
+            "measure": str(one.call or ""),
+            "is_condition": one.is_condition,
+        }
 
 
-def joined_values(texts: Iterable[tuple[str, str]]) -> str:
-    """Labels and values as ``cpu: 500m, 1; memory: 1Gi, 2Gi``."""
-    by_label: dict[str, list[str]] = {}
-    for label, text in texts:
-        by_label.setdefault(label, []).append(text)
-    return "; ".join(f"{label}{': ' * bool(label)}{', '.join(own)}" for label, own in by_label.items())
+def stated_and_found(assertions: Sequence[Row]) -> tuple[str, str]:
+    """Rows of ``assertions`` as ``cpu: 500m, 1; memory: 1Gi, 2Gi``, once as stated and once with gxsim's values.
+
+    Words stand for their conditions. A value has the name of its measure before it where the label does not say it.
+    """
+    by_label = defaultdict[str, list[Row]](list)
+    for row in assertions:
+        by_label[row["part"]].append(row)
+    stated, found = [], []
+    for label, rows in by_label.items():
+        names = [row["measure"].partition("(")[0] for row in rows]
+        are_named = rows[0]["is_condition"] or len(set(names)) > 1
+        own = ", ".join(row["stated"] for row in rows if not row["is_condition"])
+        stated.append(": ".join(filter(None, (label, own))))
+        values = ", ".join(f"{name * are_named} {row['value']}".strip() for name, row in zip(names, rows, strict=True))
+        found.append(f"{label}: {values}" if label and len(by_label) > 1 else values)
+    return "; ".join(stated), "; ".join(found)
 
 
 def _in_documents(file: str) -> str:
