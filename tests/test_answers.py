@@ -22,6 +22,8 @@ ANSWERING = sorted(COMMANDS.keys() - {"snapshot", "init", "alerts"})  # two writ
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("world")
     world(path)
+    spec = {"input": "cluster.yaml", "claims": [{"id": "nodes", "value": 1, "measure": "nodes"}]}
+    (path / "claims.yaml").write_text(json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Claims", "spec": spec}))
     return path
 
 
@@ -37,10 +39,11 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
     examples = {"scenario": scenario, "old": scenario, "new": str(folder / "cluster.yaml"), "paths": str(RECORDING)}
     examples |= {"filename": scenario, "clusters": scenario, "suite": str(folder / "suite.yaml")}
     examples |= {"nodes": "two", "targets": "two", "pod": "front", "verb": "get", "resource": "secrets"}
+    examples |= {"path": str(folder / "claims.yaml")}
     needed = [
         one.name
         for one in COMMANDS[name].params
-        if one.required or one.name in ("scenario", "nodes", "clusters", "old", "new", "verb", "resource")
+        if one.required or one.name in ("scenario", "nodes", "clusters", "old", "new", "verb", "resource", "path")
     ]
     return {argument: examples[argument] for argument in sorted(needed, key=lambda one: one != "filename")}
 
