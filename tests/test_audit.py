@@ -201,3 +201,40 @@ def test_the_list_of_the_manual_is_judged():
     Path("claims.yaml").write_text(text)
     verdicts = gxsim.audit(EXAMPLE, claims="claims.yaml").claims.columns["verdict"]
     assert verdicts == ["holds", "contradicted", "holds", "depends"]
+
+
+@pytest.mark.parametrize(
+    ("measure", "has_scenario", "verdict", "words"),
+    [
+        ("degraded(shop/web), at most", False, "depends", "name a Scenario"),
+        ("degraded(shop/web), at most", True, "depends", "the horizon"),
+        ("rescheduled(shop/web), at most", True, "depends", "away for longer"),
+        ("pending", False, "holds", ""),
+    ],
+)
+def test_a_run_that_shows_no_recovery_proves_no_promise(measure, has_scenario, verdict, words):
+    apart = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": "kubernetes.io/hostname"}
+    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}}
+    pod = {"affinity": affinity, "containers": [{"name": "web", "image": "web"}]}
+    labels, metadata = {"app": "web"}, {"name": "web", "namespace": "shop"}
+    spec = {
+        "replicas": 2,
+        "selector": {"matchLabels": labels},
+        "template": {"metadata": {"labels": labels}, "spec": pod},
+    }
+    web = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
+    service = {
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": metadata,
+        "spec": {"selector": labels, "ports": [{"port": 80}]},
+    }
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["node-0"]}, "at": "1m"}
+    loss = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"horizon": "10m", "faults": [fault]}}
+    Path("web.json").write_text(json.dumps([web, service]))
+    Path("loss.json").write_text(json.dumps(loss))
+    claim = {"value": "1h" if words else 0, "measure": measure, **({"scenario": "loss.json"} if has_scenario else {})}
+    (row,) = gxsim.audit("web.json", claims=written(claim), node_shapes="count=2,cpu=2,memory=4Gi").claims.rows()
+    assert row["verdict"] == verdict
+    assert words in row["depends_on"]
+    assert row["command"].startswith("gxsim run") == has_scenario

@@ -2,6 +2,7 @@
 
 from typing import NamedTuple
 
+from gxsim.errors import ScenarioError
 from gxsim.statements.assertions import Assertion, Call, assertions_of
 from gxsim.statements.claims_file import Claim, file_named_by
 from gxsim.statements.measure import Measured, not_measured
@@ -39,6 +40,10 @@ def _measured(assertion: Assertion, subject: Subject) -> Measured:
         return not_measured("It is not judged.", lacking="a measure for it, which the list lacks")
     try:
         return subject.once(_called, assertion.call)
+    except ScenarioError as error:
+        if ":" in error.path:  # it has a file and line of its own
+            raise
+        raise assertion.place.error(f"{assertion.call}: {error}") from None
     except ValueError as error:
         if assertion.names_from_value:  # the documentation may name what the cluster lacks
             return not_measured(

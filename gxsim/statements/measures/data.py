@@ -11,7 +11,7 @@ from gxsim.loader.fields import unknown_name
 from gxsim.model.storage import Backup, Growth, SampleStore
 from gxsim.nodes.datastores import command_line
 from gxsim.statements.measure import Measure, Measured, Range, not_measured
-from gxsim.statements.measures.volumes import workloads_of
+from gxsim.statements.measures.volumes import forecast_command, workloads_of
 from gxsim.statements.quantities import BYTES, DURATION, NUMBER, shown_range
 from gxsim.statements.subject import Subject
 from gxsim.storage import figures
@@ -86,7 +86,7 @@ def _daily_growth(subject: Subject, patterns: str, name: str) -> Measured:
         value=rates,
         evidence=f"The Model has {span(*rates)} of {name} a day as an input; manifests do not say how data grows.",
         depends_on="the growth that is measured in operation",
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 
@@ -104,7 +104,7 @@ def _monthly_growth(subject: Subject, patterns: str) -> Measured:
         evidence=f"By the Model {how} make {span(*month.amount)} a month.",
         depends_on=_chosen_amounts(entries),
         bounds=(stated.amount[0] if stated else 0.0, math.inf),
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 
@@ -117,7 +117,7 @@ def _kept_data(subject: Subject, patterns: str) -> Measured:
     if kept is None:
         return _lacks("growth", patterns)
     evidence = f"The volume keeps {kept.how} = {span(*kept.amount)}."
-    return Measured(value=kept.amount, evidence=evidence, depends_on=chosen, command=subject.command("forecast", "-v"))
+    return Measured(value=kept.amount, evidence=evidence, depends_on=chosen, command=forecast_command(subject))
 
 
 def _retention(subject: Subject, patterns: str) -> Measured:
@@ -146,9 +146,7 @@ def _backup_interval(subject: Subject, patterns: str, name: str = "") -> Measure
     evidence = f"The interval is an input of the Model{'' if has_job else ', and no CronJob is there'}"
     evidence += f"; a restore loses up to {lost}"
     evidence += "." if all(backup.off_node for backup in backups) else ", and a lost disk takes the copies along."
-    return Measured(
-        value=every_s, evidence=evidence, depends_on=_BACKUP_IS_INPUT, command=subject.command("forecast", "-v")
-    )
+    return Measured(value=every_s, evidence=evidence, depends_on=_BACKUP_IS_INPUT, command=forecast_command(subject))
 
 
 def _backups_kept(subject: Subject, patterns: str, name: str = "") -> Measured:
@@ -167,7 +165,7 @@ def _backup_reach(subject: Subject, patterns: str, name: str = "") -> Measured:
         return _lacks("backups", patterns)
     back, backup = min(((figures.reach(own), own) for own in backups), key=lambda pair: pair[0].amount)
     evidence = f"The Model's {backup.name} has {back.how} = {human_duration(back.amount[0])}."
-    return Measured(value=back.amount, evidence=evidence, command=subject.command("forecast", "-v"))
+    return Measured(value=back.amount, evidence=evidence, command=forecast_command(subject))
 
 
 def _backup_size(subject: Subject, patterns: str, name: str = "") -> Measured:
@@ -180,7 +178,7 @@ def _backup_size(subject: Subject, patterns: str, name: str = "") -> Measured:
         value=size.amount,
         evidence=f"{size.how} = {span(*size.amount)}.",
         depends_on=chosen or "the size of a copy, which is chosen" * any(_CHOSEN.search(own.source) for own in backups),
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 
@@ -200,7 +198,7 @@ def _restore_time(subject: Subject, patterns: str, name: str = "") -> Measured:
         value=took.amount,
         evidence=f"{took.how} take {shown_range(DURATION, *took.amount)}.",
         depends_on=next((chosen for _, chosen in restores if chosen), ""),
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 
@@ -225,7 +223,7 @@ def _writes_lost(subject: Subject, patterns: str, loss: str) -> Measured:
         evidence=f"{loss.capitalize()} of {worst.workload}, whose store in the Model is '{worst.store.name}': "
         f"{worst.how}.",
         depends_on="how it keeps its data, which is chosen" * bool(_CHOSEN.search(worst.store.source)),
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 
@@ -238,7 +236,7 @@ def _data_replicas(subject: Subject, patterns: str) -> Measured:
         of_each=True,
         evidence=f"The Model gives {least.workload} {least.store.replicas or 'no'} replicas; "
         f"when its disk is lost, {least.how}.",
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 

@@ -194,7 +194,7 @@ def _mean_latencies(subject: Subject, is_fastest: bool) -> dict[tuple[str, str],
 def _request_latency(subject: Subject, users: str = ALL, path: str = ALL) -> Measured:
     if (network := subject.case.model.network) is None:
         return WITHOUT_NETWORK
-    model, command = subject.once(_with_requests).model, subject.command("paths", "-o", "csv")
+    model = subject.once(_with_requests).model
     named(users, dict.fromkeys((ALL, *(one.name for one in model.populations))), "population")
     named(path, dict.fromkeys((ALL, *(one.name for one in model.paths))), "path")
     users = model.populations[0].name if len(model.populations) == 1 else users
@@ -213,7 +213,6 @@ def _request_latency(subject: Subject, users: str = ALL, path: str = ALL) -> Mea
         value=None if any(one.assumed for one in stations) else value_s,
         evidence=f"{'Even on the fastest path' if path == ALL else 'On this path'}, light in straight fibre needs "
         f"{in_ms(least_s)} on average to the pods that are called and back.",
-        command=command,
         depends_on=listed([words for words, is_open in open_inputs.items() if is_open]),
         bounds=at_least(SAMPLED * least_s, value_s),
     )

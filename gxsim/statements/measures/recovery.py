@@ -18,7 +18,7 @@ from gxsim.statements.quantities import DURATION, NUMBER, SHARE, shown_range
 from gxsim.statements.subject import Subject
 from gxsim.storage.drivers import DAY_S, MONTH_DAYS
 from gxsim.study.result import Result
-from gxsim.units import human_duration, listed
+from gxsim.units import counted, human_duration, listed
 
 TARGETS = ("node", "pod", "disk", "region")
 _RATES = "how often nodes, disks and pods fail"
@@ -54,13 +54,13 @@ def _restarts(result: Result, workloads: set[str]) -> Iterator[tuple[float, dict
 
 def _restarted(subject: Subject, patterns: str) -> Measured:
     workloads, results = workloads_of(subject, patterns), subject.once(played_with_seeds)
-    by_run = [[*_restarts(result, workloads)] for result in results]
-    if not all(by_run):
+    by_run = [own for result in results if (own := [*_restarts(result, workloads)])]
+    if not by_run:
         return not_measured(f"No pod of {patterns} fails in the run.", lacking="a scenario in which one does")
     slowest = [max(restarts, key=lambda restart: restart[0]) for restarts in by_run]
     times_s, rows = [time_s for time_s, _ in slowest], [row for _, row in slowest]
     evidence = f"The containers start again after {_times(times_s)}, and the pod answers after "
-    evidence += f"{_times([row['without_s'] for row in rows])} ({len(results)} runs)."
+    evidence += f"{_times([row['without_s'] for row in rows])} ({counted(len(by_run), 'run')})."
     return Measured(
         value=(min(times_s), max(times_s)),
         evidence=evidence if math.isfinite(max(times_s)) else f"Nothing restarts a pod of {patterns} in the run.",
@@ -74,7 +74,7 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
     for result in results:
         nodes = set(result.tables["node_losses"].columns["node"])
         by_run.append([row for row in _lost(result, workloads) if row["node"] in nodes and row["kind"] != "DaemonSet"])
-    if not all(by_run):
+    if not (by_run := [*filter(None, by_run)]):  # the seed also breaks ties of the scheduler
         return not_measured(
             f"No node with a pod of {patterns} is lost in the run.", lacking="a scenario that loses one"
         )

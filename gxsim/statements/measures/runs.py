@@ -19,6 +19,12 @@ from gxsim.units import human_duration
 _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER, "percent": SHARE}
 SEEDS = 3  # of a time that hangs on chance, such as the phase of a probe; chosen
 _BY_CHANCE = ("unavailable", "no_endpoint", "degraded", "undetected", "detected", "without", "write_gap")
+_WITHOUT_FAULTS = (  # the measures that say something of a run in which nothing is made to fail
+    *("pending", "missing", "requests", "tolerates_members", "tolerates_nodes", "commit", "full"),
+    *("succeeded", "failed", "missed", "without_success", "completed_after"),
+    *("p99", "answered", "attempts", "outbox", "projector_lag", "commit_p99"),
+)
+_ADDING_UP = ("degraded", "undetected", "full", "stood_still", "without_success", "projector_lag")  # while they last
 
 
 def played(subject: Subject) -> Result:
@@ -33,13 +39,22 @@ def played_with_seeds(subject: Subject) -> list[Result]:
     return [first, *(simulate(subject.case, seed=scenario.seed + later) for later in further)]
 
 
+def _played_longer(subject: Subject) -> Result:
+    scenario = subject.case.scenario
+    return simulate(replace(subject.case, scenario=replace(scenario, horizon_s=2 * scenario.horizon_s)))
+
+
 def run_command(subject: Subject, results: Sequence[Result]) -> str:
-    """The command that plays *results*."""
+    """The command that plays *results*; none without a Scenario, which it needs."""
+    if subject.case.document is None:
+        return ""
     return subject.command("run", *(("--runs", str(len(results))) if results[1:] else ()))
 
 
 def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
     kind = _KINDS[expectation.MEASURES[name][1]]
+    if not (subject.case.scenario.faults or name in _WITHOUT_FAULTS):
+        return not_measured("Nothing is made to fail.", lacking="a failure: name a Scenario with faults under scenario")
     results = subject.once(played_with_seeds) if name in _BY_CHANCE else [subject.once(played)]
     command = run_command(subject, results)
 
@@ -63,6 +78,8 @@ def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
         for result, one in zip(results, seen, strict=True):
             if doubt := _doubt(asked(result, comparison, one.observed)):
                 return replace(measured, depends_on=doubt, bounds=bounds)
+    if name in _ADDING_UP and values[0] and asked(subject.once(_played_longer), ">=", 0.0).observed != values[0]:
+        return replace(measured, depends_on="the horizon, with which it grows", bounds=(low, math.inf))
     return measured
 
 

@@ -37,6 +37,12 @@ def claims_of(subject: Subject, patterns: str, node: str = "") -> dict[str, Aske
     return {key: own for key, own in claims.items() if key in held}
 
 
+def forecast_command(subject: Subject) -> str:
+    """The command that lists volumes and their data; none without growth, which it needs."""
+    model = subject.case.model
+    return subject.command("forecast", "-v") if model.growth or model.host_growth else ""
+
+
 def _without_size(claims: dict[str, AskedClaim]) -> Measured | None:
     keys = sorted(key for key, claim in claims.items() if not claim.size_bytes)
     return not_measured(f"The input has no size for {listed(keys, 2)}.", lacking="the claims' sizes") if keys else None
@@ -56,7 +62,7 @@ def _claimed(subject: Subject, patterns: str, node: str = "") -> Measured:
     return _without_size(claims) or Measured(
         value=total,
         evidence=evidence if claims else f"No volume claim of {patterns} is in the input{where}.",
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 
@@ -67,7 +73,7 @@ def _claim_size(subject: Subject, patterns: str) -> Measured:
         value=(min(sizes), max(sizes)),
         of_each=True,
         evidence=f"The claims of {patterns} are {counted_claims([*claims.values()]) or 'none'}.",
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 
@@ -81,7 +87,7 @@ def _of_disks(subject: Subject, patterns: str, *, left: bool) -> Measured:
     return _without_size(claims) or Measured(
         value=max(disks - total, 0) if left else total / disks,
         evidence=f"{sums}, which leaves {decimal(max(disks - total, 0))}.",
-        command=subject.command("forecast", "-v"),
+        command=forecast_command(subject),
     )
 
 

@@ -38,8 +38,9 @@ def _names(pods: Sequence[AskedPod]) -> str:
 
 
 def _ending(pods: Sequence[AskedPod], nodes: str) -> str:
-    missing = sum(pod.row == NOT_CREATED for pod in pods)
-    return f"; {'not counted, as ' * bool(nodes)}not created: {counted(missing, 'pod')}." if missing else "."
+    counts = Counter("missing" if pod.row == NOT_CREATED else "Pending" for pod in pods if not pod.node)
+    parts = (f"{word}: {counted(count, 'pod')}" for word, count in counts.items())
+    return "".join(f"; {'not counted, as ' * bool(nodes)}{part}" for part in parts) + "."
 
 
 def _total(subject: Subject, pods: list[AskedPod], amounts: list[float], nodes: str, evidence: str) -> Measured:
