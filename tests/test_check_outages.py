@@ -159,6 +159,46 @@ def test_pods_that_terminate_on_a_lost_node_are_not_held_against_a_quota():
     assert {name.partition("/")[0] for name in names} == {"fabric-devnet", "fabric-testnet"}
 
 
+def cron_job(**spec) -> dict:
+    template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "app", "image": "app:1"}]}}
+    job = {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": template}}}
+    return obj("CronJob", "shop/web", "batch/v1", spec=job | spec)
+
+
+CLAIM = {"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
+SCRATCH = {"volumes": [{"name": "scratch", "ephemeral": {"volumeClaimTemplate": CLAIM}}]}
+DONE = obj(
+    "Pod",
+    "shop/done",
+    spec={"nodeName": "a", "containers": [{"name": "c", "image": "c:1"}]},
+    status={"phase": "Succeeded"},
+)
+
+
+@pytest.mark.parametrize(
+    ("objects", "resource", "hard", "severity"),
+    [
+        ([workload("web")], "replicasets.apps", 1, "error"),
+        ([workload("web", revisionHistoryLimit=1)], "replicasets.apps", 2, "warning"),
+        ([workload("web", revisionHistoryLimit=1)], "replicasets.apps", 3, ""),
+        ([workload("web", kind="StatefulSet")], "controllerrevisions.apps", 1, "error"),
+        ([workload("web", kind="DaemonSet")], "controllerrevisions.apps", 1, "error"),
+        ([cron_job()], "jobs.batch", 0, "error"),
+        ([cron_job()], "jobs.batch", 3, "warning"),
+        ([cron_job()], "jobs.batch", 4, ""),
+        ([cron_job(suspend=True)], "jobs.batch", 0, ""),
+        ([cron_job()], "pods", 0, "error"),
+        ([workload("web"), DONE], "pods", 2, "error"),
+        ([workload("web"), DONE], "pods", 3, ""),
+        ([workload("web", pod=SCRATCH)], "persistentvolumeclaims", 1, "error"),
+        ([workload("web", pod=SCRATCH)], "persistentvolumeclaims", 2, ""),
+    ],
+)
+def test_a_quota_is_held_against_the_objects_that_a_rollout_or_run_makes(tmp_path, objects, resource, hard, severity):
+    found = said(tmp_path, [*NODES, *objects, quota(**{f"count/{resource}": hard})], "quota")
+    assert [(text.split()[0], f"count/{resource}" in text) for text in found] == [(severity, True)] * bool(severity)
+
+
 def test_a_daemon_set_needs_a_pod_for_each_node(tmp_path):
     (text,) = said(tmp_path, [*NODES, workload("web", kind="DaemonSet"), quota(pods=2)], "quota")
     assert "admits 2 of 3 pods" in text

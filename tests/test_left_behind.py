@@ -55,7 +55,7 @@ def test_every_form_names_a_member_that_pod_security_keeps_away(tmp_path: Path, 
 @pytest.mark.parametrize(
     ("policy", "field"),
     [
-        (of_shop("ResourceQuota", "team", {"hard": {"pods": "2"}}), "spec.hard"),
+        (of_shop("ResourceQuota", "team", {"hard": {"pods": "2"}}), "spec.hard.pods"),
         (of_shop("LimitRange", "team", {"limits": [{"type": "Pod", "max": {"cpu": "1"}}]}), "spec.limits"),
     ],
 )

@@ -78,6 +78,12 @@ def lost_claim(items: list[Object]) -> list[Object]:
     return of_claim(items, "orderer-data-orderer0-0")
 
 
+def no_volume(items: list[Object]) -> list[Object]:
+    claim = one(items, "PersistentVolumeClaim", "fabric/orderer-data-orderer0-0")
+    items.remove(one(items, "PersistentVolume", claim["spec"]["volumeName"]))
+    return of_claim(items, "orderer-data-orderer0-0")
+
+
 def no_config_map(items: list[Object]) -> list[Object]:
     items.remove(one(items, "ConfigMap", "backend-mainnet/backend"))
     fields = "configMap", "configMapRef", "configMapKeyRef"
@@ -132,6 +138,7 @@ CHANGES: dict[str, tuple[Change, str, str]] = {  # with the stage, and words of 
     "claim": (no_claim, "volume", 'persistentvolumeclaim "loki-data" not found'),
     "claim being deleted": (deleted_claim, "volume", 'persistentvolumeclaim "loki-data" is being deleted'),
     "lost claim": (lost_claim, "volume", "bound to non-existent persistentvolume"),
+    "volume": (no_volume, "volume", "bound to non-existent persistentvolume"),
     "ConfigMap": (no_config_map, "kubelet", 'configmap "backend" not found'),
     "PriorityClass": (no_priority_class, "admission", "no PriorityClass with name testnet was found"),
     "ServiceAccount": (no_account, "admission", 'serviceaccount "service-default" not found'),
@@ -208,7 +215,7 @@ def secret(title: str, **data: str) -> Object:
     ("others", "optional", "reasons", "unknown"),
     [
         ([], False, [], ["Secret shop/db"]),
-        ([secret("other")], False, ['secret "db" not found'], []),
+        ([secret("other")], False, [], ["Secret shop/db"]),
         ([secret("other")], True, [], []),
         ([secret("db", user="eA==")], False, ["couldn't find key password in Secret shop/db"], []),
         ([secret("db")], False, [], ["key password of Secret shop/db"]),
@@ -224,8 +231,32 @@ def test_a_secret_is_missing_only_where_the_input_shows_that(
     assert [*checked.restart_unknown.columns["needs"]] == unknown
 
 
+@pytest.mark.parametrize(("present", "reasons", "unknown"), [("a", [], 2), ("ab", ['secret "c" not found'], 0)])
+def test_secrets_are_all_listed_only_with_most_of_those_that_pods_need(
+    tmp_path: Path, present: str, reasons: list[str], unknown: int
+) -> None:
+    checked = gxsim.check(
+        configured(tmp_path, *map(secret, present), envFrom=[{"secretRef": {"name": n}} for n in "abc"])
+    )
+    assert ([*checked.not_restartable.columns["reason"]], len(checked.restart_unknown)) == (reasons, unknown)
+
+
+def test_the_file_of_a_static_pod_is_no_running_pod(tmp_path: Path) -> None:
+    metadata = {"name": "etcd", "namespace": "kube-system", "labels": {"tier": "control-plane"}}
+    host = next(obj for obj in snapshot(namespace(), spec()) if obj["kind"] == "Node")
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec() | {"nodeName": name(host)}}
+    assert findings(gxsim.check(saved(tmp_path, [host, pod | {"status": {}}]))) == []
+
+
+def test_a_default_limit_below_the_request_names_its_limit_range(tmp_path: Path) -> None:
+    limits = of_shop("LimitRange", "low", {"limits": [{"type": "Container", "default": {"cpu": "50m"}}]})
+    checked = gxsim.check(configured(tmp_path, limits, resources={"requests": {"cpu": "100m"}}))
+    assert [*checked.not_restartable.columns["field"]] == ["spec.limits of LimitRange shop/low"]
+
+
 def test_a_missing_pull_secret_is_a_warning(tmp_path: Path) -> None:
-    objects = snapshot(namespace(), spec() | {"imagePullSecrets": [{"name": "registry"}]})
+    pod = spec(envFrom=[{"secretRef": {"name": "other"}}]) | {"imagePullSecrets": [{"name": "registry"}]}
+    objects = snapshot(namespace(), pod)
     checked = gxsim.check(saved(tmp_path, [*objects, live(secret("other"))]))
     assert [(row["severity"], "registry" in row["after"]) for row in findings(checked)] == [("warning", True)]
 
@@ -261,7 +292,7 @@ OTHER_CLASS = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata
     ("other", "fields", "expected"),
     [
         (LIMITS, {}, ["spec.limits of LimitRange shop/small"]),
-        (REQUESTS, {}, ["spec.hard of ResourceQuota shop/team"]),
+        (REQUESTS, {}, ["spec.hard.requests.memory of ResourceQuota shop/team"]),
         (SCOPED, {}, []),
         (OTHER_CLASS, {"runtimeClassName": "kata"}, ["spec.template.spec.runtimeClassName of ReplicaSet shop/web"]),
         (OTHER_CLASS, {"nodeSelector": {"disk": "ssd"}}, ["spec.template.spec.nodeSelector of ReplicaSet shop/web"]),

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from gxsim.api.context import name_of
-from gxsim.api.requests import Part, Quantities, container_quantities, is_pod_level, read_resources
+from gxsim.api.requests import Part, Quantities, container_quantities, containers, is_pod_level, read_resources
 from gxsim.model.denial import LIMIT_RANGE, Denial
 from gxsim.units import Quantity, read_quantity
 
@@ -35,6 +35,23 @@ def apply_defaults(pod: Object, limit_ranges: Iterable[Object]) -> None:
         if notes:
             annotations = pod["metadata"].setdefault("annotations", {})
             annotations[ANNOTATION] = f"LimitRanger plugin set: {'; '.join(notes)}"
+
+
+def with_low_default(pod: Object, limit_ranges: Iterable[Object]) -> str:
+    """Return the name of the first LimitRange whose default limit *pod* has, below its request; empty without one."""
+    stated = (container.get("resources") or {} for container in containers(pod["spec"]))
+    amounts = [[read_resources(resources.get(part)) for part in _PARTS] for resources in stated]
+    low = {
+        (name, limit.value)
+        for requests, limits in amounts
+        for name, limit in limits.items()
+        if name in requests and requests[name].value > limit.value
+    }
+    for limit_range in limit_ranges:
+        offers = (container_defaults(item) for item in _items(limit_range) if item.get("type") == "Container")
+        if any((name, one.value) in low for offer in offers for name, one in read_resources(offer["limits"]).items()):
+            return name_of(limit_range)
+    return ""
 
 
 def refusal(item: Object, limit_ranges: Iterable[Object]) -> Denial | None:

@@ -337,7 +337,9 @@ class Admission:
         if not limit_ranges:
             return None
         problem = next((str(violation) for violation in all_resource_violations(pod["spec"])), "")
-        return Denial(problem=problem, rule=INVALID) if problem else limit_range.refusal(pod, limit_ranges)
+        if problem:
+            return Denial(problem=problem, rule=INVALID, rule_name=limit_range.with_low_default(pod, limit_ranges))
+        return limit_range.refusal(pod, limit_ranges)
 
     def _claim_demands(self, claim: Claim) -> Demands:
         return demands(self.quotas.get(claim.namespace, {}).values(), dict(claim.manifest))

@@ -1,19 +1,21 @@
 """Quotas on the number of ReplicaSets and Jobs, as they hold for those that Deployments and CronJobs create."""
 
+from collections.abc import Collection
 from dataclasses import replace
 from fractions import Fraction
 
-from gxsim.api.quota import demands, exceeded
+from gxsim.api.quota import Quota, exceeded
 from gxsim.controllers.admission import Admission
+from gxsim.model.denial import Denial
 from gxsim.state import ClusterState, Event, Owner
 from gxsim.state.columns import SET_REFUSED
 from gxsim.units import Quantity
 
-# By kind: apiVersion, resource, and the reason and message of its controller's Event. Sources: getNewReplicaSet in
+# By kind: the resource, and the reason and message of its controller's Event. Sources: getNewReplicaSet in
 # kubernetes pkg/controller/deployment/sync.go, syncCronJob in pkg/controller/cronjob/cronjob_controllerv2.go.
 COUNTED = {
-    "ReplicaSet": ("apps/v1", "replicasets.apps", SET_REFUSED, 'Failed to create new replica set "{name}": {denial}'),
-    "Job": ("batch/v1", "jobs.batch", "FailedCreate", "Error creating job: {denial}"),
+    "ReplicaSet": ("replicasets.apps", SET_REFUSED, 'Failed to create new replica set "{name}": {denial}'),
+    "Job": ("jobs.batch", "FailedCreate", "Error creating job: {denial}"),
 }
 
 
@@ -24,21 +26,31 @@ def admit_owner(
 
     Empty ReplicaSets and finished Jobs count until they are deleted. So many are *present*; None: those of *state*.
     """
-    api_version, plural, reason, message = COUNTED[new.kind]
+    plural, reason, message = COUNTED[new.kind]
     quotas = admission.quotas.get(new.namespace, {}).values()
-    asked = demands(quotas, {"apiVersion": api_version, "kind": new.kind})
-    if not any(asked.values()):
+    if not counting(quotas, f"count/{plural}"):
         return True
     if present is None:
         present = sum(owner.namespace == new.namespace and counts_as(owner, new.kind) for owner in state.owners)
-    count = Quantity(Fraction(present))
-    denial = exceeded(quotas, {quota: dict.fromkeys(amounts, count) for quota, amounts in asked.items()}, asked)
+    denial = one_too_many(quotas, f"count/{plural}", present)
     if denial is None:
         return True
     denial, parent = replace(denial, plural=plural, name=new.name), state.owners[new.parent]
     text = message.format(name=new.name, denial=denial)
     state.emit(Event(max(now, 0.0), parent.kind, f"{parent.namespace}/{parent.name}", reason, text, denial=denial))
     return False
+
+
+def counting(quotas: Collection[Quota], resource: str) -> list[Quota]:
+    """Those of *quotas* that bound the number of all objects of *resource*, such as ``count/jobs.batch``."""
+    return [quota for quota in quotas if resource in quota.hard and not quota.scopes]
+
+
+def one_too_many(quotas: Collection[Quota], resource: str, present: int) -> Denial | None:
+    """Why *quotas* refuse one more object of *resource* beside so many that are *present*; None if they admit it."""
+    names = [quota.name for quota in counting(quotas, resource)]
+    used, asked = ({name: {resource: Quantity(Fraction(count))} for name in names} for count in (present, 1))
+    return exceeded(quotas, used, asked)
 
 
 def counts_as(owner: Owner, kind: str) -> bool:

@@ -124,7 +124,8 @@ class ShownVolumes:
             if claim.bound and claim.volume in state.storage.volumes:
                 continue
             volume = state.storage.volumes.get(self._volume_names.get(key, ""))
-            if volume is None and claim.storage_class in classes:
+            is_lost = volume is None and claim.bound and bool(claim.uid) and self._has_all_volumes
+            if volume is None and claim.storage_class in classes and not is_lost:
                 provision(state, claim, node)
                 made_by = classes[claim.storage_class]
                 likely = f"made by {made_by.provisioner}"
@@ -149,8 +150,8 @@ class ShownVolumes:
                 if key not in state.storage.claims and state.cluster.lacks("PersistentVolumeClaim", claim.namespace):
                     state.notes.append(_missing_claim(key))
             if volume is not None:
-                state.storage.put_claim(replace(claim, volume=volume.name, bound=True))
-            if taken:
+                state.storage.put_claim(replace(claim, volume=volume.name, bound=True, lost=claim.lost or is_lost))
+            if taken and not is_lost:
                 missing = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume", namespace=claim.namespace)
                 subject, reason = f"PersistentVolume of {key}", f"taken to be {taken}"
                 state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
@@ -181,6 +182,14 @@ class ShownVolumes:
             access_modes=("ReadWriteMany" if len(self._nodes_of_claims[namespace, name]) > 1 else "ReadWriteOnce",),
             manifest={"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata},
         )
+
+    @cached_property
+    def _has_all_volumes(self) -> bool:
+        """Whether the snapshot lists the volumes, as it has those of most bound claims; any other claim is lost."""
+        cluster = self.state.cluster
+        named = {claim.volume for claim in cluster.claims if claim.bound and claim.uid}
+        shown = named & {volume.name for volume in cluster.volumes}
+        return cluster.lists("PersistentVolume") and 2 * len(shown) > len(named)
 
     @cached_property
     def _volume_names(self) -> dict[str, str]:

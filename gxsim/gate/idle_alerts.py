@@ -229,13 +229,15 @@ def _of_rules(names: _Names, prometheus: Prometheus) -> Verdicts:
     if jobs is None and any(jobs_named_in(prometheus.groups)):
         reason = f"the input does not give all values of the label job in Prometheus {prometheus.name}"
         yield Note(category=UNKNOWN, subject="whether the jobs exist that rules name", reason=reason)
-    for rule in (rule for rule in rules if rule.is_alert):
+    for group, rule in ((own, one) for own in prometheus.groups for one in own.rules if one.is_alert):
         with suppress(QueryError):
             whole, seen = parse(rule.expr), set[Matcher]()
             for selector in (one for one in selectors(whole) if one.name not in recorded):
                 for miss in (one for one in _unmatched(names, jobs, selector) if one.matcher not in seen):
                     seen.add(miss.matcher)
-                    yield _on_alert(names.selections, rule, miss, _effect(whole, selector))
+                    yield _on_alert(
+                        names.selections, rule, miss, effect=_effect(whole, selector), namespace=group.namespace
+                    )
 
 
 def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Iterator[Unmatched]:
@@ -283,12 +285,12 @@ def _needs(part: Expression, selector: Selector) -> bool:
     return part == selector or any(_needs(child, selector) for child in children(part))
 
 
-def _on_alert(selections: Selections, rule: Rule, miss: Unmatched, effect: str) -> Verdict:
+def _on_alert(selections: Selections, rule: Rule, miss: Unmatched, *, effect: str, namespace: str) -> Verdict:
     matcher, noun, near, doubt = miss
     if doubt:
         reason = f"no {noun} of the input has {matcher}; {doubt}"
         return Note(category=UNKNOWN, subject=f"what the alert {rule.name} selects", reason=reason, source=rule.source)
     details = f" ({matcher}; there is {near}): {effect}" if near else f" ({matcher}): {effect}"
-    place, weight = Place(("Alert", "", rule.name)), BLIND if near else LEFTOVER
+    place, weight = Place(("Alert", namespace, rule.name)), BLIND if near else LEFTOVER
     finding = selections.finding(place, f"the alert matches no {noun}", details, weight, rule=ALERT)
     return _at(selections, replace(finding, cause=None), rule.source)

@@ -1,12 +1,14 @@
-"""Findings of ``check`` on quotas that are smaller than the replicas, a rollout or an autoscaler need."""
+"""Findings of ``check`` on quotas that are smaller than the replicas, a rollout, a run or an autoscaler need."""
 
 from collections.abc import Iterator, Sequence
 from math import inf
 
 from gxsim.controllers.admission import Admission
+from gxsim.controllers.ephemeral_claims import claim_from, lacking_claims
 from gxsim.controllers.missing_pods import missing_pods, next_pod
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key, name_of
 from gxsim.gate.inspection import Inspection
+from gxsim.gate.object_counts import MADE, PODS, ObjectCounts
 from gxsim.gate.policy_rules import EFFECTS, FINE, NO_SURGE, STUCK, rollout_effect
 from gxsim.gate.workload_rules import rollout_bounds
 from gxsim.model.cluster import WITH_REPLICAS, Claim
@@ -14,7 +16,7 @@ from gxsim.model.denial import QUOTA_UNSTATED, Denial
 from gxsim.plan.increments import pod_makers
 from gxsim.plan.refusals import who_refuses
 from gxsim.security.pod_groups import Place
-from gxsim.state import NO_OWNER, ClusterState
+from gxsim.state import NO_OWNER, PENDING, ClusterState
 from gxsim.state.names import pods_by_root
 from gxsim.units import counted, listed
 
@@ -27,13 +29,23 @@ def quota_findings(inspection: Inspection) -> Iterator[Finding]:
         return
     state = inspection.state.copy()
     admission, makers, of_root = Admission(state), pod_makers(state), pods_by_root(state)
+    counts = ObjectCounts(inspection, admission)
+    jobs = (row for row, owner in enumerate(state.owners) if owner.kind in ("Job", "CronJob"))
+    busy = {state.owners[row].namespace for row in jobs if state.pod_active[of_root.get(row, [])].any()}
     for row, owner in enumerate(state.owners):
         if owner.parent != NO_OWNER or owner.deleted or not admission.quotas.get(owner.namespace):
             continue
         pods = [pod for pod in of_root[row] if state.pod_active[pod]]
-        if not (wanted := _wanted(state, row, pods)):
+        runs = bool(owner.workload.cron and not owner.workload.cron.suspend)
+        if not (wanted := 1 if runs else _wanted(state, row, pods)):
             continue
+        yield from _too_few_objects(inspection, counts, row)
+        if runs and owner.namespace in busy:  # the pods of Jobs will free their share
+            continue
+        pods = [pod for pod in pods if state.pod_node[pod] != PENDING or not lacking_claims(state, pod)]
         room, denial = admission.room(state, makers[row], now=inf, claims=_next_claims(state, row, len(pods)))
+        if (of_pods := counts.room(owner.namespace, PODS)) and (denial is None or of_pods.more < room):
+            _, room, denial = of_pods
         # That the pods which run could not be created again is said by the rule on restarts.
         if denial and (denial.exceeded_quota or (denial.rule == QUOTA_UNSTATED and len(pods) < wanted)):
             yield from _too_small(inspection, owner.full_key, denial, wanted=wanted, most=len(pods) + room)
@@ -49,32 +61,62 @@ def _wanted(state: ClusterState, row: int, pods: Sequence[int]) -> int:
 
 def _next_claims(state: ClusterState, row: int, pods: int) -> tuple[Claim, ...]:
     """The claims that come with one more pod of the workload in *row*, which has so many *pods*."""
-    workload = state.owners[row].workload
-    return tuple(next_pod(state, row, workload.first_ordinal + pods).claims) if workload.claim_templates else ()
+    owner, workload = state.owners[row], state.owners[row].workload
+    lasting = next_pod(state, row, workload.first_ordinal + pods).claims if workload.claim_templates else ()
+    return *lasting, *(claim_from(state, one, owner.namespace, one.name) for one in owner.template.ephemeral_volumes)
+
+
+def _too_few_objects(inspection: Inspection, counts: ObjectCounts, row: int) -> Iterator[Finding]:
+    """The finding where a quota refuses the object that the next rollout or run in *row* makes, or a later one."""
+    key = inspection.state.owners[row].full_key
+    if key[0] not in MADE:
+        return
+    resource, kind = MADE[key[0]]
+    room, kept = counts.room(key[1], resource), counts.still_kept(row)
+    if room is None or room.more > kept:
+        return
+    what, field = ("run", "successfulJobsHistoryLimit") if kind == "Job" else ("rollout", "revisionHistoryLimit")
+    text, needed = f"its next {what} cannot begin, as it needs a new {kind}", room.present + 1
+    if room.more:
+        text = f"no {what} can begin after {room.more} more, as its {field} keeps old {kind}s"
+        needed += kept
+    most = int(counts.quotas[key[1]][room.denial.rule_name].hard[resource].value)
+    severity = WARNING if room.more else ERROR
+    yield _finding(inspection, key, room.denial, severity=severity, text=text, admitted=(most, needed, kind))
+
+
+def _finding(
+    inspection: Inspection, key: Key, denial: Denial, *, severity: str, text: str, admitted: tuple[int, int, str]
+) -> Finding:
+    """The finding that says *text*; *admitted* is how many the quota admits, of how many, and of what."""
+    (most, needed, noun), quota = admitted, (QUOTA, key[1], denial.rule_name)
+    share = f"{most} of {counted(needed, noun)}"
+    why = f"quota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"
+    unlocated = Finding(
+        object=name_of(key),
+        rule=RULE,
+        severity=severity,
+        before="",
+        after=share,
+        message=f"{text} ({why if denial.exceeded_quota else who_refuses(denial)})",
+        summary=f"{name_of(key)}: {text.partition(',')[0]} under quota {denial.rule_name}",
+        cause=quota,
+        workloads=(key,),
+        weight=needed - most,
+    )
+    return inspection.located(unlocated, [Place(quota, ("spec", "hard", *denial.resources[:1])), Place(key)])
 
 
 def _too_small(inspection: Inspection, key: Key, denial: Denial, *, wanted: int, most: int) -> Iterator[Finding]:
     """The findings on a workload that is to have *wanted* pods, and may have *most* as *denial* says."""
 
     def finding(severity: str, text: str, needed: int) -> Finding:
-        quota, resources = (QUOTA, key[1], denial.rule_name), listed(denial.resources)
-        why = f"quota {denial.rule_name} admits {most} of {counted(needed, 'pod')}, limited by {resources}"
-        unlocated = Finding(
-            object=name_of(key),
-            rule=RULE,
-            severity=severity,
-            before="",
-            after=f"{most} of {counted(needed, 'pod')}",
-            message=f"{text} ({why if denial.exceeded_quota else who_refuses(denial)})",
-            summary=f"{name_of(key)}: {text.partition(',')[0]} under quota {denial.rule_name}",
-            cause=quota,
-            workloads=(key,),
-            weight=needed - most,
-        )
-        return inspection.located(unlocated, [Place(quota, ("spec", "hard", *denial.resources[:1])), Place(key)])
+        return _finding(inspection, key, denial, severity=severity, text=text, admitted=(most, needed, "pod"))
 
     if most < wanted:
-        yield finding(ERROR, "it cannot have all its replicas", wanted)
+        text = "its next run gets no pod" if key[0] == "CronJob" else "it cannot have all its replicas"
+        yield finding(ERROR, text, wanted)
+    if most < wanted or key[0] == "CronJob":
         return
     surge, unavailable = rollout_bounds(inspection.side, key, wanted)
     if (effect := rollout_effect(most - wanted, surge, unavailable)) != FINE:

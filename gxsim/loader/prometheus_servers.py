@@ -164,7 +164,7 @@ def stored_groups(objects: MonitoringObjects, files: Sequence[StoredFile], offse
     groups = list[RuleGroup]()
     for file in files:
         with objects.refusals_noted(file.subject, "Prometheus refuses the whole file, and does not start with it"):
-            groups += rule_groups(file.document, offset_s)
+            groups += (replace(group, namespace=file.namespace) for group in rule_groups(file.document, offset_s))
     return groups
 
 

@@ -2,10 +2,11 @@
 
 Every namespace has the ServiceAccount ``default`` and the ConfigMap ``kube-root-ca.crt`` (kubernetes pkg/controller/
 serviceaccount and pkg/controller/certificates/rootcacertpublisher). An export with one of them is taken to have all
-of that kind and namespace: what it lacks is missing. So is one file with pods and Secrets of a namespace taken to have
-all its Secrets. Anything else is taken to exist, and a note says so.
+of that kind and namespace: what it lacks is missing. A file has all Secrets of a namespace if it has most of those that
+its running pods there needed to start. Anything else is taken to exist, and a note says so.
 """
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
@@ -56,14 +57,29 @@ class Required(NamedTuple):
 
 def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[str, str]]:
     """The kinds and namespaces of which *objects* have all; ``gxsim snapshot`` keeps some ConfigMaps at most."""
-    lists, files = set[tuple[str, str]](), {"Pod": set[tuple[str, str]](), "Secret": set[tuple[str, str]]()}
+    lists = set[tuple[str, str]]()
+    secrets, pods = defaultdict[tuple[str, str], set[str]](set), defaultdict[tuple[str, str], list[Object]](list)
     for document, obj in objects:
         kind = obj["kind"]
-        if kind not in files and name_of(obj) != IN_EACH_NAMESPACE.get(kind):
+        if kind not in ("Pod", "Secret") and name_of(obj) != IN_EACH_NAMESPACE.get(kind):
             continue
-        if kind in document.origin.kinds if document.origin else is_returned(obj):
-            files.get(kind, lists).add((document.file if kind in files else kind, namespace_of(obj)))
-    return frozenset(lists | {("Secret", namespace) for _, namespace in files["Pod"] & files["Secret"]})
+        if not (kind in document.origin.kinds if document.origin else is_returned(obj)):
+            continue
+        if kind == "Secret":
+            secrets[document.file, namespace_of(obj)].add(name_of(obj))
+        elif kind == "Pod":
+            pods[document.file, namespace_of(obj)].append(obj)
+        else:
+            lists.add((kind, namespace_of(obj)))
+    return frozenset(lists | {("Secret", key[1]) for key, names in secrets.items() if _has_most(names, pods[key])})
+
+
+def _has_most(secrets: set[str], pods: Iterable[Object]) -> bool:
+    """Whether *secrets* has more than half of the names of those without which the running *pods* had not started."""
+    specs = (pod.get("spec") or {} for pod in pods if (pod.get("status") or {}).get("phase") == "Running")
+    references = (one for spec in specs for kind, one, _ in _references(spec) if kind == "Secret")
+    needed = {_name_in(one) for one in references if not one.get("optional")}
+    return 2 * len(needed & secrets) > len(needed)
 
 
 def with_required_objects(

@@ -69,6 +69,7 @@ def rule_groups(document: Document, query_offset_s: float = 0.0) -> tuple[RuleGr
             interval_s=part["interval"].duration_s() or None,
             query_offset_s=part["query_offset"].duration_s(query_offset_s),
             limit=max(part["limit"].whole(), 0),
+            namespace=document.identity[2] if is_object and document.identity else "",
             source=part.source,
         )
     return tuple(groups.values())

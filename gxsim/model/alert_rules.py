@@ -20,11 +20,15 @@ class Rule:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class RuleGroup:
-    """Rules that are evaluated in their order, every *interval_s* or else at the interval of their Prometheus."""
+    """Rules that are evaluated in their order, every *interval_s* or else at the interval of their Prometheus.
+
+    *namespace* is that of the object which holds them; empty for a file.
+    """
 
     name: str
     rules: tuple[Rule, ...]
     interval_s: float | None = None
     query_offset_s: float = 0.0
     limit: int = 0
+    namespace: str = ""
     source: str = ""

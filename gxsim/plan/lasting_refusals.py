@@ -7,6 +7,7 @@ from gxsim.controllers.refused_pods import refused_template
 from gxsim.loader.pod_security import template_path
 from gxsim.model.cluster import Cluster
 from gxsim.model.denial import (
+    INVALID,
     LIMIT_RANGE,
     POD_SECURITY,
     QUOTA_EXCEEDED,
@@ -24,7 +25,8 @@ from gxsim.security.pod_groups import Place
 from gxsim.state import ClusterState
 
 QUOTA = "ResourceQuota", ("spec", "hard")
-OF_RULES = {QUOTA_EXCEEDED: QUOTA, QUOTA_UNSTATED: QUOTA, LIMIT_RANGE: ("LimitRange", ("spec", "limits"))}
+LIMITS = "LimitRange", ("spec", "limits")
+OF_RULES = {QUOTA_EXCEEDED: QUOTA, QUOTA_UNSTATED: QUOTA, LIMIT_RANGE: LIMITS, INVALID: LIMITS}
 NAMING = {  # the field of a pod that names an object, by the word of the API server for that object
     "PriorityClass": "priorityClassName",
     "RuntimeClass": "runtimeClassName",
@@ -49,7 +51,7 @@ def denied_field(cluster: Cluster, denial: Denial, workload: Key, template: PodT
     namespace = workload[1]
     if denial.rule in OF_RULES and denial.rule_name:
         kind, path = OF_RULES[denial.rule]
-        return Place((kind, namespace, denial.rule_name), path)
+        return Place((kind, namespace, denial.rule_name), (*path, *denial.resources[:1]))
     if denial.rule == TERMINATING:
         return Place(("Namespace", "", namespace), ("metadata", "deletionTimestamp"))
     if denial.rule == WEBHOOK and (webhook := next((w for w in cluster.webhooks if w.name == denial.rule_name), None)):

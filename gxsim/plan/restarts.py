@@ -15,11 +15,12 @@ from gxsim.controllers.admission import Admission, Refused
 from gxsim.controllers.missing_pods import next_pod
 from gxsim.controllers.new_pods import NewPod
 from gxsim.controllers.webhook_calls import unanswered
+from gxsim.engine.snapshot import has_no_status
 from gxsim.loader.autoscalers import autoscaler_of
 from gxsim.loader.case import Case
 from gxsim.loader.required_objects import is_missing, lacking_objects, missing_configuration, reference_path
 from gxsim.model.denial import Denial
-from gxsim.model.pod import PodTemplate
+from gxsim.model.pod import Pod, PodTemplate
 from gxsim.model.rbac import Key
 from gxsim.observe.causes import pinned
 from gxsim.plan.lasting_refusals import denied_field, in_template, shown_denial
@@ -77,11 +78,18 @@ def judge_restarts(case: Case, state: ClusterState, pods: Iterable[int] | None =
     """Judge those of *pods*, None for all, that run in the input; *state* is that at the start, and stays as it is.
 
     Pods that gxsim made for manifests have just passed admission and scheduler, and those of a lost node do not run.
+    Nor does a Pod that no server returned, such as the file of a static pod.
     """
     shown, runs = state.cluster.pods, state.pod_active & (state.pod_phase == PHASE_RUNNING)
     rows = range(len(shown)) if pods is None else sorted(pod for pod in pods if pod < len(shown))
     running = [pod for pod in rows if runs[pod] and shown[pod].node_name and not state.node_down[state.pod_node[pod]]]
+    running = [pod for pod in running if not _is_only_written(shown[pod])]
     return _Judge(case, state, Restarts(running)).judge() if running else Restarts()
+
+
+def _is_only_written(pod: Pod) -> bool:
+    """Whether *pod* is a manifest, which gxsim may have started beside a snapshot."""
+    return not pod.uid and (has_no_status(pod) or (pod.placed and pod.owner is None))
 
 
 def workload_key(state: ClusterState, pod: int) -> Key:

@@ -86,8 +86,8 @@ def _summed(rule: str, severity: str, rows: Sequence[Row], workloads: int) -> st
         (SELECTOR, WARNING): f"selectors of {count} objects match nothing or too much",
         (SINGLE_POINT, ERROR): f"{count} single points of failure stop a quorum",
         (SINGLE_POINT, WARNING): f"{count} single points of failure",
-        (QUOTA, ERROR): f"quotas refuse the replicas or the next rollout of {count} workloads",
-        (QUOTA, WARNING): f"quotas slow the rollout or limit the autoscaler of {count} workloads",
+        (QUOTA, ERROR): f"quotas refuse the replicas or the next rollout or run of {count} workloads",
+        (QUOTA, WARNING): f"quotas limit the rollouts, runs or autoscaler of {count} workloads",
         (DRAIN, ERROR): f"budgets block each drain of the nodes of {count} workloads",
         (DRAIN, WARNING): f"budgets hold up a drain of the nodes of {count} workloads",
     }
