@@ -142,6 +142,8 @@ def test_statements_that_do_not_go_together_are_pairs():
         {"value": 99.9, "measure": "a_share in %, at least"},
         {"value": 1, "measure": "a_count", "followsFrom": ["s0", "s1"]},
         {"value": ["40Gi", "90Gi"], "measure": "a_size"},
+        {"value": 1, "measure": "some_cores, at most"},
+        {"value": 2, "measure": "some_cores, at most"},
     )
     pairs = [(row["first"], row["second"]) for row in audit.contradictions.rows()]
     assert pairs == [("s0", "s1"), ("s2", "s3"), ("s4", "s0")]
@@ -238,3 +240,17 @@ def test_a_run_that_shows_no_recovery_proves_no_promise(measure, has_scenario, v
     assert row["verdict"] == verdict
     assert words in row["depends_on"]
     assert row["command"].startswith("gxsim run") == has_scenario
+
+
+def test_pods_that_no_node_takes_are_not_available():
+    claim = {"value": 2, "measure": "stay_available(shop/web), at least"}
+    objects = [one for one in yaml.safe_load_all((EXAMPLE / "shop.yaml").read_text()) if one["kind"] != "Node"]
+    Path("apps.json").write_text(json.dumps(objects))
+    (row,) = gxsim.audit(["apps.json", "cluster.json"], claims=written(claim)).claims.rows()
+    assert (row["verdict"], row["value"]) == ("contradicted", "0")
+
+
+def test_the_answer_says_which_statements_are_not_about_the_input():
+    audit = audited({"value": 4, "measure": "nodes", "scenario": "gx/pod-crash"}, {"value": 1, "measure": "nodes"})
+    assert audit.claims.columns["verdict"] == ["holds", "holds"]
+    assert [note.subject for note in audit.notes if "scenario" in note.reason] == ["the input, for s0"]

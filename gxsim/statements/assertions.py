@@ -9,7 +9,17 @@ from gxsim.loader.fields import unknown_name
 from gxsim.loader.parts import Part
 from gxsim.statements.claims_file import Claim
 from gxsim.statements.measure import Measure, Range
-from gxsim.statements.quantities import NAMES, TEXT, TRUTH, Kind, read_amount, shown_range, size_of_unit
+from gxsim.statements.quantities import (
+    BYTES,
+    NAMES,
+    TEXT,
+    TRUTH,
+    Kind,
+    decimal_unit_of,
+    read_amount,
+    shown_range,
+    size_of_unit,
+)
 from gxsim.statements.registry import MEASURES
 
 EQUAL, ABOUT, AT_MOST, AT_LEAST = "", "about", "at most", "at least"
@@ -148,6 +158,7 @@ def _assertion(measure: _Written, label: tuple[str, ...], value: Part | None) ->
         place.parsed(lambda _: size_of_unit(kind, unit))
     written = replace(place, value=_literal(kind, match["literal"] or "true")) if value is None else value
     stated = _stated(kind, written, unit)
+    unit = unit or decimal_unit_of(written.value) * (kind is BYTES)
     return Assertion(
         label=" ".join(label),
         call=call,

@@ -11,6 +11,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.inputs import items_of
 from gxsim.loader.own_kinds import CLUSTER, bundled
+from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
 from gxsim.progress import SIMULATE, step
@@ -22,6 +23,7 @@ from gxsim.statements.subject import Subject
 from gxsim.statements.tables import assertions_table, claims_table, contradictions_table
 from gxsim.statements.verdicts import CONTRADICTED, DEPENDS
 from gxsim.study.beginning import Beginning
+from gxsim.units import listed
 
 FAIL_ON = {CONTRADICTED: (CONTRADICTED,), DEPENDS: (CONTRADICTED, DEPENDS), "never": ()}
 LIST_IN_FOLDER = "claims.yaml"
@@ -66,6 +68,7 @@ def audit(
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
     given, shapes = items_of(paths), items_of(node_shapes)
     name, statements, inputs = _list_and_inputs(given, claims)
+    is_replaced = bool(given) and not any(map(_list_at, given))
     chosen = _chosen(statements, items_of(only))
     for claim in chosen:
         assertions_of(claim)  # raises before anything is played
@@ -83,8 +86,15 @@ def audit(
         name=name,
         fail_on=fail_on,
         case=cluster.case,
-        beginning=beginning,
+        beginning=beginning.with_notes(_on_other_input(judged, cluster) if is_replaced else []),
     )
+
+
+def _on_other_input(claims: Iterable[JudgedClaim], cluster: Subject) -> list[Note]:
+    """That statements are not about *cluster*, as their scenarios name manifests."""
+    ids = [one.claim.id for one in claims if one.subject.paths[:-1] != cluster.paths and one.subject is not cluster]
+    reason = "they are judged on the manifests that their scenario names"
+    return [Note(category=NO_EFFECT, subject=f"the input, for {listed(ids, 3)}", reason=reason, first=True)] * bool(ids)
 
 
 def _list_and_inputs(

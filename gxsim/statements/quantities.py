@@ -67,6 +67,12 @@ def read_amount(kind: Kind, written: object, unit: str = "") -> float:
     raise ValueError(f"expected {kind.example}, got {written!r}")
 
 
+def decimal_unit_of(written: object) -> str:
+    """The unit of an amount such as ``600 GB``, which would else be shown in Gi; empty for any other."""
+    match = _AMOUNT.fullmatch(str(written).strip())
+    return match[2] if match and match[2] in _DECIMAL else ""
+
+
 def shown_range(kind: Kind, low: float, high: float, unit: str = "") -> str:
     """``3.2``, or ``8–10 Gi``; in *unit* where one is given."""
     if unit and math.isfinite(high):

@@ -121,7 +121,7 @@ def stated_and_found(assertions: Sequence[Row]) -> tuple[str, str]:
         stated.append(": ".join(filter(None, (label, own))))
         values = ", ".join(f"{name * are_named} {row['value']}".strip() for name, row in zip(names, rows, strict=True))
         found.append(f"{label}: {values}" if label and len(by_label) > 1 else values)
-    return "; ".join(stated), "; ".join(found)
+    return "; ".join(dict.fromkeys(stated)), "; ".join(found)
 
 
 def _in_documents(file: str) -> str:

@@ -95,7 +95,6 @@ def _headroom(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
         value=1 - taken.value / total,
         bounds=taken.bounds and (max(0.0, 1 - taken.bounds[1] / total), 1 - taken.bounds[0] / total),
         evidence=f"{evidence}.",
-        command=subject.command("place"),
     )
 
 

@@ -11,7 +11,9 @@ from gxsim.dependencies.graph import SERVICE
 from gxsim.loader.fields import unknown_name
 from gxsim.model.cluster import Workload
 from gxsim.model.model import FailureRate
+from gxsim.state import ORIGIN_SNAPSHOT, ClusterState
 from gxsim.statements.measure import Measure, Measured, not_measured
+from gxsim.statements.measures.asked_pods import matching_pods
 from gxsim.statements.measures.runs import played, played_with_seeds, run_command
 from gxsim.statements.measures.volumes import workloads_of
 from gxsim.statements.quantities import DURATION, NUMBER, SHARE, shown_range
@@ -113,7 +115,15 @@ def _floor(subject: Subject, workload: Workload) -> Floor:
     for budget in selecting(state, workload.namespace, workload.template.labels):
         status = budget_status(state, budget)  # it may cover other workloads too, and all evictions may hit this one
         kept.append(replicas - max(status.expected_pods - status.desired_healthy, 0))
-    return Floor(workload.name, replicas, max(replicas - away, 0), max(kept))
+    pods = matching_pods(subject, f"{workload.namespace}/{workload.name}")
+    up = sum(_is_available(state, pod.row) for pod in pods if pod.node)
+    return Floor(workload.name, replicas, min(max(replicas - away, 0), up), min(max(kept), up))
+
+
+def _is_available(state: ClusterState, pod: int) -> bool:
+    """Of a *pod* on a node; one that gxsim has placed is taken to get ready."""
+    is_ready = state.pod_ready[pod] or state.pod_origin[pod] != ORIGIN_SNAPSHOT
+    return bool(is_ready and not state.node_down[state.pod_node[pod]])
 
 
 def _stay_available(subject: Subject, patterns: str) -> Measured:

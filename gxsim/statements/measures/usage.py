@@ -86,7 +86,7 @@ def _of_nodes(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
         f"and {show(_sum(resource, hosts))} is used outside pods, of {show(capacity)} {resource.name}."
     )
     used = _used(resource, [*pods, *hosts], capacity, evidence)
-    return as_far_as_shown(subject, "*", replace(used, command=subject.command("headroom", "-v")))
+    return as_far_as_shown(subject, "*", used)
 
 
 def _utilisation(resource: Resource, subject: Subject, patterns: str = "*", when: str = "") -> Measured:
