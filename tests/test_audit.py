@@ -79,6 +79,7 @@ def audited(*claims):
         ("50ms", "chosen_time, at most", "contradicted"),
         ("1s", "no_time", "depends"),
         ("almalinux  10", "a_text", "holds"),
+        ("AlmaLinux v10", "a_text", "holds"),
         ("AlmaLinux 9", "a_text", "contradicted"),
         (["b", "a"], "some_names", "holds"),
         (["a"], "some_names", "contradicted"),
@@ -246,11 +247,30 @@ def test_pods_that_no_node_takes_are_not_available():
     claim = {"value": 2, "measure": "stay_available(shop/web), at least"}
     objects = [one for one in yaml.safe_load_all((EXAMPLE / "shop.yaml").read_text()) if one["kind"] != "Node"]
     Path("apps.json").write_text(json.dumps(objects))
-    (row,) = gxsim.audit(["apps.json", "cluster.json"], claims=written(claim)).claims.rows()
-    assert (row["verdict"], row["value"]) == ("contradicted", "0")
+    claims = written(claim, {"value": 3, "measure": "ready_pods(shop/web)"})
+    rows = gxsim.audit(["apps.json", "cluster.json"], claims=claims).claims.rows()
+    assert [(row["verdict"], row["value"]) for row in rows] == [("contradicted", "0")] * 2
 
 
 def test_the_answer_says_which_statements_are_not_about_the_input():
     audit = audited({"value": 4, "measure": "nodes", "scenario": "gx/pod-crash"}, {"value": 1, "measure": "nodes"})
     assert audit.claims.columns["verdict"] == ["holds", "holds"]
     assert [note.subject for note in audit.notes if "scenario" in note.reason] == ["the input, for s0"]
+
+
+@pytest.mark.parametrize(
+    ("times", "verdict", "words"),
+    [
+        ({"mtbf": "2h", "mttr": "1h"}, "contradicted", "At the scenario's rates"),
+        ({"mtbf": "300d", "mttr": "1h"}, "depends", "fails 0 times"),
+        ({"at": "1h"}, "depends", "still down when the run ends"),
+    ],
+)
+def test_availability_is_decided_by_enough_outages_at_stated_rates(times, verdict, words):
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["worker-1", "worker-2", "worker-3"]}}
+    spec = {"horizon": "2d", "faults": [fault | times]}
+    Path("loss.json").write_text(json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": spec}))
+    claim = {"value": "99.9%", "measure": "availability(shop/postgres), at least", "scenario": "loss.json"}
+    (row,) = gxsim.audit(EXAMPLE, claims=written(claim)).claims.rows()
+    assert row["verdict"] == verdict
+    assert words in row["evidence"]

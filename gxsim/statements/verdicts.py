@@ -1,6 +1,7 @@
 """Whether an assertion holds, is contradicted, or depends on what the input leaves open."""
 
 import math
+import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -52,9 +53,12 @@ def allowed(assertion: Assertion) -> Range:
 
 
 def same_words(one: object, other: object) -> bool:
-    """Whether two texts differ in nothing but case, spaces and the kind of quotation marks."""
-    first, second = ("".join(str(text).split()).casefold().replace("'", '"') for text in (one, other))
-    return first == second
+    """Whether two texts differ in nothing but case, spaces, the kind of quotes, and the v before a version."""
+    return _plain(one) == _plain(other)
+
+
+def _plain(text: object) -> str:
+    return re.sub(r"\s+|\bv(?=\d)", "", str(text).casefold().replace("'", '"'))
 
 
 def _verdict(assertion: Assertion, measured: Measured) -> str:

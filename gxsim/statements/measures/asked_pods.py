@@ -15,7 +15,7 @@ from gxsim.model.cluster import WITH_REPLICAS
 from gxsim.model.pod import PodTemplate
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugins.node_affinity import preference, required_nodes
-from gxsim.state import NO_OWNER, PENDING, kind_of, roots, workload_of
+from gxsim.state import NO_OWNER, ORIGIN_SNAPSHOT, PENDING, ClusterState, kind_of, roots, workload_of
 from gxsim.statements.measure import Measured
 from gxsim.statements.quantities import BYTES, CORES, Kind
 from gxsim.statements.subject import Subject
@@ -78,6 +78,12 @@ def matching_pods(subject: Subject, patterns: str) -> list[AskedPod]:
     own = patterns.split()
     known = subject.once(_by_workload)
     return [pod for name, pods in known.items() if any(fnmatchcase(name, one) for one in own) for pod in pods]
+
+
+def is_available(state: ClusterState, pod: int) -> bool:
+    """Of a *pod* on a node; one that gxsim has placed is taken to get ready."""
+    is_ready = state.pod_ready[pod] or state.pod_origin[pod] != ORIGIN_SNAPSHOT
+    return bool(is_ready and not state.node_down[state.pod_node[pod]])
 
 
 def named_pods(subject: Subject, patterns: str) -> list[AskedPod]:

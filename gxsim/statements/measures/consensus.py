@@ -5,11 +5,13 @@ from typing import Any
 
 from gxsim.consensus.profiles import PROFILES
 from gxsim.loader.fields import unknown_name
-from gxsim.statements.measure import Measure, Measured
+from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.quantities import DURATION, NUMBER
 from gxsim.statements.subject import Subject
 from gxsim.study.quorum import quorum
 from gxsim.units import human_duration
+
+_WITHOUT_GROUPS = not_measured("The input shows no consensus group.", lacking="the consensusGroups of a Model")
 
 
 def _groups(subject: Subject) -> dict[str, dict[str, Any]]:
@@ -25,6 +27,8 @@ def _group(subject: Subject, name: str) -> dict[str, Any]:
 
 
 def _count(column: str, subject: Subject, name: str) -> Measured:
+    if not subject.case.model.consensus_groups:
+        return _WITHOUT_GROUPS
     row = _group(subject, name)
     members, nodes = max(row["tolerates_members"], 0), max(row["tolerates_nodes"], 0)
     evidence = (
@@ -35,6 +39,8 @@ def _count(column: str, subject: Subject, name: str) -> Measured:
 
 
 def _heartbeat(subject: Subject, name: str) -> Measured:
+    if not subject.case.model.consensus_groups:
+        return _WITHOUT_GROUPS
     row = _group(subject, name)
     own, default = row["heartbeat_s"], PROFILES[row["protocol"]].tick_s
     usual = f"default of {row['protocol']} is {human_duration(default)}."

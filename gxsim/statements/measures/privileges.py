@@ -44,6 +44,9 @@ def _accounts_with(is_meant: Callable[[Grant, str], bool], words: str, subject: 
     permissions, all_accounts = subject.once(_inspection).permissions, _accounts(subject, patterns)
     if all_accounts.value is None:
         return all_accounts
+    if not all_accounts.value:
+        known = [one.key for one in stated_accounts(subject.case.cluster)]
+        raise ValueError(f"no account matches {patterns!r}; {unknown_name(patterns, known)}")
     if missing := permissions.missing:
         return not_measured(f"The snapshot lacks the kinds {listed(missing)}.", lacking="the roles and bindings")
     accounts = sorted(one for one in stated_accounts(subject.case.cluster) if _matches(one.key, patterns))

@@ -11,9 +11,9 @@ from gxsim.dependencies.graph import SERVICE
 from gxsim.loader.fields import unknown_name
 from gxsim.model.cluster import Workload
 from gxsim.model.model import FailureRate
-from gxsim.state import ORIGIN_SNAPSHOT, ClusterState
+from gxsim.observe.expectations import LASTING
 from gxsim.statements.measure import Measure, Measured, not_measured
-from gxsim.statements.measures.asked_pods import matching_pods
+from gxsim.statements.measures.asked_pods import is_available, matching_pods
 from gxsim.statements.measures.runs import played, played_with_seeds, run_command
 from gxsim.statements.measures.volumes import workloads_of
 from gxsim.statements.quantities import DURATION, NUMBER, SHARE, shown_range
@@ -23,7 +23,8 @@ from gxsim.study.result import Result
 from gxsim.units import counted, human_duration, listed
 
 TARGETS = ("node", "pod", "disk", "region")
-_RATES = "how often nodes, disks and pods fail"
+_RATES = "how often nodes, disks and pods fail: faults with mtbf and mttr"
+ENOUGH_OUTAGES = 10  # in each run, for its share of time to say something; chosen
 
 
 class Floor(NamedTuple):
@@ -116,14 +117,8 @@ def _floor(subject: Subject, workload: Workload) -> Floor:
         status = budget_status(state, budget)  # it may cover other workloads too, and all evictions may hit this one
         kept.append(replicas - max(status.expected_pods - status.desired_healthy, 0))
     pods = matching_pods(subject, f"{workload.namespace}/{workload.name}")
-    up = sum(_is_available(state, pod.row) for pod in pods if pod.node)
+    up = sum(is_available(state, pod.row) for pod in pods if pod.node)
     return Floor(workload.name, replicas, min(max(replicas - away, 0), up), min(max(kept), up))
-
-
-def _is_available(state: ClusterState, pod: int) -> bool:
-    """Of a *pod* on a node; one that gxsim has placed is taken to get ready."""
-    is_ready = state.pod_ready[pod] or state.pod_origin[pod] != ORIGIN_SNAPSHOT
-    return bool(is_ready and not state.node_down[state.pod_node[pod]])
 
 
 def _stay_available(subject: Subject, patterns: str) -> Measured:
@@ -166,14 +161,38 @@ def _daily_failures(subject: Subject, target: str) -> Measured:
     return Measured(value=DAY_S / rate.mtbf_s, evidence=evidence, depends_on=lacking)
 
 
-def _availability(subject: Subject, pattern: str) -> Measured:
-    """No value, as that takes the rates of all failures; the evidence says what the scenario's own failures cost."""
-    tables = subject.once(played).tables
-    with_pods = set(tables["services"].columns["service"])
-    rows = [row for row in tables["uptime"].rows() if row["kind"] == SERVICE and row["object"] in with_pods]
+def _least_available(result: Result, pattern: str) -> dict[str, Any]:
+    """The row of ``uptime`` for the Service that fails longest of those that match."""
+    with_pods = set(result.tables["services"].columns["service"])
+    rows = [row for row in result.tables["uptime"].rows() if row["kind"] == SERVICE and row["object"] in with_pods]
     if not (own := [row for row in rows if fnmatchcase(row["object"], pattern)]):
         raise ValueError(f"no Service with pods matches {pattern!r}; {unknown_name(pattern, sorted(with_pods))}")
-    worst = max(own, key=lambda row: row["failing_s"])
+    return max(own, key=lambda row: row["failing_s"])
+
+
+def _availability(subject: Subject, pattern: str) -> Measured:
+    """That of the runs where the scenario says how often things fail; else none."""
+    if not any(fault.mtbf_s for fault in subject.case.scenario.faults):
+        return _cost_of_one_failure(subject, pattern)
+    results = subject.once(played_with_seeds)
+    rows = [_least_available(result, pattern) for result in results]
+    shares, fewest = [row["available_percent"] / 100 for row in rows], min(row["outages"] for row in rows)
+    horizon = human_duration(subject.case.scenario.horizon_s)
+    doubt = "inferred needs, by which it may fail longer" * any(row["may_fail_s"] for row in rows)
+    return Measured(
+        value=(min(shares), max(shares)),
+        evidence=f"At the scenario's rates {rows[0]['object']} fails {fewest} times or more in {horizon} "
+        f"({counted(len(rows), 'run')}); no other failure counts.",
+        depends_on=doubt if fewest >= ENOUGH_OUTAGES else f"chance, until a run has {ENOUGH_OUTAGES} outages",
+        bounds=(0.0, max(shares)) if fewest >= ENOUGH_OUTAGES else None,
+        command=run_command(subject, results),
+    )
+
+
+def _cost_of_one_failure(subject: Subject, pattern: str) -> Measured:
+    """No value; the evidence says what the failures of the scenario mean if they come once a year or a month."""
+    result = subject.once(played)
+    tables, worst = result.tables, _least_available(result, pattern)
     name, down_s = worst["object"].split("/")[-1], (worst["failing_s"],) * 2
     if not worst["failing_s"]:
         return not_measured(f"Nothing makes {pattern} fail for certain in this run.", lacking=_RATES)
@@ -182,6 +201,8 @@ def _availability(subject: Subject, pattern: str) -> Measured:
     if repair and len(losses) == 1 and (back_s := losses[0]["back_s"]) and down_s[0] >= back_s - losses[0]["lost_s"]:
         down_s = repair.mttr_s
         cause = f"Losing {losses[0]['node']} stops {name} until the repair, {shown_range(DURATION, *down_s)}"
+    elif worst["object"] in LASTING["unavailable"](tables):
+        return not_measured(f"{name} is still down when the run ends.", lacking=_RATES)
     year, month = (
         "–".join(dict.fromkeys(f"{100 * max(1 - time_s / (days * DAY_S), 0):.2f}" for time_s in reversed(down_s)))
         for days in (12 * MONTH_DAYS, MONTH_DAYS)
@@ -209,7 +230,7 @@ MEASURES = {
     "availability": Measure(
         SHARE,
         ("SERVICES",),
-        "Share of the time in which a Service works; it always depends, and the evidence has what the run means for it",
+        "Share of the time in which a Service works; it depends unless the faults of the scenario have an `mtbf`",
         _availability,
     ),
     "repair_time": Measure(DURATION, ("TARGET",), "Time to repair a `node`, `pod`, `disk` or `region`", _repair_time),

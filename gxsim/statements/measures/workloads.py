@@ -16,6 +16,7 @@ from gxsim.statements.measures.asked_pods import (
     Resource,
     as_far_as_shown,
     check_word,
+    is_available,
     matching_pods,
     named_pods,
     node_names,
@@ -68,6 +69,13 @@ def _count(subject: Subject, patterns: str, nodes: str = "") -> Measured:
     return as_far_as_shown(subject, patterns, replace(total, command=subject.command("place", "-v")))
 
 
+def _ready(subject: Subject, patterns: str) -> Measured:
+    pods = matching_pods(subject, patterns)
+    ready = sum(is_available(subject.placed.state, pod.row) for pod in pods if pod.node)
+    evidence = f"{ready} of the {len(pods)} pods of {patterns} have a node and are ready{_ending(pods, '')}"
+    return as_far_as_shown(subject, patterns, Measured(value=ready, evidence=evidence))
+
+
 def _kind(subject: Subject, patterns: str) -> Measured:
     if not (pods := named_pods(subject, patterns)):
         return without_pods(patterns)
@@ -109,6 +117,7 @@ MEASURES = {
         "Pods that the workloads matching patterns such as `shop/*` ask for, admitted or not; with NODES, those there",
         _count,
     ),
+    "ready_pods": Measure(NUMBER, ("PODS",), "Those that are ready; of manifests, those that get a node", _ready),
     "workload_kind": Measure(TEXT, ("PODS",), "Kind of these workloads, such as DaemonSet", _kind),
     **{
         f"pod_{resource.name}": Measure(
