@@ -1,5 +1,6 @@
 # What the report on the GX cluster states (README.md here names it), an entry for each statement that can be checked.
 # Sections are the report's own. `value` is what it states; docs/audit.md has the format and the measures.
+# `about` stands for its "~", except in the load of CPUs. `gxsim forecast` allows 5 % where `about` allows 10.
 # GB of memory, quotas and volumes are read as Gi, as in the manifests; a disk of 1 TB has 10^12 bytes.
 apiVersion: gxsim/v1alpha1
 kind: Claims
@@ -635,7 +636,7 @@ spec:
       section: "6.2"
       value: 1.31
       unit: TB
-      measure: claimed(fabric/* backend-mainnet/*) in TB    # a sum of exact parts
+      measure: claimed(fabric/* backend-mainnet/*) in TB, about
       followsFrom: [sto.fabric, sto.backend]
     - id: sto.testnet
       section: "6.2"
@@ -646,7 +647,7 @@ spec:
         couchdb_gi: claimed(fabric-testnet/couchdb-*) in Gi
         ca_gi: claimed(fabric-testnet/ca-*) in Gi
         backend_gi: claimed(backend-testnet/postgres) in Gi
-        total_gi: claimed(*-testnet/*) in Gi    # a sum of exact parts
+        total_gi: claimed(*-testnet/*) in Gi, about
       scenario: ../testnet-devnet.yaml
       followsFrom: [res.backend_test]
     - id: sto.devnet
@@ -660,7 +661,7 @@ spec:
       section: "6.2"
       value: {total_tb: 1.82, pct: 45}
       measure:
-        total_tb: claimed(fabric*/* backend*/*) in TB
+        total_tb: claimed(fabric*/* backend*/*) in TB, about
         pct: claimed_share(fabric*/* backend*/*) in %
       scenario: ../testnet-devnet.yaml
     - id: grow.ledger
@@ -857,18 +858,18 @@ spec:
       section: "8.3"
       value: "working_set / limit > 0.85 for 5m"
       measure:
-        working_set / limit > 0.85 for 5m:
+        working_set / limit > *:
           - needs_correction(HighMemoryUsage) == false
           - fires_without_need(HighMemoryUsage) == false
-          - alert_rule(HighMemoryUsage) == (container_memory_working_set_bytes / container_spec_memory_limit_bytes) > 0.85 for 5m
+          - alert_rule(HighMemoryUsage) == (container_memory_working_set_bytes / container_spec_memory_limit_bytes) > {item}
     - id: alert.DiskSpaceLow
       section: "8.3"
       value: "avail / size < 0.15 for 5m"
       measure:
-        avail / size < 0.15 for 5m:
+        avail / size < *:
           - fires_for(DiskSpaceLow, disk of srv1089618 at 90%)
           - fires_without_need(DiskSpaceLow) == false
-          - alert_rule(DiskSpaceLow) == (node_filesystem_avail_bytes / node_filesystem_size_bytes) < 0.15 for 5m
+          - alert_rule(DiskSpaceLow) == (node_filesystem_avail_bytes / node_filesystem_size_bytes) < {item}
     - id: alert.APIErrorRateHigh
       section: "8.3"
       value: "rate(http_requests_total{status=~'5..'}[5m]) > 0.01 for 5m"

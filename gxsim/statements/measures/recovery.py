@@ -85,12 +85,12 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
     moved_s = [row["without_s"] for row in rows if row["outcome"] == "moved"]
     stay = [row for row in by_run[0] if row["outcome"] != "moved"]
     tied = [row for row in stay if row["cause"] == "volume"]
-    parts = [f"{len(by_run[0]) - len(stay)} answer elsewhere after {_times(moved_s)}"] if moved_s else []
+    parts = [f"{len(by_run[0]) - len(stay)} moved, answering after {_times(moved_s)}"] if moved_s else []
     if tied:
         waits = _times([row["without_s"] for row in tied])
-        parts.append(f"{len(tied)} wait {waits} for the node that has their volumes")
+        parts.append(f"{len(tied)} waited {waits} for the node that has the volumes")
     if others := len(stay) - len(tied):
-        parts.append(f"{others} have not moved when the node is back or the run ends")
+        parts.append(f"{others} had not moved when the node came back or the run ended")
     longest_s = [math.inf if tied else max(row["without_s"] for row in own) for own in by_run]
     is_open = not tied and len(moved_s) < len(rows)
     return Measured(
