@@ -58,8 +58,8 @@ def audited(*claims):
     [
         (100, "a_count", "holds"),
         (101, "a_count", "contradicted"),
-        (109, "a_count, about", "holds"),
-        (115, "a_count, about", "contradicted"),
+        (104, "a_count, about", "holds"),
+        (107, "a_count, about", "contradicted"),
         ([90, 100], "a_count", "holds"),
         ("500m", "some_cores", "holds"),
         (0.504, "some_cores", "holds"),
@@ -147,7 +147,7 @@ def test_statements_that_do_not_go_together_are_pairs():
         {"value": 2, "measure": "some_cores, at most"},
     )
     pairs = [(row["first"], row["second"]) for row in audit.contradictions.rows()]
-    assert pairs == [("s0", "s1"), ("s2", "s3"), ("s4", "s0")]
+    assert pairs == [("s0", "s1"), ("s4", "s0")]
 
 
 def test_a_bare_list_takes_the_measures_of_the_folder():
@@ -212,6 +212,7 @@ def test_the_list_of_the_manual_is_judged():
         ("degraded(shop/web), at most", False, "depends", "name a Scenario"),
         ("degraded(shop/web), at most", True, "depends", "the horizon"),
         ("rescheduled(shop/web), at most", True, "depends", "away for longer"),
+        ("no_endpoint(shop/web), at most", True, "depends", "where the pods run"),
         ("pending", False, "holds", ""),
     ],
 )

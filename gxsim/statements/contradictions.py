@@ -1,13 +1,13 @@
-"""Pairs of statements that disagree."""
+"""Pairs of statements that cannot both be true."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
-from gxsim.statements.assertions import AT_LEAST, AT_MOST, Assertion
+from gxsim.statements.assertions import Assertion
 from gxsim.statements.judging import JudgedClaim
-from gxsim.statements.verdicts import CONTRADICTED, HOLDS, Judged, allowed, same_words
+from gxsim.statements.verdicts import CONTRADICTED, HOLDS, allowed, same_words
 
 
 class Contradiction(NamedTuple):
@@ -28,19 +28,14 @@ def contradictions(claims: Sequence[JudgedClaim]) -> list[Contradiction]:
 
 
 def _of_one_measure(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
-    """Two statements give different values for the same measure of the same input, and not both of these hold."""
-    by_measure = defaultdict[object, list[tuple[str, Judged]]](list)
+    """Two statements give different values for the same measure of the same input."""
+    by_measure = defaultdict[object, list[tuple[str, Assertion]]](list)
     for one in claims:
-        for part in (part for part in one.parts if part.assertion.call):
-            by_measure[one.subject, part.assertion.call].append((one.claim.id, part))
-    for (first, part), (second, later) in (pair for same in by_measure.values() for pair in combinations(same, 2)):
-        own, other = part.assertion, later.assertion
-        if first == second or part.verdict == later.verdict == HOLDS:
-            continue
-        if _exclude_each_other(own, other):
+        for assertion in (part.assertion for part in one.parts if part.assertion.call):
+            by_measure[one.subject, assertion.call].append((one.claim.id, assertion))
+    for (first, own), (second, other) in (pair for same in by_measure.values() for pair in combinations(same, 2)):
+        if first != second and _exclude_each_other(own, other):
             yield Contradiction(first, second, f"{own.call} is {own.text} in the first, {other.text} in the second.")
-        elif own.bound == other.bound and own.bound in (AT_MOST, AT_LEAST) and own.stated != other.stated:
-            yield Contradiction(first, second, f"They promise two bounds of {own.call}: {own.text} and {other.text}.")
 
 
 def _exclude_each_other(own: Assertion, other: Assertion) -> bool:

@@ -18,7 +18,8 @@ class Measured:
     ``audit`` does. A range says that the value lies somewhere within it; with *of_each*, that both ends occur.
 
     *depends_on* names an input that is chosen, assumed or absent and decides the value. The verdict is then "depends",
-    unless the *bounds* decide, within which the value lies whatever that input is.
+    unless the *bounds* decide, within which the value lies whatever that input is. *holding_depends_on* names
+    one of which only some cases were tried: they can contradict a statement, and do not prove it.
     """
 
     value: Value | None
@@ -27,6 +28,7 @@ class Measured:
     of_each: bool = False
     depends_on: str = ""
     bounds: Range | None = None
+    holding_depends_on: str = ""
 
 
 class Measure(NamedTuple):

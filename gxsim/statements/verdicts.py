@@ -8,9 +8,10 @@ from typing import NamedTuple
 from gxsim.statements.assertions import ABOUT, AT_LEAST, AT_MOST, Assertion
 from gxsim.statements.measure import Measured, Range
 from gxsim.statements.quantities import NUMBER
+from gxsim.storage.statements import ROUGH
 
 CONTRADICTED, DEPENDS, HOLDS = VERDICTS = ("contradicted", "depends", "holds")  # the worst first
-ROUNDED, ROUGH = 0.01, 0.1  # how far off a stated amount may be, and one that says "about"; chosen
+ROUNDED = 0.01  # how far off a stated amount may be that does not say "about"; chosen
 NOISE = 1e-9  # of floating point
 
 
@@ -29,12 +30,14 @@ class Judged(NamedTuple):
     @property
     def depends_on(self) -> str:
         """What would decide it; empty where it is decided."""
-        return (self.measured.depends_on or "where in its range the value lies") * (self.verdict == DEPENDS)
+        open_input = " and ".join(filter(None, (self.measured.depends_on, self.measured.holding_depends_on)))
+        return (open_input or "where in its range the value lies") * (self.verdict == DEPENDS)
 
 
 def judged(assertion: Assertion, measured: Measured) -> Judged:
     """*assertion* with its verdict."""
-    return Judged(assertion, measured, _verdict(assertion, measured))
+    verdict = _verdict(assertion, measured)
+    return Judged(assertion, measured, DEPENDS if verdict == HOLDS and measured.holding_depends_on else verdict)
 
 
 def worst(verdicts: Iterable[str]) -> str:

@@ -29,6 +29,7 @@ from gxsim.storage.places import AskedClaim, asked_claims
 from gxsim.units import human_bytes, human_duration
 
 Verdict = Literal["holds", "contradicted", "depends"]
+ROUGH = 0.05  # how far off a rounded figure may be: half a unit of its second digit, at most
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -217,7 +218,7 @@ def _finding(
 
     Stated figures are rounded: half a unit of the second digit counts as equal.
     """
-    slack = 0.05 * max(stated)
+    slack = ROUGH * max(stated)
     inside = stated[0] - slack <= derived[0] and derived[1] <= stated[1] + slack
     apart = derived[1] < stated[0] - slack or derived[0] > stated[1] + slack
     verdict: Verdict = "holds" if inside else "contradicted" if apart else "depends"

@@ -1,6 +1,6 @@
 # What the report on the GX cluster states (README.md here names it), an entry for each statement that can be checked.
 # Sections are the report's own. `value` is what it states; docs/audit.md has the format and the measures.
-# `about` stands for its "~", except in the load of CPUs. `gxsim forecast` allows 5 % where `about` allows 10.
+# `about` stands for its "~".
 # GB of memory, quotas and volumes are read as Gi, as in the manifests; a disk of 1 TB has 10^12 bytes.
 apiVersion: gxsim/v1alpha1
 kind: Claims
@@ -34,19 +34,19 @@ spec:
       section: "1.1"
       value: {cpu_pct: 60, memory_gb: 32}
       measure:
-        cpu_pct: node_cpu_usage(srv1089618) in % of 16
+        cpu_pct: node_cpu_usage(srv1089618) in % of 16, about
         memory_gb: node_memory_usage(srv1089618) in Gi, about
     - id: hw.load.srv1089624
       section: "1.1"
       value: {cpu_pct: 55, memory_gb: 30}
       measure:
-        cpu_pct: node_cpu_usage(srv1089624) in % of 16
+        cpu_pct: node_cpu_usage(srv1089624) in % of 16, about
         memory_gb: node_memory_usage(srv1089624) in Gi, about
     - id: hw.load.srv1092158
       section: "1.1"
       value: {cpu_pct: 65, memory_gb: 31}
       measure:
-        cpu_pct: node_cpu_usage(srv1092158) in % of 16
+        cpu_pct: node_cpu_usage(srv1092158) in % of 16, about
         memory_gb: node_memory_usage(srv1092158) in Gi, about
     - id: hw.regions
       section: "3.1-3.2"
@@ -446,8 +446,7 @@ spec:
       section: "4.1-4.3"
       value: {srv1089618: 9.6, srv1089624: 8.8, srv1092158: 9.4}
       unit: vCPU
-      # without "about", as in hw.load: 9.4 and 65 % of 16 are two figures for one node
-      measure: node_cpu_usage({key})
+      measure: node_cpu_usage({key}), about
     - id: res.testnet
       section: "4.4"
       value: {orderer: [250m, 512Mi], peer: [500m, 1Gi], couchdb: [250m, 512Mi], ca: [200m, 512Mi]}

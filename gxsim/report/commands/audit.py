@@ -37,7 +37,7 @@ def _sentences(audit: Audit) -> list[str]:
     parts = [f"{counts[one]} {VERBS[one][counts[one] > 1]}" for one in VERDICTS if counts[one]]
     return [
         f"Of {counted(counts.total(), 'statement')}, {', '.join(parts)}.",
-        *[f"In {counted(pairs, 'pair')} of statements the documentation disagrees with itself."] * bool(pairs),
+        *[f"In {counted(pairs, 'pair')} of statements the documentation contradicts itself."] * bool(pairs),
     ]
 
 
@@ -64,7 +64,7 @@ def _of_claim(claim: Row, parts: Sequence[Row]) -> tuple[Cell, ...]:
 def _of_pairs(audit: Audit) -> Grid:
     rows = tuple(row(f"{pair['first']} and {pair['second']}", pair["why"]) for pair in audit.contradictions.rows())
     columns = Heading("Statements"), *headings(CONTRADICTIONS, "why")
-    return Grid(name=CONTRADICTIONS.name, title="Statements that disagree", columns=columns, rows=rows)
+    return Grid(name=CONTRADICTIONS.name, title="Statements that contradict each other", columns=columns, rows=rows)
 
 
 def _of_assertions(audit: Audit) -> Grid:

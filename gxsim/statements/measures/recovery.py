@@ -14,7 +14,7 @@ from gxsim.model.model import FailureRate
 from gxsim.observe.expectations import LASTING
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import is_available, matching_pods
-from gxsim.statements.measures.runs import played, played_with_seeds, run_command
+from gxsim.statements.measures.runs import open_placement, played, played_with_seeds, run_command
 from gxsim.statements.measures.volumes import workloads_of
 from gxsim.statements.quantities import DURATION, NUMBER, SHARE, shown_range
 from gxsim.statements.subject import Subject
@@ -98,6 +98,7 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
         evidence=f"Of the lost pods {'; '.join(parts)}.",
         depends_on="a scenario in which the node is away for longer" * is_open,
         bounds=(min(longest_s), math.inf),
+        holding_depends_on=open_placement(subject),
         command=run_command(subject, results),
     )
 
@@ -185,6 +186,7 @@ def _availability(subject: Subject, pattern: str) -> Measured:
         f"({counted(len(rows), 'run')}); no other failure counts.",
         depends_on=doubt if fewest >= ENOUGH_OUTAGES else f"chance, until a run has {ENOUGH_OUTAGES} outages",
         bounds=(0.0, max(shares)) if fewest >= ENOUGH_OUTAGES else None,
+        holding_depends_on=open_placement(subject),
         command=run_command(subject, results),
     )
 

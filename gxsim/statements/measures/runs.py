@@ -10,6 +10,7 @@ from gxsim.errors import ScenarioError
 from gxsim.model import expectation
 from gxsim.observe.expectations import Verdict, judge
 from gxsim.statements.measure import Measure, Measured, not_measured
+from gxsim.statements.measures.asked_pods import BY_SCHEDULER, matching_pods, placed_by
 from gxsim.statements.quantities import DURATION, NUMBER, SHARE, TEXT
 from gxsim.statements.subject import Subject
 from gxsim.study.result import Result
@@ -17,8 +18,7 @@ from gxsim.study.simulate import simulate
 from gxsim.units import human_duration
 
 _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER, "percent": SHARE}
-SEEDS = 3  # of a time that hangs on chance, such as the phase of a probe; chosen
-_BY_CHANCE = ("unavailable", "no_endpoint", "degraded", "undetected", "detected", "without", "write_gap")
+SEEDS = 3  # of what hangs on chance, such as the phase of a probe or a tie of the scheduler; chosen
 _WITHOUT_FAULTS = (  # the measures that say something of a run in which nothing is made to fail
     *("pending", "missing", "requests", "tolerates_members", "tolerates_nodes", "commit", "full"),
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
@@ -51,11 +51,19 @@ def run_command(subject: Subject, results: Sequence[Result]) -> str:
     return subject.command("run", *(("--runs", str(len(results))) if results[1:] else ()))
 
 
+def open_placement(subject: Subject) -> str:
+    """The placement, where gxsim chose it and it decides which pods the faults hit; else empty."""
+    hits_places = any(fault.kind != "PodChaos" for fault in subject.case.scenario.faults)
+    pods = (pod for pod in matching_pods(subject, "*") if pod.node)
+    is_open = hits_places and any(placed_by(subject, pod) == BY_SCHEDULER for pod in pods)
+    return "where the pods run, which a snapshot or a Placement says" * is_open
+
+
 def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
     kind = _KINDS[expectation.MEASURES[name][1]]
     if not (subject.case.scenario.faults or name in _WITHOUT_FAULTS):
         return not_measured("Nothing is made to fail.", lacking="a failure: name a Scenario with faults under scenario")
-    results = subject.once(played_with_seeds) if name in _BY_CHANCE else [subject.once(played)]
+    results = subject.once(played_with_seeds)
     command = run_command(subject, results)
 
     def asked(result: Result, comparison: str, value: float | str) -> Verdict:
@@ -68,12 +76,15 @@ def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
     seen = [asked(result, ">=", "" if kind is TEXT else 0.0) for result in results]
     if why := next((one.why_unknown for one in seen if one.why_unknown), ""):
         return not_measured(f"The run does not say: {why}.", lacking="the scenario", command=command)
-    evidence = _evidence(name, argument, results)
+    evidence, placed = _evidence(name, argument, results), open_placement(subject)
     if isinstance(seen[0].observed, str):
-        return Measured(value=seen[0].observed, evidence=evidence, command=command)
+        words = " or ".join(sorted({str(one.observed) for one in seen}))
+        chance = "chance" * (" or " in words)
+        return Measured(value=words, evidence=evidence, command=command, depends_on=chance, holding_depends_on=placed)
     values = [float(one.observed) / (100 if kind is SHARE else 1) for one in seen]
     low, high = min(values), max(values)
-    measured = Measured(value=low if low == high else (low, high), evidence=evidence, command=command)
+    value = low if low == high else (low, high)
+    measured = Measured(value=value, evidence=evidence, command=command, holding_depends_on=placed)
     for comparison, bounds in (("<=", (low, math.inf)), (">=", (0.0, high))):
         for result, one in zip(results, seen, strict=True):
             if doubt := _doubt(asked(result, comparison, one.observed)):
