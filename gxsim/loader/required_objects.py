@@ -61,7 +61,7 @@ def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[s
     secrets, pods = defaultdict[tuple[str, str], set[str]](set), defaultdict[tuple[str, str], list[Object]](list)
     for document, obj in objects:
         kind = obj["kind"]
-        if kind not in ("Pod", "Secret") and name_of(obj) != IN_EACH_NAMESPACE.get(kind):
+        if not (kind in ("Pod", "Secret") or (kind in IN_EACH_NAMESPACE and name_of(obj) == IN_EACH_NAMESPACE[kind])):
             continue
         if not (kind in document.origin.kinds if document.origin else is_returned(obj)):
             continue
