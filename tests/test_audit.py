@@ -275,3 +275,14 @@ def test_availability_is_decided_by_enough_outages_at_stated_rates(times, verdic
     (row,) = gxsim.audit(EXAMPLE, claims=written(claim)).claims.rows()
     assert row["verdict"] == verdict
     assert words in row["evidence"]
+
+
+def test_the_evidence_names_the_container_that_overrides_its_pod():
+    containers = [{"name": "a", "image": "a"}, {"name": "b", "image": "b", "securityContext": {"runAsUser": 0}}]
+    spec = {"securityContext": {"runAsUser": 1000}, "containers": containers}
+    Path("pod.json").write_text(
+        json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec})
+    )
+    (row,) = gxsim.audit("pod.json", claims=written({"value": 1000, "measure": "runs_as_user(*)"})).claims.rows()
+    assert row["verdict"] == "contradicted"
+    assert "0 in 1 container of default/p" in row["evidence"].replace("1000", "")

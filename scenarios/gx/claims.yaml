@@ -27,9 +27,10 @@ spec:
       value: {vcpu: 64, memory_gb: 256, storage_tb: 4}
       says: "64 vCPU active"
       measure:
-        vcpu: total_cpu
+        vcpu: total_cpu(srv1089618 srv1089624 srv1092158)    # "active": §1.1 has the fourth node as planned
         memory_gb: total_memory in Gi
         storage_tb: total_disk in TB
+      followsFrom: [hw.nodes]
     - id: hw.load.srv1089618
       section: "1.1"
       value: {cpu_pct: 60, memory_gb: 32}

@@ -58,6 +58,7 @@ def _of_claim(claim: Row, parts: Sequence[Row]) -> tuple[Cell, ...]:
     more = f"; {len(parts) - len(first)} more" if len(parts) > len(first) else f" {claim['unit']}".rstrip() * is_bare
     name = claim["id"] + f" ({'§' * claim['section'][:1].isdigit()}{claim['section']})" * bool(claim["section"])
     evidence = claim["evidence"] + f" Depends on {claim['depends_on']}." * bool(claim["depends_on"])
+    evidence += f" This is the first of {len(parts)} values." * (len(parts) > 1)
     return row(name, stated + more, Cell(value, TONES[claim["verdict"]]), evidence, claim["command"])
 
 

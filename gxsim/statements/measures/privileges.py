@@ -77,14 +77,19 @@ def _settings(subject: Subject, patterns: str, *steps: str) -> Iterator[tuple[st
 
 
 def _by_value(subject: Subject, patterns: str, *steps: str) -> tuple[list[Any], str]:
-    """The values that containers have in a field, None where it is not set, and a sentence on that or the rarest."""
+    """The values that containers have in a field, None where it is not set, and a sentence on where each is."""
     workloads = defaultdict[Any, list[str]](list)
     for name, value in _settings(subject, patterns, *steps):
         workloads[tuple(value) if isinstance(value, list) else value].append(name)
-    rarest = min(workloads, key=lambda value: (value is not None, len(workloads[value])))
-    names = sorted(set(workloads[rarest]))
-    where = listed(names, 2) if len(workloads) > 1 else f"all containers of {counted(len(names), 'workload')}"
-    return [*workloads], f"{'.'.join(steps)} is {_as_written(rarest)} in {where}."
+    rarest_first = sorted(workloads, key=lambda value: len(workloads[value]))
+    parts = [f"{_as_written(value)} in {_containers(workloads[value])}" for value in rarest_first]
+    return [*workloads], f"{'.'.join(steps)} is {listed(parts, 3)}."
+
+
+def _containers(workloads: list[str]) -> str:
+    """Those of which *workloads* has the workload of each."""
+    names = sorted(set(workloads))
+    return f"{counted(len(workloads), 'container')} of {counted(len(names), 'workload') if names[1:] else names[0]}"
 
 
 def _as_written(value: Any) -> str:
