@@ -117,7 +117,7 @@ def test_a_statement_gets_its_verdict(value, measure, verdict):
         ({"measure": "a_count"}, "value: expected what the documentation states"),
         ({"value": 5, "measure": "some_time"}, "value: 5 has no unit"),
         ({"value": 5, "measure": "some_time in Gi"}, "'Gi' is no unit of this measure"),
-        ({"value": "many", "measure": "a_count"}, "expected 4, got 'many'"),
+        ({"value": "many", "measure": "a_count"}, "expected a number, got 'many'"),
         ({"value": [5, 1], "measure": "a_count"}, "lower end first"),
         ({"value": 5, "measure": "a_count, roughly"}, "'roughly' cannot follow"),
         ({"value": 5, "measure": "a_count <= 5"}, "a condition stands below the words"),
@@ -286,3 +286,16 @@ def test_the_evidence_names_the_container_that_overrides_its_pod():
     (row,) = gxsim.audit("pod.json", claims=written({"value": 1000, "measure": "runs_as_user(*)"})).claims.rows()
     assert row["verdict"] == "contradicted"
     assert "0 in 1 container of default/p" in row["evidence"].replace("1000", "")
+
+
+@pytest.mark.parametrize(
+    ("timing", "verdict"),
+    [({}, "depends"), ({"ready": "5s", "source": "chosen"}, "depends"), ({"ready": "5s"}, "holds")],
+)
+def test_a_promise_of_recovery_needs_the_time_that_the_pods_take_to_start(timing, verdict):
+    fault = {"kind": "PodChaos", "action": "pod-kill", "selector": {"workloads": ["shop/web"]}, "at": "1m"}
+    for kind, spec in (("Scenario", {"horizon": "5m", "faults": [fault]}), ("Model", {"podTimings": [timing]})):
+        Path(f"{kind}.json").write_text(json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": kind, "spec": spec}))
+    claim = {"value": "1m", "measure": "without(shop/web), at most", "scenario": "Scenario.json"}
+    audit = gxsim.audit([EXAMPLE / "shop.yaml", "Model.json"], claims=written(claim))
+    assert audit.claims.columns["verdict"] == [verdict]

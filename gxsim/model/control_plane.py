@@ -335,6 +335,7 @@ class PodTiming:
     stop_exit_code: int | None = spec(
         None, doc="Exit code of containers that are stopped; absent: 143 in pods of Jobs, else 0", ge=0, le=255
     )
+    source: str = spec("", doc="Where the times come from; a verdict of `gxsim audit` depends on those that are chosen")
 
     def __post_init__(self) -> None:
         for name, (least_s, most_s) in self.ranges_s.items():

@@ -192,6 +192,10 @@ class Timings:
             return ready_s[1]
         return (self.parameters.ready_s or None) if ready_s is None else ready_s
 
+    def source_of(self, template: PodTemplate) -> str:
+        """Where the Model has the times of *template* from."""
+        return self._pod_timing(template).source
+
     def gives_run(self, template: PodTemplate) -> bool:
         """Whether the Model says how long pods of *template* run until they end."""
         return self._pod_timing(template).run_s is not None or self.parameters.run_s != Parameters().run_s

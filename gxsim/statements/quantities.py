@@ -28,7 +28,7 @@ def figure(number: float) -> str:
     return f"{number:.0f}" if abs(number) >= 1000 else f"{number:.4g}"
 
 
-NUMBER = Kind("number", "4", {"": 1.0}, figure)
+NUMBER = Kind("number", "a number", {"": 1.0}, figure)
 CORES = Kind("cores", "500m or 2", {"": 1.0, "cores": 1.0, "m": 1e-3}, lambda cores: human_cpu(cores * 1000))
 BYTES = Kind("bytes", "50Gi or 1TB", {"B": 1.0, **_DECIMAL, **_BINARY}, human_bytes)
 DURATION = Kind("duration", "90s or 5m", _TIMES, lambda s: "never" if math.isinf(s) else human_duration(s))

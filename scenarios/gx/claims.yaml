@@ -1,7 +1,7 @@
 # What the report on the GX cluster states (README.md here names it), an entry for each statement that can be checked.
 # Sections are the report's own. `value` is what it states; docs/audit.md has the format and the measures.
 # `about` stands for its "~".
-# GB of memory, quotas and volumes are read as Gi, as in the manifests; a disk of 1 TB has 10^12 bytes.
+# GB of memory, quotas and volumes are read as Gi, as in the manifests; a TB has 10^12 bytes, as its disks have.
 apiVersion: gxsim/v1alpha1
 kind: Claims
 metadata: {name: gx}
@@ -504,11 +504,10 @@ spec:
     - id: res.peak
       section: "4.5"
       value: {peak_cpu_pct: [60, 65], offpeak_cpu_pct: [20, 30], memory_pct_of_requests: [50, 55]}
-      # 10Gi is the most that §4.1 has as requests of srv1089618
       measure:
         peak_cpu_pct: cpu_utilisation(srv1089618 srv1089624 srv1092158, peak) in %
         offpeak_cpu_pct: cpu_utilisation(srv1089618 srv1089624 srv1092158, off-peak) in %
-        memory_pct_of_requests: node_memory_usage(srv1089618) in % of 10Gi
+        memory_pct_of_requests: memory_usage_of_requests(*) in %
     - id: res.storage_trend
       section: "4.5"
       value: [2, 5]
@@ -637,7 +636,6 @@ spec:
       value: 1.31
       unit: TB
       measure: claimed(fabric/* backend-mainnet/*) in TB, about
-      followsFrom: [sto.fabric, sto.backend]
     - id: sto.testnet
       section: "6.2"
       value: {orderers_gi: 90, peers_gi: 100, couchdb_gi: 60, ca_gi: 15, backend_gi: 100, total_gi: 365}

@@ -15,6 +15,7 @@ from gxsim.observe.expectations import LASTING
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import is_available, matching_pods
 from gxsim.statements.measures.runs import open_placement, played, played_with_seeds, run_command
+from gxsim.statements.measures.start_ups import with_start_ups
 from gxsim.statements.measures.volumes import workloads_of
 from gxsim.statements.quantities import DURATION, NUMBER, SHARE, shown_range
 from gxsim.statements.subject import Subject
@@ -93,7 +94,7 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
         parts.append(f"{others} had not moved when the node came back or the run ended")
     longest_s = [math.inf if tied else max(row["without_s"] for row in own) for own in by_run]
     is_open = not tied and len(moved_s) < len(rows)
-    return Measured(
+    measured = Measured(
         value=(min(longest_s), max(longest_s)),
         evidence=f"Of the lost pods {'; '.join(parts)}.",
         depends_on="a scenario in which the node is away for longer" * is_open,
@@ -101,6 +102,7 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
         holding_depends_on=open_placement(subject),
         command=run_command(subject, results),
     )
+    return with_start_ups(subject, (row["workload"] for row in rows), measured)
 
 
 def _floor(subject: Subject, workload: Workload) -> Floor:

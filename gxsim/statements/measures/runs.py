@@ -11,6 +11,7 @@ from gxsim.model import expectation
 from gxsim.observe.expectations import Verdict, judge
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import BY_SCHEDULER, matching_pods, placed_by
+from gxsim.statements.measures.start_ups import with_start_ups
 from gxsim.statements.quantities import DURATION, NUMBER, SHARE, TEXT
 from gxsim.statements.subject import Subject
 from gxsim.study.result import Result
@@ -24,6 +25,7 @@ _WITHOUT_FAULTS = (  # the measures that say something of a run in which nothing
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
     *("p99", "answered", "attempts", "outbox", "projector_lag", "commit_p99"),
 )
+_UNTIL_BACK = ("without", "degraded", "unavailable", "no_endpoint", "quorum_lost")  # until a pod answers again
 _ADDING_UP = ("degraded", "undetected", "full", "stood_still", "without_success", "projector_lag")  # while they last
 
 
@@ -91,7 +93,13 @@ def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
                 return replace(measured, depends_on=doubt, bounds=bounds)
     if name in _ADDING_UP and values[0] and asked(subject.once(_played_longer), ">=", 0.0).observed != values[0]:
         return replace(measured, depends_on="the horizon, with which it grows", bounds=(low, math.inf))
-    return measured
+    return with_start_ups(subject, _lost(name, argument, results), measured) if name in _UNTIL_BACK else measured
+
+
+def _lost(name: str, argument: str, results: Sequence[Result]) -> list[str]:
+    """The workloads whose lost pods may decide the measure *name*."""
+    lost = (workload for result in results for workload in result.tables["pods"].columns["workload"])
+    return [workload for workload in lost if name != "without" or fnmatchcase(workload, argument)]
 
 
 def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
@@ -103,7 +111,7 @@ def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
         worst = max(lost, key=lambda row: row["without_s"])
         end = ", ".join(filter(None, (worst["outcome"], worst["cause"] and f"cause: {worst['cause']}")))
         away = f"{human_duration(worst['without_s'])} ({end})"
-        return f"{where} a pod of {worst['workload']} is away for up to {away}, with its start-up by the Model."
+        return f"{where} a pod of {worst['workload']} is away for up to {away}, its start-up included."
     meaning = expectation.MEASURES[name][2].split(";")[0]
     for article in ("a matching", "the"):
         for noun in ("consensus group", "group", "Service", "CronJob", "channel", "alert", "receiver", "node"):
