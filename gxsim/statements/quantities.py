@@ -28,11 +28,16 @@ def figure(number: float) -> str:
     return f"{number:.0f}" if abs(number) >= 1000 else f"{number:.4g}"
 
 
+def _percent(share: float) -> str:
+    """Near 100 % every nine counts."""
+    return f"{100 * share:.{9 if 0.9999 < share < 1 else 5}g}%"
+
+
 NUMBER = Kind("number", "a number", {"": 1.0}, figure)
 CORES = Kind("cores", "500m or 2", {"": 1.0, "cores": 1.0, "m": 1e-3}, lambda cores: human_cpu(cores * 1000))
 BYTES = Kind("bytes", "50Gi or 1TB", {"B": 1.0, **_DECIMAL, **_BINARY}, human_bytes)
 DURATION = Kind("duration", "90s or 5m", _TIMES, lambda s: "never" if math.isinf(s) else human_duration(s))
-SHARE = Kind("share", "99.9%", {"%": 0.01, "fraction": 1.0}, lambda share: f"{100 * share:.5g}%")
+SHARE = Kind("share", "99.9%", {"%": 0.01, "fraction": 1.0}, _percent)
 RATE = Kind("rate", "10/s", {"/s": 1.0, "/min": 1 / 60, "/h": 1 / 3600, "/d": 1 / 86400}, lambda rate: f"{rate:.4g}/s")
 TEXT = Kind("text", "a text")
 NAMES = Kind("names", "a list of names")

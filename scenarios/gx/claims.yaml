@@ -25,12 +25,11 @@ spec:
     - id: hw.totals
       section: "1.1"
       value: {vcpu: 64, memory_gb: 256, storage_tb: 4}
-      says: "64 vCPU active"
+      says: "64 vCPU active, though the same section has srv1117946 as planned"
       measure:
-        vcpu: total_cpu(srv1089618 srv1089624 srv1092158)    # "active": §1.1 has the fourth node as planned
+        vcpu: total_cpu(srv1089618 srv1089624 srv1092158)
         memory_gb: total_memory in Gi
         storage_tb: total_disk in TB
-      followsFrom: [hw.nodes]
     - id: hw.load.srv1089618
       section: "1.1"
       value: {cpu_pct: 60, memory_gb: 32}

@@ -59,7 +59,8 @@ def _of_claim(claim: Row, parts: Sequence[Row]) -> tuple[Cell, ...]:
     name = claim["id"] + f" ({'§' * claim['section'][:1].isdigit()}{claim['section']})" * bool(claim["section"])
     evidence = claim["evidence"] + f" Depends on {claim['depends_on']}." * bool(claim["depends_on"])
     evidence += f" This is the first of {len(parts)} values." * (len(parts) > 1)
-    return row(name, stated + more, Cell(value, TONES[claim["verdict"]]), evidence, claim["command"])
+    says = f" ({claim['says']})" * bool(claim["says"])
+    return row(name, stated + more + says, Cell(value, TONES[claim["verdict"]]), evidence, claim["command"])
 
 
 def _of_pairs(audit: Audit) -> Grid:

@@ -57,6 +57,10 @@ def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_e
         return Measured(value=(least, most), of_each=True, evidence=evidence, command=command)
     used = {pod.node for pod in matching_pods(subject, "*") if pod.kind != "DaemonSet"}
     idle = [name for name in sizes if name not in used]
+    asked = node_names(subject, patterns)
+    if others := [node.name for node in subject.placed.state.nodes if node.name not in asked]:
+        evidence += f"{listed([*sizes], 3)}; the list leaves out {listed(others, 2)}, which the input has too."
+        return Measured(value=sum(sizes.values()), evidence=evidence)
     evidence += counted(len(sizes), "Ready node") + (
         f"; no workload but DaemonSets on {listed(idle, 2)}." if idle else "."
     )
