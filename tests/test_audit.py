@@ -299,3 +299,11 @@ def test_a_promise_of_recovery_needs_the_time_that_the_pods_take_to_start(timing
     claim = {"value": "1m", "measure": "without(shop/web), at most", "scenario": "Scenario.json"}
     audit = gxsim.audit([EXAMPLE / "shop.yaml", "Model.json"], claims=written(claim))
     assert audit.claims.columns["verdict"] == [verdict]
+
+
+@pytest.mark.parametrize("measure", ["ready_pods(shop/postgres)", "stay_available(shop/postgres)", "pending"])
+def test_a_pod_that_waits_for_what_the_input_lacks_contradicts_nothing(measure):
+    objects = [one for one in yaml.safe_load_all((EXAMPLE / "shop.yaml").read_text()) if one["kind"] != "StorageClass"]
+    Path("shop.json").write_text(json.dumps(objects))
+    (row,) = gxsim.audit("shop.json", claims=written({"value": 7, "measure": measure})).claims.rows()
+    assert (row["verdict"], row["depends_on"]) == ("depends", "the StorageClasses that the input lacks")

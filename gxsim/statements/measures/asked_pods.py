@@ -155,6 +155,16 @@ def placed_by(subject: Subject, pod: AskedPod) -> str:
     return BY_RULE if pod.kind == "DaemonSet" or only == [subject.placed.state.node_index[pod.node]] else source
 
 
+def unless_input_lacks(subject: Subject, pods: Iterable[AskedPod], measured: Measured) -> Measured:
+    """*measured*, which rests on where *pods* run; it depends where one is Pending and the input lacks a kind."""
+    if not any(pod.row != NOT_CREATED and not pod.node for pod in pods):
+        return measured
+    lacking = [note.subject for note in subject.placed.beginning.notes if note.missing]
+    lacking += ["nodes"] * (not subject.placed.state.nodes)
+    open_input = f"the {listed(lacking, 2)} that the input lacks"
+    return replace(measured, depends_on=open_input, bounds=None) if lacking else measured
+
+
 def summed(
     subject: Subject, pods: Sequence[AskedPod], amounts: Sequence[float], nodes: Collection[str], evidence: str
 ) -> Measured:
@@ -167,9 +177,9 @@ def summed(
         is_open = (has_others or pod.node not in nodes) and placed_by(subject, pod) == BY_SCHEDULER
         least += amount if pod.node in nodes and not is_open else 0
         most += amount if pod.node in nodes or is_open else 0
-    if least == most:
-        return Measured(value=total, evidence=evidence)
-    return Measured(value=total, evidence=evidence, depends_on=BY_SCHEDULER, bounds=(least, most))
+    measured = Measured(value=total, evidence=evidence)
+    measured = measured if least == most else replace(measured, depends_on=BY_SCHEDULER, bounds=(least, most))
+    return unless_input_lacks(subject, pods, measured)
 
 
 def as_far_as_shown(subject: Subject, patterns: str, measured: Measured) -> Measured:

@@ -18,6 +18,7 @@ from gxsim.statements.measures.asked_pods import (
     named_pods,
     placed_by,
     preferred_nodes,
+    unless_input_lacks,
 )
 from gxsim.statements.measures.workloads import without_pods
 from gxsim.statements.quantities import NAMES, NUMBER, TRUTH
@@ -41,7 +42,8 @@ def _nodes_of(subject: Subject, patterns: str) -> Measured:
     names, chosen_by = frozenset(pod.node for pod in pods if pod.node), _chosen_by(subject, pods)
     evidence = f"{patterns} runs on {listed(sorted(names), 3) if names else 'no node'}"
     evidence += f" by {chosen_by}; no rule of the manifests asks for that." if chosen_by else "."
-    return Measured(value=names, evidence=evidence, depends_on=chosen_by, command=subject.command("place", "-v"))
+    measured = Measured(value=names, evidence=evidence, depends_on=chosen_by, command=subject.command("place", "-v"))
+    return unless_input_lacks(subject, pods, measured)
 
 
 def _by_rule(nodes_of: NodesOf, verb: str, subject: Subject, patterns: str) -> Measured:
@@ -95,6 +97,7 @@ def _most_per_node(subject: Subject, patterns: str) -> Measured:
     by_node = Counter(pod.node for pod in pods if pod.node)
     evidence = f"{counted(by_node.total(), 'pod')} on {counted(len(by_node), 'node')}"
     now = Measured(value=max(by_node.values(), default=0), evidence="", command=subject.command("place", "-v"))
+    now = unless_input_lacks(subject, pods, now)
     if subject.once(_kept_apart, patterns).value:
         return replace(now, evidence=f"{evidence}; required rules allow no two on one.")
     if not (chosen_by := _chosen_by(subject, pods)):

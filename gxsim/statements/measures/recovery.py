@@ -13,7 +13,7 @@ from gxsim.model.cluster import Workload
 from gxsim.model.model import FailureRate
 from gxsim.observe.expectations import LASTING
 from gxsim.statements.measure import Measure, Measured, not_measured
-from gxsim.statements.measures.asked_pods import is_available, matching_pods
+from gxsim.statements.measures.asked_pods import is_available, matching_pods, unless_input_lacks
 from gxsim.statements.measures.runs import open_placement, played, played_with_seeds, run_command
 from gxsim.statements.measures.start_ups import with_start_ups
 from gxsim.statements.measures.volumes import workloads_of
@@ -137,7 +137,8 @@ def _stay_available(subject: Subject, patterns: str) -> Measured:
     evidence = f"{least.workload} keeps {least.update} of {least.replicas} in an update, {least.drain} in a drain"
     if blocking := [own.workload for own in floors if own.drain == own.replicas]:
         evidence += f"; no pod of {listed(blocking, 2)} can be evicted"
-    return Measured(value=min(least.update, least.drain), evidence=f"{evidence}.")
+    measured = Measured(value=min(least.update, least.drain), evidence=f"{evidence}.")
+    return unless_input_lacks(subject, matching_pods(subject, patterns), measured)
 
 
 def _rate_of(subject: Subject, target: str) -> FailureRate | None:

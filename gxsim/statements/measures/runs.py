@@ -10,7 +10,7 @@ from gxsim.errors import ScenarioError
 from gxsim.model import expectation
 from gxsim.observe.expectations import Verdict, judge
 from gxsim.statements.measure import Measure, Measured, not_measured
-from gxsim.statements.measures.asked_pods import BY_SCHEDULER, matching_pods, placed_by
+from gxsim.statements.measures.asked_pods import BY_SCHEDULER, matching_pods, placed_by, unless_input_lacks
 from gxsim.statements.measures.start_ups import with_start_ups
 from gxsim.statements.quantities import DURATION, NUMBER, SHARE, TEXT
 from gxsim.statements.subject import Subject
@@ -62,6 +62,11 @@ def open_placement(subject: Subject) -> str:
 
 
 def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
+    measured = _of_runs(name, subject, argument)
+    return measured if measured.value is None else unless_input_lacks(subject, matching_pods(subject, "*"), measured)
+
+
+def _of_runs(name: str, subject: Subject, argument: str) -> Measured:
     kind = _KINDS[expectation.MEASURES[name][1]]
     if not (subject.case.scenario.faults or name in _WITHOUT_FAULTS):
         return not_measured("Nothing is made to fail.", lacking="a failure: name a Scenario with faults under scenario")

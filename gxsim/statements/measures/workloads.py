@@ -21,6 +21,7 @@ from gxsim.statements.measures.asked_pods import (
     named_pods,
     node_names,
     summed,
+    unless_input_lacks,
 )
 from gxsim.statements.quantities import NUMBER, TEXT, shown
 from gxsim.statements.subject import Subject
@@ -73,7 +74,8 @@ def _ready(subject: Subject, patterns: str) -> Measured:
     pods = matching_pods(subject, patterns)
     ready = sum(is_available(subject.placed.state, pod.row) for pod in pods if pod.node)
     evidence = f"{ready} of the {len(pods)} pods of {patterns} have a node and are ready{_ending(pods, '')}"
-    return as_far_as_shown(subject, patterns, Measured(value=ready, evidence=evidence))
+    measured = as_far_as_shown(subject, patterns, Measured(value=ready, evidence=evidence))
+    return unless_input_lacks(subject, pods, measured)
 
 
 def _kind(subject: Subject, patterns: str) -> Measured:
