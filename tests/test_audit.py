@@ -68,6 +68,8 @@ def audited(*claims):
         ("50Gi", "a_size", "holds"),
         ("50 GB", "a_size", "contradicted"),
         (50, "a_size in Gi", "holds"),
+        ("99.99%", "a_share, about", "contradicted"),
+        ("99.89%", "a_share", "holds"),
         ("99.9%", "a_share, at least", "contradicted"),
         (95, "a_share in %, at least", "holds"),
         ("1m", "some_time, at most", "holds"),
@@ -271,10 +273,11 @@ def test_availability_is_decided_by_enough_outages_at_stated_rates(times, verdic
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["worker-1", "worker-2", "worker-3"]}}
     spec = {"horizon": "2d", "faults": [fault | times]}
     Path("loss.json").write_text(json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": spec}))
-    claim = {"value": "99.9%", "measure": "availability(shop/postgres), at least", "scenario": "loss.json"}
+    claim = {"value": "99.9%", "measure": "availability(shop/postgres)", "scenario": "loss.json"}
     (row,) = gxsim.audit(EXAMPLE, claims=written(claim)).claims.rows()
     assert row["verdict"] == verdict
     assert words in row["evidence"]
+    assert row["stated"] == "at least 99.9%"
 
 
 def test_the_evidence_names_the_container_that_overrides_its_pod():

@@ -147,7 +147,8 @@ def _assertion(measure: _Written, label: tuple[str, ...], value: Part | None) ->
     if not (match := _GRAMMAR.fullmatch(text)):
         raise place.error(f"expected a measure such as 'pods(shop)' or 'unavailable(*) in s, at most', got {text!r}")
     call, unit = _call(match["name"], match["arguments"] or "", place), match["unit"] or ""
-    kind, bound = MEASURES[call.name].kind, OPERATORS.get(match["operator"], match["bound"] or EQUAL)
+    kind, usual = MEASURES[call.name].kind, AT_LEAST if MEASURES[call.name].is_promised else EQUAL
+    bound = OPERATORS.get(match["operator"], match["bound"] or usual)
     if bound not in (EQUAL, ABOUT, AT_MOST, AT_LEAST) or (bound and kind in (TEXT, TRUTH)):
         allowed = "nothing" if kind in (TEXT, TRUTH) else f"{ABOUT}, {AT_MOST} or {AT_LEAST}"
         raise place.error(f"{bound!r} cannot follow {call.name}; {allowed} can")

@@ -34,13 +34,15 @@ class Measured:
 class Measure(NamedTuple):
     """``measure(subject, *arguments)`` gives a value of *kind*, and raises ValueError for an argument that is wrong.
 
-    *arguments* are their names, one that may be left out in brackets: ``("PODS", "[NODE]")``.
+    *arguments* are their names, one that may be left out in brackets: ``("PODS", "[NODE]")``. A stated value of one
+    that *is promised* is the least, unless the statement says otherwise.
     """
 
     kind: Kind
     arguments: tuple[str, ...]
     meaning: str
     measure: Callable[..., Measured]
+    is_promised: bool = False
 
 
 def not_measured(why: str, *, lacking: str, command: str = "") -> Measured:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gxsim.statements.assertions import ABOUT, AT_LEAST, AT_MOST, Assertion
 from gxsim.statements.measure import Measured, Range
-from gxsim.statements.quantities import NUMBER
+from gxsim.statements.quantities import NUMBER, SHARE
 from gxsim.storage.statements import ROUGH
 
 CONTRADICTED, DEPENDS, HOLDS = VERDICTS = ("contradicted", "depends", "holds")  # the worst first
@@ -51,8 +51,15 @@ def allowed(assertion: Assertion) -> Range:
     (low, high), bound = assertion.stated, assertion.bound
     is_exact = bound in (AT_MOST, AT_LEAST) or assertion.kind is NUMBER
     slack = ROUGH if bound == ABOUT else NOISE if is_exact else ROUNDED
-    low, high = (end if math.isinf(end) else end + sign * slack * abs(end) for end, sign in ((low, -1), (high, 1)))
+    low, high = low - slack * _size(assertion, low), high + slack * _size(assertion, high)
     return -math.inf if bound == AT_MOST else low, math.inf if bound == AT_LEAST else high
+
+
+def _size(assertion: Assertion, end: float) -> float:
+    """What rounding is a part of: of 99.9 % that is the rest, as every nine counts."""
+    if math.isinf(end):
+        return 0.0
+    return min(abs(end), abs(1 - end)) if assertion.kind is SHARE else abs(end)
 
 
 def same_words(one: object, other: object) -> bool:

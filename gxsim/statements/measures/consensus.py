@@ -22,7 +22,8 @@ def _group(subject: Subject, name: str) -> dict[str, Any]:
     """Its row of the table ``consensus_groups``."""
     groups = subject.once(_groups)
     if name not in groups:
-        raise ValueError(f"no consensus group with members is named {name!r}; {unknown_name(name, groups)}")
+        problem = f"no consensus group with members is named {name!r} (consensusGroups of a Model name others)"
+        raise ValueError(f"{problem}; {unknown_name(name, groups)}")
     return groups[name]
 
 

@@ -237,6 +237,7 @@ MEASURES = {
         ("SERVICES",),
         "Share of the time in which a Service works; it depends unless the faults of the scenario have an `mtbf`",
         _availability,
+        is_promised=True,
     ),
     "repair_time": Measure(DURATION, ("TARGET",), "Time to repair a `node`, `pod`, `disk` or `region`", _repair_time),
     "daily_failures": Measure(SHARE, ("TARGET",), "Share of these that fail in a day", _daily_failures),
