@@ -152,6 +152,14 @@ def test_statements_that_do_not_go_together_are_pairs():
     assert pairs == [("s0", "s1"), ("s4", "s0")]
 
 
+def test_what_is_chosen_for_the_input_contradicts_nothing():
+    rows = audited(*({"value": value, "measure": "a_count", "chosen": "the size"} for value in (7, 100))).claims.rows()
+    assert [(row["verdict"], row["depends_on"]) for row in rows] == [
+        ("depends", "the size, which is chosen"),
+        ("holds", ""),
+    ]
+
+
 def test_a_bare_list_takes_the_measures_of_the_folder():
     written({"value": 100, "measure": "a_count"}, input=["cluster.json"])
     Path("mine.yaml").write_text("- {id: s0, value: 7}\n")

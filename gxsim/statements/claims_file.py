@@ -11,7 +11,7 @@ from gxsim.loader.own_kinds import check_header, scenario_names
 from gxsim.loader.parts import Part
 
 KIND = "Claims"
-_FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scenario", "followsFrom")
+_FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scenario", "followsFrom", "chosen")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,6 +22,7 @@ class Claim:
     section: str
     unit: str
     says: str
+    chosen: str
     source: str
     value: Part
     measure: Part
@@ -72,6 +73,7 @@ def _claim(entry: Part) -> Claim:
         section=entry["section"].text(),
         unit=entry["unit"].text(),
         says=entry["says"].text(),
+        chosen=entry["chosen"].text(),
         source=entry.source,
         value=entry["value"],
         measure=entry["measure"],
@@ -92,9 +94,9 @@ def file_named_by(name: Part) -> str:
 def with_measures_of(claims: Sequence[Claim], others: Sequence[Claim]) -> tuple[Claim, ...]:
     """*claims*, of which one without a measure is measured as that of *others* with its id."""
     by_id = {other.id: other for other in others}
-    return tuple(
-        replace(one, measure=other.measure, scenario=one.scenario or other.scenario, follows_from=other.follows_from)
-        if not one.measure and (other := by_id.get(one.id))
-        else one
-        for one in claims
-    )
+    return tuple(_measured_as(one, by_id[one.id]) if one.id in by_id and not one.measure else one for one in claims)
+
+
+def _measured_as(claim: Claim, other: Claim) -> Claim:
+    scenario, chosen = claim.scenario or other.scenario, claim.chosen or other.chosen
+    return replace(claim, measure=other.measure, scenario=scenario, follows_from=other.follows_from, chosen=chosen)

@@ -1,5 +1,6 @@
 """A statement measured and judged."""
 
+from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.errors import ScenarioError
@@ -8,7 +9,7 @@ from gxsim.statements.claims_file import Claim, file_named_by
 from gxsim.statements.measure import Measured, not_measured
 from gxsim.statements.registry import MEASURES
 from gxsim.statements.subject import Subject
-from gxsim.statements.verdicts import Judged, judged, worst
+from gxsim.statements.verdicts import CONTRADICTED, Judged, judged, worst
 
 
 class JudgedClaim(NamedTuple):
@@ -32,7 +33,15 @@ class JudgedClaim(NamedTuple):
 def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
     """*claim* held against *cluster*, or against the scenario that it names; raises ScenarioError."""
     subject = cluster.with_scenario(file_named_by(claim.scenario)) if claim.scenario else cluster
-    return JudgedClaim(claim, subject, tuple(judged(one, _measured(one, subject)) for one in assertions_of(claim)))
+    parts = (judged(one, _measured(one, subject)) for one in assertions_of(claim))
+    return JudgedClaim(claim, subject, tuple(_with_choice(part, claim.chosen) for part in parts))
+
+
+def _with_choice(part: Judged, chosen: str) -> Judged:
+    """What was *chosen* for the input in place of a fact contradicts nothing."""
+    if not chosen or part.verdict != CONTRADICTED:
+        return part
+    return judged(part.assertion, replace(part.measured, depends_on=f"{chosen}, which is chosen", bounds=None))
 
 
 def _measured(assertion: Assertion, subject: Subject) -> Measured:

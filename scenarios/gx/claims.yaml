@@ -240,6 +240,7 @@ spec:
       measure:
         ingress-controller: pods(kube-system/*ingress* kube-system/traefik) >= 1
         '*': pods(kube-system/{item}) >= 1
+      chosen: the namespace of the ingress controller
 
     # ---- 3 load balancing and availability
     - id: dns.geo
@@ -525,6 +526,7 @@ spec:
       section: "5.1"
       value: "ingress and egress denied by default"
       measure: {ingress and egress denied by default: denies_by_default(*)}
+      chosen: the lack of policies in kube-system and ingress-nginx
     - id: net.dns
       section: "5.1"
       value: "all pods to kube-system 53/UDP"
@@ -597,6 +599,7 @@ spec:
           - accounts({item}) == 1
           - cluster_admins({item}) == 0
           - accounts_across_namespaces({item}) == 0
+      chosen: the cluster role by which Prometheus discovers its targets
     - id: pod_security
       section: "5.3"
       value: {runAsNonRoot: true, runAsUser: 1000, allowPrivilegeEscalation: false, drop: [ALL], seccomp: RuntimeDefault}
@@ -653,7 +656,7 @@ spec:
       unit: Gi
       measure: claimed(*-devnet/*) in Gi, about
       scenario: ../testnet-devnet.yaml
-      followsFrom: [res.backend_test]
+      chosen: the size of the volumes of fabric-devnet
     - id: sto.cluster
       section: "6.2"
       value: {total_tb: 1.82, pct: 45}
