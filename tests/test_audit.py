@@ -147,17 +147,17 @@ def test_statements_that_do_not_go_together_are_pairs():
         {"value": ["40Gi", "90Gi"], "measure": "a_size"},
         {"value": 1, "measure": "some_cores, at most"},
         {"value": 2, "measure": "some_cores, at most"},
+        {"value": {1: 2, 2: 5}, "measure": "twice({key})"},
+        {"value": "9s", "measure": "some_time", "followsFrom": ["s8#1"]},
+        {"value": "Debian", "measure": "a_text", "followsFrom": ["s8#2"]},
     )
     pairs = [(row["first"], row["second"]) for row in audit.contradictions.rows()]
-    assert pairs == [("s0", "s1"), ("s4", "s0")]
+    assert pairs == [("s0", "s1"), ("s4", "s0"), ("s9", "s8")]
 
 
-def test_what_is_chosen_for_the_input_contradicts_nothing():
+def test_what_is_chosen_for_the_input_decides_nothing():
     rows = audited(*({"value": value, "measure": "a_count", "chosen": "the size"} for value in (7, 100))).claims.rows()
-    assert [(row["verdict"], row["depends_on"]) for row in rows] == [
-        ("depends", "the size, which is chosen"),
-        ("holds", ""),
-    ]
+    assert [(row["verdict"], row["depends_on"]) for row in rows] == [("depends", "the size, which is chosen")] * 2
 
 
 def test_a_bare_list_takes_the_measures_of_the_folder():
@@ -318,3 +318,9 @@ def test_a_pod_that_waits_for_what_the_input_lacks_contradicts_nothing(measure):
     Path("shop.json").write_text(json.dumps(objects))
     (row,) = gxsim.audit("shop.json", claims=written({"value": 7, "measure": measure})).claims.rows()
     assert (row["verdict"], row["depends_on"]) == ("depends", "the StorageClasses that the input lacks")
+
+
+def test_more_pods_than_nodes_are_not_one_on_each():
+    Path("shop.yaml").write_text((EXAMPLE / "shop.yaml").read_text().replace("replicas: 3", "replicas: 4"))
+    audit = gxsim.audit("shop.yaml", claims=written({"value": 1, "measure": "most_per_node(shop/web), at most"}))
+    assert audit.claims.columns["verdict"] == ["contradicted"]

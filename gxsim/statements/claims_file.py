@@ -11,6 +11,7 @@ from gxsim.loader.own_kinds import check_header, scenario_names
 from gxsim.loader.parts import Part
 
 KIND = "Claims"
+OF_KEY = "#"  # between the id of a statement and one key of its value
 _FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scenario", "followsFrom", "chosen")
 
 
@@ -59,8 +60,11 @@ def read_claims(path: str | Path) -> Claims:
     if not claims:
         raise ScenarioError(str(path), "expected a list of statements, each with id, value and measure")
     for other in (other for claim in claims.values() for other in claim.follows_from.entries()):
-        if other.text() not in claims:
-            raise other.error(f"no statement has the id {other.text()!r}; {unknown_name(other.text(), claims)}")
+        meant, _, key = other.text().partition(OF_KEY)
+        if meant not in claims:
+            raise other.error(f"no statement has the id {meant!r}; {unknown_name(meant, claims)}")
+        if key and key not in (keys := [*map(str, claims[meant].value.names())]):
+            raise other.error(f"the value of {meant} has no key {key!r}; {unknown_name(key, keys)}")
     return Claims(name=name, file=str(path), inputs=inputs, claims=tuple(claims.values()))
 
 

@@ -6,8 +6,9 @@ from itertools import combinations
 from typing import NamedTuple
 
 from gxsim.statements.assertions import Assertion
+from gxsim.statements.claims_file import OF_KEY
 from gxsim.statements.judging import JudgedClaim
-from gxsim.statements.verdicts import CONTRADICTED, HOLDS, allowed, same_words
+from gxsim.statements.verdicts import CONTRADICTED, allowed, same_words
 
 
 class Contradiction(NamedTuple):
@@ -49,10 +50,12 @@ def _exclude_each_other(own: Assertion, other: Assertion) -> bool:
 
 
 def _of_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
-    """A statement is contradicted, though one that it follows from holds."""
-    verdicts = {one.claim.id: one.verdict for one in claims}
+    """A statement is contradicted, though the input is as one says that it follows from."""
+    by_id = {one.claim.id: one for one in claims}
     for one in (one for one in claims if one.verdict == CONTRADICTED):
         assertion, value = one.deciding[0].assertion, one.deciding[0].value
-        for other in (other for other in one.claim.follows_from.texts() if verdicts.get(other) == HOLDS):
-            why = f"The second holds, and with it {assertion.call} is {value}; the first states {assertion.text}."
-            yield Contradiction(one.claim.id, other, why)
+        for other, _, key in (name.partition(OF_KEY) for name in one.claim.follows_from.texts()):
+            parts = by_id[other].parts if other in by_id else ()
+            if {part.agrees for part in parts if key in ("", part.assertion.label)} == {True}:
+                why = f"The input is as the second says, and {assertion.call} is {value}"
+                yield Contradiction(one.claim.id, other, f"{why}; the first states {assertion.text}.")

@@ -9,7 +9,7 @@ from gxsim.statements.claims_file import Claim, file_named_by
 from gxsim.statements.measure import Measured, not_measured
 from gxsim.statements.registry import MEASURES
 from gxsim.statements.subject import Subject
-from gxsim.statements.verdicts import CONTRADICTED, Judged, judged, worst
+from gxsim.statements.verdicts import Judged, judged, worst
 
 
 class JudgedClaim(NamedTuple):
@@ -38,8 +38,8 @@ def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
 
 
 def _with_choice(part: Judged, chosen: str) -> Judged:
-    """What was *chosen* for the input in place of a fact contradicts nothing."""
-    if not chosen or part.verdict != CONTRADICTED:
+    """What was *chosen* for the input in place of a fact neither proves nor contradicts."""
+    if not chosen:
         return part
     return judged(part.assertion, replace(part.measured, depends_on=f"{chosen}, which is chosen", bounds=None))
 

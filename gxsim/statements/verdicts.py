@@ -3,6 +3,7 @@
 import math
 import re
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.statements.assertions import ABOUT, AT_LEAST, AT_MOST, Assertion
@@ -26,6 +27,11 @@ class Judged(NamedTuple):
     def value(self) -> str:
         """gxsim's value, written as the stated one is."""
         return "unknown" if self.measured.value is None else self.assertion.shown(self.measured.value)
+
+    @property
+    def agrees(self) -> bool:
+        """Whether the input as it is has the stated value, be it chosen or not."""
+        return _verdict(self.assertion, replace(self.measured, depends_on="", bounds=None)) == HOLDS
 
     @property
     def depends_on(self) -> str:

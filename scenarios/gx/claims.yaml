@@ -27,9 +27,10 @@ spec:
       value: {vcpu: 64, memory_gb: 256, storage_tb: 4}
       says: "64 vCPU active, though the same section has srv1117946 as planned"
       measure:
-        vcpu: total_cpu(srv1089618 srv1089624 srv1092158)
+        vcpu: total_cpu
         memory_gb: total_memory in Gi
         storage_tb: total_disk in TB
+      chosen: whether the planned node srv1117946 counts as active
     - id: hw.load.srv1089618
       section: "1.1"
       value: {cpu_pct: 60, memory_gb: 32}
@@ -84,11 +85,13 @@ spec:
       value: 35
       unit: cores
       measure: cpu_usage(fabric/*), about
+      followsFrom: [res.peer#cpu]
     - id: ns.fabric.memory_used
       section: "2.1"
       value: 160
       unit: GB
       measure: memory_usage(fabric/*) in Gi, about
+      followsFrom: [res.peer#memory]
     - id: ns.fabric.pvc
       section: "2.1"
       value: 80
@@ -590,6 +593,7 @@ spec:
         external x couchdb: is_blocked(outside, fabric/couchdb*)
         external x postgres: is_blocked(outside, backend-mainnet/postgres fabric/ca-postgres)
       scenario: ../testnet-devnet.yaml
+      followsFrom: [nginx.routes#identity]
     - id: rbac
       section: "5.2"
       value: [fabric-admin, peer-admin, orderer-admin, ca-admin, backend-admin, postgres-backup, service-default, prometheus, grafana, alertmanager]
@@ -685,6 +689,7 @@ spec:
         backups: backup_reach(backend-mainnet/postgres) in d    # "the last 30 daily backups"
         prometheus_days: retention(monitoring/prometheus) in d
         loki_days: retention(monitoring/loki) in d
+      followsFrom: [backup.postgres#every_h]
     - id: backup.postgres
       section: "6.3"
       value: {every_h: 6, keep: 30, volume_gb: 50, restore_min: [10, 30]}

@@ -1,5 +1,6 @@
 """Where pods run, and where their rules let them run."""
 
+import math
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -103,7 +104,9 @@ def _most_per_node(subject: Subject, patterns: str) -> Measured:
     if not (chosen_by := _chosen_by(subject, pods)):
         return replace(now, evidence=f"{evidence}; no required anti-affinity keeps them apart.")
     evidence += f" by {chosen_by}; no required anti-affinity keeps their successors apart."
-    return replace(now, evidence=evidence, depends_on=chosen_by, bounds=(1, by_node.total()))
+    allowed = np.any([subject.once(allowed_nodes, pod.template) for pod in pods], axis=0)
+    least = math.ceil(by_node.total() / max(int(allowed.sum()), len(by_node)))  # however they are spread
+    return replace(now, evidence=evidence, depends_on=chosen_by, bounds=(least, by_node.total()))
 
 
 _PODS = ("PODS",)
