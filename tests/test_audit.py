@@ -160,6 +160,12 @@ def test_what_is_chosen_for_the_input_decides_nothing():
     assert [(row["verdict"], row["depends_on"]) for row in rows] == [("depends", "the size, which is chosen")] * 2
 
 
+def test_a_choice_for_one_key_leaves_the_others_to_be_judged():
+    claims = ({"value": {1: first, 2: 9}, "measure": "twice({key})", "chosen": {2: "the size"}} for first in (2, 3))
+    rows = audited(*claims).claims.rows()
+    assert [row["verdict"] for row in rows] == ["depends", "contradicted"]
+
+
 def test_a_bare_list_takes_the_measures_of_the_folder():
     written({"value": 100, "measure": "a_count"}, input=["cluster.json"])
     Path("mine.yaml").write_text("- {id: s0, value: 7}\n")

@@ -1,6 +1,6 @@
 """``kind: Claims``: the statements of a cluster's documentation, and what each is measured by."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -23,7 +23,7 @@ class Claim:
     section: str
     unit: str
     says: str
-    chosen: str
+    chosen: Mapping[str, str]
     source: str
     value: Part
     measure: Part
@@ -77,13 +77,21 @@ def _claim(entry: Part) -> Claim:
         section=entry["section"].text(),
         unit=entry["unit"].text(),
         says=entry["says"].text(),
-        chosen=entry["chosen"].text(),
+        chosen=_chosen(entry["chosen"], entry["value"]),
         source=entry.source,
         value=entry["value"],
         measure=entry["measure"],
         scenario=entry["scenario"],
         follows_from=entry["followsFrom"],
     )
+
+
+def _chosen(chosen: Part, value: Part) -> dict[str, str]:
+    """What is chosen by the key or item of *value* that it concerns; under the empty text, for all."""
+    if not isinstance(chosen.value, dict):
+        return {"": chosen.text()} if chosen else {}
+    chosen.check_names([*value.value] if isinstance(value.value, dict | list) else [])
+    return {str(key): text for key, text in chosen.labels().items()}
 
 
 def file_named_by(name: Part) -> str:

@@ -1,5 +1,6 @@
 """A statement measured and judged."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -25,9 +26,9 @@ class JudgedClaim(NamedTuple):
 
     @property
     def deciding(self) -> list[Judged]:
-        """The parts that have its verdict."""
+        """The parts that have its verdict; first those whose value differs."""
         verdict = self.verdict
-        return [part for part in self.parts if part.verdict == verdict]
+        return sorted((part for part in self.parts if part.verdict == verdict), key=lambda part: part.agrees)
 
 
 def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
@@ -37,9 +38,9 @@ def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
     return JudgedClaim(claim, subject, tuple(_with_choice(part, claim.chosen) for part in parts))
 
 
-def _with_choice(part: Judged, chosen: str) -> Judged:
-    """What was *chosen* for the input in place of a fact neither proves nor contradicts."""
-    if not chosen:
+def _with_choice(part: Judged, choices: Mapping[str, str]) -> Judged:
+    """What was chosen for the input in place of a fact neither proves nor contradicts."""
+    if not (chosen := choices.get(part.assertion.label) or choices.get("")):
         return part
     return judged(part.assertion, replace(part.measured, depends_on=f"{chosen}, which is chosen", bounds=None))
 

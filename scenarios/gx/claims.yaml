@@ -243,7 +243,7 @@ spec:
       measure:
         ingress-controller: pods(kube-system/*ingress* kube-system/traefik) >= 1
         '*': pods(kube-system/{item}) >= 1
-      chosen: the namespace of the ingress controller
+      chosen: {ingress-controller: the namespace of the ingress controller}
 
     # ---- 3 load balancing and availability
     - id: dns.geo
@@ -603,7 +603,7 @@ spec:
           - accounts({item}) == 1
           - cluster_admins({item}) == 0
           - accounts_across_namespaces({item}) == 0
-      chosen: the cluster role by which Prometheus discovers its targets
+      chosen: {prometheus: the cluster role by which Prometheus discovers its targets}
     - id: pod_security
       section: "5.3"
       value: {runAsNonRoot: true, runAsUser: 1000, allowPrivilegeEscalation: false, drop: [ALL], seccomp: RuntimeDefault}
@@ -641,6 +641,7 @@ spec:
       section: "6.2"
       value: 1.31
       unit: TB
+      says: its sum of 1310Gi is right, but that is more than 1.31 TB
       measure: claimed(fabric/* backend-mainnet/*) in TB, about
     - id: sto.testnet
       section: "6.2"
@@ -664,6 +665,7 @@ spec:
     - id: sto.cluster
       section: "6.2"
       value: {total_tb: 1.82, pct: 45}
+      says: it adds Gi, calls the sum TB, and divides by 4 TB of disks
       measure:
         total_tb: claimed(fabric*/* backend*/*) in TB, about
         pct: claimed_share(fabric*/* backend*/*) in %
