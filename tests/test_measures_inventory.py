@@ -152,7 +152,7 @@ def measured(subject: Subject, call: str) -> Measured:
         ("nodes_of(shop/mail)", {"b"}),
         ("allowed_nodes(shop/mail)", {"a", "b"}),
         ("preferred_nodes(shop/mail)", {"b"}),
-        ("preferred_nodes(shop/web)", {"a", "b", "c"}),
+        ("preferred_nodes(shop/web)", set()),
         ("kept_apart(shop/db)", True),
         ("kept_apart(shop/db shop/mail)", False),
         ("kept_apart(shop/web)", False),

@@ -47,6 +47,12 @@ def _nodes_of(subject: Subject, patterns: str) -> Measured:
     return unless_input_lacks(subject, pods, measured)
 
 
+def _preferred_to_others(subject: Subject, template: PodTemplate) -> NDArray[np.bool_]:
+    """None where all allowed nodes score alike: a pod that is pinned to a node does not prefer it."""
+    best = preferred_nodes(subject, template)
+    return best & bool((allowed_nodes(subject, template) & ~best).any())
+
+
 def _by_rule(nodes_of: NodesOf, verb: str, subject: Subject, patterns: str) -> Measured:
     if not (pods := named_pods(subject, patterns)):
         return without_pods(patterns)
@@ -57,6 +63,8 @@ def _by_rule(nodes_of: NodesOf, verb: str, subject: Subject, patterns: str) -> M
     evidence = f"The node affinity of {counted(len(pods), 'pod')} {verb} {which}"
     if nodes_of is allowed_nodes and len(names) == 1:
         evidence += "; without that node they stay Pending."
+    elif not names:
+        evidence += " to another that it allows." if nodes_of is _preferred_to_others else "."
     else:
         evidence += f"; {sum(pod.node in names for pod in pods)} run there."
     return Measured(value=names, evidence=evidence, command=_explain(subject, pods[0]))
@@ -121,8 +129,8 @@ MEASURES = {
     "preferred_nodes": Measure(
         NAMES,
         _PODS,
-        "Those of them that the preferred node affinity of any of these pods scores highest",
-        partial(_by_rule, preferred_nodes, "prefers"),
+        "Those of them that the preferred node affinity of any of these pods scores highest, and above another",
+        partial(_by_rule, _preferred_to_others, "prefers"),
     ),
     "most_per_node": Measure(NUMBER, _PODS, "The most of these pods on one node", _most_per_node),
     "kept_apart": Measure(TRUTH, _PODS, "Whether required anti-affinity allows no two of them on a node", _kept_apart),
