@@ -22,6 +22,7 @@ from gxsim.units import duration_s, human_duration, listed
 
 Entry = TypeVar("Entry", Growth, Backup, SampleStore)
 _CHOSEN = re.compile(r"\bchosen\b(?!: per write)")  # in a source; growth per write counts only with --traffic
+_AS_GIVEN = "which is chosen; forecast takes it as given"
 _RETENTION = re.compile(r"--storage\.tsdb\.retention\.time[= ](\w+)")
 _BACKUP_IS_INPUT = "whether the backups are made as the Model says"
 
@@ -70,7 +71,7 @@ def _lacks(part: str, patterns: str) -> Measured:
 def _chosen_amounts(entries: Sequence[Growth]) -> str:
     """What is chosen of *entries*, for ``depends_on``."""
     names = sorted({entry.name for entry in entries if _CHOSEN.search(entry.source)})
-    return f"the amount of {listed(names, 3)}, which is chosen" if names else ""
+    return f"the amount of {listed(names, 3)}, {_AS_GIVEN}" if names else ""
 
 
 def _around(ranges: Iterable[Range]) -> Range:
@@ -113,7 +114,7 @@ def _kept_data(subject: Subject, patterns: str) -> Measured:
     kept, chosen = figures.kept_growth(cluster, entries), _chosen_amounts(entries)
     for store in _samples_of(subject, patterns):
         kept = figures.kept_samples(cluster)
-        chosen = "the number of series, which is chosen" * any(_CHOSEN.search(own.source) for own in store.series)
+        chosen = f"the number of series, {_AS_GIVEN}" * any(_CHOSEN.search(own.source) for own in store.series)
     if kept is None:
         return _lacks("growth", patterns)
     evidence = f"The volume keeps {kept.how} = {span(*kept.amount)}."
@@ -177,7 +178,7 @@ def _backup_size(subject: Subject, patterns: str, name: str = "") -> Measured:
     return Measured(
         value=size.amount,
         evidence=f"{size.how} = {span(*size.amount)}.",
-        depends_on=chosen or "the size of a copy, which is chosen" * any(_CHOSEN.search(own.source) for own in backups),
+        depends_on=chosen or f"the size of a copy, {_AS_GIVEN}" * any(_CHOSEN.search(own.source) for own in backups),
         command=forecast_command(subject),
     )
 
@@ -189,7 +190,7 @@ def _restore_time(subject: Subject, patterns: str, name: str = "") -> Measured:
         if not (store and saved and (took := figures.restore(cluster, backup, store))):
             why = f"The Model does not say how much {backup.name} holds, or how fast that comes back."
             return not_measured(why, lacking="growth and restoreRate in the Model")
-        rate = "the rate of a restore, which is chosen" * bool(_CHOSEN.search(store.source))
+        rate = f"the rate of a restore, {_AS_GIVEN}" * bool(_CHOSEN.search(store.source))
         restores.append((took, _chosen_amounts(saved) or rate))
     if not restores:
         return _lacks("backups", patterns)
@@ -222,7 +223,7 @@ def _writes_lost(subject: Subject, patterns: str, loss: str) -> Measured:
         value=(float(worst.lost_s.min()), float(worst.lost_s.max())),
         evidence=f"{loss.capitalize()} of {worst.workload}, whose store in the Model is '{worst.store.name}': "
         f"{worst.how}.",
-        depends_on="how it keeps its data, which is chosen" * bool(_CHOSEN.search(worst.store.source)),
+        depends_on=f"how it keeps its data, {_AS_GIVEN}" * bool(_CHOSEN.search(worst.store.source)),
         command=forecast_command(subject),
     )
 
