@@ -346,7 +346,7 @@ def test_the_points_in_a_node_stop_the_services_that_its_played_loss_stops(path)
 
 
 # Why the findings of each input hold, as read in its manifests; model-labelled. The other sets have none.
-ONE_EACH = "Each Deployment has one replica, and its callers name its Service in their environment."
+ONE_EACH = "Each of these Deployments has one replica, and its callers name its Service in their environment."
 REASONS = {
     "GoogleCloudPlatform+microservices-demo": ONE_EACH,
     "argoproj+argo-cd": "Redis has one replica. The need is guessed from its name; its network policy shows the call.",
@@ -356,7 +356,7 @@ REASONS = {
     "gx": "Two budgets ask for both replicas. Primaries, peers, CouchDB, CoreDNS and the ingress have one pod each.",
     "snapshot": "As gx; the quotas of the test networks admit too few claims, and these run on one node.",
 }
-APPLICATIONS = {"alibaba+open-simulator": "example/application"}  # its cluster has pods on a node that it lacks
+APPLICATIONS = {"alibaba+open-simulator": "example/application"}  # its other folders are other clusters
 
 
 def transcript(name: str, path: Path | str) -> str:
@@ -375,3 +375,19 @@ def test_real_inputs_have_only_findings_with_a_reason(request):
     if request.config.getoption("--rewrite", default=False):
         TRANSCRIPT.write_text(now)
     assert now == TRANSCRIPT.read_text()
+
+
+def test_no_node_is_a_single_point_where_the_input_lacks_others(tmp_path):
+    far = obj("Pod", "shop/far", spec={"nodeName": "absent", "containers": [{"name": "app", "image": "app:1"}]})
+    objects = [node("a"), workload("web", 2), service("web")]
+    assert "a" in gxsim.check(written(tmp_path, objects)).single_points.columns["object"]
+    checked = gxsim.check(written(tmp_path, [*objects, far]))
+    assert not len(checked.single_points)
+    assert "The input lacks some nodes, so the loss of a node or zone is not judged" in checked.unknown
+
+
+@pytest.mark.parametrize(("labels", "found"), [({"tier": "control-plane"}, []), ({}, ["kube-system/etcd-a"])])
+def test_the_file_of_a_static_pod_of_the_control_plane_is_shipped(tmp_path, labels, found):
+    spec = {"nodeName": "a", "hostNetwork": True, "containers": [{"name": "etcd", "image": "etcd:3"}]}
+    path = written(tmp_path, [node("a"), obj("Pod", "kube-system/etcd-a", labels=labels, spec=spec)])
+    assert [*findings(gxsim.check(path), "pod-security")] == found

@@ -266,3 +266,10 @@ def test_other_peoples_manifests_have_no_finding_without_a_reason(name):
     variables = dict(pair.split("=") for pair in VARIABLES.get(name, "").split())
     rows = idle(gxsim.check(THIRD_PARTY / name, variables=variables, node_shapes="count=3,cpu=8,memory=32Gi"))
     assert [(row["object"], row["severity"]) for row in rows] == [(one, "warning") for one in WITH_REASON.get(name, ())]
+
+
+def test_a_rule_for_a_label_that_only_the_workload_has_speaks_of_its_pods(tmp_path):
+    web = workload(**apart(by(team="blue")))
+    web["metadata"]["labels"] = {"team": "blue"}
+    (row,) = idle(checked(tmp_path, [web]))
+    assert row["message"].endswith("(team=blue; the pods of shop/web have no label team): it has no effect")

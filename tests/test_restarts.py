@@ -241,6 +241,43 @@ def test_secrets_are_all_listed_only_with_most_of_those_that_pods_need(
     assert ([*checked.not_restartable.columns["reason"]], len(checked.restart_unknown)) == (reasons, unknown)
 
 
+@pytest.mark.parametrize(
+    ("needed", "files", "reasons", "unknown"),
+    [("abc", ["ab"], ['secret "c" not found'], 0), ("abc", ["ax"], [], 2), ("abc", ["a", "b"], [], 1)],
+)
+def test_secrets_of_another_export_are_judged_unless_they_were_picked(
+    tmp_path: Path, needed: str, files: list[str], reasons: list[str], unknown: int
+) -> None:
+    paths = [configured(tmp_path, envFrom=[{"secretRef": {"name": n}} for n in needed])]
+    for names in files:
+        paths.append(tmp_path / f"{names}.json")
+        items = [live(secret(title)) for title in names]
+        paths[-1].write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+    checked = gxsim.check(paths)
+    assert ([*checked.not_restartable.columns["reason"]], len(checked.restart_unknown)) == (reasons, unknown)
+
+
+def test_pods_without_their_nodes_are_checked_and_their_restart_is_unknown(tmp_path: Path) -> None:
+    path = saved(tmp_path, [obj for obj in snapshot(namespace(), spec()) if obj["kind"] != "Node"])
+    checked = gxsim.check(path)
+    assert (checked.workloads, checked.fails) == (1, False)
+    assert sum("could be created again is unknown: the input lacks their nodes" in one for one in checked.unknown) == 1
+    assert not any("no pod runs" in note.reason for note in checked.beginning.notes)
+    with pytest.raises(gxsim.ScenarioError, match="which is no node here"):
+        gxsim.place(path)
+
+
+def test_a_cordon_is_no_error_where_the_input_lacks_other_nodes(tmp_path: Path) -> None:
+    objects = snapshot(namespace(), spec())
+    for obj in (obj for obj in objects if obj["kind"] == "Node"):
+        obj["spec"] = obj.get("spec", {}) | {"unschedulable": True}
+    assert [*gxsim.check(saved(tmp_path, objects)).not_restartable.columns["stage"]] == ["scheduler"]
+    far = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "far", "namespace": "shop"}}
+    far |= {"spec": spec() | {"nodeName": "absent"}, "status": {"phase": "Running"}}
+    checked = gxsim.check(saved(tmp_path, [*objects, live(far)]))
+    assert (len(checked.not_restartable), [*checked.restart_unknown.columns["kind"]]) == (0, ["Node"])
+
+
 def test_the_file_of_a_static_pod_is_no_running_pod(tmp_path: Path) -> None:
     metadata = {"name": "etcd", "namespace": "kube-system", "labels": {"tier": "control-plane"}}
     host = next(obj for obj in snapshot(namespace(), spec()) if obj["kind"] == "Node")

@@ -119,7 +119,7 @@ def check(
     check_fail_on(fail_on)
     accepted = read_policy(suite).suite.exceptions if suite else ()
     exceptions = Exceptions(accepted, Path(suite or "").parent)
-    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
+    case = case_of(paths, node_shapes, variables, scheduler, strict=strict, needs_nodes=False)
     if namespace and (problem := unknown_namespace(namespace, frozenset(case.cluster.namespaces))):
         raise ScenarioError(Argument("namespace"), problem)
 
@@ -152,6 +152,7 @@ def check(
             *access_rules.unknown_access(inspection),
             *standard_rules.unknown_standards(inspection),
             *single_point_rules.unknown_without_nodes(inspection),
+            *restart_rules.unknown_on_absent_nodes(inspection),
             *restart_rules.unknown_restarts(inspection, namespace),
         ),
         fail_on=fail_on,

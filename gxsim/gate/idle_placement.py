@@ -127,8 +127,11 @@ def _of_selector(topology: _Topology, member: Member, rule: PlacementRule) -> Ve
         yield selections.idle(place, rule.subject, miss, "it keeps its pods from no others", weight)
     elif miss:
         effect, weight = _together(topology, key, rule)
-        is_for_own = miss.near is None or miss.near.is_typo or _names_own(miss, member)
-        yield selections.idle(place, rule.subject, miss, effect, weight if is_for_own else LEFTOVER)
+        if miss.near and not (miss.near.is_typo or _names_own(miss, member)):
+            weight = LEFTOVER
+            if not any(one.key in member.labels for one in miss.near.unmet):  # nothing says that it means its own pods
+                effect = "it has no effect"
+        yield selections.idle(place, rule.subject, miss, effect, weight)
 
 
 def _names_own(miss: Miss, member: Member) -> bool:

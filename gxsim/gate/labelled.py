@@ -43,9 +43,10 @@ class Near(NamedTuple):
         if not self.unmet:
             return f"{name} has these labels, in another namespace"
         keys = [_other_spelling(one, labels) or one.key for one in self.unmet]
-        return (
-            f"{name} has {' and '.join(f'{key}={labels[key]}' if key in labels else f'no label {key}' for key in keys)}"
-        )
+        has = " and ".join(f"{key}={labels[key]}" if key in labels else f"no label {key}" for key in keys)
+        if self.member.template and self.member.key[0] != "Pod" and not labels.keys() >= {*keys}:
+            return f"the pods of {name} have {has}"  # the workload itself often has the label that they lack
+        return f"{name} has {has}"
 
 
 class Spellings:

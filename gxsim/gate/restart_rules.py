@@ -122,11 +122,22 @@ def unknown_restarts(inspection: Inspection, namespace: str) -> Iterator[str]:
         yield f"Whether {pods} could be created again is unknown: the input does not show {needs} that they need"
 
 
+def unknown_on_absent_nodes(inspection: Inspection) -> Iterator[str]:
+    """The sentence on the pods that are bound to a node which the input lacks."""
+    if pods := inspection.cluster.pods_of_absent_nodes:
+        nodes = listed(sorted({pod.node_name for pod in pods}))
+        placed = "; other findings take them as placed anew on the nodes that it has" * bool(inspection.cluster.nodes)
+        yield (
+            f"Whether {counted(len(pods), 'pod')} on {nodes} could be created again is unknown: the input lacks "
+            f"their nodes (kubectl get nodes -o json){placed}"
+        )
+
+
 def restart_notes(inspection: Inspection) -> Iterator[Note]:
     """What is judged without running pods, and which kinds of admission a snapshot does not have."""
     cluster = inspection.cluster
     if not inspection.restarts.running:
-        yield NOTHING_RUNS
+        yield from [NOTHING_RUNS] * (not cluster.pods_of_absent_nodes)
         return
     kinds = [f"{kind}s" for kind in cluster.lacking("ResourceQuota", "LimitRange")]
     if kinds := kinds + ["admission webhooks"] * all(map(cluster.lacks, WEBHOOK_KINDS)):

@@ -65,7 +65,10 @@ def single_points_table(inspection: Inspection) -> Table:
 
 
 def _reported(points: SinglePoints) -> Iterator[SinglePoint]:
-    return (point for point in points.found if not _is_lone(points, point) and _stakes(points, point))
+    """Those that are findings; no node or zone where absent nodes may have what it seems to have alone."""
+    unknown = (NODE, ZONE) if points.state.cluster.pods_of_absent_nodes else ()
+    judged = (point for point in points.found if point.lost.kind not in unknown)
+    return (point for point in judged if not _is_lone(points, point) and _stakes(points, point))
 
 
 def lone_replicas(inspection: Inspection) -> list[str]:
@@ -77,9 +80,11 @@ def lone_replicas(inspection: Inspection) -> list[str]:
 
 
 def unknown_without_nodes(inspection: Inspection) -> Iterator[str]:
-    """A sentence on what only nodes would show, where there are pods and no node."""
+    """A sentence on what only nodes would show, where there are pods and the input lacks nodes."""
     if not inspection.cluster.nodes and inspection.state.pod_active.any():
         yield "Without nodes each pod counts as ready; DaemonSets and the loss of a node or zone are not judged"
+    elif inspection.cluster.nodes and inspection.cluster.pods_of_absent_nodes:
+        yield "The input lacks some nodes, so the loss of a node or zone is not judged"
 
 
 def _is_lone(points: SinglePoints, point: SinglePoint) -> bool:

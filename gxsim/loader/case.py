@@ -158,6 +158,7 @@ def case_of(
     *,
     strict: bool = False,
     former_nodes: Collection[str] = (),
+    needs_nodes: bool = True,
 ) -> Case:
     """The Case that *inputs* describe, with the nodes of *node_shapes* added.
 
@@ -165,14 +166,22 @@ def case_of(
     Scenario, Model, Placement and KubeSchedulerConfiguration, which differ by their kind. *variables* replace
     ``${NAME}`` in them. *scheduler* is a KubeSchedulerConfiguration file, in place of any other. *strict* makes the
     first object that is left out an error. *former_nodes* are those before a change: the pods on one that the input
-    lacks have gone with it, and a Placement that names it no longer holds. Raises ScenarioError.
+    lacks have gone with it, and a Placement that names it no longer holds. Only with *needs_nodes* is it an error
+    that pods are bound to a node that the input lacks. Raises ScenarioError.
     """
     paths = items_of(inputs)
     contents = Inputs(variables or {})
     contents.add(paths)
     document = contents.chosen("Scenario")
     return _case(
-        contents, document, tuple(map(str, paths)), node_shapes, scheduler, strict=strict, former_nodes=former_nodes
+        contents,
+        document,
+        tuple(map(str, paths)),
+        node_shapes,
+        scheduler,
+        strict=strict,
+        former_nodes=former_nodes,
+        needs_nodes=needs_nodes,
     )
 
 
@@ -185,6 +194,7 @@ def _case(
     *,
     strict: bool = False,
     former_nodes: Collection[str] = (),
+    needs_nodes: bool = True,
 ) -> Case:
     """The Case of what was read, and of everything that the scenario in *document* names.
 
@@ -217,7 +227,7 @@ def _case(
     cluster = replace(cluster_of(manifests, overlays=overlays, strict=strict), partial_kinds=partial)
     if gone := set(former_nodes if cluster.nodes else ()).difference(node.name for node in cluster.nodes):
         cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod.node_name not in gone))
-    cluster, notes = _with_nodes(cluster, node_shapes)
+    cluster, notes = _with_nodes(cluster, node_shapes, needs_nodes)
     documents = manifests_last(inputs.objects)
     notes += notes_on_lacking_pods(cluster, documents)
     cluster, assumptions = _with_assumptions(cluster, inputs.objects)
@@ -422,12 +432,12 @@ def _placement(document: Document, cluster: Cluster, gone: Collection[str]) -> P
 # ---- what a snapshot lacks -----------------------------------------------------------------------------------------
 
 
-def _with_nodes(cluster: Cluster, node_shapes: Sequence[str]) -> tuple[Cluster, list[Note]]:
+def _with_nodes(cluster: Cluster, node_shapes: Sequence[str], needs_nodes: bool) -> tuple[Cluster, list[Note]]:
     """*cluster* with the nodes of *node_shapes*, and what to know of pods or nodes that its snapshot lacks.
 
-    With *node_shapes*, pods on nodes that are not in the input are placed anew; else they are an error, as every answer
-    about them would be wrong. Pods that are being deleted are no more than remains of a node: PodGC removes them
-    (gcOrphaned in kubernetes pkg/controller/podgc/gc_controller.go).
+    Pods on nodes that are not in the input are placed anew. Without *node_shapes* they are an error for a question that
+    *needs_nodes*, as its answer about them would be wrong. Pods that are being deleted are no more than remains of a
+    node: PodGC removes them (gcOrphaned in kubernetes pkg/controller/podgc/gc_controller.go).
     """
     added = nodes_of_shapes(items_of(node_shapes), {node.name for node in cluster.nodes})
     if added and cluster.nodes and any(pod.uid and not pod.node_name for pod in cluster.pods):
@@ -439,7 +449,7 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str]) -> tuple[Cluster, 
     strangers = [pod for pod in cluster.pods if pod.node_name and pod.node_name not in names]
     unfinished = [pod for pod in strangers if pod.phase not in FINISHED]
     running = [pod for pod in unfinished if not pod.terminating]
-    if running and not node_shapes:
+    if running and not node_shapes and needs_nodes:
         first, more = running[0], f", and {len(running) - 1} more" if len(running) > 1 else ""
         problem = f"pod {first.name} is bound to {first.node_name!r}, which is no node here{more}"
         remedy = "add the nodes by kubectl get nodes -o json > nodes.json and -f nodes.json"
@@ -447,6 +457,8 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str]) -> tuple[Cluster, 
             command = "kubectl get nodes -o json > nodes.json, then -f nodes.json"
             remedy = f"the snapshot says of nodes that {cluster.not_listed['Node']}; who may: {command}"
         raise ScenarioError(first.source, f"{problem}; {remedy}, or place such pods anew with ", EXAMPLE)
+    if running and not node_shapes:
+        cluster = replace(cluster, pods_of_absent_nodes=tuple(running))
     notes = [*_notes_on_pods(cluster), *notes_on_types(added)]
     if strangers:
         moved = {id(pod): without_node(pod) for pod in strangers}
@@ -456,7 +468,7 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str]) -> tuple[Cluster, 
         Note(category=LEFT_OUT, subject=f"Pod {pod.key}", reason=OF_MISSING_NODE, source=pod.source, first=True)
         for pod in _of_their_nodes(running, cluster)
     ]
-    if running:
+    if running and cluster.nodes:
         subject = f"nodes of {counted(len(running), 'pod')}"
         notes.append(Note(category=ASSUMED, subject=subject, reason=PLACED_ANEW, missing=("Node",)))
     notes += [

@@ -3,12 +3,14 @@
 Every namespace has the ServiceAccount ``default`` and the ConfigMap ``kube-root-ca.crt`` (kubernetes pkg/controller/
 serviceaccount and pkg/controller/certificates/rootcacertpublisher). An export with one of them is taken to have all
 of that kind and namespace: what it lacks is missing. A file has all Secrets of a namespace if it has most of those that
-its running pods there needed to start. Anything else is taken to exist, and a note says so.
+running pods there needed to start: its own pods, or without any those of the other files. One Secret alone in a file
+was asked for by name. Anything else is taken to exist, and a note says so.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
+from functools import cache
 from typing import Any, NamedTuple, TypeVar
 
 from gxsim.api.context import name_of, namespace_of
@@ -59,8 +61,10 @@ def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[s
     """The kinds and namespaces of which *objects* have all; ``gxsim snapshot`` keeps some ConfigMaps at most."""
     lists = set[tuple[str, str]]()
     secrets, pods = defaultdict[tuple[str, str], set[str]](set), defaultdict[tuple[str, str], list[Object]](list)
+    all_pods, sizes = defaultdict[str, list[Object]](list), Counter[str]()
     for document, obj in objects:
         kind = obj["kind"]
+        sizes[document.file] += 1
         if not (kind in ("Pod", "Secret") or (kind in IN_EACH_NAMESPACE and name_of(obj) == IN_EACH_NAMESPACE[kind])):
             continue
         if not (kind in document.origin.kinds if document.origin else is_returned(obj)):
@@ -69,17 +73,23 @@ def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[s
             secrets[document.file, namespace_of(obj)].add(name_of(obj))
         elif kind == "Pod":
             pods[document.file, namespace_of(obj)].append(obj)
+            all_pods[namespace_of(obj)].append(obj)
         else:
             lists.add((kind, namespace_of(obj)))
-    return frozenset(lists | {("Secret", key[1]) for key, names in secrets.items() if _has_most(names, pods[key])})
+    needed_by_all = cache(lambda namespace: _needed_secrets(all_pods[namespace]))
+    for (file, namespace), names in secrets.items():
+        own = pods[file, namespace]
+        needed = _needed_secrets(own) if own else needed_by_all(namespace)
+        if sizes[file] > 1 and 2 * len(needed & names) > len(needed):
+            lists.add(("Secret", namespace))
+    return frozenset(lists)
 
 
-def _has_most(secrets: set[str], pods: Iterable[Object]) -> bool:
-    """Whether *secrets* has more than half of the names of those without which the running *pods* had not started."""
+def _needed_secrets(pods: Iterable[Object]) -> set[str]:
+    """The names of the Secrets without which those of *pods* that run had not started."""
     specs = (pod.get("spec") or {} for pod in pods if (pod.get("status") or {}).get("phase") == "Running")
     references = (one for spec in specs for kind, one, _ in _references(spec) if kind == "Secret")
-    needed = {_name_in(one) for one in references if not one.get("optional")}
-    return 2 * len(needed & secrets) > len(needed)
+    return {_name_in(one) for one in references if not one.get("optional")}
 
 
 def with_required_objects(

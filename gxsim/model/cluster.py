@@ -475,6 +475,7 @@ class Cluster:
     access_objects: tuple[Written, ...] = field(default=(), compare=False)
     accounts: frozenset[tuple[str, str]] = frozenset()
     whole_lists: frozenset[tuple[str, str]] = frozenset()
+    pods_of_absent_nodes: tuple[Pod, ...] = ()  # as the input has them, where no node shape stands in for these nodes
     webhooks: tuple[Webhook, ...] = ()
     pod_security: Mapping[str, NamespaceSecurity] = field(default_factory=dict)
     has_new_defaults: bool = False

@@ -143,7 +143,11 @@ class _Judge:
         doubts = self._placement_doubts(stored)
         doubts += [Unknown("new volume", f"a volume for the new claim {claim.key}") for claim in new.claims]
         if admitted and not doubts:
-            obstacles |= self._unplaced(admitted, stored, key)
+            unplaced = dict(self._unplaced(admitted, stored, key))
+            if self.cluster.pods_of_absent_nodes and any(one.stage == SCHEDULER for one in unplaced.values()):
+                doubts.append(Unknown("Node", "a node; none of the input fits, and it lacks others"))
+                unplaced = {pod: one for pod, one in unplaced.items() if one.stage != SCHEDULER}
+            obstacles |= unplaced
         if last := self._at_start(stored, key, pods[0]) or self._warning(stored, key, pods[0]):
             for pod in admitted:
                 if pod not in obstacles or (last.stops and not obstacles[pod].stops):

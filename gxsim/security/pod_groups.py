@@ -242,9 +242,10 @@ def _secrets(spec: Object) -> Iterator[str]:
 
 def _is_shipped(workload: Key, template: PodTemplate, labels: Mapping[str, str]) -> bool:
     """Whether Kubernetes or its distribution installs *workload*, as far as namespace, labels and name tell."""
-    _, namespace, name = workload
+    kind, namespace, name = workload
     if namespace != SYSTEM_NAMESPACE:
         return namespace.startswith("openshift-")
-    prefixes = SHIPPED_PREFIXES + STATIC_PREFIXES * (MIRROR in template.annotations)
+    is_file = kind == "Pod" and template.labels.get("tier") == "control-plane"  # as kubeadm writes a static pod
+    prefixes = SHIPPED_PREFIXES + STATIC_PREFIXES * (is_file or MIRROR in template.annotations)
     is_labelled = any(label in labels or label in template.labels for label in SHIPPED_LABELS)
     return is_labelled or name in SHIPPED_NAMES or name.startswith(prefixes)

@@ -23,6 +23,7 @@ def case_of(
     *,
     strict: bool = False,
     former_nodes: Collection[str] = (),
+    needs_nodes: bool = True,
     rolls_out: bool = True,
 ) -> Case:
     """The Case of *inputs* as ``gxsim.loader.case`` reads it, with what its manifests change of a snapshot done.
@@ -37,7 +38,9 @@ def case_of(
             raise ScenarioError("case", "is complete already; give its nodes, variables and scheduler to gxsim.load")
         return inputs
     with step(LOAD):
-        case = reading.case_of(inputs, node_shapes, variables, scheduler, strict=strict, former_nodes=former_nodes)
+        case = reading.case_of(
+            inputs, node_shapes, variables, scheduler, strict=strict, former_nodes=former_nodes, needs_nodes=needs_nodes
+        )
         case = _with_applied_powers(with_later_manifests(case, variables or {}, strict=strict))
         case = _with_notes_on_faults(case)
         return _rolled_out(case) if rolls_out else case
