@@ -13,6 +13,8 @@ from gxsim.cli import app
 from gxsim.statements import registry
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.quantities import BYTES, CORES, DURATION, NAMES, NUMBER, SHARE, TEXT, TRUTH
+from gxsim.statements.subject import Subject
+from gxsim.study.simulate import simulate
 
 EXAMPLE = Path(__file__).parent.parent / "docs" / "example"
 GIVEN = {
@@ -222,17 +224,8 @@ def test_the_list_of_the_manual_is_judged():
     assert verdicts == ["holds", "contradicted", "holds", "depends"]
 
 
-@pytest.mark.parametrize(
-    ("measure", "has_scenario", "verdict", "words"),
-    [
-        ("degraded(shop/web), at most", False, "depends", "name a Scenario"),
-        ("degraded(shop/web), at most", True, "depends", "the horizon"),
-        ("rescheduled(shop/web), at most", True, "depends", "away for longer"),
-        ("no_endpoint(shop/web), at most", True, "depends", "where the pods run"),
-        ("pending", False, "holds", ""),
-    ],
-)
-def test_a_run_that_shows_no_recovery_proves_no_promise(measure, has_scenario, verdict, words):
+def write_web_and_loss(**spec_of_loss):
+    """Two pods that keep apart, and a run of 10m in which a node is lost for good."""
     apart = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": "kubernetes.io/hostname"}
     affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}}
     pod = {"affinity": affinity, "containers": [{"name": "web", "image": "web"}]}
@@ -250,14 +243,30 @@ def test_a_run_that_shows_no_recovery_proves_no_promise(measure, has_scenario, v
         "spec": {"selector": labels, "ports": [{"port": 80}]},
     }
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["node-0"]}, "at": "1m"}
-    loss = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"horizon": "10m", "faults": [fault]}}
+    scenario = {"horizon": "10m", "faults": [fault], **spec_of_loss}
+    loss = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "loss"}, "spec": scenario}
     Path("web.json").write_text(json.dumps([web, service]))
     Path("loss.json").write_text(json.dumps(loss))
+
+
+@pytest.mark.parametrize(
+    ("measure", "has_scenario", "verdict", "words"),
+    [
+        ("degraded(shop/web), at most", False, "depends", "name a Scenario"),
+        ("degraded(shop/web), at most", True, "depends", "a longer horizon"),
+        ("rescheduled(shop/web), at most", True, "depends", "away for longer"),
+        ("no_endpoint(shop/web), at most", True, "depends", "where the pods run"),
+        ("pending", False, "holds", ""),
+    ],
+)
+def test_a_run_that_shows_no_recovery_proves_no_promise(measure, has_scenario, verdict, words):
+    write_web_and_loss()
     claim = {"value": "1h" if words else 0, "measure": measure, **({"scenario": "loss.json"} if has_scenario else {})}
     (row,) = gxsim.audit("web.json", claims=written(claim), node_shapes="count=2,cpu=2,memory=4Gi").claims.rows()
     assert row["verdict"] == verdict
     assert words in row["depends_on"]
     assert row["command"].startswith("gxsim run") == has_scenario
+    assert (row["value"] == "never") == measure.startswith("rescheduled")
 
 
 def test_pods_that_no_node_takes_are_not_available():
@@ -330,3 +339,55 @@ def test_more_pods_than_nodes_are_not_one_on_each():
     Path("shop.yaml").write_text((EXAMPLE / "shop.yaml").read_text().replace("replicas: 3", "replicas: 4"))
     audit = gxsim.audit("shop.yaml", claims=written({"value": 1, "measure": "most_per_node(shop/web), at most"}))
     assert audit.claims.columns["verdict"] == ["contradicted"]
+
+
+@pytest.mark.parametrize(
+    ("horizon", "expected", "holds", "why_unknown"),
+    [
+        ("10m", "degraded(shop/web) < 1h", False, "still short of endpoints at the end"),
+        ("10m", "degraded(shop/web) > 1m", True, ""),
+        ("10m", "undetected(shop/web) < 1h", True, ""),
+        ("70s", "undetected(shop/web) < 1h", False, "still sending traffic to dead endpoints at the end"),
+    ],
+)
+def test_the_end_of_a_run_fulfils_no_expectation_of_its_scenario(horizon, expected, holds, why_unknown):
+    write_web_and_loss(horizon=horizon, expect=[expected])
+    (verdict,) = simulate(Subject(["web.json", "loss.json"], ["count=2,cpu=2,memory=4Gi"]).case).verdicts
+    assert (verdict.holds, bool(verdict.why_unknown)) == (holds, bool(why_unknown))
+    assert why_unknown in verdict.why_unknown
+
+
+def test_what_the_run_of_a_scenario_assumes_is_listed_once():
+    write_web_and_loss()
+    claim = {"value": "1h", "measure": "no_endpoint(shop/web), at most", "scenario": "loss.json"}
+    notes = gxsim.audit("web.json", claims=written(claim, claim), node_shapes="count=2,cpu=2,memory=4Gi").notes
+    own = [(note.subject, note.reason) for note in notes if note.reason.endswith("; in loss")]
+    assert own
+    assert len(own) == len(set(own))
+
+
+@pytest.mark.parametrize(
+    ("value", "measure", "verdict"),
+    [
+        (0, "pods(shop/wep)", "depends"),
+        (3, "pods(shop/wep)", "depends"),
+        (3, "pods(shop/wep), at most", "depends"),
+        (3, "pods(shop/web shop/wep)", "depends"),
+        (0, "ready_pods(shop/wep)", "depends"),
+        ({"wep": 0}, "pods(shop/{key})", "depends"),
+        ({"wep": 3}, "pods(shop/{key})", "contradicted"),
+    ],
+)
+def test_the_count_of_a_mistyped_name_never_holds(value, measure, verdict):
+    (row,) = gxsim.audit(EXAMPLE, claims=written({"value": value, "measure": measure})).claims.rows()
+    assert row["verdict"] == verdict
+    assert ("shop/web" in row["depends_on"]) == (verdict == "depends")
+
+
+def test_a_plain_field_is_shown_with_the_line_that_has_it():
+    claims = written({"value": "1Gi", "measure": "pod_memory(shop/web, requests)"})
+    (row,) = gxsim.audit(EXAMPLE, claims=claims).assertions.rows()
+    file, _, line = row["read_from"].rpartition(":")
+    assert f"memory: {row['value']}" in Path(file).read_text().splitlines()[int(line) - 1]
+    shown = CliRunner().invoke(app, ["audit", "-f", str(EXAMPLE), "--claims", claims, "--only", "s0", "-v"]).stdout
+    assert f"{Path(file).name}:{line}" in "".join(shown.split())

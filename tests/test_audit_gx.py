@@ -1,4 +1,7 @@
-"""The 125 statements on the bundled cluster. Each verdict of the transcript was read against the report."""
+"""The 125 statements on the bundled cluster.
+
+The verdicts of the transcript are model-read: a language model, not a person, read each against the report.
+"""
 
 import re
 from dataclasses import replace
@@ -52,6 +55,11 @@ def test_the_verdicts_are_those_of_the_transcript_and_turn_with_the_stated_value
         TRANSCRIPT.write_text("\n".join(lines) + "\n")
     assert "\n".join(lines) + "\n" == TRANSCRIPT.read_text()
     assert all(row["measure"] and len(row["evidence"]) <= TWO_LINES for row in answer.assertions.rows())
+    by_audit = [row for row in answer.assertions.rows() if row["command"].startswith("gxsim audit")]
+    without_line = {
+        row["measure"].partition("(")[0] for row in by_audit if row["value"] != "unknown" and not row["read_from"]
+    }
+    assert without_line == {"is_scraped"}  # a series of a run, and no field
 
     holding = [claim for claim, row in zip(read_claims(LIST).claims, rows, strict=True) if row["verdict"] == "holds"]
     cluster: Subject = subjects[0]

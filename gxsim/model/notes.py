@@ -26,6 +26,7 @@ ABOUT_ETCD = "etcd"  # when its database is full
 ABOUT_USAGE = "usage"  # of CPU and memory, as it was measured
 ABOUT_REQUESTS = "requests"  # how many users send on the paths of the Model
 ABOUT_PATHS = "paths"  # what is assumed where the Model lacks paths, populations or stations
+ABOUT_PLAYING = "playing"  # how a run plays its faults, in an answer that rests on the runs of several scenarios
 ABOUT_OUTAGES = (
     ABOUT_SERVICES,
     ABOUT_START_UPS,

@@ -6,6 +6,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Se
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
+from functools import partial
 from operator import itemgetter
 from typing import Any
 
@@ -116,13 +117,21 @@ def _need_an_end(tables: Tables, expectation: Expectation, observed: float | str
     if expectation.measure in LASTING and expectation.comparison in ("<", "<=") and expectation.holds(observed):
         lasting = dict.fromkeys(LASTING[expectation.measure](tables))
         if names := [name for name in lasting if fnmatchcase(name, expectation.argument)]:
-            is_down = f"{listed(names, 3)} {'are' if names[1:] else 'is'} still down at the end of the run"
+            state = _STILL.get(expectation.measure, "down")
+            is_down = f"{listed(names, 3)} {'are' if names[1:] else 'is'} still {state} at the end of the run"
             raise NotKnown(f"{is_down}; a longer horizon tells for how long")
 
 
 def _without_endpoint_at_end(tables: Tables) -> Iterator[str]:
     rows = (row for row in tables["services"].rows() if row["none_s"] > row["scaled_to_zero_s"] == 0)
     return (row["service"] for row in rows if row["none_to_s"] is None)
+
+
+def _in_last_interval(column: str, word: str, tables: Tables) -> Iterator[str]:
+    """The Services that have *word* in a *column* of ``service_intervals`` when the run ends."""
+    horizon_s = _horizon_s(tables)
+    rows = tables["service_intervals"].rows()
+    return (row["service"] for row in rows if row[column] == word and row["to_s"] >= horizon_s)
 
 
 def _failing_at_end(tables: Tables) -> Iterator[str]:
@@ -494,9 +503,12 @@ def _played(tables: Tables, name: str, plane: str) -> Table:
 LASTING: dict[str, Callable[[Tables], Iterator[str]]] = {  # by measure: the objects whose outage has not ended
     "unavailable": _failing_at_end,
     "no_endpoint": _without_endpoint_at_end,
+    "degraded": partial(_in_last_interval, "state", "degraded"),
+    "undetected": partial(_in_last_interval, "knowledge", "not yet detected"),
     "without": _short_at_end,
     **dict.fromkeys(("quorum_lost", "write_gap"), _without_quorum_at_end),
 }
+_STILL = {"degraded": "short of endpoints", "undetected": "sending traffic to dead endpoints"}
 AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence[Span], float], float]]] = {
     # by measure: the kinds of its objects, and its value if one of them fails whenever it may
     "unavailable": ((SERVICE,), _longer_s),

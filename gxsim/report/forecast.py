@@ -219,7 +219,8 @@ def statement_grid(findings: Sequence[Finding]) -> Grid:
         Heading("By the model", True),
         *headings(STATEMENTS, "verdict", "arithmetic"),
     )
-    note = "Depends: the figure holds for one part of a range in the model only."
+    note = "Depends: the figure holds for one part of a range in the model only. Amounts that were chosen for the "
+    note += "input count as given here; gxsim audit leaves a figure open that rests on one."
     return Grid(name="statements", title="Documented figures", note=note, columns=columns, rows=tuple(rows))
 
 

@@ -46,7 +46,7 @@ def run_answer(result: Result, *, full: bool = False, is_cut: bool = True, names
         closing=[_scenario_line(result), *assumed],
         document=dict,
         beginning=result.beginning,
-        about=_about(result),
+        about=about_run(result),
         of_all_namespaces="the timeline and the figures of nodes",
         whole_tables=("expectations",),
     )
@@ -99,7 +99,7 @@ def _scenario_line(result: Result) -> str:
     return f"Scenario {scenario.name}: {wrong}; {duration(scenario.horizon_s)} from {scenario.clock}."
 
 
-def _about(result: Result) -> tuple[str, ...]:
+def about_run(result: Result) -> tuple[str, ...]:
     """Which assumed values the answer rests on."""
     return (
         *ABOUT_OUTAGES,

@@ -1,7 +1,7 @@
 """Whether what the documentation says about a cluster is true: the function behind ``gxsim audit``."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
 
@@ -19,10 +19,12 @@ from gxsim.statements.assertions import assertions_of
 from gxsim.statements.claims_file import KIND, Claim, Claims, read_claims, with_measures_of
 from gxsim.statements.contradictions import contradictions
 from gxsim.statements.judging import JudgedClaim, judge
+from gxsim.statements.scenario_notes import runs_of, scenario_notes
 from gxsim.statements.subject import Subject
 from gxsim.statements.tables import assertions_table, claims_table, contradictions_table
 from gxsim.statements.verdicts import CONTRADICTED, DEPENDS
 from gxsim.study.beginning import Beginning
+from gxsim.study.result import Result
 from gxsim.units import listed
 
 FAIL_ON = {CONTRADICTED: (CONTRADICTED,), DEPENDS: (CONTRADICTED, DEPENDS), "never": ()}
@@ -32,7 +34,10 @@ Paths = str | Path | Sequence[str | Path]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Audit(Answer):
-    """The ``claims`` of the list *name* with their verdicts, the ``assertions`` of each, and ``contradictions``."""
+    """The ``claims`` of the list *name* with their verdicts, the ``assertions`` of each, and ``contradictions``.
+
+    ``beginning`` has the notes of the scenarios that statements name, too; ``runs`` has the first run of each played.
+    """
 
     claims: Table
     assertions: Table
@@ -41,6 +46,7 @@ class Audit(Answer):
     fail_on: str
     case: Case
     beginning: Beginning
+    runs: tuple[Result, ...] = field(default=(), repr=False)
 
     @property
     def fails(self) -> bool:
@@ -69,16 +75,18 @@ def audit(
     given, shapes = items_of(paths), items_of(node_shapes)
     name, statements, inputs = _list_and_inputs(given, claims)
     is_replaced = bool(given) and not any(map(_list_at, given))
-    chosen = _chosen(statements, items_of(only))
-    for claim in chosen:
+    selected = _selected(statements, items_of(only))
+    for claim in selected:
         assertions_of(claim)  # raises before anything is played
     cluster, judged = Subject(inputs, shapes, variables, strict=strict), list[JudgedClaim]()
     beginning = cluster.placed.beginning
     with step(SIMULATE, "statements") as progress:
-        for claim in chosen:
-            progress.advance(len(judged), len(chosen))
+        for claim in selected:
+            progress.advance(len(judged), len(selected))
             judged.append(judge(claim, cluster))
     again = Subject(given, shapes, variables).command("audit", *(["--claims", str(claims)] if claims else []))
+    subjects = [*dict.fromkeys(one.subject for one in judged)]
+    notes = [*(_on_other_input(judged, cluster) if is_replaced else []), *scenario_notes(cluster, subjects)]
     return Audit(
         claims=claims_table(judged, again),
         assertions=assertions_table(judged, again),
@@ -86,7 +94,8 @@ def audit(
         name=name,
         fail_on=fail_on,
         case=cluster.case,
-        beginning=beginning.with_notes(_on_other_input(judged, cluster) if is_replaced else []),
+        beginning=beginning.with_notes(notes),
+        runs=runs_of(subjects),
     )
 
 
@@ -123,10 +132,10 @@ def _list_at(path: str | Path) -> Path | None:
     return file if file.suffix in (".yaml", ".yml") and file.is_file() and has_kind(file, KIND) else None
 
 
-def _chosen(claims: Sequence[Claim], patterns: Iterable[str]) -> Sequence[Claim]:
-    ids, chosen = [claim.id for claim in claims], set[str]()
+def _selected(claims: Sequence[Claim], patterns: Iterable[str]) -> Sequence[Claim]:
+    ids, selected = [claim.id for claim in claims], set[str]()
     for pattern in patterns:
         if not (matching := [one for one in ids if one == pattern or fnmatchcase(one, pattern)]):
             raise ScenarioError(Argument("only"), f"no statement has the id {pattern!r}; {unknown_name(pattern, ids)}")
-        chosen.update(matching)
-    return [claim for claim in claims if claim.id in chosen or not chosen]
+        selected.update(matching)
+    return [claim for claim in claims if claim.id in selected or not selected]

@@ -1,10 +1,10 @@
 """A short run without faults, and what a Model leaves open about the delays in it."""
 
-import re
 from dataclasses import replace
 from itertools import combinations
 
 from gxsim.model.model import Network
+from gxsim.statements.chosen import is_chosen
 from gxsim.statements.subject import Subject
 from gxsim.study.play import Future, Loss, play
 
@@ -17,11 +17,6 @@ def calm_run(subject: Subject) -> Future:
     """The cluster for ``CALM_S`` without the faults of its scenario; for ``Subject.once``."""
     with subject.case.located():
         return next(play(subject.case, (), [Loss(faults=(), horizon_s=CALM_S)]))
-
-
-def is_chosen(*sources: str) -> bool:
-    """Whether any of these ``source`` fields of a Model says that its values are chosen or assumed."""
-    return any(re.search(r"\b(chosen|assumed)\b", source, re.IGNORECASE) for source in sources)
 
 
 def open_delays(network: Network) -> str:

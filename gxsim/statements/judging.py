@@ -1,11 +1,13 @@
 """A statement measured and judged."""
 
+import math
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.statements.assertions import Assertion, Call, assertions_of
+from gxsim.statements.chosen import AS_GIVEN
 from gxsim.statements.claims_file import Claim, file_named_by
 from gxsim.statements.measure import Measured, not_measured
 from gxsim.statements.registry import MEASURES
@@ -42,14 +44,27 @@ def _with_choice(part: Judged, choices: Mapping[str, str]) -> Judged:
     """What was chosen for the input in place of a fact neither proves nor contradicts."""
     if not (chosen := choices.get(part.assertion.label) or choices.get("")):
         return part
-    return judged(part.assertion, replace(part.measured, depends_on=f"{chosen}, which is chosen", bounds=None))
+    depends_on = f"{chosen}, {AS_GIVEN if part.measured.command else 'which is chosen'}"
+    return judged(part.assertion, replace(part.measured, depends_on=depends_on, bounds=None))
+
+
+def _with_unmatched(assertion: Assertion, measured: Measured) -> Measured:
+    """A name that matches nothing proves nothing; it contradicts only where the documentation itself gives it."""
+    if not measured.unmatched:
+        return measured
+    what = f"what is meant: {measured.unmatched}"
+    if assertion.names_from_value:
+        return replace(measured, holding_depends_on=what)
+    least = measured.bounds[0] if measured.bounds else measured.value
+    assert isinstance(least, int | float)
+    return replace(measured, depends_on=measured.depends_on or what, bounds=(least, math.inf) if least else None)
 
 
 def _measured(assertion: Assertion, subject: Subject) -> Measured:
     if assertion.call is None:
         return not_measured("It is not judged.", lacking="a measure for it, which the list lacks")
     try:
-        return subject.once(_called, assertion.call)
+        return _with_unmatched(assertion, subject.once(_called, assertion.call))
     except ScenarioError as error:
         if ":" in error.path:  # it has a file and line of its own
             raise

@@ -15,11 +15,13 @@ class Measured:
     """The *value* of a measure in the base unit of its kind; None where the input does not give it.
 
     *evidence* is one sentence on how the value comes about, or on why there is none. *command* shows it, if any but
-    ``audit`` does. A range says that the value lies somewhere within it; with *of_each*, that both ends occur.
+    ``audit`` does; else *read_from* has the ``file:line`` of the fields that give it. A range says that the value lies
+    somewhere within it; with *of_each*, that both ends occur.
 
     *depends_on* names an input that is chosen, assumed or absent and decides the value. The verdict is then "depends",
     unless the *bounds* decide, within which the value lies whatever that input is. *holding_depends_on* names
     one of which only some cases were tried: they can contradict a statement, and do not prove it.
+    *unmatched* says of a count that one of its names matches nothing, and which is nearest.
     """
 
     value: Value | None
@@ -29,6 +31,8 @@ class Measured:
     depends_on: str = ""
     bounds: Range | None = None
     holding_depends_on: str = ""
+    read_from: tuple[str, ...] = ()
+    unmatched: str = ""
 
 
 class Measure(NamedTuple):

@@ -46,6 +46,10 @@ class Subject:
             self._answers[key] = answer(self, *arguments)
         return self._answers[key]
 
+    def kept(self, answer: Callable[..., T]) -> T | None:
+        """What ``once`` has kept of an *answer* without arguments; None where it was not asked for."""
+        return self._answers.get((answer,))
+
     def with_scenario(self, scenario: str | Path) -> "Subject":
         """A *scenario* that names its own manifests, or else this cluster in it; raises ScenarioError."""
         return self.once(_in_scenario, os.path.normpath(find_scenario(scenario)))

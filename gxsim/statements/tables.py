@@ -1,5 +1,6 @@
 """The tables of an audit."""
 
+import os
 import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -46,6 +47,7 @@ ASSERTIONS = TableSchema(
         Column("measure", str, "The measure that it is held against; empty where the list names none", "Measure"),
         Column("is_condition", bool, "Whether the list gives it as the meaning of words"),
         *_JUDGED,
+        Column("read_from", str, "File and line of the fields that give a value which no other command prints"),
     ),
     given_by=_BY,
 )
@@ -102,6 +104,9 @@ def _of_parts(claim: JudgedClaim, again: str) -> Iterator[Row]:
             "part": one.label,
             "measure": str(one.call or ""),
             "is_condition": one.is_condition,
+            "read_from": ", ".join(
+                dict.fromkeys(_in_documents(os.path.normpath(at)) for at in part.measured.read_from)
+            ),
         }
 
 
@@ -125,5 +130,6 @@ def stated_and_found(assertions: Sequence[Row]) -> tuple[str, str]:
 
 
 def _in_documents(file: str) -> str:
-    """The bundled list has the same name wherever gxsim is installed."""
-    return str(Path(file).relative_to(bundled().parent)) if Path(file).is_relative_to(bundled()) else file
+    """A bundled file has the same name wherever gxsim is installed."""
+    path = Path(file)
+    return str(path.relative_to(bundled().parent)) if path.is_relative_to(bundled()) else file

@@ -3,9 +3,11 @@
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 
+from gxsim.model.notes import ABOUT_PLAYING
 from gxsim.report.answer import Answer
 from gxsim.report.document import tables_document
 from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
+from gxsim.report.terminal import about_run
 from gxsim.statements.audit import Audit
 from gxsim.statements.tables import ASSERTIONS, CLAIMS, CONTRADICTIONS, Row, stated_and_found
 from gxsim.statements.verdicts import CONTRADICTED, DEPENDS, HOLDS, VERDICTS
@@ -26,9 +28,11 @@ def audit_answer(audit: Audit) -> Answer:
             grid for grid in (*(_of_verdict(audit, one) for one in VERDICTS), _of_pairs(audit)) if grid.rows
         ],
         details=lambda: [_of_assertions(audit)],
+        closing=_on_runs(audit),
         document=lambda: tables_document("AuditResult", audit.tables.values(), passed=not audit.fails),
         main_table=CLAIMS.name,
         beginning=audit.beginning,
+        about={one for run in audit.runs for one in about_run(run)},
     )
 
 
@@ -39,6 +43,11 @@ def _sentences(audit: Audit) -> list[str]:
         f"Of {counted(counts.total(), 'statement')}, {', '.join(parts)}.",
         *[f"In {counted(pairs, 'pair')} of statements the documentation contradicts itself."] * bool(pairs),
     ]
+
+
+def _on_runs(audit: Audit) -> list[str]:
+    count = sum(note.about == ABOUT_PLAYING for note in audit.notes)
+    return [f"The runs of the scenarios rest on {counted(count, 'assumption')}, which -v lists."] * bool(count)
 
 
 def _of_verdict(audit: Audit, verdict: str) -> Grid:
@@ -69,9 +78,13 @@ def _of_pairs(audit: Audit) -> Grid:
     return Grid(name=CONTRADICTIONS.name, title="Statements that contradict each other", columns=columns, rows=rows)
 
 
+def _with_lines(assertion: Row) -> str:
+    return assertion["evidence"] + f" Read from {assertion['read_from']}." * bool(assertion["read_from"])
+
+
 def _of_assertions(audit: Audit) -> Grid:
     rows = (
-        row(one["id"], one["measure"], one["stated"], Cell(one["value"], TONES[one["verdict"]]), one["evidence"])
+        row(one["id"], one["measure"], one["stated"], Cell(one["value"], TONES[one["verdict"]]), _with_lines(one))
         for one in audit.assertions.rows()
     )
     columns = headings(ASSERTIONS, "id", "measure", "stated", "value", "evidence")

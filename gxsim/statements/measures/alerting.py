@@ -3,6 +3,7 @@
 import math
 import re
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -74,7 +75,7 @@ def _tables(subject: Subject, failure: str) -> dict[str, list[Row]]:
 
 def _of_alert(measure: Callable[[Seen, str], Measured], subject: Subject, alert: str, failure: str = "") -> Measured:
     """*measure* of what *alert* does in *failure*, where gxsim can tell."""
-    if not rule_named(subject, alert):
+    if not (written := rule_named(subject, alert)):
         return WITHOUT_RULES
     if not subject.case.cluster.nodes:
         return WITHOUT_NODES
@@ -84,7 +85,7 @@ def _of_alert(measure: Callable[[Seen, str], Measured], subject: Subject, alert:
     if rule["verdict"] == UNKNOWN:
         return not_measured(f"{alert}: {rule['why']}.", lacking="series that gxsim does not have", command=command)
     alerts = [row for row in tables["alerts"] if row["alert"] == alert and row["failure"]]
-    return measure(Seen(rule, alerts, command), failure)
+    return replace(measure(Seen(rule, alerts, command), failure), read_from=(written.source,))
 
 
 def _story(seen: Seen, failure: str) -> str:

@@ -16,6 +16,7 @@ from gxsim.model.pod import PodTemplate
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.plugins.node_affinity import preference, required_nodes
 from gxsim.state import NO_OWNER, ORIGIN_SNAPSHOT, PENDING, ClusterState, kind_of, roots, workload_of
+from gxsim.statements.lines import Lines, container_lines
 from gxsim.statements.measure import Measured
 from gxsim.statements.quantities import BYTES, CORES, Kind
 from gxsim.statements.subject import Subject
@@ -100,6 +101,20 @@ def named_workloads(subject: Subject, patterns: str, further: Iterable[str] = ()
             raise ValueError(f"no workload matches {pattern!r}; {unknown_name(pattern, known)}")
         found |= own
     return found
+
+
+def unmatched(subject: Subject, patterns: str) -> str:
+    """That one of the *patterns* matches no workload, with the nearest name; empty where each matches one."""
+    try:
+        named_workloads(subject, patterns)
+    except ValueError as error:
+        return str(error)
+    return ""
+
+
+def amount_lines(subject: Subject, pods: Iterable[AskedPod], resource: Resource, counting: str) -> Lines:
+    """Where the requests or limits of *pods* are written."""
+    return container_lines(subject, (pod.workload for pod in pods), "resources", counting, resource.name)
 
 
 def named_nodes(subject: Subject, patterns: str) -> list[int]:

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
+from itertools import product
 
 import numpy as np
 
@@ -76,7 +77,8 @@ def _all_are(expected: str, subject: Subject, sides: Sides, ports: str = "") -> 
 def _open_ports(subject: Subject, sides: Sides) -> Measured:
     codes, ports = subject.once(_connections).matrix(*sides)
     own = [ports[code] for code in np.unique(codes).tolist()]
-    certain, first = of_all(own).certain, (sides[0][0], sides[1][0])
+    certain, pairs = of_all(own).certain, product(*sides)
+    first = next((pair for pair in pairs if pair[0].key != pair[1].key), (sides[0][0], sides[1][0]))
     others = f", like {counted(codes.size - 1, 'other pair')}," * (codes.size > 1)
     return Measured(
         value=_port_names(certain),

@@ -10,6 +10,8 @@ from typing import TypeVar
 from gxsim.loader.fields import unknown_name
 from gxsim.model.storage import Backup, Growth, SampleStore
 from gxsim.nodes.datastores import command_line
+from gxsim.statements.chosen import AS_GIVEN, is_chosen
+from gxsim.statements.lines import Lines, container_lines, entry_lines, model_lines
 from gxsim.statements.measure import Measure, Measured, Range, not_measured
 from gxsim.statements.measures.volumes import forecast_command, workloads_of
 from gxsim.statements.quantities import BYTES, DURATION, NUMBER, shown_range
@@ -21,8 +23,6 @@ from gxsim.storage.protection import LOSSES, Exposure, Loss, exposures, in_force
 from gxsim.units import duration_s, human_duration, listed
 
 Entry = TypeVar("Entry", Growth, Backup, SampleStore)
-_CHOSEN = re.compile(r"\bchosen\b(?!: per write)")  # in a source; growth per write counts only with --traffic
-_AS_GIVEN = "which is chosen; forecast takes it as given"
 _RETENTION = re.compile(r"--storage\.tsdb\.retention\.time[= ](\w+)")
 _BACKUP_IS_INPUT = "whether the backups are made as the Model says"
 
@@ -64,14 +64,20 @@ def _backups_of(subject: Subject, patterns: str, name: str = "") -> list[Backup]
     return list(dict.fromkeys(first for workload in workloads for first in _about(named, [workload])[:1]))
 
 
+def _lines(subject: Subject, part: str, entries: Iterable[Growth | Backup], field: str) -> Lines:
+    """Where a *field* of these *entries* of a *part* of the Model is written."""
+    keys = ({"name": one.name, "namespace": one.namespace, "workload": one.workload} for one in entries)
+    return tuple(line for key in keys for line in entry_lines(subject, part, field, **key))
+
+
 def _lacks(part: str, patterns: str) -> Measured:
     return not_measured(f"Nothing of {patterns} is in the Model's {part}.", lacking=f"{part} in the Model")
 
 
 def _chosen_amounts(entries: Sequence[Growth]) -> str:
     """What is chosen of *entries*, for ``depends_on``."""
-    names = sorted({entry.name for entry in entries if _CHOSEN.search(entry.source)})
-    return f"the amount of {listed(names, 3)}, {_AS_GIVEN}" if names else ""
+    names = sorted({entry.name for entry in entries if is_chosen(entry.source)})
+    return f"the amount of {listed(names, 3)}, {AS_GIVEN}" if names else ""
 
 
 def _around(ranges: Iterable[Range]) -> Range:
@@ -98,7 +104,7 @@ def _monthly_growth(subject: Subject, patterns: str) -> Measured:
     entries = [entry for entry in entries if entry.per_day_bytes[1] and any(place.grows(entry) for place in own)]
     if not (month := figures.growth_of_all(cluster, entries)):
         return _lacks("growth", patterns)
-    stated = figures.growth_of_all(cluster, [entry for entry in entries if not _CHOSEN.search(entry.source)])
+    stated = figures.growth_of_all(cluster, [entry for entry in entries if not is_chosen(entry.source)])
     how = month.how if len(entries) <= 2 else f"{len(entries)} entries of growth on {len(own)} volumes"
     return Measured(
         value=month.amount,
@@ -114,7 +120,7 @@ def _kept_data(subject: Subject, patterns: str) -> Measured:
     kept, chosen = figures.kept_growth(cluster, entries), _chosen_amounts(entries)
     for store in _samples_of(subject, patterns):
         kept = figures.kept_samples(cluster)
-        chosen = f"the number of series, {_AS_GIVEN}" * any(_CHOSEN.search(own.source) for own in store.series)
+        chosen = f"the number of series, {AS_GIVEN}" * any(is_chosen(own.source) for own in store.series)
     if kept is None:
         return _lacks("growth", patterns)
     evidence = f"The volume keeps {kept.how} = {span(*kept.amount)}."
@@ -127,14 +133,19 @@ def _retention(subject: Subject, patterns: str) -> Measured:
     flags = [flag for one in own if (flag := _RETENTION.search(command_line(one.template)))]
     if flags and len(flags) == len(workloads):
         times_s = [duration_s(flag[1]) for flag in flags]
-        return Measured(value=(min(times_s), max(times_s)), of_each=True, evidence=f"The pod runs with {flags[0][0]}.")
+        evidence, lines = f"The pod runs with {flags[0][0]}.", container_lines(subject, sorted(workloads), "args")
+        return Measured(value=(min(times_s), max(times_s)), of_each=True, evidence=evidence, read_from=lines)
     times_s = [entry.retention_s or math.inf for entry in _growth_of(subject, patterns) if entry.per_day_bytes[1]]
     if not (times_s := times_s + [store.retention_s for store in _samples_of(subject, patterns)]):
         return _lacks("growth", patterns)
     ends = min(times_s), max(times_s)
     rule = "nothing is removed" if math.isinf(ends[0]) else f"data is removed after {shown_range(DURATION, *ends)}"
     evidence = f"That {rule} is an input of the Model; gxsim reads no setting of {patterns} for it."
-    return Measured(value=ends, evidence=evidence, depends_on="whether data is removed as the Model says")
+    lines = _lines(subject, "growth", _growth_of(subject, patterns), "retention")
+    lines += model_lines(subject, "monitoring", "store", "retention") if _samples_of(subject, patterns) else ()
+    return Measured(
+        value=ends, evidence=evidence, depends_on="whether data is removed as the Model says", read_from=lines
+    )
 
 
 def _backup_interval(subject: Subject, patterns: str, name: str = "") -> Measured:
@@ -158,6 +169,7 @@ def _backups_kept(subject: Subject, patterns: str, name: str = "") -> Measured:
         value=_around((backup.keep, backup.keep) for backup in backups),
         evidence=f"The number is an input of the Model: {back.how} reach back {human_duration(back.amount[0])}.",
         depends_on=_BACKUP_IS_INPUT,
+        read_from=_lines(subject, "backups", backups, "keep"),
     )
 
 
@@ -178,7 +190,7 @@ def _backup_size(subject: Subject, patterns: str, name: str = "") -> Measured:
     return Measured(
         value=size.amount,
         evidence=f"{size.how} = {span(*size.amount)}.",
-        depends_on=chosen or f"the size of a copy, {_AS_GIVEN}" * any(_CHOSEN.search(own.source) for own in backups),
+        depends_on=chosen or f"the size of a copy, {AS_GIVEN}" * any(is_chosen(own.source) for own in backups),
         command=forecast_command(subject),
     )
 
@@ -190,7 +202,7 @@ def _restore_time(subject: Subject, patterns: str, name: str = "") -> Measured:
         if not (store and saved and (took := figures.restore(cluster, backup, store))):
             why = f"The Model does not say how much {backup.name} holds, or how fast that comes back."
             return not_measured(why, lacking="growth and restoreRate in the Model")
-        rate = f"the rate of a restore, {_AS_GIVEN}" * bool(_CHOSEN.search(store.source))
+        rate = f"the rate of a restore, {AS_GIVEN}" * is_chosen(store.source)
         restores.append((took, _chosen_amounts(saved) or rate))
     if not restores:
         return _lacks("backups", patterns)
@@ -223,7 +235,7 @@ def _writes_lost(subject: Subject, patterns: str, loss: str) -> Measured:
         value=(float(worst.lost_s.min()), float(worst.lost_s.max())),
         evidence=f"{loss.capitalize()} of {worst.workload}, whose store in the Model is '{worst.store.name}': "
         f"{worst.how}.",
-        depends_on=f"how it keeps its data, {_AS_GIVEN}" * bool(_CHOSEN.search(worst.store.source)),
+        depends_on=f"how it keeps its data, {AS_GIVEN}" * is_chosen(worst.store.source),
         command=forecast_command(subject),
     )
 

@@ -17,7 +17,9 @@ from gxsim.model.model import Model
 from gxsim.model.paths import Station
 from gxsim.observe.traffic import ALL, path_table
 from gxsim.rng import Streams
-from gxsim.statements.calm import CALM_S, NO_NETWORK, calm_run, is_chosen, open_delays, straight
+from gxsim.statements.calm import CALM_S, NO_NETWORK, calm_run, open_delays, straight
+from gxsim.statements.chosen import is_chosen
+from gxsim.statements.lines import entry_lines, model_lines
 from gxsim.statements.measure import Measure, Measured, Range, not_measured
 from gxsim.statements.quantities import DURATION, figure
 from gxsim.statements.subject import Subject
@@ -62,6 +64,7 @@ def _delay_within_node(subject: Subject) -> Measured:
         value=network.same_node_delay_s,
         evidence=f"The Model has {in_ms(network.same_node_delay_s)} one way between pods of one node.",
         depends_on="network.sameNodeDelay of the Model, which is chosen" * is_chosen(network.source),
+        read_from=model_lines(subject, "network", "sameNodeDelay"),
     )
 
 
@@ -80,6 +83,7 @@ def _delay_between_nodes(subject: Subject) -> Measured:
         evidence=f"One way from {nodes[one].name} to {nodes[other].name} takes {in_ms(value_s)}{light}.",
         depends_on=open_delays(network),
         bounds=at_least(least_s, value_s),
+        read_from=model_lines(subject, "network"),
     )
 
 
@@ -130,9 +134,14 @@ def _call_latency(subject: Subject, caller: str, service: str, statistic: str = 
             f"{shares[light_s > 0].sum() / shares.sum():.0%} of the calls from {_own(caller)} to {_own(service)} leave "
             f"their region: light needs {in_ms(least_s)} there and back ({statistic})."
         )
+    of_station = entry_lines(subject, "stations", "serviceTime", step=station.step) if station else ()
     open_inputs = filter(None, (open_delays(model.network), f"the time that {_own(service)} takes"))
     return Measured(
-        value=value_s, evidence=evidence, depends_on=listed([*open_inputs]), bounds=at_least(least_s, value_s)
+        value=value_s,
+        evidence=evidence,
+        depends_on=listed([*open_inputs]),
+        bounds=at_least(least_s, value_s),
+        read_from=(*model_lines(subject, "network"), *of_station),
     )
 
 
@@ -141,6 +150,9 @@ def _own(key: str) -> str:
 
 
 # ---- requests -------------------------------------------------------------------------------------------------------
+
+
+_OF_REQUESTS = ("network", "populations", "paths", "stations")
 
 
 def _with_requests(subject: Subject) -> Case:
@@ -215,6 +227,7 @@ def _request_latency(subject: Subject, users: str = ALL, path: str = ALL) -> Mea
         f"{in_ms(least_s)} on average to the pods that are called and back.",
         depends_on=listed([words for words, is_open in open_inputs.items() if is_open]),
         bounds=at_least(SAMPLED * least_s, value_s),
+        read_from=tuple(line for part in _OF_REQUESTS for line in model_lines(subject, part)),
     )
 
 

@@ -15,7 +15,9 @@ from gxsim.kernels.histogram import quantile
 from gxsim.model.ledger import Ledger, LedgerCosts
 from gxsim.model.model import Model
 from gxsim.rng import Streams
-from gxsim.statements.calm import CALM_S, is_chosen, open_delays, straight
+from gxsim.statements.calm import CALM_S, open_delays, straight
+from gxsim.statements.chosen import is_chosen
+from gxsim.statements.lines import entry_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.latency import INSTANT_S, P99, SAMPLED, at_least, calm_health, in_ms, named
 from gxsim.statements.quantities import DURATION
@@ -87,10 +89,11 @@ def _without_writes(ledger: Ledger) -> Measured:
     return not_measured(why, lacking="writes, and the pods that order and commit them")
 
 
-def _outbox_poll(_: Subject, ledger: Ledger) -> Measured:
+def _outbox_poll(subject: Subject, ledger: Ledger) -> Measured:
     waits = f"a command waits {in_ms(ledger.poll_s / 2)} for that on average"
     evidence = f"In the Model the submitters of {ledger.name} poll every {in_ms(ledger.poll_s)}; {waits}."
-    return Measured(value=ledger.poll_s, evidence=evidence)
+    lines = entry_lines(subject, "ledgers", "poll", name=ledger.name)
+    return Measured(value=ledger.poll_s, evidence=evidence, read_from=lines)
 
 
 def _block_interval(subject: Subject, ledger: Ledger) -> Measured:

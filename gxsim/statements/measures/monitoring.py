@@ -10,7 +10,7 @@ from gxsim.loader.fields import unknown_name
 from gxsim.loader.monitoring_programs import PROMETHEUS_SIGNS, programs_of
 from gxsim.loader.monitoring_setup import monitoring_setup
 from gxsim.model.alert_rules import Rule
-from gxsim.model.alertmanager import Route
+from gxsim.model.alertmanager import Route, Routing
 from gxsim.model.prometheus import MonitoringSetup
 from gxsim.monitoring.watch import alerting_rules
 from gxsim.promql.durations import duration_ms
@@ -52,7 +52,8 @@ def _scrape_interval(subject: Subject, pattern: str) -> Measured:
     intervals_s = sorted({job.interval_s for job in own})
     every = listed([*map(human_duration, intervals_s)])
     evidence = f"Prometheus scrapes {listed([job.job_name for job in own], 3)} every {every}."
-    return Measured(value=(intervals_s[0], intervals_s[-1]), of_each=True, evidence=evidence)
+    lines = tuple(job.source for job in own)
+    return Measured(value=(intervals_s[0], intervals_s[-1]), of_each=True, evidence=evidence, read_from=lines)
 
 
 def _metrics_retention(subject: Subject) -> Measured:
@@ -64,14 +65,15 @@ def _metrics_retention(subject: Subject) -> Measured:
     except (ValueError, OverflowError) as error:
         return not_measured(f"--{RETENTION} is {error}, which is no duration.", lacking="the value of this option")
     evidence = f"{programs[0].subject} runs with --{RETENTION}={programs[0].options[RETENTION]}."
-    return Measured(value=(min(kept_s), max(kept_s)), of_each=True, evidence=evidence)
+    lines = tuple(one.source for one in programs)
+    return Measured(value=(min(kept_s), max(kept_s)), of_each=True, evidence=evidence, read_from=lines)
 
 
 def _alert_rule(subject: Subject, alert: str) -> Measured:
     if not (rule := rule_named(subject, alert)):
         return WITHOUT_RULES
     text = " ".join(rule.expr.split()) + f" for {duration_text(round(1000 * rule.for_s))}" * bool(rule.for_s)
-    return Measured(value=text, evidence=f"The rule is in {rule.source.rpartition('/')[2]}.")
+    return Measured(value=text, evidence=f"The rule is in {rule.source.rpartition('/')[2]}.", read_from=(rule.source,))
 
 
 def _comparisons(subject: Subject, metric: str) -> Iterator[tuple[Rule, Expression, str, float]]:
@@ -97,7 +99,12 @@ def _threshold(kind: Kind, subject: Subject, metric: str) -> Measured:
     bounds = [1 - one if kind is SHARE and "<" in sign else one for _, _, sign, one in found]
     scale = scale if scale and kind is DURATION else 1.0
     evidence = f"{rule.name} fires for a {'share' if kind is SHARE else 'value'} of {metric} {operator} {bound:g}."
-    return Measured(value=(scale * min(bounds), scale * max(bounds)), evidence=evidence)
+    return Measured(value=(scale * min(bounds), scale * max(bounds)), evidence=evidence, read_from=(rule.source,))
+
+
+def _routings(subject: Subject) -> list[Routing]:
+    routings = (one.routing for each in subject.once(setup_of).prometheuses for one in each.alertmanagers)
+    return [one for one in routings if one and not one.lacks_root]
 
 
 def _routes(subject: Subject, labels: str) -> list[Route]:
@@ -105,8 +112,7 @@ def _routes(subject: Subject, labels: str) -> list[Route]:
     pairs = [one.partition("=") for one in labels.split()]
     if not all(name and sign for name, sign, _ in pairs):
         raise ValueError("expected labels such as severity=critical, with spaces between")
-    routings = (one.routing for each in subject.once(setup_of).prometheuses for one in each.alertmanagers)
-    roots = (one.route for one in routings if one and not one.lacks_root)
+    roots = (one.route for one in _routings(subject))
     return [path[-1] for root in roots for path in root.paths({name: value for name, _, value in pairs})]
 
 
@@ -116,18 +122,19 @@ def _time_of_route(field: str, subject: Subject, labels: str = "") -> Measured:
     times_s = sorted({getattr(route, f"{field}_s") for route in routes})
     which = f"route of {labels}" if labels else "default route"
     evidence = f"Alertmanager's {which} has {field} {listed([*map(human_duration, times_s)])}."
-    return Measured(value=(times_s[0], times_s[-1]), of_each=True, evidence=evidence)
+    lines = tuple(one.source for one in _routings(subject))
+    return Measured(value=(times_s[0], times_s[-1]), of_each=True, evidence=evidence, read_from=lines)
 
 
 def _routed_to(subject: Subject, labels: str = "") -> Measured:
     if not (receivers := frozenset(route.receiver for route in _routes(subject, labels))):
         return WITHOUT_ROUTES
     evidence = f"Alertmanager routes an alert with {labels or 'no labels'} to {listed(sorted(receivers))}."
-    return Measured(value=receivers, evidence=evidence)
+    return Measured(value=receivers, evidence=evidence, read_from=tuple(one.source for one in _routings(subject)))
 
 
-def _dashboards(subject: Subject) -> dict[str, str]:
-    """The ConfigMap with the JSON of each dashboard, by its title in lower case."""
+def _dashboards(subject: Subject) -> dict[str, tuple[str, str]]:
+    """The ConfigMap with the JSON of each dashboard and its line, by its title in lower case."""
     holders = {}
     for document in subject.case.objects:
         if document.identity and document.identity[1] == "ConfigMap":
@@ -135,13 +142,14 @@ def _dashboards(subject: Subject) -> dict[str, str]:
                 with suppress(ValueError, TypeError):
                     match json.loads(text):
                         case {"title": str(title), "panels": _}:
-                            holders[title.casefold()] = "/".join(document.identity[2:])
+                            holders[title.casefold()] = "/".join(document.identity[2:]), document.source
     return holders
 
 
 def _has_dashboard(subject: Subject, title: str) -> Measured:
-    if holder := subject.once(_dashboards).get(title.casefold()):
-        return Measured(value=True, evidence=f"ConfigMap {holder} has the dashboard {title!r}.")
+    if found := subject.once(_dashboards).get(title.casefold()):
+        holder, line = found
+        return Measured(value=True, evidence=f"ConfigMap {holder} has the dashboard {title!r}.", read_from=(line,))
     why = f"No ConfigMap has a dashboard {title!r}; Grafana may have it in its own database."
     return not_measured(why, lacking="the dashboards that Grafana stores")
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
 
+from gxsim.statements.lines import object_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import (
     CPU,
@@ -52,19 +53,20 @@ def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_e
     each = " to ".join(dict.fromkeys(map(resource.kind.show, (least, most))))
     evidence = f"The capacity of {resource.name} is {each} on each of "
     command = subject.command("place") if resource in (CPU, MEMORY) else ""
+    lines = object_lines(subject, "Node", sizes, "status", "capacity", resource.name)
     if of_each:
         evidence += f"{counted(len(sizes), 'node')}."
-        return Measured(value=(least, most), of_each=True, evidence=evidence, command=command)
+        return Measured(value=(least, most), of_each=True, evidence=evidence, command=command, read_from=lines)
     used = {pod.node for pod in matching_pods(subject, "*") if pod.kind != "DaemonSet"}
     idle = [name for name in sizes if name not in used]
     asked = node_names(subject, patterns)
     if others := [node.name for node in subject.placed.state.nodes if node.name not in asked]:
         evidence += f"{listed([*sizes], 3)}; the list leaves out {listed(others, 2)}, which the input has too."
-        return Measured(value=sum(sizes.values()), evidence=evidence)
+        return Measured(value=sum(sizes.values()), evidence=evidence, read_from=lines)
     evidence += counted(len(sizes), "Ready node") + (
         f"; no workload but DaemonSets on {listed(idle, 2)}." if idle else "."
     )
-    return Measured(value=sum(sizes.values()), evidence=evidence, command=command)
+    return Measured(value=sum(sizes.values()), evidence=evidence, command=command, read_from=lines)
 
 
 def _version(subject: Subject, software: str, numbers: str = "") -> Measured:
@@ -78,7 +80,11 @@ def _version(subject: Subject, software: str, numbers: str = "") -> Measured:
     if not found or len(found) < len(written):
         return not_measured(f"Not every node of the input has status.nodeInfo.{field}.", lacking=f"the nodes' {field}")
     versions = sorted({".".join(version.split(".")[: int(numbers) if numbers else None]) for version in found})
-    return Measured(value=", ".join(versions), evidence=f"The {field} of the nodes is {listed(written, 2)}.")
+    return Measured(
+        value=", ".join(versions),
+        evidence=f"The {field} of the nodes is {listed(written, 2)}.",
+        read_from=object_lines(subject, "Node", sorted(node_names(subject, "*")), "status", "nodeInfo", field),
+    )
 
 
 def _headroom(resource: Resource, subject: Subject, patterns: str = "*") -> Measured:
@@ -99,6 +105,7 @@ def _headroom(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
         value=1 - taken.value / total,
         bounds=taken.bounds and (max(0.0, 1 - taken.bounds[1] / total), 1 - taken.bounds[0] / total),
         evidence=f"{evidence}.",
+        command=subject.command("place"),
     )
 
 

@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.pod import PodTemplate
+from gxsim.statements.lines import workload_lines
 from gxsim.statements.measure import Measure, Measured
 from gxsim.statements.measures.asked_pods import (
     BY_INPUT,
@@ -95,10 +96,14 @@ def _kept_apart(subject: Subject, patterns: str) -> Measured:
         if not (one.kind == "DaemonSet" and one.workload == other.workload)
         and not (_repels(subject, one.template, other.template) or _repels(subject, other.template, one.template))
     )
+    lines = workload_lines(subject, (pod.workload for pod in pods), "spec", "template", "spec", "affinity")
     if pair := next(together, None):
         names = listed(sorted({pod.workload for pod in pair}))
-        return Measured(value=False, evidence=f"No required anti-affinity keeps two pods of {names} off one node.")
-    return Measured(value=True, evidence=f"Required rules allow no two pods of {patterns} on one node.")
+        evidence = f"No required anti-affinity keeps two pods of {names} off one node."
+        return Measured(value=False, evidence=evidence, read_from=lines)
+    return Measured(
+        value=True, evidence=f"Required rules allow no two pods of {patterns} on one node.", read_from=lines
+    )
 
 
 def _most_per_node(subject: Subject, patterns: str) -> Measured:

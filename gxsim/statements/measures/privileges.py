@@ -13,6 +13,7 @@ from gxsim.model.rbac import ACCOUNT
 from gxsim.security.accounts import stated_accounts
 from gxsim.security.permissions import Grant
 from gxsim.security.powers import makes_account_admin
+from gxsim.statements.lines import Lines, container_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.quantities import NAMES, NUMBER, TEXT, TRUTH
 from gxsim.statements.subject import Subject
@@ -34,7 +35,9 @@ def _accounts(subject: Subject, patterns: str) -> Measured:
         return not_measured("The snapshot does not show the ServiceAccounts.", lacking="the ServiceAccounts")
     keys = sorted(one.key for one in stated_accounts(cluster) if _matches(one.key, patterns))
     if not keys:
-        return Measured(value=0, evidence=f"No account matches {patterns}.")
+        nearest = unknown_name(patterns, [one.key for one in stated_accounts(cluster)])
+        unmatched = f"no account matches {patterns!r}; {nearest}"
+        return Measured(value=0, evidence=f"No account matches {patterns}.", unmatched=unmatched)
     evidence = f"The input has the account{'s' * (len(keys) > 1)} {listed(keys, 3)}."
     return Measured(value=len(keys), evidence=evidence, command=subject.command("can-i", "--list", "--as", keys[0]))
 
@@ -76,14 +79,16 @@ def _settings(subject: Subject, patterns: str, *steps: str) -> Iterator[tuple[st
         yield from ((group.name, of_pod.value if one.value is None else one.value) for one in of_containers)
 
 
-def _by_value(subject: Subject, patterns: str, *steps: str) -> tuple[list[Any], str]:
-    """The values that containers have in a field, None where it is not set, and a sentence on where each is."""
+def _by_value(subject: Subject, patterns: str, *steps: str) -> tuple[list[Any], str, Lines]:
+    """The values that containers have in a field, None where it is not set, a sentence on them, and their lines."""
     workloads = defaultdict[Any, list[str]](list)
     for name, value in _settings(subject, patterns, *steps):
         workloads[tuple(value) if isinstance(value, list) else value].append(name)
     rarest_first = sorted(workloads, key=lambda value: len(workloads[value]))
     parts = [f"{_as_written(value)} in {_containers(workloads[value])}" for value in rarest_first]
-    return [*workloads], f"{'.'.join(steps)} is {listed(parts, 3)}."
+    names = (name for value in rarest_first for name in workloads[value])
+    lines = container_lines(subject, names, "securityContext", *steps)
+    return [*workloads], f"{'.'.join(steps)} is {listed(parts, 3)}.", lines
 
 
 def _containers(workloads: list[str]) -> str:
@@ -99,30 +104,32 @@ def _as_written(value: Any) -> str:
 
 
 def _runs_as_non_root(subject: Subject, patterns: str) -> Measured:
-    values, evidence = _by_value(subject, patterns, "runAsNonRoot")
-    return Measured(value=all(values), evidence=evidence)
+    values, evidence, lines = _by_value(subject, patterns, "runAsNonRoot")
+    return Measured(value=all(values), evidence=evidence, read_from=lines)
 
 
 def _runs_as_user(subject: Subject, patterns: str) -> Measured:
-    values, evidence = _by_value(subject, patterns, "runAsUser")
+    values, evidence, lines = _by_value(subject, patterns, "runAsUser")
     if None in values:
         return not_measured(evidence, lacking="the users of the images")
-    return Measured(value=(min(values), max(values)), of_each=True, evidence=evidence)
+    return Measured(value=(min(values), max(values)), of_each=True, evidence=evidence, read_from=lines)
 
 
 def _allows_privilege_escalation(subject: Subject, patterns: str) -> Measured:
-    values, evidence = _by_value(subject, patterns, "allowPrivilegeEscalation")
-    return Measured(value=values != [False], evidence=evidence)
+    values, evidence, lines = _by_value(subject, patterns, "allowPrivilegeEscalation")
+    return Measured(value=values != [False], evidence=evidence, read_from=lines)
 
 
 def _dropped_capabilities(subject: Subject, patterns: str) -> Measured:
-    values, evidence = _by_value(subject, patterns, "capabilities", "drop")
-    return Measured(value=frozenset.intersection(*(frozenset(one or ()) for one in values)), evidence=evidence)
+    values, evidence, lines = _by_value(subject, patterns, "capabilities", "drop")
+    return Measured(
+        value=frozenset.intersection(*(frozenset(one or ()) for one in values)), evidence=evidence, read_from=lines
+    )
 
 
 def _seccomp_profile(subject: Subject, patterns: str) -> Measured:
-    values, evidence = _by_value(subject, patterns, "seccompProfile", "type")
-    return Measured(value=", ".join(sorted(map(_as_written, values))), evidence=evidence)
+    values, evidence, lines = _by_value(subject, patterns, "seccompProfile", "type")
+    return Measured(value=", ".join(sorted(map(_as_written, values))), evidence=evidence, read_from=lines)
 
 
 MEASURES = {

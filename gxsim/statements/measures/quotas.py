@@ -7,6 +7,7 @@ from functools import partial
 from gxsim.api.context import namespace_of
 from gxsim.api.quota import quota_of
 from gxsim.controllers.deployment import resolve
+from gxsim.statements.lines import object_lines, workload_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import (
     CPU,
@@ -14,11 +15,12 @@ from gxsim.statements.measures.asked_pods import (
     MEMORY,
     REQUESTS,
     Resource,
+    amount_lines,
     as_far_as_shown,
     check_word,
     named_pods,
 )
-from gxsim.statements.measures.volumes import claims_of
+from gxsim.statements.measures.volumes import claims_of, forecast_command
 from gxsim.statements.quantities import NUMBER, Kind, shown
 from gxsim.statements.subject import Subject
 from gxsim.units import counted
@@ -38,7 +40,11 @@ def _bound(subject: Subject, namespace: str, kind: Kind, keys: tuple[str, ...]) 
     if not bounds:
         return Measured(value=math.inf, evidence=f"No ResourceQuota bounds {keys[0]} for all of {namespace}.")
     amount, key, name = min(bounds)
-    return Measured(value=amount, evidence=f"The ResourceQuota {namespace}/{name} has {key}: {kind.show(amount)}.")
+    return Measured(
+        value=amount,
+        evidence=f"The ResourceQuota {namespace}/{name} has {key}: {kind.show(amount)}.",
+        read_from=object_lines(subject, "ResourceQuota", [f"{namespace}/{name}"], "spec", "hard", key),
+    )
 
 
 def _of_resource(resource: Resource, subject: Subject, namespace: str, counting: str) -> Measured:
@@ -56,7 +62,7 @@ def _claims(subject: Subject, patterns: str) -> Measured:
     refused = sum(key not in subject.placed.state.storage.claims for key in claims)
     evidence = f"{patterns} asks for {counted(len(claims), 'volume claim')}"
     evidence += f"; the pods of {refused} that are not made never start." if refused else "."
-    command = subject.command("place") if refused else ""
+    command = subject.command("place") if refused else forecast_command(subject)
     return as_far_as_shown(subject, patterns, Measured(value=len(claims), evidence=evidence, command=command))
 
 
@@ -78,7 +84,8 @@ def _in_rollouts(resource: Resource, subject: Subject, patterns: str, counting: 
         f"The {resource.name} {counting} are {amounts[0]} at rest, {amounts[1]} in one rollout "
         f"and {amounts[2]} with all {len(surges)} at once."
     )
-    needed = Measured(value=(one, every), evidence=evidence)
+    lines = *amount_lines(subject, pods, resource, counting), *workload_lines(subject, each, "spec", "strategy")
+    needed = Measured(value=(one, every), evidence=evidence, read_from=lines)
     if one < every:
         needed = replace(needed, depends_on="how many Deployments roll out at once", bounds=(one, every))
     return as_far_as_shown(subject, patterns, needed)

@@ -12,6 +12,7 @@ from gxsim.loader.fields import unknown_name
 from gxsim.model.cluster import Workload
 from gxsim.model.model import FailureRate
 from gxsim.observe.expectations import LASTING
+from gxsim.statements.lines import Lines, entry_lines, object_lines, workload_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import is_available, matching_pods, unless_input_lacks
 from gxsim.statements.measures.runs import open_placement, played, played_with_seeds, run_command
@@ -35,6 +36,7 @@ class Floor(NamedTuple):
     replicas: int
     update: int
     drain: int
+    read_from: Lines
 
 
 def _lost(result: Result, workloads: set[str]) -> list[dict[str, Any]]:
@@ -92,13 +94,14 @@ def _rescheduled(subject: Subject, patterns: str) -> Measured:
         parts.append(f"{len(tied)} waited {waits} for the node that has the volumes")
     if others := len(stay) - len(tied):
         parts.append(f"{others} had not moved when the node came back or the run ended")
-    longest_s = [math.inf if tied else max(row["without_s"] for row in own) for own in by_run]
+    least_s = math.inf if tied else min(max(row["without_s"] for row in own) for own in by_run)
+    moves_s = [max(row["without_s"] if row["outcome"] == "moved" else math.inf for row in own) for own in by_run]
     is_open = not tied and len(moved_s) < len(rows)
     measured = Measured(
-        value=(min(longest_s), max(longest_s)),
+        value=(math.inf, math.inf) if tied else (min(moves_s), max(moves_s)),
         evidence=f"Of the lost pods {'; '.join(parts)}.",
         depends_on="a scenario in which the node is away for longer" * is_open,
-        bounds=(min(longest_s), math.inf),
+        bounds=(least_s, math.inf),
         holding_depends_on=open_placement(subject),
         command=run_command(subject, results),
     )
@@ -115,13 +118,15 @@ def _floor(subject: Subject, workload: Workload) -> Floor:
         away = max(1, resolve(workload.max_unavailable, replicas, math.floor))
     else:
         away = 1
-    kept = [0]
+    strategy = "strategy" if workload.kind == "Deployment" else "updateStrategy"
+    kept, lines = [0], workload_lines(subject, [workload.key], "spec", strategy)
     for budget in selecting(state, workload.namespace, workload.template.labels):
         status = budget_status(state, budget)  # it may cover other workloads too, and all evictions may hit this one
         kept.append(replicas - max(status.expected_pods - status.desired_healthy, 0))
+        lines += object_lines(subject, "PodDisruptionBudget", [f"{budget.namespace}/{budget.name}"], "spec")
     pods = matching_pods(subject, f"{workload.namespace}/{workload.name}")
     up = sum(is_available(state, pod.row) for pod in pods if pod.node)
-    return Floor(workload.name, replicas, min(max(replicas - away, 0), up), min(max(kept), up))
+    return Floor(workload.name, replicas, min(max(replicas - away, 0), up), min(max(kept), up), lines)
 
 
 def _stay_available(subject: Subject, patterns: str) -> Measured:
@@ -137,7 +142,7 @@ def _stay_available(subject: Subject, patterns: str) -> Measured:
     evidence = f"{least.workload} keeps {least.update} of {least.replicas} in an update, {least.drain} in a drain"
     if blocking := [own.workload for own in floors if own.drain == own.replicas]:
         evidence += f"; no pod of {listed(blocking, 2)} can be evicted"
-    measured = Measured(value=min(least.update, least.drain), evidence=f"{evidence}.")
+    measured = Measured(value=min(least.update, least.drain), evidence=f"{evidence}.", read_from=least.read_from)
     return unless_input_lacks(subject, matching_pods(subject, patterns), measured)
 
 
@@ -152,7 +157,8 @@ def _repair_time(subject: Subject, target: str) -> Measured:
     if rate is None:
         return not_measured(f"The Model's failureRates have no {target}.", lacking=lacking)
     evidence = f"The Model has {shown_range(DURATION, *rate.mttr_s)} as an input; nothing in a cluster decides it."
-    return Measured(value=rate.mttr_s, evidence=evidence, depends_on=lacking)
+    lines = entry_lines(subject, "failureRates", "mttr", target=target)
+    return Measured(value=rate.mttr_s, evidence=evidence, depends_on=lacking, read_from=lines)
 
 
 def _daily_failures(subject: Subject, target: str) -> Measured:
@@ -162,7 +168,8 @@ def _daily_failures(subject: Subject, target: str) -> Measured:
     evidence = (
         f"The Model has one failure in {human_duration(rate.mtbf_s)} as an input; nothing in a cluster decides it."
     )
-    return Measured(value=DAY_S / rate.mtbf_s, evidence=evidence, depends_on=lacking)
+    lines = entry_lines(subject, "failureRates", "mtbf", target=target)
+    return Measured(value=DAY_S / rate.mtbf_s, evidence=evidence, depends_on=lacking, read_from=lines)
 
 
 def _least_available(result: Result, pattern: str) -> dict[str, Any]:
@@ -223,7 +230,7 @@ MEASURES = {
     "rescheduled": Measure(
         DURATION,
         ("PODS",),
-        "Longest time until a pod of a node that the run loses answers on another; never if its volume ties it",
+        "Longest time until a pod of a node that the run loses answers on another; never if it does not move",
         _rescheduled,
     ),
     "stay_available": Measure(

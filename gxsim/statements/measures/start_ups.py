@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from gxsim.nodes.durations import StartUp, StartUps, Timings
 from gxsim.state import root_of
-from gxsim.statements.calm import is_chosen
+from gxsim.statements.chosen import is_chosen
 from gxsim.statements.measure import Measured
 from gxsim.statements.measures.asked_pods import AskedPod, matching_pods
 from gxsim.statements.subject import Subject

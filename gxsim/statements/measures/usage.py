@@ -1,13 +1,14 @@
 """What pods and nodes use. Only measurements decide: usage that a Model states is an input."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
 from gxsim.model.measured import MEASURED, TAKE_USAGE
 from gxsim.model.model import HostUsage, Usage, host_usage_of
 from gxsim.state.usage import PodUsage
+from gxsim.statements.lines import entry_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import (
     CPU,
@@ -16,6 +17,7 @@ from gxsim.statements.measures.asked_pods import (
     REQUESTS,
     AskedPod,
     Resource,
+    amount_lines,
     as_far_as_shown,
     check_word,
     matching_pods,
@@ -34,6 +36,11 @@ Entries = Sequence[Usage | HostUsage | None]
 def _entries(subject: Subject, pods: Sequence[AskedPod]) -> list[Usage | None]:
     usage = PodUsage(subject.case.model.usage)
     return [usage.of_pod(subject.placed.state, pod.row) for pod in pods]
+
+
+def _usage_lines(subject: Subject, entries: Sequence[Usage | None]) -> Iterator[str]:
+    for one in filter(None, {id(one): one for one in entries}.values()):
+        yield from entry_lines(subject, "usage", namespace=one.namespace, workload=one.workload, source=one.source)
 
 
 def _sum(resource: Resource, entries: Entries) -> float:
@@ -59,7 +66,9 @@ def _of_pods(resource: Resource, subject: Subject, patterns: str) -> Measured:
     evidence += (
         "and not all have a limit." if math.isinf(limits) else f"and their limits allow {resource.kind.show(limits)}."
     )
-    used = _used(resource, _entries(subject, pods), limits, evidence)
+    entries = _entries(subject, pods)
+    lines = *_usage_lines(subject, entries), *amount_lines(subject, pods, resource, LIMITS)
+    used = replace(_used(resource, entries, limits, evidence), read_from=lines)
     return as_far_as_shown(subject, patterns, replace(used, evidence=evidence) if math.isfinite(limits) else used)
 
 
@@ -86,7 +95,7 @@ def _of_nodes(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
         f"and {show(_sum(resource, hosts))} is used outside pods, of {show(capacity)} {resource.name}."
     )
     used = _used(resource, [*pods, *hosts], capacity, evidence)
-    return as_far_as_shown(subject, "*", used)
+    return as_far_as_shown(subject, "*", replace(used, command=subject.command("headroom", "-v") * any(pods)))
 
 
 def _utilisation(resource: Resource, subject: Subject, patterns: str = "*", when: str = "") -> Measured:

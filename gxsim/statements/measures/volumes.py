@@ -5,6 +5,7 @@ from functools import partial
 
 from gxsim.loader.fields import unknown_name
 from gxsim.model.cluster import Claim, StorageClass
+from gxsim.statements.lines import object_lines, workload_lines
 from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.asked_pods import named_workloads
 from gxsim.statements.quantities import BYTES, NAMES, SHARE, TRUTH
@@ -107,7 +108,17 @@ def _access_modes(subject: Subject, patterns: str) -> Measured:
     claims = _made(subject, patterns)
     modes = frozenset(mode for claim in claims for mode in claim.access_modes)
     evidence = f"{len(claims)} claims ask for {listed(sorted(modes), 3)}."
-    return _unseen(claims, patterns) or Measured(value=modes, evidence=evidence)
+    lines = (
+        *object_lines(subject, "PersistentVolumeClaim", (claim.key for claim in claims), "spec", "accessModes"),
+        *workload_lines(subject, _with_templates(subject, patterns), "spec", "volumeClaimTemplates"),
+    )
+    return _unseen(claims, patterns) or Measured(value=modes, evidence=evidence, read_from=lines)
+
+
+def _with_templates(subject: Subject, patterns: str) -> list[str]:
+    """The StatefulSets among these workloads that have claims."""
+    users = {f"{claim.namespace}/{claim.workload}" for claim in claims_of(subject, patterns).values()}
+    return [one.key for one in subject.case.cluster.workloads if one.kind == "StatefulSet" and one.key in users]
 
 
 def _of_classes(field: str, read: Callable[[StorageClass], str | bool], subject: Subject, patterns: str) -> Measured:
@@ -128,6 +139,7 @@ def _of_classes(field: str, read: Callable[[StorageClass], str | bool], subject:
         value=all(values) if is_flag else frozenset(words),
         evidence=f"StorageClass {listed(names, 2)} has {field}: {', '.join(words)}; "
         f"{local} of its {len(claims)} claims are tied to one node's disk.",
+        read_from=object_lines(subject, "StorageClass", names, field),
     )
 
 

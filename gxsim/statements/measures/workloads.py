@@ -14,6 +14,7 @@ from gxsim.statements.measures.asked_pods import (
     REQUESTS,
     AskedPod,
     Resource,
+    amount_lines,
     as_far_as_shown,
     check_word,
     is_available,
@@ -22,6 +23,7 @@ from gxsim.statements.measures.asked_pods import (
     node_names,
     summed,
     unless_input_lacks,
+    unmatched,
 )
 from gxsim.statements.quantities import NUMBER, TEXT, shown
 from gxsim.statements.subject import Subject
@@ -67,15 +69,17 @@ def _count(subject: Subject, patterns: str, nodes: str = "") -> Measured:
         others = {pod.workload for pod in matching_pods(subject, anywhere)}
         evidence += f"; there is {others.pop()}" if len(others) == 1 and not nodes else ""
     total = _total(subject, pods, [1] * len(pods), nodes, evidence)
-    return as_far_as_shown(subject, patterns, replace(total, command=subject.command("place", "-v")))
+    total = replace(total, command=subject.command("place", "-v"), unmatched=unmatched(subject, patterns))
+    return as_far_as_shown(subject, patterns, total)
 
 
 def _ready(subject: Subject, patterns: str) -> Measured:
     pods = matching_pods(subject, patterns)
     ready = sum(is_available(subject.placed.state, pod.row) for pod in pods if pod.node)
     evidence = f"{ready} of the {len(pods)} pods of {patterns} have a node and are ready{_ending(pods, '')}"
-    measured = as_far_as_shown(subject, patterns, Measured(value=ready, evidence=evidence))
-    return unless_input_lacks(subject, pods, measured)
+    command = subject.command("place", "-v")
+    measured = Measured(value=ready, evidence=evidence, command=command, unmatched=unmatched(subject, patterns))
+    return unless_input_lacks(subject, pods, as_far_as_shown(subject, patterns, measured))
 
 
 def _kind(subject: Subject, patterns: str) -> Measured:
@@ -92,7 +96,8 @@ def _of_each(resource: Resource, subject: Subject, patterns: str, counting: str)
         return without_pods(patterns)
     amounts = [pod.amount(resource, counting) for pod in pods]
     evidence = f"The {resource.name} {counting} of {_names(pods)} are {_terms(resource, amounts)}."
-    return Measured(value=(min(amounts), max(amounts)), of_each=True, evidence=evidence)
+    lines = amount_lines(subject, pods, resource, counting)
+    return Measured(value=(min(amounts), max(amounts)), of_each=True, evidence=evidence, read_from=lines)
 
 
 def _sum(resource: Resource, subject: Subject, patterns: str, counting: str, nodes: str = "") -> Measured:
@@ -101,7 +106,8 @@ def _sum(resource: Resource, subject: Subject, patterns: str, counting: str, nod
     own = [pod.amount(resource, counting) for pod in _on(subject, pods, nodes)]
     evidence = f"The {resource.name} {counting} are {_terms(resource, own)} = {shown(resource.kind, sum(own))}"
     total = _total(subject, pods, [pod.amount(resource, counting) for pod in pods], nodes, evidence)
-    return as_far_as_shown(subject, patterns, total)
+    lines = amount_lines(subject, _on(subject, pods, nodes), resource, counting)
+    return as_far_as_shown(subject, patterns, replace(total, read_from=lines))
 
 
 def _terms(resource: Resource, amounts: Sequence[float]) -> str:
