@@ -31,8 +31,9 @@ from gxsim.kernels import keyed, upstream
 from gxsim.kernels.arrays import Floats, Ints
 from gxsim.traffic.loop import agenda, calls, events, links, queues, structs
 
-# Nothing here owns an array, so that no reference is counted; a division by zero is not looked for.
-OPTIONS = {"_nrt": False, "error_model": "numpy"}
+# Nothing here owns an array, so that no reference is counted; a division by zero is not looked for. No function is
+# called from C, and its wrapper for that would be one more copy of all that is inlined into it.
+OPTIONS = {"_nrt": False, "error_model": "numpy", "no_cfunc_wrapper": True}
 WORD, ADDRESS = ir.IntType(64), ir.IntType(8).as_pointer()
 NUMBERS = {int: types.int64, float: types.float64, bool: types.boolean}
 Run = Callable[[int, NDArray, NDArray, float], int]
@@ -297,7 +298,7 @@ def entry() -> Any:
         return events.run(_world_at(address), job, times_s, idents, until_s)
 
     run_at.__qualname__ += f"_{digest[:16]}"  # numba names its cache after this, and looks only at this file's age
-    compiled = numba.njit(error_model="numpy")(run_at)
+    compiled = numba.njit(error_model="numpy", no_cfunc_wrapper=True)(run_at)
     with suppress(RuntimeError):  # no folder can be written: every process compiles for itself
         compiled.enable_caching()
     with event.install_listener("numba:compile", _Notice()):
