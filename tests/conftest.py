@@ -2,13 +2,20 @@
 
 import gc
 import os
+from functools import cache
 
 import pytest
+import typer.main
+import typer.testing
+
+from gxsim.garbage import keep_freed_memory
 
 # As gxsim.cli.main has them for a command. With Python's own, looking for garbage is a third of the time of collecting.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 gc.set_threshold(100_000, 20, 20)
+keep_freed_memory()
 os.environ["GXSIM_PROGRESS"] = "0"  # what a command prints must not depend on how busy the machine is
+typer.testing._get_command = cache(typer.main.get_command)  # or each call builds the options of all commands anew
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
