@@ -18,7 +18,8 @@ test: $(READY)  ## the tests that tell most in a few minutes
 test-slow: $(READY)  ## the others: long recordings, most scenarios, the notebooks, more of the swarm
 	$(PYTEST) -m slow
 
-test-all: test test-slow  ## all tests
+test-all: $(READY)  ## all tests, in one run, so that they share what they load
+	$(PYTEST)
 
 check: $(READY)  ## lint, format, types
 	$(BIN)/ruff check .
