@@ -27,6 +27,7 @@ from gxsim.controllers.replica_set import is_active
 from gxsim.controllers.taint_eviction import execute_taints, is_overdue
 from gxsim.controllers.volume_binder import has_class, provision
 from gxsim.engine.failing import restore_failing
+from gxsim.engine.local_images import LocalImages
 from gxsim.engine.owners import OVER, Owners, pinned_node
 from gxsim.engine.run_times import restore_run_times
 from gxsim.engine.snapshot import (
@@ -462,14 +463,14 @@ class Start:
     def _settle_in(self) -> None:
         """What is bound and not of a snapshot runs and is Ready, since long, unless all of its kind fail.
 
-        Nor does a pod start whose volume another node has.
+        Nor does a pod start whose volume another node has, or whose node cannot get its image.
         """
-        state = self.state
+        state, images = self.state, LocalImages(self.state)
         holders = VolumeHolders(state, np.flatnonzero(state.pod_active & state.pod_running).tolist())
         for pod in range(len(state.pod_names)):
             if pod in self.restored or state.details.pod_stuck[pod]:
                 continue
-            if state.pod_node[pod] != PENDING and state.pod_phase[pod] <= PHASE_RUNNING:
+            if state.pod_node[pod] != PENDING and state.pod_phase[pod] <= PHASE_RUNNING and images.lets_start(pod):
                 if (holder := holders.take(pod)) is None:
                     state.start(pod, LONG_AGO_S)
                     state.mark_pod_ready(pod, LONG_AGO_S)
@@ -478,6 +479,7 @@ class Start:
                 state.notes.append(
                     Note(category=ASSUMED, subject=f"Pod {state.pod_key(pod)}", reason=reason, first=True)
                 )
+        images.note_unknown()
 
     def _check_places(self) -> None:
         """Raise ScenarioError where the placement has a node left for a pod that no workload makes.

@@ -182,6 +182,22 @@ class FailureDomain:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class LocalImage:
+    """Images that no registry has: they were built on nodes, or copied there. The first entry that matches counts.
+
+    A pod starts only on a node that has them, and not with imagePullPolicy Always.
+    """
+
+    image: str = spec(doc="Name of the image; without a tag: every tag; shell patterns such as shop/* are allowed")
+    nodes: tuple[str, ...] = spec(
+        (),
+        doc="Nodes that have it, beside those that list it in `status.images`; none: those on which it runs",
+        names="node",
+    )
+    source: str = spec("", doc="Where the value comes from")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class FailureRate:
     """How often something fails, and how long until it is repaired.
 
@@ -271,6 +287,7 @@ class Model:
     backups: tuple[Backup, ...] = spec((), doc="Copies and restores")
     stores: tuple[Store, ...] = spec((), doc="What crashes cost, and who else has the data")
     storage_statements: tuple[StorageStatement, ...] = spec((), doc="Documented figures to check")
+    local_images: tuple[LocalImage, ...] = spec((), doc="Images that no registry has, and the nodes that do")
     failure_domains: tuple[FailureDomain, ...] = spec((), doc="Nodes that fail together")
     failure_rates: tuple[FailureRate, ...] = spec((), doc="How often things fail")
     monitoring: Monitoring | None = spec(None, doc="Periods of Prometheus and Alertmanager")

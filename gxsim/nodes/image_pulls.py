@@ -2,11 +2,18 @@
 
 import math
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
 from functools import lru_cache
+from typing import NamedTuple
 
 from gxsim.model.control_plane import Kubelet as Parameters
-from gxsim.model.pod import Container
+from gxsim.model.model import LocalImage
+from gxsim.model.pod import Container, PodTemplate
 from gxsim.state import ClusterState, Event
+
+HUB = "docker.io/"
+NEVER_PULLED, BACK_OFF = "ErrImageNeverPull", "ImagePullBackOff"  # pkg/kubelet/images/types.go
+MOST_LISTED = 50  # images in the status of a node: NodeStatusMaxImages in pkg/kubelet/apis/config/v1beta1/defaults.go
 
 
 @lru_cache(maxsize=1 << 14)
@@ -15,12 +22,38 @@ def full_name(image: str) -> str:
 
     ``nginx`` is ``docker.io/library/nginx:latest`` (ParseDockerRef in distribution/reference).
     """
-    first, slash, _ = image.partition("/")
-    if not slash:
-        image = f"docker.io/library/{image}"
+    first, slash, rest = image.partition("/")
+    if slash and first in ("docker.io", "index.docker.io"):
+        image = f"{HUB}{rest}" if "/" in rest else f"{HUB}library/{rest}"
+    elif not slash:
+        image = f"{HUB}library/{image}"
     elif "." not in first and ":" not in first and first != "localhost":
-        image = f"docker.io/{image}"
-    return image if "@" in image or ":" in image.rpartition("/")[2] else f"{image}:latest"
+        image = f"{HUB}{image}"
+    if "@" in image:  # a tag beside a digest is dropped
+        return f"{_repository(image)}@{image.partition('@')[2]}"
+    return image if image != _repository(image) else f"{image}:latest"
+
+
+def _repository(image: str) -> str:
+    """*image* without tag and digest."""
+    folder, slash, name = image.partition("@")[0].rpartition("/")
+    return f"{folder}{slash}{name.partition(':')[0]}"
+
+
+@lru_cache(maxsize=1 << 14)
+def is_named_by(image: str, pattern: str) -> bool:
+    """Whether *pattern* matches *image* as it is written, in full or in short, with its tag or without."""
+    full = full_name(image)
+    names = (image, full, full.removeprefix(HUB), full.removeprefix(f"{HUB}library/"))
+    return any(fnmatchcase(name, pattern) or fnmatchcase(_repository(name), pattern) for name in names)
+
+
+class Unpullable(NamedTuple):
+    """The *image* that keeps a pod from starting on a node whatever registries do: the kubelet's *reason*, and why."""
+
+    image: str
+    reason: str
+    why: str
 
 
 @dataclass(slots=True)
@@ -30,6 +63,54 @@ class Images:
     registry_back_s: float = -math.inf  # since when images can be pulled; inf while they cannot
     pulled: set[tuple[int, str]] = field(default_factory=set)  # (node, full name of an image) that is there
     waiting: set[int] = field(default_factory=set)  # pods that wait for a registry
+    local: tuple[LocalImage, ...] = ()  # what no registry has
+    emptied: set[int] = field(default_factory=set)  # nodes that have lost the images that they had at the start
+
+    def entry_of(self, image: str) -> LocalImage | None:
+        """The entry of the Model which says that no registry has *image*."""
+        return next((entry for entry in self.local if is_named_by(image, entry.image)), None)
+
+    def has(self, state: ClusterState, node: int, image: str) -> bool:
+        """Whether *image* is known to be on *node*."""
+        if (node, full_name(image)) in self.pulled:
+            return True
+        entry = self.entry_of(image)
+        return entry is not None and state.nodes[node].name in entry.nodes and node not in self.emptied
+
+    def never_pulled(self, template: PodTemplate) -> list[Container]:
+        """The containers of *template* whose image no kubelet can or may pull."""
+        containers = (*template.init_containers, *template.containers)
+        return [one for one in containers if one.image_pull_policy == "Never" or self.entry_of(one.image)]
+
+    def unpullable(self, state: ClusterState, template: PodTemplate, node: int) -> Unpullable | None:
+        """What keeps pods of *template* from starting on *node* for good."""
+        name = state.nodes[node].name
+        for container in self.never_pulled(template):
+            image, policy = container.image, container.image_pull_policy
+            if policy == "Always":
+                return Unpullable(image, BACK_OFF, f"no registry has image {image}, and its imagePullPolicy is Always")
+            if self.has(state, node, image):
+                continue
+            if policy == "Never":
+                why = f"image {image} is not on {name}, and its imagePullPolicy is Never"
+                return Unpullable(image, NEVER_PULLED, why)
+            return Unpullable(image, BACK_OFF, f"image {image} is not on {name}, and no registry has it")
+        return None
+
+    def is_known(self, state: ClusterState, node: int, image: str) -> bool:
+        """Whether the input says if *image* is on *node*: the Model names its nodes, or the node lists all it has."""
+        entry = self.entry_of(image)
+        is_stated = bool(entry and entry.nodes) or 0 < len(state.nodes[node].images) < MOST_LISTED
+        return is_stated or node in self.emptied or self.has(state, node, image)
+
+    def keep(self, template: PodTemplate, node: int) -> None:
+        """Take note that a pod of *template* runs on *node*: its images are there, and stay."""
+        self.pulled.update((node, full_name(one.image)) for one in (*template.init_containers, *template.containers))
+
+    def empty(self, node: int) -> None:
+        """All images of *node* are gone."""
+        self.pulled.difference_update([entry for entry in self.pulled if entry[0] == node])
+        self.emptied.add(node)
 
 
 class ImagePulls:
@@ -37,13 +118,12 @@ class ImagePulls:
 
     def __init__(self, parameters: Parameters, images: Images):
         self.parameters, self.images = parameters, images
-        self._pulled, self._waiting = images.pulled, images.waiting
+        self._waiting = images.waiting
         self._seen_s = -math.inf
 
     def keep(self, state: ClusterState, pod: int) -> None:
         """Take note that *pod* runs: its images have been pulled to its node, and stay."""
-        node = int(state.pod_node[pod])
-        self._pulled.update((node, full_name(container.image)) for container in _containers(state, pod))
+        self.images.keep(state.templates[state.pod_template[pod]], int(state.pod_node[pod]))
         self._waiting.discard(pod)
 
     def forget(self, pod: int) -> None:
@@ -63,12 +143,10 @@ class ImagePulls:
         Those that the node lacks take *pull_s*.
         """
         node, containers = int(state.pod_node[pod]), _containers(state, pod)
-        missing = [container for container in containers if (node, full_name(container.image)) not in self._pulled]
-        if any(container.image_pull_policy == "Never" for container in missing):
-            self._wait(
-                state, pod, tries_s, "ErrImageNeverPull", "Container image is not present with pull policy of Never"
-            )
+        if unpullable := self.images.unpullable(state, state.templates[state.pod_template[pod]], node):
+            self._wait(state, pod, tries_s, unpullable.reason, unpullable.why)
             return math.inf
+        missing = [container for container in containers if not self.images.has(state, node, container.image)]
         if not missing and not any(container.image_pull_policy == "Always" for container in containers):
             return tries_s
         asks_s = self._asks_s(state, pod, tries_s)
@@ -77,7 +155,7 @@ class ImagePulls:
     def _asks_s(self, state: ClusterState, pod: int, tries_s: float) -> float:
         """The first try at or after *tries_s* that finds the registry; pauses double up to their cap."""
         if math.isinf(self.images.registry_back_s) and self.images.registry_back_s > 0:
-            self._wait(state, pod, tries_s, "ImagePullBackOff", "Back-off pulling image")
+            self._wait(state, pod, tries_s, BACK_OFF, "Back-off pulling image")
             return math.inf
         if pod not in self._waiting:
             return tries_s

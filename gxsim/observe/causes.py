@@ -15,6 +15,7 @@ from gxsim.dependencies.stated import PROBES
 from gxsim.dependencies.states import FAILS
 from gxsim.loader.required_objects import missing_configuration
 from gxsim.model.denial import POD_SECURITY, WEBHOOK, Denial
+from gxsim.nodes.image_pulls import NEVER_PULLED, Images
 from gxsim.observe.degradations import OVER_QUOTA, too_slow
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event, kind_of
 from gxsim.state.columns import NOT_CREATED
@@ -27,8 +28,9 @@ OUT_OF_SERVICE = "taint it node.kubernetes.io/out-of-service, which lets its pod
 FAILED_JOB = "failed Job"
 OLD_REVISION = "old revision"
 CONFIGURATION = "configuration"
+LOCAL_IMAGE = "image in no registry"
 # Causes that a template can have.
-OF_TEMPLATE = ("nothing fits", "image", "image never pulled", "probe", "not ready", CONFIGURATION)
+OF_TEMPLATE = ("nothing fits", "image", "image never pulled", LOCAL_IMAGE, "probe", "not ready", CONFIGURATION)
 
 REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     "volume": "bring the node back; or give this copy up: delete claim and pod, then restore the data elsewhere",
@@ -57,6 +59,7 @@ REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     OLD_REVISION: "delete the pod: its StatefulSet waits for it to get Ready, and only then gives it the new template",
     "image": "bring the registry back",
     "image never pulled": "bring the image to the node, or let it be pulled with another imagePullPolicy",
+    LOCAL_IMAGE: "push the image to a registry; or copy it to the node, with imagePullPolicy IfNotPresent",
     CONFIGURATION: "create the ConfigMap, the Secret or the key that is missing, or take it out of the pod template",
     "dependency": "bring back what it needs; a probe that asks other Services spreads their failures",
     "probe": "give it a startup probe that waits as long as its start takes, or repair what the probe asks",
@@ -70,7 +73,6 @@ REFUSERS = ("quota", "admission", "webhook")  # the causes that come with a Deni
 WAITS = (  # Event of a pod whose containers do not start: the cause
     ("FailedAttachVolume", "attach"),
     ("ImagePullBackOff", "image"),
-    ("ErrImageNeverPull", "image never pulled"),
 )
 
 
@@ -125,6 +127,14 @@ def pinned(state: ClusterState, pod: int) -> Cause:
             return Cause("volume", f"volume of claim {name} is on this node")
         if len(state.nodes) > 1 and len(volume_nodes(state, volume)) == 1:
             return Cause("volume zone", f"volume of claim {name} is in {area_of(volume)}, where no other node is")
+    return NO_CAUSE
+
+
+def without_image(state: ClusterState, pod: int) -> Cause:
+    """The image of the bound *pod* that its node cannot get, whatever registries do."""
+    template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
+    if unpullable := state.records.take(Images).unpullable(state, template, node):
+        return Cause("image never pulled" if unpullable.reason == NEVER_PULLED else LOCAL_IMAGE, unpullable.why)
     return NO_CAUSE
 
 
@@ -319,6 +329,8 @@ class Causes:
         if state.pod_restarts[pod] and not state.pod_ready[pod] and (killing := self._killing(pod)).word:
             return killing
         if not state.pod_running[pod]:
+            if (image := without_image(state, pod)).word:
+                return image
             for reason, word in WAITS:
                 if ("Pod", key, reason) in self.last_events:
                     return Cause(word, self.last_events["Pod", key, reason].message)

@@ -32,6 +32,7 @@ STUCK = {  # by the cause of the new pods
     "probe": "its new pods fail their probes",
     "attach": "the volume of its new pods is attached to another node",
     "image": "the image of its new pods cannot be pulled",
+    "image in no registry": "no registry has the image of its new pods",
     "image never pulled": "the image of its new pods is not on their node",
 }
 BAD = {CRASH: "its new pods crash", NEVER_READY: STUCK["not ready"]}  # by what the pods of a release do

@@ -250,9 +250,9 @@ class Reasons:
                 return "; ", f"its volume {'is taken to stay' if is_assumed else 'stays'} attached there"
             case "node name":
                 return ", ", "which nodeName in its template names"
-            case (
-                "data lost" | "order" | "image" | "image never pulled" | "not ready" | "gated" | "dependency" | "probe"
-            ):
+            case "image" | "image never pulled" | "image in no registry":
+                return ": ", why
+            case "data lost" | "order" | "not ready" | "gated" | "dependency" | "probe":
                 return ": ", why
         return "; ", ""
 

@@ -9,6 +9,7 @@ from gxsim.engine.start_ups import start_up_notes
 from gxsim.loader.case import Case
 from gxsim.model.placement import Placement
 from gxsim.nodes.durations import Timings
+from gxsim.nodes.image_pulls import Images
 from gxsim.progress import PLACE, step
 from gxsim.rng import Streams
 from gxsim.scheduler import Framework
@@ -38,6 +39,7 @@ def started(
     real one does, None by node name. The nodes in the rows *absent* have not joined yet.
     """
     state = ClusterState(case.cluster)
+    state.records.take(Images).local = case.model.local_images
     for node in absent:
         state.remove_node(node)
     framework = Framework(state, case.profile, ties=ties, budgets=lambda: live_budgets(state))

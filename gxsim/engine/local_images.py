@@ -1,0 +1,50 @@
+"""Images that no kubelet can pull, at t = 0: which nodes have them, and which pods of manifests do not start."""
+
+from functools import cache
+
+import numpy as np
+
+from gxsim.model.notes import ASSUMED, Note
+from gxsim.nodes.image_pulls import MOST_LISTED, Images
+from gxsim.state import ClusterState
+from gxsim.units import counted
+
+
+class LocalImages:
+    """Is asked about the pods of manifests, once those of a snapshot run."""
+
+    def __init__(self, state: ClusterState):
+        self.state, self.images = state, state.records.take(Images)
+        self._never_pulled = cache(lambda row: self.images.never_pulled(state.templates[row]))
+        self._in_use: dict[str, None] = {}
+        for pod in np.flatnonzero(state.pod_running).tolist():
+            self._keep(pod)
+
+    def lets_start(self, pod: int) -> bool:
+        """Whether the node of *pod* has its images; it is taken to where the input does not say."""
+        state, node = self.state, self.state.pod_node.item(pod)
+        for container in self._never_pulled(state.pod_template.item(pod)):
+            lacks = not self.images.has(state, node, container.image)
+            if container.image_pull_policy == "Always" or (
+                lacks and self.images.is_known(state, node, container.image)
+            ):
+                return False
+        self._keep(pod)
+        return True
+
+    def note_unknown(self) -> None:
+        """Say which images are taken to be missing on nodes whose status lists none, or only their largest."""
+        state = self.state
+        for image in self._in_use:
+            if count := sum(not self.images.is_known(state, node, image) for node in range(len(state.nodes))):
+                reason = (
+                    f"cannot be pulled, and is taken to be missing on {counted(count, 'node')} whose status.images is "
+                    f"empty or cut off at {MOST_LISTED}; name its nodes under localImages of a Model"
+                )
+                state.notes.append(Note(category=ASSUMED, subject=f"Image {image}", reason=reason))
+
+    def _keep(self, pod: int) -> None:
+        row = self.state.pod_template.item(pod)
+        if containers := self._never_pulled(row):
+            self.images.keep(self.state.templates[row], self.state.pod_node.item(pod))
+            self._in_use |= dict.fromkeys(container.image for container in containers)
