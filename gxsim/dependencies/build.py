@@ -7,7 +7,7 @@ from functools import partial
 
 from gxsim.consensus.members import member_nodes
 from gxsim.dependencies.calls import Calls
-from gxsim.dependencies.channels import channel_dependencies
+from gxsim.dependencies.channels import channel_dependencies, projection_dependencies, projection_vertex
 from gxsim.dependencies.cluster_names import host_vertex, named_service
 from gxsim.dependencies.graph import (
     ALL_STATED,
@@ -129,9 +129,13 @@ def _build(
 ) -> Graph:
     groups, of_groups = _groups(state, model, workloads)
     every_group = [*groups, *(group_vertex(group.name) for group in model.consensus_groups)]
-    stated = stated_needs(model.needs, workloads, every_group, list(_applied_later(state.cluster)), found=found)
+    projections = {projection_vertex(ledger): ledger for ledger in model.ledgers}
+    later = list(_applied_later(state.cluster))
+    stated = stated_needs(model.needs, workloads, [*every_group, *projections], later, found=found)
     dns = [vertex for vertex in map(service_vertex, DNS_SERVICES) if workloads.backends.get(vertex)][:1]
     channels = [d for ledger in model.ledgers for d in channel_dependencies(ledger, workloads, groups)]
+    asked = dict.fromkeys(d.target for d in stated.dependencies if d.target in projections)
+    channels += [d for vertex in asked for d in projection_dependencies(projections[vertex], model, workloads.owners)]
     played = [*path_dependencies(model, workloads.backends, dns), *channels]
     stated.dependencies = list(_following_manifests(stated.dependencies, inferred, found))
     named = list(_as_in_manifests(_by_precedence(stated, played, inferred), inferred))

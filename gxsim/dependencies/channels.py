@@ -1,12 +1,13 @@
 """What follows from the channels of a Model: what each channel needs, and its peers, submitter and projector."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 
 from gxsim.dependencies.graph import (
     CHANNEL,
     FROM_CHANNELS,
     ORGANISATION,
+    PATH,
     SERVICE,
     Dependency,
     Vertex,
@@ -15,7 +16,9 @@ from gxsim.dependencies.graph import (
 )
 from gxsim.dependencies.workloads import Workloads
 from gxsim.model.ledger import Ledger
-from gxsim.model.needs import ASYNCHRONOUS, DEGRADES
+from gxsim.model.model import Model
+from gxsim.model.needs import ASYNCHRONOUS, DEGRADES, PROJECTION
+from gxsim.model.rates import write_rate, writing_paths
 
 # A peer asks its CouchDB four times, with pauses of 125 ms that double, and panics: maxRetries in Fabric's core.yaml,
 # retryWaitTime in core/ledger/kvledger/txmgmt/statedb/statecouchdb/couchdb.go, Panicf in gossip/state/state.go.
@@ -29,6 +32,25 @@ def channel_dependencies(ledger: Ledger, workloads: Workloads, groups: Collectio
     for dependency in _all_of(ledger, workloads):
         if dependency.target in workloads.backends or dependency.target.kind != SERVICE:
             yield dependency
+
+
+def projection_vertex(ledger: Ledger) -> Vertex:
+    """The projection of *ledger*; it fails while it gets no new event."""
+    return Vertex(PROJECTION, "", ledger.name)
+
+
+def projection_dependencies(ledger: Ledger, model: Model, workloads: Iterable[Vertex]) -> Iterator[Dependency]:
+    """What brings the projection of *ledger* its events: its projector, the channel, and one path that writes."""
+    needs = partial(Dependency, source=projection_vertex(ledger), origin=FROM_CHANNELS)
+    yield from (needs(target=one, why="it saves the events") for one in workloads if one.key == ledger.projector)
+    yield needs(target=Vertex(CHANNEL, "", ledger.name), why="its commits are the events")
+    for path in writing_paths(model, ledger):
+        yield needs(target=Vertex(PATH, "", path.name), why="it writes commands", group="writes")
+
+
+def quiet_projections(model: Model) -> set[Vertex]:
+    """Those of the channels into which nothing is written."""
+    return {projection_vertex(ledger) for ledger in model.ledgers if not write_rate(model, ledger)}
 
 
 def _all_of(ledger: Ledger, workloads: Workloads) -> Iterator[Dependency]:

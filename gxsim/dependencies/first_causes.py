@@ -32,11 +32,12 @@ from gxsim.dependencies.graph import (
     Vertex,
 )
 from gxsim.dependencies.health import Health
+from gxsim.dependencies.lags import Lags
 from gxsim.dependencies.own_states import vertex_of_fault
 from gxsim.dependencies.states import DEGRADED, FAILS, MAY_FAIL, is_selector
 from gxsim.kernels.intervals import at
 from gxsim.model.fault import Effect
-from gxsim.model.needs import ALIVE, READY
+from gxsim.model.needs import ALIVE, PROJECTION, READY
 from gxsim.nodes.replication_slots import Slots
 from gxsim.state import PENDING, Event
 from gxsim.state.degradation import DISK_SLOW, Degradation
@@ -201,6 +202,8 @@ class FirstCauses:
             return self._of_nodes(vertex, since_s, fails=fails)
         if vertex.kind == DISK:
             return self._of_space(vertex, since_s, "it is full" if fails else "it runs short of space")
+        if vertex.kind == PROJECTION:
+            return _Next("it gets no event, as no command is written to its channel")
         if vertex.kind == LINK:
             return _Next("it is cut" if fails else "it is slow, or loses packets")
         if vertex == CONTROL_PLANE:
@@ -333,6 +336,10 @@ class FirstCauses:
         without_dns = None
         for dependency in self.health.graph.needs(workload):
             target = dependency.target.title
+            if dependency.older_than_s is not None:
+                if not self.state.records.take(Lags).was_too_old(dependency, event.time_s if event else stopped_s):
+                    continue
+                target += f" and allows a lag of {human_duration(dependency.older_than_s)}"
             if dependency.kind == READY and serves:
                 time_s, text = stopped_s, f"fails its readiness probe, which asks {target}"
             elif dependency.kind == ALIVE and event and PROBE_KILLS in event.message:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.model.needs import ALIVE, ANSWER, READY, START
+from gxsim.model.needs import ALIVE, ANSWER, DEGRADES, READY, START
 from gxsim.model.notes import Note
 from gxsim.security.verdicts import Verdict
 
@@ -75,6 +75,7 @@ class Dependency:
     It calls only these *pods* of a Service, of which one is enough; none: any.
     A wait for the *name_only* ends without an endpoint, as the name of a Service with a cluster IP always resolves.
     *port* is the port of a Service that its settings name; 0: none. Unless it *is_direct*, others connect for it.
+    Its probe fails only once the target has failed for *older_than_s*; None: at once.
     """
 
     source: Vertex
@@ -91,6 +92,7 @@ class Dependency:
     name_only: bool = False
     port: int = 0
     is_direct: bool = True
+    older_than_s: float | None = None
 
     @property
     def is_certain(self) -> bool:
@@ -113,7 +115,12 @@ class Dependency:
         return self.holds_start or self.kind in (READY, ALIVE) or self.ends_after_s is not None
 
     def as_need_to_answer(self) -> "Dependency":
-        """The same once probes have had their time: what is not Ready, or is restarted, does not answer."""
+        """The same once probes have had their time: what is not Ready, or is restarted, does not answer.
+
+        What may lag answers with what it has.
+        """
+        if self.older_than_s is not None:
+            return replace(self, kind=DEGRADES, group="")
         return replace(self, kind=ANSWER) if self.kind in (READY, ALIVE) else self
 
 

@@ -14,6 +14,7 @@ from gxsim.consensus.slow_disks import is_too_slow
 from gxsim.controllers.informer import TOLERANCE_S
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.calls import Calls
+from gxsim.dependencies.channels import projection_vertex, quiet_projections
 from gxsim.dependencies.graph import (
     CONTROL_PLANE,
     DNS,
@@ -28,6 +29,7 @@ from gxsim.dependencies.graph import (
     group_vertex,
     grouped,
 )
+from gxsim.dependencies.lags import EVERY_POD, Lags, stages_of
 from gxsim.dependencies.reach import Barrier, Cut, Firewall, Moments, Places, Reach, Voters, are_listed, outside_pods
 from gxsim.dependencies.states import FAILING, FAILS, PROPAGATING, WORKING, States
 from gxsim.dependencies.stores import member_count, stores, voting_groups
@@ -69,6 +71,8 @@ class NeedsOfPods:
     def __init__(self, state: ClusterState, model: Model):
         self.model, self.ends = model, state.records.take(DueEnds).pods
         self.unconnected = state.records.take(Unconnected).pods
+        self.lags, self._followed_s, self._quiet = state.records.take(Lags), -math.inf, quiet_projections(model)
+        self._ages_s = {projection_vertex(ledger): ledger.projection_age_s for ledger in model.ledgers}
         self._watch(state, graph_of(state, model))
 
     def _watch(self, state: ClusterState, graph: Graph) -> None:
@@ -77,6 +81,7 @@ class NeedsOfPods:
         for dependency in graph.dependencies:
             if dependency.acts_on_pods:
                 self._acting[dependency.source].append(dependency)
+        self._lagging = [d for own in self._acting.values() for d in own if d.older_than_s is not None]
         self._seen = (-1, -1, b"", -1)
         self._webhooks = [d for d in graph.dependencies if d.source.kind == WEBHOOK]
         self._watched = dict.fromkeys(d.target for own in (*self._acting.values(), self._webhooks) for d in own)
@@ -123,13 +128,13 @@ class NeedsOfPods:
             return False
         changed = False
         seen = len(state.touched), len(state.published), state.node_down.tobytes(), state.degradations.revision
-        if seen != self._seen:
-            self._seen = seen
+        if seen != self._seen or self.lags.next_limit_s(self._followed_s) <= now + TOLERANCE_S:
+            self._seen, self._followed_s = seen, now
             changed = self._follow(state, now)
         return self._end(state, now) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        return min((time_s for time_s, _ in self.ends.values()), default=math.inf)
+        return min([self.lags.next_limit_s(now), *(time_s for time_s, _ in self.ends.values())])
 
     # ---- what works ---------------------------------------------------------------------------------------------
 
@@ -150,7 +155,9 @@ class NeedsOfPods:
             or state.details.pod_lacks.any()
             or self.ends
             or self.unconnected
+            or self.lags.lasting
         ):
+            self._follow_lags(state, serving, now)
             return False
         self._reaches = self._reaches_of(state, serving) if has_cut else []
         severed = [d for d in self._below if self._is_severed(state, d, serving)] if has_cut else []
@@ -161,12 +168,32 @@ class NeedsOfPods:
         lookups = [lookup for lookup in self._first_lookups if self._are_unconnected(state, lookup.source, serving)]
         if lookups != self._lookups:
             self._solve(failing, lookups)
+        self._follow_lags(state, serving, now)
         called = {d.target.key for d in self._webhooks if self._has_failed(d.target) or self._is_refused(state, d)}
         record = state.records.take(FailingServices)
         changed, record.names = called != record.names, called
         for workload, dependencies in self._acting.items():
             changed |= self._tell(state, self._pods[workload], dependencies, serving, now)
         return changed
+
+    def _follow_lags(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
+        """Take note of who gets nothing new of what it may lag behind, and since when."""
+        lags, present = self.lags, set[tuple[Dependency, int]]()
+        for need in self._lagging:
+            if need.target in self._ages_s:
+                stages = stages_of(need.target, self._states, now)
+                since_s = {EVERY_POD: lags.saved_s(need.target, stages, now, age_s=self._ages_s[need.target])}
+            else:
+                pods = self._pods[need.source]
+                there = pods[state.pod_exists[pods] & (state.pod_node[pods] != PENDING)].tolist()
+                behind = [EVERY_POD] if self._has_failed(need.target) else []
+                behind += [pod for pod in there if self._is_lost(state, pod, need, serving)]
+                since_s = {pod: lags.since_s(need, pod, now) for pod in behind}
+            for pod, time_s in since_s.items():
+                lags.note(need, pod, time_s, now)
+                present.add((need, pod))
+        for need, pod in [key for key in lags.lasting if key not in present]:
+            lags.note(need, pod, None, now)
 
     def _solve(self, failing: set[Vertex], lookups: list[Dependency]) -> None:
         self._failing, self._lookups = failing, lookups
@@ -235,6 +262,8 @@ class NeedsOfPods:
             if not len(pods) and (service.owner or state.cluster.lacks("Pod", service.namespace)):
                 return False
             return not len(self._endpoints(state, vertex, serving))
+        if vertex in self._quiet:
+            return True
         if vertex.kind == NODE:
             return bool(vertex.name in state.node_index and state.node_down[state.node_index[vertex.name]])
         if vertex in self._groups:
@@ -266,7 +295,7 @@ class NeedsOfPods:
         for pod in pods[state.pod_exists[pods]].tolist():
             node = int(state.pod_node[pod])
             is_away = node >= 0 and state.node_down[node] > 0  # it may reach what is cut off with it
-            unmet = [] if is_away else list(self._unmet(state, pod, dependencies, serving))
+            unmet = [] if is_away else list(self._unmet(state, pod, dependencies, serving, now))
             waits = [AT_EACH_START if d.is_certain else IN_INIT_CONTAINER for d in unmet if d.holds_start]
             kinds = {dependency.kind for dependency in unmet}
             changed |= state.lack(pod, Unmet(max(waits, default=NO_WAIT), READY in kinds, ALIVE in kinds), now)
@@ -278,10 +307,11 @@ class NeedsOfPods:
         return changed
 
     def _unmet(
-        self, state: ClusterState, pod: int, dependencies: list[Dependency], serving: NDArray[np.bool_]
+        self, state: ClusterState, pod: int, dependencies: list[Dependency], serving: NDArray[np.bool_], now: float
     ) -> Iterator[Dependency]:
         for group in grouped(dependencies):
-            lost = [d for d in group if self._is_lost(state, pod, d, serving)]
+            lost = [d for d in group if d.older_than_s is None and self._is_lost(state, pod, d, serving)]
+            lost += [d for d in group if d.older_than_s is not None and self.lags.is_too_old(d, pod, now)]
             if len(group) - len(lost) < (group[0].enough if group[0].group else 1):
                 yield lost[0]
 

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from gxsim.consensus.leaderless import LEADERLESS
 from gxsim.consensus.members import Members, member_nodes, member_pods
 from gxsim.dependencies.build import zone_of
+from gxsim.dependencies.channels import quiet_projections
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series
 from gxsim.dependencies.graph import (
     CONTROL_PLANE,
@@ -72,7 +73,7 @@ class OwnStates:
         self.services = {service.key: service for service in self.state.cluster.services}
         self.groups = {group_vertex(group.name): group for group in voting_groups(self.state, model)}
         self.domains = {domain.name: domain for domain in model.failure_domains}
-        self._known: dict[Vertex, Steps] = {}
+        self._known: dict[Vertex, Steps] = dict.fromkeys(quiet_projections(model), FAILING)
         self._nodes: dict[Hashable, list[Vertex]] = {}  # these three by _nodes_key
         self._lost_nodes: dict[tuple[Hashable, float], Vertex | None] = {}
         self._all_down: dict[Hashable, Steps] = {}

@@ -11,10 +11,11 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.targets import Target, means
 from gxsim.model import needs as kinds
-from gxsim.model.needs import ALIVE, ANSWER, NO_NEED, NOTHING, READY, START, TELEMETRY, LocatedNeed, Need
+from gxsim.model.needs import ALIVE, ANSWER, NO_NEED, NOTHING, PROJECTION, READY, START, TELEMETRY, LocatedNeed, Need
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.units import listed
 
+ByName = dict[str, list[Vertex]]
 PROBES = {READY: "readiness_probe", ALIVE: "liveness_probe"}  # of a Container, by the kind of need
 INFERRED_KINDS = (ANSWER, START, TELEMETRY)  # an entry of another kind was corrected, whatever its label says
 
@@ -37,7 +38,7 @@ def stated_needs(
     *,
     found: Collection[Dependency] = (),
 ) -> Stated:
-    """What *needs* say of *workloads*, their Services and the consensus *groups*.
+    """What *needs* say of *workloads*, their Services, and the consensus *groups* and projections.
 
     Entries about the objects that a run applies *later* wait for them. Raises ScenarioError for a name that nothing
     has, or that several objects have. An entry that repeats an edge *found* in the manifests is no correction.
@@ -51,7 +52,7 @@ def stated_needs(
         is_inferred = need.label == kinds.INFERRED and need.kind in INFERRED_KINDS
         try:
             source = _find(need.workload, sources, f"{place}.from", "workload")
-            target = None if need.to == NOTHING else _target(need, source, targets, f"{place}.to")
+            target = None if need.to == NOTHING else _target(need, source, targets, sources, f"{place}.to")
         except ScenarioError as error:
             if not is_inferred:
                 raise
@@ -88,28 +89,35 @@ def _dependency(need: Need, source: Vertex, target: Vertex, origin: str) -> Depe
         start=need.start,
         group=need.group,
         enough=need.enough,
+        older_than_s=need.older_than_s,
     )
 
 
-def _by_name(vertices: Sequence[Vertex]) -> dict[str, list[Vertex]]:
-    named: dict[str, list[Vertex]] = {}
+def _by_name(vertices: Sequence[Vertex]) -> ByName:
+    named: ByName = {}
     for vertex in dict.fromkeys(vertices):
         named.setdefault(vertex.name, []).append(vertex)
     return named
 
 
-def _target(need: Need, source: Vertex, targets: dict[str, list[Vertex]], place: str) -> Vertex:
+def _target(need: Need, source: Vertex, targets: ByName, workloads: ByName, place: str) -> Vertex:
     """What ``to`` of *need* names: without a namespace that of *source*, or else the only one of this name."""
     kind, _, host = need.to.partition("/")
     if kind in HOSTS and host:
         service, _ = named_service(host)
         return service if service and service in targets.get(service.name, ()) else host_vertex(host)
+    if kind == PROJECTION:
+        projections = [vertex for vertices in targets.values() for vertex in vertices if vertex.kind == PROJECTION]
+        if not projections:
+            raise ScenarioError(place, f"there is no {need.to}: the Model has no ledgers")
+        return _find(need.to, _by_name(projections), place, "projection")
+    kinds_of_workloads = {vertex.kind for vertices in workloads.values() for vertex in vertices}
+    if need.older_than_s is not None and kinds_of_workloads.intersection(need.to.split("/")[-2:-1]):
+        return _find(need.to, workloads, place, "workload", need.namespace, near=source.namespace)
     return _find(need.to, targets, place, "Service or consensus group", need.namespace, near=source.namespace)
 
 
-def _find(
-    text: str, known: dict[str, list[Vertex]], place: str, what: str, namespace: str = "", *, near: str = ""
-) -> Vertex:
+def _find(text: str, known: ByName, place: str, what: str, namespace: str = "", *, near: str = "") -> Vertex:
     """The one of *known* that *text* means, in *namespace* if that is given, and rather in the namespace *near*."""
     namesakes = (vertex for vertex in known.get(text.rpartition("/")[2], ()) if namespace in ("", vertex.namespace))
     matches = [v for v in namesakes if means(text, Target(kind=v.kind, name=v.name, namespace=v.namespace))]

@@ -9,7 +9,6 @@ from gxsim.consensus.history import LeaderHistory
 from gxsim.dependencies.graph import DISK, PATH, Vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.commands import writing_paths
 from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import leader_terms_of
 from gxsim.fabric.links import allowed_ways
@@ -17,6 +16,7 @@ from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays, se
 from gxsim.fabric.resources import resource_histories
 from gxsim.kernels.uptime import ALWAYS, Windows, both, either, windows_of
 from gxsim.model.ledger import COUCHDB, GOLEVELDB, Ledger
+from gxsim.model.rates import writing_paths
 from gxsim.timeline import Timeline
 
 

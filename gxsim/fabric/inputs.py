@@ -4,12 +4,12 @@ from collections.abc import Sequence
 from dataclasses import fields
 from typing import Any
 
-from gxsim.fabric.commands import write_rate
 from gxsim.fabric.tables import CHANNEL, GIVEN_BY
 from gxsim.model.fields import file_name
 from gxsim.model.ledger import Ledger, LedgerCosts
 from gxsim.model.model import Model
 from gxsim.model.paths import DAY_S
+from gxsim.model.rates import write_rate
 from gxsim.observe.table import Column, Table, TableSchema
 
 LEDGER_INPUTS = TableSchema(

@@ -11,7 +11,6 @@ from typing import Any
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.capacity import COMMIT, HALVINGS, Limit, commit_latency_s, limits, scaled, without_faults
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.commands import write_rate
 from gxsim.fabric.pace import pace_at
 from gxsim.fabric.ranges import cost_range
 from gxsim.fabric.sharing import sharing_peers
@@ -20,6 +19,7 @@ from gxsim.loader.caliper import LATENCY_STEP_S, RATE_STEP, CaliperReport, Round
 from gxsim.loader.fields import unknown_name
 from gxsim.model.ledger import GATEWAY
 from gxsim.model.model import Model
+from gxsim.model.rates import write_rate
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.units import human_duration, listed
 

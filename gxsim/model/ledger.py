@@ -193,6 +193,9 @@ class Ledger:
         names="Service",
     )
     projector: str = spec("", doc="Workload that projects (namespace/name)", names="workload")
+    projection_age_s: float = spec(
+        0.0, doc="Time since the projector saved its last event, at the start; the next event makes it 0", ge=0
+    )
     costs: LedgerCosts = spec(doc="What each stage costs", factory=LedgerCosts)
     patience: LedgerPatience = spec(doc="How long each waits for the other", factory=LedgerPatience)
     source: str = spec(doc="Where the values come from")

@@ -1,4 +1,4 @@
-"""The rates that a Model states, without a request being drawn: of populations over time, and of the steps of paths."""
+"""The rates that a Model states, without a request being drawn: of populations, steps of paths, and channels."""
 
 from collections import defaultdict
 
@@ -6,8 +6,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kernels.intervals import at
+from gxsim.model.ledger import Ledger
 from gxsim.model.model import Model
-from gxsim.model.paths import DAY_S
+from gxsim.model.paths import DAY_S, Path
 from gxsim.model.users import Population
 
 
@@ -67,3 +68,18 @@ def visits_by_step(model: Model) -> dict[str, float]:
             if number not in together and (station := model.station_of(step)):
                 reaching *= 1 - station.hit_ratio
     return dict(visits)
+
+
+def writing_paths(model: Model, ledger: Ledger) -> list[Path]:
+    """The paths that write into the outbox of a channel, or anywhere if it names none; none if it has its own rate."""
+    if ledger.rate is not None:
+        return []
+    return [path for path in model.paths if path.writes and ledger.outbox in ("", path.steps[-1])]
+
+
+def write_rate(model: Model, ledger: Ledger) -> float:
+    """Commands per second of a channel while nothing fails: its own rate, or that of the paths that write."""
+    if ledger.rate is not None:
+        return ledger.rate
+    shares = sum(path.share for path in writing_paths(model, ledger))
+    return sum(population.rate for population in model.populations) * shares * ledger.share

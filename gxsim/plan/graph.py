@@ -29,6 +29,7 @@ DEPENDENCIES = TableSchema(
         Column("start", bool, "Whether pods wait for it before they start"),
         Column("group", str, "Needs of one object with the same group stand in for each other; empty: none"),
         Column("enough", int, "How many of the group are enough"),
+        Column("older_than_s", float, "For how long the target may fail before the probe does; empty: not at all"),
         Column("source", str, "Where it comes from: model, paths, channels, inferred or objects", "Source"),
         Column("why", str, "Where it is written", "Why"),
         Column(
@@ -142,6 +143,7 @@ def _row(dependency: Dependency, graph: Graph) -> dict[str, object]:
         "start": dependency.is_at_start,
         "group": dependency.group,
         "enough": dependency.enough,
+        "older_than_s": dependency.older_than_s,
         "source": dependency.origin,
         "why": dependency.why,
         "refused": refused,

@@ -9,11 +9,12 @@ from gxsim.dependencies.stated import INFERRED_KINDS
 from gxsim.dependencies.states import MAY_FAIL
 from gxsim.loader.own_kinds import API_VERSION
 from gxsim.model import needs as kinds
+from gxsim.model.fields import file_name, unit_of
 from gxsim.model.needs import NOTHING, Need
 from gxsim.plan.graph import DEPENDENCIES, KNOWN_NEEDS, REFUSED, GraphAnswer, refusal_of, with_kind
 from gxsim.report.grid import Cell, Grid, heading, headings, row
-from gxsim.report.model_file import scalar
-from gxsim.report.words import counted
+from gxsim.report.model_file import file_value, scalar
+from gxsim.report.words import counted, duration
 
 HOW_TO_CORRECT = """\
 # What each workload needs. Correct this list and give it back with -f; unchanged, it changes no answer.
@@ -79,6 +80,7 @@ def _cells(edge: Dependency, size: int) -> tuple[Cell, ...]:
     target = with_kind(edge.target) if edge.target.namespace == edge.source.namespace else edge.target.written
     kind = f"{edge.kind}, start" if edge.start and edge.kind != kinds.START else edge.kind
     kind += f" ({edge.enough} of {size})" if edge.group else ""
+    kind += f" (after {duration(edge.older_than_s)})" if edge.older_than_s else ""
     return row(edge.source.namespace, with_kind(edge.source), target, kind, edge.origin, edge.why)
 
 
@@ -132,6 +134,6 @@ def _need(edge: Dependency, workload: str) -> Need:
 def _entry(need: Need) -> str:
     """*need* as one line of YAML, without the fields that have their default but for its kind."""
     default = Need(workload="", to="", kind=kinds.ANSWER if need.to == NOTHING else "")
-    values = {own.name: getattr(need, own.name) for own in fields(Need)}
-    pairs = (("from" if key == "workload" else key, v) for key, v in values.items() if v != getattr(default, key))
+    stated = ((own, v) for own in fields(Need) if (v := getattr(need, own.name)) != getattr(default, own.name))
+    pairs = ((file_name(own.name, own.metadata["name"]), file_value(v, unit_of(own.name))) for own, v in stated)
     return "{" + ", ".join(f"{key}: {scalar(value)}" for key, value in pairs) + "}"

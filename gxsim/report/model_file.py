@@ -27,7 +27,7 @@ def model_file_lines(case: Case) -> Iterator[str]:
     """The lines of a file that gives the Model of *case*."""
     specs = (one.value["spec"] for one in case.own_documents if one.value["kind"] == "Model")
     stated: Mapping[str, Any] = next(specs, {})
-    spec = {**stated, **{name: _written(getattr(case.model, name)) for name in OF_REQUESTS}}
+    spec = {**stated, **{name: file_value(getattr(case.model, name)) for name in OF_REQUESTS}}
     yield from HOW_TO_CORRECT.splitlines()
     yield from (f"apiVersion: {API_VERSION}", "kind: Model", "metadata: {name: requests}", "spec:")
     yield from (f"  {line}" for line in _block(spec))
@@ -41,16 +41,16 @@ def scalar(value: object) -> str:
     return str(value) if is_plain else json.dumps(value, ensure_ascii=False, default=str)
 
 
-def _written(value: Any, unit: str = "") -> Any:
+def file_value(value: Any, unit: str = "") -> Any:
     """*value* of a Model as a file has it, without the fields that have their default."""
     if is_dataclass(value):
         stated = (field for field in fields(value) if getattr(value, field.name) != _default(field))
         return {
-            file_name(field.name, field.metadata["name"]): _written(getattr(value, field.name), unit_of(field.name))
+            file_name(field.name, field.metadata["name"]): file_value(getattr(value, field.name), unit_of(field.name))
             for field in stated
         }
     if isinstance(value, tuple):
-        return [_written(item, unit) for item in value]
+        return [file_value(item, unit) for item in value]
     if unit == "duration" and value is not None:
         amount, suffix = (value * 1000, "ms") if 0 < value < 1 else (value, "s")
         return f"{amount:.9f}".rstrip("0").removesuffix(".") + suffix

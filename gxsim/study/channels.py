@@ -12,7 +12,7 @@ from gxsim.engine.raft_groups import leader_history
 from gxsim.fabric.assembly import channel_of, paths_of
 from gxsim.fabric.capacity_tables import limit_table, stage_capacities
 from gxsim.fabric.channel import Channel, poisson
-from gxsim.fabric.commands import through_paths, write_rate
+from gxsim.fabric.commands import through_paths
 from gxsim.fabric.inputs import input_table
 from gxsim.fabric.saturation import saturation_sweep
 from gxsim.fabric.series import LedgerSeries, ledger_series
@@ -26,6 +26,7 @@ from gxsim.fabric.tables import (
     peer_table,
 )
 from gxsim.loader.case import Case
+from gxsim.model.rates import write_rate
 from gxsim.observe.table import Table
 from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams

@@ -7,10 +7,10 @@ import numpy as np
 from gxsim.fabric.assembly import channel_of, paths_of
 from gxsim.fabric.capacity import COMMIT, PROJECTOR, limits, without_faults
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.commands import write_rate
 from gxsim.fabric.pace import PeerPace, pace_at
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.ledger import Ledger
+from gxsim.model.rates import write_rate
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import (
     ALWAYS,

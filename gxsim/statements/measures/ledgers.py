@@ -7,13 +7,13 @@ from functools import partial
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import poisson
-from gxsim.fabric.commands import write_rate
 from gxsim.fabric.inputs import input_table
 from gxsim.fabric.series import LATENCIES, LedgerSeries, ledger_series
 from gxsim.fabric.sharing import sharing_peers
 from gxsim.kernels.histogram import quantile
 from gxsim.model.ledger import Ledger, LedgerCosts
 from gxsim.model.model import Model
+from gxsim.model.rates import write_rate
 from gxsim.rng import Streams
 from gxsim.statements.calm import CALM_S, open_delays, straight
 from gxsim.statements.chosen import is_chosen
