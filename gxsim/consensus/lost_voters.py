@@ -15,10 +15,12 @@ from gxsim.nodes.empty_dirs import has_lasting_data, working_dirs
 from gxsim.nodes.host_paths import host_paths
 from gxsim.state import NO_OWNER, ClusterState, Event, root_of
 from gxsim.state.control_plane import Processes
+from gxsim.state.lost_disks import LostDisks, lost_volumes_of
 from gxsim.state.names import roots
 from gxsim.state.records import Log
 
 VOTER_LOST = "VoterLost"  # the reason of the Event
+EMPTIED = "the log was on a disk that has been erased"
 
 
 class LogPlace(NamedTuple):
@@ -34,6 +36,7 @@ class VoterLogs:
 
     pods: Log = field(default_factory=Log)
     places: dict[str, LogPlace] = field(default_factory=dict)  # by the name of the voter
+    erasures: dict[str, int] = field(default_factory=dict)  # how often that place had been erased before
     lost_s: dict[int, float] = field(default_factory=dict)  # by the row of the pod
     rebooted: set[int] = field(default_factory=set)  # pods whose host has stopped under them
 
@@ -80,10 +83,18 @@ def _look(state: ClusterState, group: ConsensusGroup, pod: int, now: float) -> N
     if pod in logs.lost_s:
         return
     place = _log_place(state, pod, rebooted=pod in logs.rebooted)
-    first = logs.places.setdefault(voter_of(state, pod), place)
-    if place.key != first.key:
+    voter, erasures = voter_of(state, pod), _erasures(state, pod)
+    first = logs.places.setdefault(voter, place)
+    if erasures != logs.erasures.setdefault(voter, erasures) or place.key != first.key:
         logs.lost_s[pod] = now
-        state.emit(Event(now, "Pod", state.pod_key(pod), VOTER_LOST, first.loss, related=group.name))
+        why = EMPTIED if place.key == first.key else first.loss
+        state.emit(Event(now, "Pod", state.pod_key(pod), VOTER_LOST, why, related=group.name))
+
+
+def _erasures(state: ClusterState, pod: int) -> int:
+    """How often the disk with the log of *pod* has been erased; a network volume never is."""
+    is_elsewhere = has_lasting_data(state, pod) and not (host_paths(state, pod) or lost_volumes_of(state, pod))
+    return 0 if is_elsewhere else state.records.take(LostDisks).reinstalls[int(state.pod_node[pod])]
 
 
 def _log_place(state: ClusterState, pod: int, *, rebooted: bool) -> LogPlace:

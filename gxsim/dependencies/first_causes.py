@@ -276,6 +276,9 @@ class FirstCauses:
         if vertex.kind == GROUP:
             what = "it has no majority" if fails else "it has fewer members"
             return _Next(f"{what}: {node.name} is down", node, since_s) if node else _Next(what)
+        lost = self.own.lost_volumes.get(vertex.key, ())
+        if node is None and not fails and any(one.lost_s <= since_s < one.replaced_s for one in lost):
+            return _Next("it is empty: its data is lost")
         if node is not None:
             return _Next(f"it is on {node.name}" if len(nodes) == 1 else "no node is up that reaches it", node, since_s)
         return _Next("it is lost") if fails else _Next("its disk is full", Vertex(DISK, "", nodes[0].name), since_s)

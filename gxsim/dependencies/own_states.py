@@ -40,6 +40,7 @@ from gxsim.model.model import Model
 from gxsim.nodes.datastores import software_of
 from gxsim.state import PENDING, roots
 from gxsim.state.degradation import DISK_SLOW, LINK_ACTIONS, Degradation
+from gxsim.state.lost_disks import LostDisks, LostVolume
 from gxsim.state.selection import members_of
 from gxsim.state.volume_nodes import disk_nodes, volume_nodes
 from gxsim.timeline import Timeline
@@ -299,12 +300,13 @@ class OwnStates:
         return worst(*several)
 
     def _of_volume(self, vertex: Vertex) -> Steps:
-        """It fails while no node that reaches it is up, and once it is lost; full, it is degraded."""
+        """It fails while no node that reaches it is up, and while it is lost; full or emptied, it is degraded."""
         volume, full = self._volume(vertex), self.full_claim(vertex)
         if volume is None or not self.nodes(vertex):
             return full
         several = [self._unreached(vertex), full]
-        several += [during(self._lost_s[volume.name], np.inf, FAILS)] if volume.name in self._lost_s else []
+        for lost in self.lost_volumes.get(vertex.key, ()):
+            several.append(during(lost.lost_s, lost.replaced_s, DEGRADED if lost.starts_empty else FAILS))
         for row in disk_nodes(self.state, volume) if self._has_full_disk else ():
             disk = self._full(self.state.nodes[row].name)
             several.append(Steps.of(disk.times_s, np.minimum(disk.states, DEGRADED)))
@@ -329,8 +331,12 @@ class OwnStates:
         return Steps.of(times_s, np.where(writable > 0, WORKS, DEGRADED)) if len(times_s) else WORKING
 
     @cached_property
-    def _lost_s(self) -> dict[str, float]:
-        return {event.name: event.time_s for event in reversed(self.timeline.events) if event.reason == "DiskLost"}
+    def lost_volumes(self) -> dict[str, list[LostVolume]]:
+        """The lost volumes of each claim."""
+        lost: dict[str, list[LostVolume]] = {}
+        for volume in self.state.records.take(LostDisks).volumes.values():
+            lost.setdefault(volume.claim, []).append(volume)
+        return lost
 
 
 OF_KIND = {

@@ -120,6 +120,7 @@ class Components:
         )
         self.etcd, self.etcd_outside = [state.node_index[name] for name in setup.etcd_members], setup.etcd_outside
         self.etcd_profile, self.lost_voters = setup.etcd_profile, LostVoters(voting_groups(state, setup.model))
+        self.etcd_group = next((group for group in setup.model.consensus_groups if group.control_plane), None)
         self.servers = [state.node_index[name] for name in control_plane.servers] or self.etcd
         self.heartbeats = Heartbeats(state, leases, self.servers, streams)
         self.status = take(Processes, lambda: Processes(leader=state.node_index.get(control_plane.leader, NOWHERE)))
@@ -176,7 +177,7 @@ class Components:
     def api_reads(self) -> bool:
         """Whether the API server reads and deletes, as it does over etcd's quota (etcdserver/apply/capped.go)."""
         has_started = self._apiserver_runs() and self.status.booted_s is None
-        return has_started and self._quorum() and self._has_server() and not self._etcd_times_out()
+        return has_started and self.has_quorum() and self._has_server() and not self._etcd_times_out()
 
     # ---- what lives ---------------------------------------------------------------------------------------------
 
@@ -254,7 +255,7 @@ class Components:
     def _process_runs(self, node: int) -> bool:
         """Whether the process of the server on *node* runs; where it is one with the kubelet, it ends with that."""
         stopped = self.control_plane.single_process and self.state.node_kubelet_down[node] > 0
-        return not stopped and node not in self.storage.exited
+        return not stopped and node not in self.storage.exited and node not in self.status.without_log
 
     def _server_levels(self) -> dict[LevelKey, float]:
         """``("server", node)`` is 0 while the node's etcd member does not run though its host does; no record is 1."""
@@ -380,7 +381,7 @@ class Components:
         return self.down[APISERVER] == 0 and APISERVER not in self.status.starts_s
 
     def _takes_writes(self) -> bool:
-        return self._quorum() and not self.down[QUOTA] and not self._etcd_times_out()
+        return self.has_quorum() and not self.down[QUOTA] and not self._etcd_times_out()
 
     def _commit_s(self, now: float) -> float:
         if not self.etcd or not has_slow_disks(self.state):
@@ -401,7 +402,7 @@ class Components:
         """Whether controllers and scheduler give up on each write of their lease."""
         return self.control_plane.leader_election and self.status.commit_s > self.control_plane.lease_timeout_s
 
-    def _quorum(self) -> bool:
+    def has_quorum(self) -> bool:
         if self.down[ETCD] or not self.status.has_leader:
             return False
         return not self.etcd or self.members_up() > (len(self.etcd) + self.etcd_outside) // 2

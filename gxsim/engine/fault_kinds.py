@@ -4,6 +4,7 @@ from gxsim.engine import (
     fault_components,
     fault_degradations,
     fault_disk_fill,
+    fault_lost_disks,
     fault_memory_stress,
     fault_nodes,
     fault_operations,
@@ -19,6 +20,7 @@ STEPS = ("serial", "parallel", "suspend")  # its actions
 
 _KINDS = (
     *fault_nodes.KINDS,
+    *fault_lost_disks.KINDS,
     *fault_degradations.KINDS,
     *fault_disk_fill.KINDS,
     *fault_memory_stress.KINDS,

@@ -9,10 +9,7 @@ from gxsim.engine.fault_kind import FaultContext, FaultKind
 from gxsim.model.fault import Effect
 from gxsim.model.fields import spec
 from gxsim.model.node import Taint
-from gxsim.state import Event
 from gxsim.state.columns import EXIT_UNKNOWN
-from gxsim.state.control_plane import GoneInstances
-from gxsim.state.volume_nodes import disk_nodes
 
 
 def stop_node(context: FaultContext, node: int) -> None:
@@ -31,18 +28,6 @@ def reboot_node(context: FaultContext, node: int) -> None:
 
 def return_node(context: FaultContext, node: int) -> None:
     context.state.repair(node)
-
-
-def lose_node(context: FaultContext, node: int) -> None:
-    """The host is gone for good and its disks with it: the volumes on it are lost."""
-    stop_node(context, node)
-    state, name = context.state, context.state.nodes[node].name
-    if state.nodes[node].goes_with_instance:
-        state.records.take(GoneInstances).nodes.add(node)
-    for volume in state.storage.volumes.values():
-        if node in disk_nodes(state, volume):
-            message = f"volume of claim {volume.claim} was on {name}"
-            state.emit(Event(context.now, "PersistentVolume", volume.name, "DiskLost", message))
 
 
 def stop_kubelet(context: FaultContext, node: int) -> None:
@@ -120,15 +105,6 @@ KINDS = (
         aliases=("node_reboot_scenario", "node-restart"),
         begins="{t}: reboots",
         begin=reboot_node,
-    ),
-    FaultKind(
-        kind="NodeChaos",
-        action="node-terminate",
-        aliases=("node_termination_scenario",),
-        targets="nodes",
-        effect=Effect.STOPS_NODES,
-        begins="{t}: gone for good, with all disks",
-        begin=lose_node,
     ),
     FaultKind(
         kind="NodeChaos",

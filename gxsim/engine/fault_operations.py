@@ -25,6 +25,7 @@ from gxsim.model.fields import spec
 from gxsim.model.pod import PodTemplate
 from gxsim.state import NO_OWNER, READY, ClusterState, Event, Owner, roots
 from gxsim.state.applied_objects import LastingChanges, Replaced, replaced_by, restore, store_objects, take_back
+from gxsim.state.lost_disks import LostDisks, lost_volumes_of
 from gxsim.state.workloads import EarlierTemplates, Resize, Resized
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"  # defaultObjectRestarter in kubectl pkg/polymorphichelpers
@@ -120,19 +121,26 @@ def _roll(state: ClusterState, owner: int, template: PodTemplate) -> None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForceDelete:
-    claims: bool = spec(False, doc="Whether their claims are deleted and made anew, too: the new pods start empty")
+    claims: bool = spec(
+        False,
+        doc="Whether their claims are deleted and made anew, too, also of pods that wait for a lost volume: the new "
+        "pods start empty",
+    )
 
 
 def force_delete(context: FaultContext, owner: int) -> None:
     """kubectl delete pod --force of the pods of *owner* on nodes that are not Ready, also of those that terminate."""
     state = context.state
     is_stranded = state.pod_exists & np.isin(state.pod_node, np.flatnonzero(state.node_ready != READY))
+    for pod in np.flatnonzero(state.pod_exists & ~state.pod_running & (roots(state) == owner)).tolist():
+        is_stranded[pod] |= context.parameters.claims and bool(lost_volumes_of(state, pod))
     for pod in np.flatnonzero(is_stranded & (roots(state) == owner)).tolist():
         template = state.templates[state.pod_template[pod]]
         delete_pod(state, pod, context.now, 0.0)
         keys = [f"{template.namespace}/{name}" for name in template.lasting_claims if context.parameters.claims]
         for claim in (state.storage.claims[key] for key in keys if key in state.storage.claims):
             state.storage.release_claim(claim.key)
+            state.records.take(LostDisks).replace_claim(claim.key, context.now)
             state.storage.put_claim(replace(claim, volume="", bound=False, selected_node="", lost=False, uid=""))
 
 
@@ -371,6 +379,7 @@ KINDS = (
         by_operator=True,
         begins="{t}: pods on nodes that are not Ready are deleted by force",
         parameters=ForceDelete,
+        remark=lambda parameters: ", as are those that wait for a lost volume, with their claims" * parameters.claims,
         begin=force_delete,
     ),
     FaultKind(

@@ -229,6 +229,14 @@ class Disks:
         if fill is not None:
             self.add(node, -self._amount(fill, now), now, -fill.rate_bytes)
 
+    def erase(self, node: int, now: float) -> None:
+        """Everything on the disk of *node* is gone; what writes there goes on."""
+        self.add(node, -self.used_bytes(node, now), now)
+        self.unused_image_bytes[node] = self.inodes_used[node] = 0.0
+        for fill in (*self._pods.values(), *self._fills.values()):
+            if fill.node == node:
+                fill.amount_bytes, fill.clock_s = 0.0, float(self.levels.clock_s[node])
+
     def collect_images(self, node: int, amount_bytes: float, now: float) -> None:
         """Remove so much of the images that nothing uses."""
         self.unused_image_bytes[node] -= amount_bytes

@@ -1,6 +1,6 @@
 """Data of pods in a directory of their node: it does not go with them to another node."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from gxsim.state import ClusterState
@@ -23,9 +23,9 @@ def host_paths(state: ClusterState, pod: int) -> list[str]:
     return [source["path"] for source in _sources(state, pod) if _has_data(source)]
 
 
-def required_paths(state: ClusterState, pod: int) -> list[str]:
-    """Directories, files and devices without which *pod* does not start, and which not every node has."""
-    sources = (source for source in _sources(state, pod) if source.get("type") in REQUIRED)
+def required_paths(state: ClusterState, pod: int, *, but: Collection[str] = ()) -> list[str]:
+    """Paths without which *pod* does not start, and which not every node has; *but* are types that do not count."""
+    sources = (one for one in _sources(state, pod) if one.get("type") in REQUIRED and one["type"] not in but)
     return [source["path"] for source in sources if _is_own(source["path"], source["type"])]
 
 

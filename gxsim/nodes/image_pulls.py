@@ -13,6 +13,7 @@ from gxsim.state import ClusterState, Event
 
 HUB = "docker.io/"
 NEVER_PULLED, BACK_OFF = "ErrImageNeverPull", "ImagePullBackOff"  # pkg/kubelet/images/types.go
+NO_REGISTRY = "Back-off pulling image"  # the message while no registry answers
 MOST_LISTED = 50  # images in the status of a node: NodeStatusMaxImages in pkg/kubelet/apis/config/v1beta1/defaults.go
 
 
@@ -155,7 +156,7 @@ class ImagePulls:
     def _asks_s(self, state: ClusterState, pod: int, tries_s: float) -> float:
         """The first try at or after *tries_s* that finds the registry; pauses double up to their cap."""
         if math.isinf(self.images.registry_back_s) and self.images.registry_back_s > 0:
-            self._wait(state, pod, tries_s, BACK_OFF, "Back-off pulling image")
+            self._wait(state, pod, tries_s, BACK_OFF, NO_REGISTRY)
             return math.inf
         if pod not in self._waiting:
             return tries_s

@@ -19,6 +19,7 @@ from gxsim.controllers.lease import Leases
 from gxsim.controllers.phases import Phases
 from gxsim.model.control_plane import Kubelet as Parameters
 from gxsim.nodes.durations import StopSignals, Timing, Timings
+from gxsim.nodes.emptied_disks import FAILED_MOUNT, why_not_mounted
 from gxsim.nodes.exit_codes import own_exit_code, stop_exit_code
 from gxsim.nodes.image_pulls import ImagePulls, Images
 from gxsim.nodes.probes import Failure, Run, begun_s, hanging, passing_s, starting, unready_s
@@ -45,6 +46,7 @@ class Plans:
     heap: list[tuple[float, int]] = field(default_factory=list)  # when, and which pod
     counted: set[int] = field(default_factory=set)  # pods whose next start has been counted
     unmounted: set[int] = field(default_factory=set)  # pods that wait for a volume to be attached
+    without_path: set[int] = field(default_factory=set)  # pods of which it is reported that a path is gone
 
 
 class Kubelet:
@@ -79,7 +81,7 @@ class Kubelet:
         self._posts: dict[int, float] = {}  # node the API does not hold for ready: when its kubelet says that it is
         self.online, self.alive = leases.online.copy(), leases.alive.copy()
         self._pods, self._plans, self._heap = plans.pods, plans.of_pod, plans.heap
-        self._counted, self._unmounted = plans.counted, plans.unmounted
+        self._counted, self._unmounted, self._without_path = plans.counted, plans.unmounted, plans.without_path
 
     # ---- what it does -------------------------------------------------------------------------------------------
 
@@ -442,6 +444,12 @@ class Kubelet:
         if state.details.pod_waits[pod] > (IN_INIT_CONTAINER if state.details.pod_exits[pod] else NO_WAIT):
             return math.inf
         node, template = int(state.pod_node[pod]), state.templates[state.pod_template[pod]]
+        if why := why_not_mounted(state, pod):
+            if pod not in self._without_path:
+                self._without_path.add(pod)
+                tries_s = max(float(state.details.pod_seen_s[pod]), self._back_s(state, pod))
+                state.emit(Event(tries_s, "Pod", state.pod_key(pod), FAILED_MOUNT, why))
+            return math.inf
         mounted_s = self.attachments.mountable_s(state, template, node)
         if math.isinf(mounted_s) and mounted_s > 0:
             self._unmounted.add(pod)

@@ -15,10 +15,12 @@ from gxsim.dependencies.stated import PROBES
 from gxsim.dependencies.states import FAILS
 from gxsim.loader.required_objects import missing_configuration
 from gxsim.model.denial import POD_SECURITY, WEBHOOK, Denial
+from gxsim.nodes.emptied_disks import why_not_mounted
 from gxsim.nodes.image_pulls import NEVER_PULLED, Images
 from gxsim.observe.degradations import OVER_QUOTA, too_slow
 from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event, kind_of
 from gxsim.state.columns import NOT_CREATED
+from gxsim.state.lost_disks import LostDisks
 from gxsim.state.volume_nodes import area_of, disk_nodes, volume_nodes
 from gxsim.state.workloads import Jobs
 from gxsim.timeline import Timeline
@@ -36,6 +38,7 @@ REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     "volume": "bring the node back; or give this copy up: delete claim and pod, then restore the data elsewhere",
     "volume zone": f"bring the node back; or add one in that zone and, if the lost one is surely off, {OUT_OF_SERVICE}",
     "data lost": "delete claim and pod, then restore a backup into the new volume",
+    "host path": "create the path on the node again, or give the hostPath a type that does so",
     "attach": "wait until the volume is detached from its old node, or force that once the node is surely off",
     "nothing fits": "add a node, or free what the scheduler finds short",
     "quota": "raise the quota, or remove pods that still count against it",
@@ -157,7 +160,7 @@ class Causes:
             key = event.kind, event.name, event.reason
             if key not in self.last_events or _last_s(event) >= _last_s(self.last_events[key]):
                 self.last_events[key] = event
-        self.lost_volumes = {event.name for event in timeline.events if event.reason == "DiskLost"}
+        self.lost_volumes = state.records.take(LostDisks).volumes
 
     def of_pod(self, pod: int) -> Cause:
         """Why *pod* does not answer, or, where it is gone, why no other took its place."""
@@ -242,8 +245,11 @@ class Causes:
             volume = state.storage.volumes.get(claim.volume) if claim else None
             if volume is None:
                 continue
-            if volume.name in self.lost_volumes:
-                return Cause("data lost", f"volume of claim {name} is lost with its disk")
+            lost = self.lost_volumes.get(volume.name)
+            if lost and (self._away(lost.node) or not lost.starts_empty):
+                is_tried = state.pod_node[pod] == lost.node and not self._away(lost.node)
+                waits = ": the pod stays in ContainerCreating (FailedMount)" if is_tried else ""
+                return Cause("data lost", f"volume of claim {name} is lost with its disk{waits}")
             nodes = volume_nodes(state, volume)
             if not nodes or not all(state.node_down[node] or not state.node_exists[node] for node in nodes):
                 continue
@@ -329,6 +335,8 @@ class Causes:
         if state.pod_restarts[pod] and not state.pod_ready[pod] and (killing := self._killing(pod)).word:
             return killing
         if not state.pod_running[pod]:
+            if why := why_not_mounted(state, pod):
+                return Cause("host path", f"{why}: the pod stays in ContainerCreating (FailedMount)")
             if (image := without_image(state, pod)).word:
                 return image
             for reason, word in WAITS:

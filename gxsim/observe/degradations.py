@@ -26,6 +26,7 @@ from gxsim.state.degradation import (
     Degradation,
     Ends,
 )
+from gxsim.state.lost_disks import LostDisks
 from gxsim.timeline import Timeline
 from gxsim.units import human_duration, listed
 
@@ -92,7 +93,12 @@ def caveats(timeline: Timeline, model: Model, data_plane: Sequence[str]) -> tupl
     caveats = [tell(met[action], model, "traffic" in data_plane) for action, tell in CAVEATS.items() if met[action]]
     actions = {event.action for event in timeline.fault_events if event.effect is Effect.STOPS_ETCD}
     caveats += [OF_QUOTA if action == OVER_QUOTA else OF_QUORUM_LOSS for action in sorted(actions)]
-    caveats += [_of_slow_etcd(timeline, model), _of_lost_voters(timeline), *_of_elections(timeline, model)]
+    caveats += [
+        _of_slow_etcd(timeline, model),
+        _of_lost_voters(timeline),
+        _of_reinstalls(timeline),
+        *_of_elections(timeline, model),
+    ]
     caveats += [empty_disks(timeline, model)]
     caveats += [assumed_timeout(group) for group in model.consensus_groups]
     return tuple(filter(None, caveats))
@@ -166,10 +172,27 @@ def _of_lost_voters(timeline: Timeline) -> str:
     groups = sorted({event.related for event in timeline.events if event.reason == VOTER_LOST})
     if not groups:
         return ""
+    of_nodes = any(event.reason == VOTER_LOST and event.kind == "Node" for event in timeline.events)
     return (
         f"A member of {listed(groups)} that starts without its Raft log is no voter any more, though its pod runs: "
         "etcd, K3s and Fabric need it removed and added again, which is not played. Its log is taken to be in the most "
-        "lasting volume of its pod. Write rejoinsEmpty: true for a group whose members are added again by themselves."
+        "lasting volume of its pod. Write rejoinsEmpty: true for a group whose members are added again by themselves"
+        f"{', or rejoinsEtcd: true among the parameters of node-reinstall' * of_nodes}."
+    )
+
+
+def _of_reinstalls(timeline: Timeline) -> str:
+    disks = timeline.state.records.take(LostDisks)
+    if not disks.reinstalls:
+        return ""
+    claims = sorted({lost.claim for lost in disks.volumes.values() if lost.is_assumed and lost.claim})
+    types = (
+        f" The volumes of {listed(claims, 3)} are taken to be of type local, as K3s makes them, which is not mounted "
+        "without its directory; a hostPath would start empty (annotation defaultVolumeType of the StorageClass)."
+    )
+    return (
+        "A node that is installed anew is taken to join with its old labels, taints and static pods. No backup is "
+        f"restored, and no replica copies data back.{types if claims else ''}"
     )
 
 

@@ -1,5 +1,6 @@
 """What the control plane believes of nodes, whether it works at all, and what its Events say."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 import numpy as np
@@ -10,12 +11,15 @@ from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.kernels.intervals import bursts, runs
 from gxsim.kernels.quorum import majority
 from gxsim.model.node import Taint
+from gxsim.nodes.emptied_disks import FAILED_MOUNT
+from gxsim.nodes.image_pulls import NO_REGISTRY
 from gxsim.observe.causes import etcd_cause, refuser
 from gxsim.observe.degradations import too_slow
 from gxsim.observe.incident_scene import CONTROL_PLANE, GAP_S, PEOPLE, TRUTH, Entry, Scene
 from gxsim.observe.quorum import QuorumSeries
 from gxsim.state import PENDING, READY, Event
 from gxsim.state.columns import NOT_CREATED, SET_REFUSED
+from gxsim.state.lost_disks import DIRECTORY_LOST, DISK_LOST
 from gxsim.units import counted, human_duration, listed
 
 # Events that the columns tell already, or that are no news.
@@ -30,10 +34,10 @@ TOLD_ONCE = ("JobAlreadyActive", "MissSchedule", "TooManyMissedTimes")
 NEWS: dict[str, tuple[str, str, str]] = {
     "FailedCreate": (CONTROL_PLANE, "refused", "{cause} refuses pods of {who}"),
     SET_REFUSED: (CONTROL_PLANE, "refused", "{cause} refuses the new ReplicaSet of {who} ({message})"),
-    "FailedScheduling": (CONTROL_PLANE, "unplaced", "no node fits {who}"),
+    "FailedScheduling": (CONTROL_PLANE, "unplaced", "no node fits {who}{why}"),
     "EvictionRefused": (CONTROL_PLANE, "refused", "a disruption budget keeps {who} from being evicted"),
     "FailedAttachVolume": (CONTROL_PLANE, "event", "volumes of {who} cannot be attached yet"),
-    "ImagePullBackOff": (CONTROL_PLANE, "event", "images of {who} cannot be pulled"),
+    "ImagePullBackOff": (CONTROL_PLANE, "event", "images of {who} cannot be pulled{why}"),
     "ErrImageNeverPull": (CONTROL_PLANE, "event", "images of {who} are not on the node and may not be pulled"),
     "ProgressDeadlineExceeded": (CONTROL_PLANE, "event", "the rollout of {who} exceeds its progress deadline"),
     "DeploymentRollbackRevisionNotFound": (
@@ -65,7 +69,9 @@ NEWS: dict[str, tuple[str, str, str]] = {
     "SlotDropped": (TRUTH, "event", "a replication slot on {who} is given up; its standby needs a new base copy"),
     "WalReleased": (TRUTH, "event", "the WAL that was kept for a standby is removed from {who}"),
     "NoSpaceLeft": (TRUTH, "dead", "writes fail with 'no space left on device' on {who}"),
-    "DiskLost": (TRUTH, "volumes lost", "the data of {who} is lost"),
+    DISK_LOST: (TRUTH, "volumes lost", "the data of {who} is lost"),
+    DIRECTORY_LOST: (TRUTH, "event", "the data of {who} in a hostPath or emptyDir is lost{why}"),
+    FAILED_MOUNT: (CONTROL_PLANE, "event", "{who} stay{s} in ContainerCreating{why}"),
 }
 
 
@@ -246,12 +252,20 @@ def _news(scene: Scene, reason: str, found: Sequence[Event]) -> Entry:
         text = "{cause} refuses Jobs of {who} (FailedCreate: {message})"
     one = len(names) == 1
     words = {"s": "s" if one else "", "n": "" if one else "s"}
-    sentence = text.format(who=who, cause=_refusal(found[0]), message=found[0].message, **words)
+    sentence = text.format(who=who, cause=_refusal(found[0]), message=found[0].message, why=_why(found), **words)
     if found[0].repeats and tries > len(names):
         sentence += f", {tries} tries in {human_duration(to_s - from_s)}"
     objects = tuple((e.kind, e.name, "", e.message) for e in found)
     services = scene.services_of_objects(found[0].kind, tuple(names))
     return Entry(from_s, what, event, listed(names), sentence, to_s, tries, objects, services)
+
+
+def _why(found: Sequence[Event]) -> str:
+    """The message that most of *found* have, to end a sentence; without what preemption says of each node."""
+    messages = Counter(event.message.partition(" preemption: ")[0].rstrip(".") for event in found)
+    message = messages.most_common(1)[0][0]
+    is_of_one = len(messages) == 1 or len({event.name for event in found}) == 1
+    return f"{':' if is_of_one else '; for example:'} {message}" if message and message != NO_REGISTRY else ""
 
 
 def _refusal(event: Event) -> str:

@@ -7,6 +7,7 @@ from gxsim.kernels.intervals import durations
 from gxsim.model.model import Model
 from gxsim.model.storage import Store
 from gxsim.observe.table import Column, Table, TableSchema
+from gxsim.state.lost_disks import LostDisks
 from gxsim.storage.drivers import Ends
 from gxsim.storage.places import Place, places
 from gxsim.storage.protection import exposures, in_force, knows_backups
@@ -48,7 +49,7 @@ def volume_table(timeline: Timeline, model: Model) -> Table:
     """
     state = timeline.state
     unreachable = _unreachable_s(timeline)
-    lost = {event.name for event in timeline.events if event.reason == "DiskLost"}
+    lost = {one.claim: one for one in state.records.take(LostDisks).volumes.values()}
     today = in_force(exposures(state, model, Ends()))
     rows = []
     for place in places(state):
@@ -58,15 +59,16 @@ def volume_table(timeline: Timeline, model: Model) -> Table:
         disk = today.get((place.namespace, place.workload, "disk lost"))
         store = disk.store if disk else None
         replicated = bool(store and store.replicas) or bool(backup and backup.replicated)
+        row = lost[place.claim].node if place.claim in lost else place.node  # not that of a new, empty volume
         rows.append(
             {
                 "claim": place.claim,
                 "workload": place.workload,
-                "node": state.nodes[place.node].name,
+                "node": state.nodes[row].name,
                 "size_bytes": place.size_bytes,
                 "reclaim_policy": place.reclaim_policy,
-                "unreachable_s": float(unreachable[place.node]),
-                "lost": place.volume in lost,
+                "unreachable_s": float(unreachable[row]),
+                "lost": place.claim in lost,
                 "replicated": replicated if store or backup else None,
                 "backup": backup.name if backup else "" if knows_backups(model, store) else None,
                 "backup_off_node": backup.off_node if backup else None,

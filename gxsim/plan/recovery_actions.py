@@ -21,6 +21,7 @@ from gxsim.plan.advice import SUBJECT
 from gxsim.plan.outages import CHANCE_S, Outages, Subject
 from gxsim.state import NO_OWNER, PENDING, READY, UNKNOWN, ClusterState, kind_of, root_of
 from gxsim.state.columns import ORIGIN_SCHEDULER
+from gxsim.state.lost_disks import lost_volumes_of
 from gxsim.state.volume_nodes import pinning_volumes, volume_nodes
 from gxsim.study.play import Loss, Start
 from gxsim.units import human_duration, listed
@@ -93,7 +94,13 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
                 "left_with_action_s": _finite(after.down_s(subject, at_s)),
                 "restore_s": max(backup.restore_s) if backup else None,
                 "commands": _script(action, before.state, one.pods),
-                "risk": "; ".join([_risk(action, backup), *_left_to_do(action, before.state, one), *worse]),
+                "risk": "; ".join(
+                    [
+                        _risk(action, backup, is_lost=_is_lost(before.state, one)),
+                        *_left_to_do(action, before.state, one),
+                        *worse,
+                    ]
+                ),
             }
         return tried
 
@@ -207,17 +214,24 @@ def _may_restore(before: Outages, subject: Subject, stranded: Stranded) -> bool:
     return backup.off_node if backup else before.lasting_s[subject] == inf
 
 
-def _risk(action: str, backup: Backup | None) -> str:
+def _is_lost(state: ClusterState, stranded: Stranded) -> bool:
+    """Whether the data of all these pods is lost with its disk."""
+    return all(lost_volumes_of(state, pod) for pod in stranded.pods)
+
+
+def _risk(action: str, backup: Backup | None, *, is_lost: bool) -> str:
     if action != RESTORE:
         return RISKS[action]
+    risk = "what was written since the last backup is lost with the disk" if is_lost else RISKS[action]
     if backup is None:
-        return f"{RISKS[action]}; whether there is a backup is unknown"
-    return f"{RISKS[action]}: up to {human_duration(backup.every_s + max(backup.copy_s))}"
+        return f"{risk}; whether there is a backup is unknown"
+    return f"{risk}: up to {human_duration(backup.every_s + max(backup.copy_s))}"
 
 
 def _left_to_do(action: str, state: ClusterState, stranded: Stranded) -> Iterator[str]:
     """What the commands of a restore leave to the operator."""
-    if action == RESTORE and not all(volume for pod in stranded.pods for volume in _volumes(state, pod)):
+    are_given = all(volume for pod in stranded.pods for volume in _volumes(state, pod))
+    if action == RESTORE and not are_given and not _is_lost(state, stranded):
         yield "set the reclaim policy of the old volume to Retain first, or it may be deleted"
     if action == RESTORE and any(kind_of(state, pod) != "StatefulSet" for pod in stranded.pods):
         yield "apply the manifests of the claims again once they are gone"

@@ -46,6 +46,7 @@ from gxsim.report.facts import (
 from gxsim.report.failing import first_sentences, for_how_long, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
+from gxsim.report.lost_disks import erased_data
 from gxsim.report.one_namespace import is_only_of_others
 from gxsim.report.outside import outside
 from gxsim.report.question import (
@@ -343,6 +344,7 @@ def _findings(result: Result) -> Findings:
         *_refused_writes(result),
         *_slow_etcd(result),
         *_without_leader(result),
+        *erased_data(result.timeline),
         *leases_and_voters(result.timeline, start_s),
         *refused_faults(result.state, start_s),
         *refused_connections(tables, start_s),

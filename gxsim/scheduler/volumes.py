@@ -14,6 +14,7 @@ from gxsim.scheduler.free_volumes import FreeVolumes, could_serve
 from gxsim.scheduler.nodes import NodeTable
 from gxsim.scheduler.volume_topology import node_affinity
 from gxsim.state import ClusterState
+from gxsim.state.lost_disks import LostDisks
 
 NO_PROVISIONER = ("", HAND_MADE)
 
@@ -140,7 +141,10 @@ def provisioned_volume(state: ClusterState, claim: Claim, node: int) -> Volume:
     """The volume a provisioner makes for *claim* when its pod goes to *node*."""
     storage_class = next(c for c in state.cluster.storage_classes if c.name == claim.storage_class)
     affinity = node_affinity(state, claim, storage_class.provisioner, node)
-    return new_volume(state.cluster, claim, storage_class, affinity)
+    volume = new_volume(state.cluster, claim, storage_class, affinity)
+    if volume.name in state.records.take(LostDisks).volumes:  # that was the volume of an earlier claim of this name
+        return replace(volume, name=f"{volume.name}-{state.storage.deletions[claim.key]}")
+    return volume
 
 
 def new_volume(cluster: Cluster, claim: Claim, storage_class: StorageClass, affinity: NodeSelector | None) -> Volume:

@@ -29,6 +29,7 @@ class Processes:
     parted: frozenset[int] = frozenset()  # those that ever were
     ended: set[int] = field(default_factory=set)  # nodes whose server has ever ended while its host ran on
     stopped: frozenset[int] = frozenset()  # nodes whose server does not run now, whatever its host does
+    without_log: set[int] = field(default_factory=set)  # nodes whose member of etcd has lost its log
     leader: int = -1  # node whose controllers lead; -1: on none of the nodes
     has_leader: bool = True  # whether a side has the majority of etcd's members
     api_up: bool = True
