@@ -30,14 +30,15 @@ TOLD = frozenset(
 # Of Jobs and CronJobs: Events of every run, which their tables count, and those of which only the first is news.
 ROUTINE = ("SuccessfulCreate", "SuccessfulDelete", "SawCompletedJob", "SuccessCriteriaMet")
 TOLD_ONCE = ("JobAlreadyActive", "MissSchedule", "TooManyMissedTimes")
+WITH_MESSAGE = ("FailedScheduling", "ImagePullBackOff", FAILED_MOUNT, DIRECTORY_LOST)  # which ends their sentence
 # reason: whose news it is, the entry's name, what is said of {who}; {s} ends a verb and {n} a noun of one or of many
 NEWS: dict[str, tuple[str, str, str]] = {
     "FailedCreate": (CONTROL_PLANE, "refused", "{cause} refuses pods of {who}"),
     SET_REFUSED: (CONTROL_PLANE, "refused", "{cause} refuses the new ReplicaSet of {who} ({message})"),
-    "FailedScheduling": (CONTROL_PLANE, "unplaced", "no node fits {who}{why}"),
+    "FailedScheduling": (CONTROL_PLANE, "unplaced", "no node fits {who}"),
     "EvictionRefused": (CONTROL_PLANE, "refused", "a disruption budget keeps {who} from being evicted"),
     "FailedAttachVolume": (CONTROL_PLANE, "event", "volumes of {who} cannot be attached yet"),
-    "ImagePullBackOff": (CONTROL_PLANE, "event", "images of {who} cannot be pulled{why}"),
+    "ImagePullBackOff": (CONTROL_PLANE, "event", "images of {who} cannot be pulled"),
     "ErrImageNeverPull": (CONTROL_PLANE, "event", "images of {who} are not on the node and may not be pulled"),
     "ProgressDeadlineExceeded": (CONTROL_PLANE, "event", "the rollout of {who} exceeds its progress deadline"),
     "DeploymentRollbackRevisionNotFound": (
@@ -70,8 +71,8 @@ NEWS: dict[str, tuple[str, str, str]] = {
     "WalReleased": (TRUTH, "event", "the WAL that was kept for a standby is removed from {who}"),
     "NoSpaceLeft": (TRUTH, "dead", "writes fail with 'no space left on device' on {who}"),
     DISK_LOST: (TRUTH, "volumes lost", "the data of {who} is lost"),
-    DIRECTORY_LOST: (TRUTH, "event", "the data of {who} in a hostPath or emptyDir is lost{why}"),
-    FAILED_MOUNT: (CONTROL_PLANE, "event", "{who} stay{s} in ContainerCreating{why}"),
+    DIRECTORY_LOST: (TRUTH, "event", "the data of {who} in a hostPath or emptyDir is lost"),
+    FAILED_MOUNT: (CONTROL_PLANE, "event", "{who} stay{s} in ContainerCreating"),
 }
 
 
@@ -252,9 +253,10 @@ def _news(scene: Scene, reason: str, found: Sequence[Event]) -> Entry:
         text = "{cause} refuses Jobs of {who} (FailedCreate: {message})"
     one = len(names) == 1
     words = {"s": "s" if one else "", "n": "" if one else "s"}
-    sentence = text.format(who=who, cause=_refusal(found[0]), message=found[0].message, why=_why(found), **words)
+    sentence = text.format(who=who, cause=_refusal(found[0]), message=found[0].message, **words)
     if found[0].repeats and tries > len(names):
         sentence += f", {tries} tries in {human_duration(to_s - from_s)}"
+    sentence += _why(found) if reason in WITH_MESSAGE else ""
     objects = tuple((e.kind, e.name, "", e.message) for e in found)
     services = scene.services_of_objects(found[0].kind, tuple(names))
     return Entry(from_s, what, event, listed(names), sentence, to_s, tries, objects, services)
