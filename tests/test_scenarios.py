@@ -6,13 +6,14 @@ from itertools import combinations
 import pytest
 
 from gxsim.loader.case import Case
-from gxsim.loader.own_kinds import bundled, scenario_names
+from gxsim.loader.own_kinds import bundled, incident_names, scenario_names
 from gxsim.observe.expectations import Verdict
 from gxsim.study.simulate import simulate
 from tests.scenario_results import scenario_case, scenario_result
 from tests.slow import slow_except
 
 NODES = ("srv1089618", "srv1089624", "srv1092158", "srv1117946")
+NAMES = [name for name in scenario_names() if name not in incident_names()]  # incidents have their own tests
 
 QUICK = ("gx/node-loss", "gx/from-scratch", "gx/pod-crash", "gx/region-cut")
 WITHOUT_PHASES = ("gx/nodes-loss-", "gx/slow-network")  # pairs repeat the single losses; no node is silent
@@ -20,7 +21,7 @@ MEASURED_ON_TRAFFIC = {"p99", "answered", "attempts"}
 MEASURED_ON_LEDGERS = {"stood_still", "outbox", "projector_lag", "commit_p99", "applied_twice"}
 
 
-@pytest.mark.parametrize("name", scenario_names())
+@pytest.mark.parametrize("name", NAMES)
 def test_a_scenario_begins_with_its_question(name: str) -> None:
     text = (bundled() / f"{name.removeprefix('gx/')}.yaml").read_text(encoding="utf-8")
     first = text.splitlines()[0]
@@ -28,7 +29,7 @@ def test_a_scenario_begins_with_its_question(name: str) -> None:
     assert first == f"# {scenario_case(name).scenario.question}"
 
 
-@pytest.mark.parametrize("name", scenario_names())
+@pytest.mark.parametrize("name", NAMES)
 def test_a_scenario_is_named_like_its_file_and_ends_after_its_faults(name: str) -> None:
     scenario = scenario_case(name).scenario
     assert f"gx/{scenario.name}" == name
@@ -39,7 +40,7 @@ def test_a_scenario_is_named_like_its_file_and_ends_after_its_faults(name: str) 
 
 def test_every_node_and_every_pair_of_nodes_is_lost_in_some_scenario() -> None:
     lost = set()
-    for name in scenario_names():
+    for name in NAMES:
         case = scenario_case(name)
         if case.placement is not None:  # from scratch repeats a loss
             lost |= {fault.selector.nodes for fault in case.scenario.faults if fault.action == "node-stop"}
@@ -59,13 +60,13 @@ def with_expected_data_plane(case: Case) -> Case:
     return replace(case, scenario=replace(case.scenario, data_plane=data_plane))
 
 
-@pytest.mark.parametrize("name", slow_except(QUICK, scenario_names()))
+@pytest.mark.parametrize("name", slow_except(QUICK, NAMES))
 def test_a_scenario_meets_its_expectations(name: str) -> None:
     assert missed(scenario_result(name).verdicts) == []
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in scenario_names() if not name.startswith(WITHOUT_PHASES)])
+@pytest.mark.parametrize("name", [name for name in NAMES if not name.startswith(WITHOUT_PHASES)])
 def test_expectations_do_not_hang_on_the_phases_of_leases_and_loops(name: str) -> None:
     """Those of the second seed are others."""
     assert missed(simulate(with_expected_data_plane(scenario_case(name)), seed=2).verdicts) == []

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.documents import Document
 from gxsim.loader.request_traces import with_request_traces
 from gxsim.loader.tables import read_table
 from gxsim.model.model import Model
@@ -102,7 +103,7 @@ def test_of_two_rates_at_one_time_the_later_row_holds(tmp_path: Path) -> None:
     (tmp_path / "requests.csv").write_text("time_s,rate\n1200,0\n600,50\n600,5\n")
     trace = Trace(file="requests.csv", rate_column="rate")
     users = Population(name="users", latitude=0, longitude=0, edge="e", rate=0, source="chosen", trace=trace)
-    (read,) = with_request_traces(Model(populations=(users,)), tmp_path, {}).populations
+    (read,) = with_request_traces(Model(populations=(users,)), Document(None, str(tmp_path / "m.yaml")), {}).populations
     assert read.trace is not None
     assert (read.trace.times_s, read.trace.rates) == ((600, 600, 1200), (50, 5, 0))
 

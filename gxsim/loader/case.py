@@ -16,14 +16,14 @@ from gxsim.loader.additions import notes_on_additions
 from gxsim.loader.applied import new_in_default, with_shown_workloads
 from gxsim.loader.assumed import given_fields, with_assumed
 from gxsim.loader.autoscalers import unmodelled_autoscalers
+from gxsim.loader.bases import layers_of
 from gxsim.loader.bounds import check_members, check_requests, check_schedules, check_size
 from gxsim.loader.clusters import files_of_one_cluster
 from gxsim.loader.costs import warn_of_placement, warn_of_requests
 from gxsim.loader.csi_nodes import notes_on_missing_drivers
-from gxsim.loader.documents import STDIN, Document, dotted_path, read_one
+from gxsim.loader.documents import Document, dotted_path
 from gxsim.loader.existing import existing_objects
 from gxsim.loader.exported import notes_on_lacking_pods, partial_kinds
-from gxsim.loader.file_names import names_in_documents
 from gxsim.loader.flaws import refuse_left_out
 from gxsim.loader.fractional_bytes import notes_on_fractional_bytes
 from gxsim.loader.gated_fields import without_gated_fields
@@ -37,7 +37,7 @@ from gxsim.loader.needs import with_needs
 from gxsim.loader.no_effect import notes_without_effect
 from gxsim.loader.node_shape import EXAMPLE, nodes_of_shapes
 from gxsim.loader.outdated import without_outdated
-from gxsim.loader.own_kinds import located, named_in, read_kind
+from gxsim.loader.own_kinds import located, read_kind
 from gxsim.loader.path_shares import notes_on_waiting_users, without_other_requests
 from gxsim.loader.pod_fields import unmodelled_disk_limits
 from gxsim.loader.pod_security import with_pod_security, without_refused_pods
@@ -52,6 +52,7 @@ from gxsim.loader.references import (
 )
 from gxsim.loader.request_traces import with_request_traces
 from gxsim.loader.required_objects import with_required_objects
+from gxsim.loader.scenario_files import ScenarioFiles
 from gxsim.loader.scheduler_configuration import read_scheduler_configuration, scheduler_configuration_of
 from gxsim.loader.servers import with_servers
 from gxsim.loader.storage_classes import notes_on_refused_claims
@@ -71,7 +72,6 @@ from gxsim.units import counted, listed
 
 FINISHED = ("Succeeded", "Failed")
 TAKEN_AS_FREE = "what they use of the nodes is taken as free"
-FIELDS = {"Model": "model", "Placement": "placement", SCHEDULER: "scheduler"}  # of a Scenario that name such a file
 OF_MISSING_NODE = "it belongs to a node that is not in the input"
 REMAINS = "is being deleted and its node is not in the input; taken as removed with the node"
 
@@ -200,20 +200,16 @@ def _case(
 
     *names* are the paths of the input as the user wrote them.
     """
-    folder = Path(document.file).parent if document else Path()
+    stated = ScenarioFiles(inputs, layers_of(document, inputs.digests) if document else ())
     scenario, overlays = Scenario(name="manifests", manifests=names), list[Document]()
     if document:
-        scenario = read_kind(document, "Scenario")
+        scenario, folder = stated.layers[-1].scenario, stated.layers[-1].folder
         refuse_empty_traces(document)
         inputs.notes += notes_without_effect(document, scenario)
         with located(document):
             check_schedules(scenario)
             scenario = replace(scenario, faults=with_traces(scenario.faults, folder, inputs.digests))
-        own_files = [folder / name for field in FIELDS.values() if (name := getattr(scenario, field))]
-        with named_in(document, "manifests"):
-            inputs.add_objects([_beside(name, folder) for name in scenario.manifests], own_files)
-        with named_in(document, "overlays"):
-            overlays = inputs.add_objects([_beside(name, folder) for name in scenario.overlays], own_files)
+        overlays = stated.add_objects()
         if not inputs.objects:
             raise document.error(
                 ("spec",), "the field 'manifests' is missing: files and folders of Kubernetes manifests"
@@ -231,7 +227,7 @@ def _case(
     documents = manifests_last(inputs.objects)
     notes += notes_on_lacking_pods(cluster, documents)
     cluster, assumptions = _with_assumptions(cluster, inputs.objects)
-    description = _chosen(inputs, "Model", document, scenario.model)
+    description = stated.chosen("Model")
     question = Question(cluster=cluster, documents=documents, scenario=scenario if document else None)
     model, assumed = _model(inputs, description, question)
     cluster = with_routed_ports(without_gated_fields(cluster, model, documents), documents)
@@ -239,10 +235,10 @@ def _case(
     cluster = without_refused_pods(with_pod_security(cluster, model, documents), existing)
     limits = unmodelled_disk_limits(cluster, model, scenario.faults)
     cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *limits))
-    places = _chosen(inputs, "Placement", document, scenario.placement)
+    places = stated.chosen("Placement")
     placement = _placement(places, cluster, gone) if places else None
     inputs.notes += notes_on_repeated_entries(placement, places) if placement and places else ()
-    configuration = _chosen(inputs, SCHEDULER, document, scenario.scheduler)
+    configuration = stated.chosen(SCHEDULER)
     profile = DEFAULT_PROFILE
     if configuration:
         scheduling = scheduler_configuration_of(configuration)
@@ -256,7 +252,7 @@ def _case(
         profile, cluster = with_scheduler(scheduler, cluster, inputs.digests)
     warn_of_placement(cluster)
     inputs.digest_rule_files()
-    file_names = _file_names(inputs.digests, notes, names, document, scenario)
+    file_names = stated.names([*inputs.digests, *(file for note in notes for file in note.files)], names)
     return Case(
         scenario=starting_at(scenario, cluster.taken_unix_s, document.value["spec"] if document else ()),
         cluster=cluster,
@@ -386,18 +382,6 @@ def _without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, str]]
     return keys
 
 
-def _beside(name: str, folder: Path) -> Input:
-    return name if name == STDIN else folder / name
-
-
-def _chosen(inputs: Inputs, kind: str, scenario: Document | None, stated: str) -> Document | None:
-    """The document of *kind*: one that the user named, else the one *stated* in *scenario*, else one of a folder."""
-    if scenario and stated and not inputs.named(kind):
-        with named_in(scenario, FIELDS[kind]):
-            return read_one(Path(scenario.file).parent / stated, inputs.digests)
-    return inputs.chosen(kind)
-
-
 def _model(inputs: Inputs, document: Document | None, question: Question) -> tuple[Model, tuple[Note, ...]]:
     """The Model in *document* with what its cluster tells, and what was assumed."""
     cluster = question.cluster
@@ -408,7 +392,7 @@ def _model(inputs: Inputs, document: Document | None, question: Question) -> tup
     if document:
         inputs.notes += notes_without_effect(document, model)
         with located(document):
-            model = with_request_traces(model, Path(document.file).parent, inputs.digests)
+            model = with_request_traces(model, document, inputs.digests)
             model, others = without_other_requests(model)
         inputs.notes += [wrong.note(document) for wrong in wrong_names(model, names_in(cluster, model))]
         inputs.notes += [*notes_on_idle_entries(model, cluster, document), *notes_on_repeated_entries(model, document)]
@@ -552,18 +536,3 @@ def with_scheduler(
     configuration = read_scheduler_configuration(path, digests)
     listed = (*cluster.unmodelled, *configuration.unmodelled)
     return configuration.profile(), dataclasses.replace(cluster, unmodelled=listed)
-
-
-def _file_names(
-    digests: Iterable[str], notes: Iterable[Note], paths: Sequence[str], document: Document | None, scenario: Scenario
-) -> dict[str, str]:
-    """What stored documents call each file of an input: those that were read, and others that *notes* name.
-
-    *paths* are those that the user gave, *document* is that of the *scenario*, if there is one.
-    """
-    files = dict.fromkeys([*digests, *(file for note in notes for file in note.files)])
-    given = [path for path in paths if Path(path).exists()]
-    if document is None:
-        return names_in_documents([*files, *given], given)
-    stated = (*scenario.manifests, *scenario.overlays, scenario.model, scenario.placement, scenario.scheduler)
-    return names_in_documents(files, given, Path(document.file).parent, filter(None, stated))

@@ -130,23 +130,37 @@ class Document:
     def source(self) -> str:
         return f"{self.file}:{self.line}"
 
+    def written_at(self, path: Sequence[str | int]) -> tuple["Document", tuple[str | int, ...]]:
+        """The document in whose file the field at *path* stands, and its path there: this one, unless it is patched."""
+        return self, tuple(path)
+
     def at(self, path: Sequence[str | int]) -> str:
         """``file:line`` of the field at *path*, or of the nearest parent that has one."""
-        if self._raw is not None:
-            text = bytes(self._raw).decode()
-            return f"{self.file}:{self.line + (_lines_before(text, path) if text else 0)}"
-        nodes = self._nodes(path)
-        return f"{self.file}:{self.line + nodes[-1].start_mark.line - nodes[0].start_mark.line if nodes else self.line}"
+        document, path = self.written_at(path)
+        return f"{document.file}:{document.line + document._lines_to(path)}"
 
     def text_at(self, path: Sequence[str | int]) -> str:
         """The scalar at *path* as a YAML file writes it; empty where that is not known."""
-        nodes = self._nodes(path)
-        return nodes[-1].value if len(nodes) > len(path) and isinstance(nodes[-1].value, str) else ""
+        text = getattr(self._node_at(path), "value", None)
+        return text if isinstance(text, str) else ""
 
     def is_block_at(self, path: Sequence[str | int]) -> bool:
         """Whether the scalar at *path* is written after ``|``, so that its lines are those of the file."""
+        return getattr(self._node_at(path), "style", None) == "|"
+
+    def _lines_to(self, path: Sequence[str | int]) -> int:
+        """The lines from the first of the document to the field at *path*, or to its nearest parent."""
+        if self._raw is not None:
+            text = bytes(self._raw).decode()
+            return _lines_before(text, path) if text else 0
         nodes = self._nodes(path)
-        return len(nodes) > len(path) and getattr(nodes[-1], "style", None) == "|"
+        return int(nodes[-1].start_mark.line - nodes[0].start_mark.line) if nodes else 0
+
+    def _node_at(self, path: Sequence[str | int]) -> Any:
+        """The node of YAML at *path*; None where there is none."""
+        document, path = self.written_at(path)
+        nodes = document._nodes(path)
+        return nodes[-1] if len(nodes) > len(path) else None
 
     def _nodes(self, path: Sequence[str | int]) -> list[Any]:
         """The nodes of YAML from the document's own along *path*, as far as there are any."""
@@ -172,7 +186,7 @@ class Document:
     def error(self, path: Sequence[str | int], problem: str) -> ScenarioError:
         """A ScenarioError that says file, line and path of a field."""
         where = self.at(path)
-        dotted = dotted_path(path)
+        dotted = dotted_path(self.written_at(path)[1])
         return ScenarioError(f"{where}: {dotted}" if dotted else where, problem)
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.documents import Document
+from gxsim.model.expectation import CitedExpectation, Expectation
 from gxsim.model.fields import file_name, unit_of
 from gxsim.units import (
     TwoMeanings,
@@ -114,6 +115,8 @@ def _read_value(hint: Any, value: Any, field: dataclasses.Field, document: Docum
         if not isinstance(value, dict):
             raise document.error(path, f"expected a mapping, got {_quoted(value)}")
         return {str(k): _read_value(arguments[1], v, field, document, (*path, k)) for k, v in value.items()}
+    if hint is Expectation and not isinstance(value, str):
+        return _read_cited(value, document, path)
     if dataclasses.is_dataclass(hint) and isinstance(hint, type):
         if isinstance(value, str) and hasattr(hint, "parse"):
             return _read_text(hint, value, document, path)
@@ -129,6 +132,15 @@ def _read_text(hint: Any, value: str, document: Document, path: Path) -> Any:
         return hint.parse(value)
     except ValueError as error:
         raise document.error(path, str(error)) from None
+
+
+def _read_cited(value: Any, document: Document, path: Path) -> Expectation:
+    """An expectation that is written with its source."""
+    if not isinstance(value, dict):
+        raise document.error(path, f"expected a comparison such as 'pending == 0', got {_quoted(value)}")
+    cited = _read_object(CitedExpectation, value, document, path)
+    expectation: Expectation = _read_text(Expectation, cited.that, document, (*path, "that"))
+    return dataclasses.replace(expectation, source=cited.source)
 
 
 def _read_union(hints: list[Any], value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:

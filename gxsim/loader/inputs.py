@@ -133,6 +133,12 @@ class Inputs:
         self._note_strangers(strangers)
         return manifests
 
+    def forget(self, files: Iterable[str]) -> None:
+        """Take the documents of *files* out again."""
+        if names := set(map(_normal, files)):
+            for documents in (self.objects, self.needs, *self.own.values()):
+                documents[:] = [document for document in documents if _normal(document.file) not in names]
+
     def named(self, kind: str) -> list[Document]:
         """The documents of *kind* in files that the user named, not only a folder around them."""
         return [document for document in self.own[kind] if _normal(document.file) in self.named_files]

@@ -1,6 +1,7 @@
 """Scenario, Model and Placement: gxsim's own kinds, read strictly; and the scenarios that come with gxsim."""
 
 import dataclasses
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib import resources
@@ -42,6 +43,11 @@ def find_scenario(path: str | Path) -> Path:
 def scenario_names() -> list[str]:
     """Names of the bundled scenarios, sorted: ``gx/NAME`` for the file NAME.yaml about the cluster in ``gx/``."""
     return sorted(f"gx/{file.stem}" for file in bundled().glob("*.yaml") if file.stem != CLUSTER)
+
+
+def incident_names() -> list[str]:
+    """Names of the bundled scenarios that play a recorded incident, by the date that they begin with."""
+    return [name for name in scenario_names() if re.match(r"gx/\d{4}-\d\d-\d\d-", name)]
 
 
 def questions() -> dict[str, str]:

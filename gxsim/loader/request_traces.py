@@ -5,21 +5,23 @@ from operator import itemgetter
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
+from gxsim.loader.documents import Document
 from gxsim.loader.tables import read_table
 from gxsim.model.model import Model
 from gxsim.model.users import Population, Trace
 
 
-def with_request_traces(model: Model, folder: Path, digests: dict[str, str]) -> Model:
-    """*model* with the times of its trace files, which are relative to *folder*, and with the rates they come to.
+def with_request_traces(model: Model, document: Document, digests: dict[str, str]) -> Model:
+    """*model*, which is that of *document*, with the times of its trace files, and with the rates they come to.
 
-    Raises ScenarioError for a file or column that is not there, and for a value that is no number.
+    A path is relative to the file in which it stands. Raises ScenarioError for a file or column that is not there, and
+    for a value that is no number.
     """
-    populations = tuple(
-        _recorded(population, folder, f"populations[{number}].trace", digests)
-        for number, population in enumerate(model.populations)
-    )
-    return dataclasses.replace(model, populations=populations)
+    populations = []
+    for number, population in enumerate(model.populations):
+        written, _ = document.written_at(("spec", "populations", number, "trace", "file"))
+        populations.append(_recorded(population, Path(written.file).parent, f"populations[{number}].trace", digests))
+    return dataclasses.replace(model, populations=tuple(populations))
 
 
 def _recorded(population: Population, folder: Path, path: str, digests: dict[str, str]) -> Population:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from difflib import get_close_matches
 
+from gxsim.model.fields import spec
 from gxsim.units import TwoMeanings, duration_s
 
 COMPARISONS = {
@@ -112,13 +113,17 @@ _GRAMMAR = re.compile(r"^\s*(\w+)\s*(?:\(([^()]*)\))?\s*(==|!=|<=|>=|<|>)\s*(\S(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expectation:
-    """*measure* of what matches *argument* (shell patterns), compared with *value* in the measure's unit."""
+    """*measure* of what matches *argument* (shell patterns), compared with *value* in the measure's unit.
+
+    *source* is the record that it is taken from, if the scenario names one.
+    """
 
     text: str
     measure: str
     argument: str
     comparison: str
     value: float | str
+    source: str = ""
 
     @classmethod
     def parse(cls, text: str, measures: Mapping[str, tuple[bool, str, str]] = MEASURES) -> "Expectation":
@@ -144,6 +149,14 @@ class Expectation:
 
     def holds(self, observed: float | str) -> bool:
         return bool(COMPARISONS[self.comparison](observed, self.value))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CitedExpectation:
+    """An entry of ``expect`` that names the record which it is taken from."""
+
+    that: str = spec(doc="What must hold, such as 'pending == 0'")
+    source: str = spec("", doc="The record that says so: where it is, and its date")
 
 
 def _value(unit: str, text: str, measure: str) -> float | str:

@@ -19,6 +19,7 @@ from gxsim.observe.expectations import Verdict
 from gxsim.observe.table import Table
 from gxsim.report.footer import footer_document
 from gxsim.report.printable import OBEYED, printable
+from gxsim.report.recorded import recorded_lines
 from gxsim.study.result import SCHEMA_VERSION, Result
 from gxsim.version import VERSION
 
@@ -42,6 +43,7 @@ def document(result: Result) -> dict[str, Any]:
             "provenance": {**result.provenance, "seed": result.seed, "digests": dict(sorted(case.digests.items()))},
             "answer": answer_sentences(result),
             "headline": headline(result),
+            **({"recorded": recorded_lines(case.scenario)} if case.scenario.incident else {}),
             "passed": result.passed,
             **({"runs": result.runs, "failedSeeds": result.failed_seeds} if result.runs > 1 else {}),
             "scenario": _scenario(case),
@@ -114,6 +116,7 @@ def plain(value: Any) -> Any:
 
 def _verdict(verdict: Verdict) -> dict[str, Any]:
     remarks = {"whyUnknown": verdict.why_unknown, "mayFailSeconds": dict(verdict.may_fail_s)}
+    remarks["source"] = verdict.expectation.source
     entry = {"expectation": verdict.expectation.text, "observed": verdict.observed, "holds": verdict.holds}
     return entry | {key: remark for key, remark in remarks.items() if remark}
 

@@ -20,6 +20,7 @@ from gxsim.report.placement_map import placement
 from gxsim.report.plots import Chart, page_charts
 from gxsim.report.printable import printable
 from gxsim.report.ranges import first_run_title, of_first_run
+from gxsim.report.recorded import recorded_lines
 from gxsim.report.sections import sections
 from gxsim.report.story import ranked_sentences
 from gxsim.report.templating import page_template
@@ -67,6 +68,7 @@ def _context(result: Result) -> dict[str, Any]:
         "name": scenario.name,
         "question": scenario.question or scenario.name,
         "headline": " ".join(ranked_sentences(result)),
+        "recorded": recorded_lines(scenario),
         "verdict": verdict(result) if result.verdicts else "",
         "tiles": tiles(result),
         "advice": advice_lists(result.tables, in_documents(result.command, result.case)),

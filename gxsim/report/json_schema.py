@@ -19,7 +19,7 @@ from gxsim.gate.bench_suite import FORMER_NAMES, TOLERATED, BenchCase, BenchSuit
 from gxsim.gate.bench_suite import KIND as SUITE
 from gxsim.loader.fields import in_unit
 from gxsim.loader.own_kinds import API_VERSION, KINDS
-from gxsim.model.expectation import COMPARISONS, MEASURES, Expectation
+from gxsim.model.expectation import COMPARISONS, MEASURES, CitedExpectation, Expectation
 from gxsim.model.fault import Fault
 from gxsim.model.fields import file_name, unit_of
 from gxsim.units import DURATION_UNITS
@@ -145,7 +145,9 @@ def _value(hint: Any, field: dataclasses.Field, definitions: dict[str, Schema], 
     if origin is not None and issubclass(origin, Mapping):
         return {"type": "object", "additionalProperties": parts[1]}
     if hint is Expectation:
-        return _expectation()
+        cited = _fields(CitedExpectation, definitions)
+        cited["properties"]["that"] |= _expectation()
+        return {"anyOf": [_expectation(), cited]}
     if dataclasses.is_dataclass(hint) and isinstance(hint, type):
         if hint.__name__ not in definitions:
             definitions[hint.__name__] = {}  # a Fault has Faults

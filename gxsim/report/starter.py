@@ -7,10 +7,11 @@ from importlib import resources
 from pathlib import Path
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.case import FIELDS, Case
+from gxsim.loader.case import Case
 from gxsim.loader.documents import STDIN
 from gxsim.loader.inputs import SCHEDULER, Inputs, items_of, path_of
 from gxsim.loader.own_kinds import read_kind
+from gxsim.loader.scenario_files import FIELDS
 from gxsim.model.notes import Note
 from gxsim.plan.graph import graph
 from gxsim.plan.place import place

@@ -12,6 +12,7 @@ from gxsim.report.footer import footer
 from gxsim.report.grid import Grid
 from gxsim.report.incident import incident
 from gxsim.report.ranges import of_first_run
+from gxsim.report.recorded import recorded_lines
 from gxsim.report.sections import sections
 from gxsim.report.story import answer_sentences, ranked_sentences
 from gxsim.report.words import counted, duration, listed
@@ -40,7 +41,7 @@ def run_answer(result: Result, *, full: bool = False, is_cut: bool = True, names
         assumed = [f"The run rests on {counted(len(assumed), 'assumption')}; -v has them."]
     return Answer(
         sentences=[*filter(None, [scenario.question]), *sentences],
-        lines=[sentence for sentence in ranked if sentence not in sentences],
+        lines=[*recorded_lines(scenario), *(sentence for sentence in ranked if sentence not in sentences)],
         grids=lambda: main,
         details=lambda: [grid for grid in grids if grid.rows and _is_lesser(grid, result)],
         closing=[_scenario_line(result), *assumed],
