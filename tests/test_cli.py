@@ -335,7 +335,7 @@ def test_scenarios_lists_every_bundled_one_with_its_question(run: Run) -> None:
     code, out, _ = run("scenarios", "--json")
     asked = json.loads(out)["scenarios"]
     assert code == 0
-    assert set(asked) == {f"gx/{path.stem}" for path in (ROOT / "scenarios").glob("*-*.yaml")}
+    assert set(asked) == {f"gx/{path.stem}" for path in (ROOT / "scenarios").glob("*.yaml")} - {"gx/gx"}
     assert all(question.endswith("?") for question in asked.values())
 
 

@@ -1,0 +1,64 @@
+# Where pods ran: I audit-outputs/vps2-* to vps5-*, 13 Dec. Pods that are not named ran where gx has them;
+# for the one CoreDNS pod see I WORK_RECORD_20251214.md, 14 Dec.
+# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+apiVersion: gxsim/v1alpha1
+kind: Placement
+metadata: {name: operated}
+spec:
+  pods:
+    # fabric: orderers and peers ran where the report says. ca-postgres is `postgres` in the record.
+    - {namespace: fabric, pod: couchdb-peer0-org1-0, node: srv1089624}
+    - {namespace: fabric, pod: couchdb-peer1-org1-0, node: srv1089618}
+    - {namespace: fabric, pod: couchdb-peer0-org2-0, node: srv1092158}
+    - {namespace: fabric, pod: couchdb-peer1-org2-0, node: srv1089624}
+    - {namespace: fabric, pod: ca-root-0, node: srv1092158}
+    - {namespace: fabric, pod: ca-org1-0, node: srv1089624}
+    - {namespace: fabric, pod: ca-org2-0, node: srv1092158}
+    - {namespace: fabric, pod: ca-tls-0, node: srv1089624}
+    - {namespace: fabric, pod: ca-orderer-0, node: srv1089624}
+    - {namespace: fabric, pod: ca-postgres-0, node: srv1092158}
+    - {namespace: fabric, pod: gxtv3-chaincode-0, node: srv1089618}
+    - {namespace: fabric, deployment: chaincode, $patch: delete}
+
+    - {namespace: backend-mainnet, pod: postgres-0, node: srv1117946}
+    - {namespace: backend-mainnet, pod: postgres-1, node: srv1117946}
+    - {namespace: backend-mainnet, pod: postgres-2, node: srv1089624}
+    - {namespace: backend-mainnet, pod: redis-0, node: srv1117946}
+    - {namespace: backend-mainnet, pod: redis-1, node: srv1117946}
+    - {namespace: backend-mainnet, pod: redis-2, node: srv1089618}
+    - {namespace: backend-mainnet, deployment: outbox-submitter, nodes: [srv1089618]}
+    - {namespace: backend-mainnet, deployment: projector, nodes: [srv1089618]}
+    # three replicas of each API service, spread over nodes; chosen: one on each server, as svc-identity had them on 17 Nov
+    # (B docs/infrastructure/POD_DISTRIBUTION_ANALYSIS.md)
+    - {namespace: backend-mainnet, deployment: svc-admin, nodes: [srv1089618, srv1089624, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-organization, nodes: [srv1089618, srv1089624, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-loanpool, nodes: [srv1089618, srv1089624, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-governance, nodes: [srv1089618, srv1089624, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-tax, nodes: [srv1089618, srv1089624, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-wallet, $patch: delete}
+    - {namespace: backend-mainnet, deployment: api-gateway, $patch: delete}
+
+    # testnet
+    - {namespace: fabric-testnet, pod: orderer0-ordererorg-0, node: srv1117946}
+    - {namespace: fabric-testnet, pod: orderer1-ordererorg-0, node: srv1117946}
+    - {namespace: fabric-testnet, pod: orderer2-ordererorg-0, node: srv1117946}
+    - {namespace: fabric-testnet, pod: peer0-org1-0, node: srv1117946}
+    - {namespace: fabric-testnet, pod: peer0-org2-0, node: srv1117946}
+    - {namespace: fabric-testnet, pod: couchdb0-org1-0, node: srv1117946}
+    - {namespace: fabric-testnet, pod: couchdb0-org2-0, node: srv1117946}
+    - {namespace: fabric-testnet, pod: gxtv3-chaincode-0, node: srv1117946}
+    - {namespace: backend-testnet, pod: postgres-0, node: srv1117946}
+    - {namespace: backend-testnet, pod: redis-0, node: srv1117946}
+    - {namespace: backend-testnet, deployment: svc-identity, nodes: [srv1117946]}
+    - {namespace: backend-testnet, deployment: outbox-submitter, nodes: [srv1117946]}
+    - {namespace: backend-testnet, deployment: projector, nodes: [srv1117946]}
+
+    - {namespace: monitoring, deployment: loki, nodes: [srv1089618]}
+    - {namespace: monitoring, deployment: couchdb-exporter, $patch: delete}
+    - {namespace: cert-manager, deployment: cert-manager, nodes: [srv1117946]}
+    - {namespace: cert-manager, deployment: cert-manager-cainjector, nodes: [srv1117946]}
+    - {namespace: cert-manager, deployment: cert-manager-webhook, nodes: [srv1117946]}
+    # chosen: srv1089624, as the lists of the other three nodes lack them; gx has the rest of monitoring there, too
+    - {namespace: ingress-nginx, deployment: ingress-nginx-controller, nodes: [srv1089624]}
+    - {namespace: metallb-system, deployment: controller, nodes: [srv1089624]}
+    - {namespace: registry, deployment: registry, nodes: [srv1089624]}

@@ -1,0 +1,89 @@
+"""``gx/operated``: the bundled cluster as its operator recorded it on 13 December 2025."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+import gxsim
+from gxsim.loader.own_kinds import bundled
+from gxsim.model.notes import NO_EFFECT
+from tests.scenario_results import scenario_case, scenario_result
+
+OPERATED = "gx/operated"
+FILES = sorted((bundled() / "gx" / "overlays" / "operated").rglob("*.yaml"))
+NODES = ("srv1089618", "srv1089624", "srv1092158", "srv1117946")
+PEERS = ("peer0-org1", "peer1-org1", "peer0-org2", "peer1-org2")
+SOURCE = re.compile(r"\b[BI] [\w*-]+[/.]|chosen")  # a path in one of the two repositories
+
+
+@pytest.fixture(scope="module")
+def objects() -> list[dict]:
+    return [document.value for document in scenario_case(OPERATED).objects]
+
+
+@pytest.fixture(scope="module")
+def node_of() -> dict[str, str]:
+    return {row["pod"]: row["node"] for row in gxsim.place(OPERATED).tables["placement"].rows()}
+
+
+def test_on_a_day_without_faults_every_pod_runs_and_every_service_answers() -> None:
+    assert [verdict.holds for verdict in scenario_result(OPERATED).verdicts] == [True] * 3
+
+
+def test_nothing_that_is_written_is_without_effect() -> None:
+    assert [note.subject for note in scenario_result(OPERATED).notes if note.category == NO_EFFECT] == []
+
+
+def test_the_worker_runs_two_of_three_databases_and_all_of_testnet(node_of: dict[str, str]) -> None:
+    there = {pod for pod, node in node_of.items() if node == "srv1117946"}
+    assert {pod.split("/")[1] for pod in there if "mainnet" in pod} == {
+        "postgres-0",
+        "postgres-1",
+        "redis-0",
+        "redis-1",
+    }
+    assert (
+        len({pod for pod in there if "-testnet/" in pod}) == len([pod for pod in node_of if "-testnet/" in pod]) == 13
+    )
+
+
+def test_no_couchdb_runs_beside_its_peer(node_of: dict[str, str]) -> None:
+    assert [peer for peer in PEERS if node_of[f"fabric/{peer}-0"] == node_of[f"fabric/couchdb-{peer}-0"]] == []
+
+
+def test_five_of_seven_services_send_to_a_port_that_their_pods_do_not_declare(objects: list[dict]) -> None:
+    api = [obj for obj in objects if obj["metadata"]["name"].startswith("svc-")]
+    specs = {
+        (obj["kind"], obj["metadata"]["name"]): obj["spec"] for obj in api if "mainnet" in obj["metadata"]["namespace"]
+    }
+    declared = {
+        name: spec["template"]["spec"]["containers"][0]["ports"][0]
+        for (kind, name), spec in specs.items()
+        if kind == "Deployment"
+    }
+    right = {
+        name for name, port in declared.items() if specs["Service", name]["ports"][0]["targetPort"] in port.values()
+    }
+    assert (len(declared), right) == (7, {"svc-identity", "svc-tax"})
+
+
+def test_only_fabric_has_budgets_and_no_pod_of_the_operator_a_priority(objects: list[dict]) -> None:
+    budgets = [obj["metadata"] for obj in objects if obj["kind"] == "PodDisruptionBudget"]
+    assert {(budget["namespace"], budget["name"]) for budget in budgets} == {("fabric", "orderer"), ("fabric", "peer")}
+    assert not [obj for obj in objects if obj["kind"] == "PriorityClass"]
+
+
+@pytest.mark.parametrize("file", FILES, ids=lambda file: f"{file.parent.name}/{file.name}")
+def test_every_document_has_a_source_or_is_marked_as_chosen(file: Path) -> None:
+    """In its own comments, or in those at the top of its file."""
+    head, *documents = file.read_text(encoding="utf-8").split("\n---\n")
+    assert [text for text in documents or [head] if not SOURCE.search(head + text)] == []
+
+
+def test_every_source_in_the_model_is_a_dated_record_or_a_choice() -> None:
+    model = next(file for file in FILES if file.name == "model.yaml").read_text(encoding="utf-8")
+    sources = re.findall(r'source: (?:&\w+ )?"([^"]+)"', model)
+    assert sources
+    dated = re.compile(r"\b[BI] \S+.*\d+ (Nov|Dec)|chosen")
+    assert [source for source in sources if not dated.search(source)] == []
