@@ -2,7 +2,7 @@
 
 import math
 from bisect import bisect_right
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta, tzinfo
 from functools import lru_cache
 from zoneinfo import ZoneInfo
 
@@ -59,7 +59,8 @@ class Schedule:
         """All instants of one local day, in order."""
         if not self._takes(day):
             return ()
-        return tuple(sorted({instant for hour in self.hours.numbers for instant in self._of_hour(day, hour)}))
+        hours = (_of_hour(day, hour, self.minutes.numbers, self.zone) for hour in self.hours.numbers)
+        return tuple(sorted({instant for instants in hours for instant in instants}))
 
     def _takes(self, day: date) -> bool:
         """Whether the day counts: by both day fields if one of them is open, else by either."""
@@ -68,12 +69,15 @@ class Schedule:
         by_month, by_week = day.day in self.days.numbers, day.isoweekday() % 7 in self.weekdays.numbers
         return by_month and by_week if self.days.star or self.weekdays.star else by_month or by_week
 
-    def _of_hour(self, day: date, hour: int) -> list[float]:
-        instants = []
-        for minute in self.minutes.numbers:
-            for fold in (0, 1):  # the second one where clocks go back over this time
-                local = datetime(day.year, day.month, day.day, hour, minute, tzinfo=self.zone, fold=fold)
-                instant = local.timestamp()
-                if datetime.fromtimestamp(instant, self.zone).replace(tzinfo=None) == local.replace(tzinfo=None):
-                    instants.append(instant)
-        return instants
+
+@lru_cache(maxsize=1024)  # each future of a cluster makes its own schedules, and they ask about the same days
+def _of_hour(day: date, hour: int, minutes: frozenset[int], zone: tzinfo) -> tuple[float, ...]:
+    """The instants at which clocks in *zone* show these *minutes* of the *hour*."""
+    instants = []
+    for minute in minutes:
+        for fold in (0, 1):  # the second one where clocks go back over this time
+            local = datetime(day.year, day.month, day.day, hour, minute, tzinfo=zone, fold=fold)
+            instant = local.timestamp()
+            if datetime.fromtimestamp(instant, zone).replace(tzinfo=None) == local.replace(tzinfo=None):
+                instants.append(instant)
+    return tuple(instants)

@@ -17,6 +17,7 @@ SEGMENTS = 8  # parts of a chunk after which a repeated pass looks whether it ha
 MOST_PASSES = 24  # near saturation the queue never forgets: then the plain loop is faster
 FEWEST_LANES, SHORTEST = 16, 64  # below that a numpy call costs more than it does
 FEW_SERVERS = 32  # up to which a compiled loop is quicker than a look whether any customer waits
+MOST_EXCHANGED = 8  # servers up to which two numpy calls for each are quicker than a copy of all
 FIRST_CUSTOMERS = 1024  # most stations that queue at all do so among these
 
 Loop = Callable[[NDArray, NDArray, NDArray, int, bool], tuple[NDArray, NDArray]]  # as `plain_loop`
@@ -44,7 +45,13 @@ def fifo_rows(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray:
 
 
 def _replace_earliest(free: NDArray, departure: NDArray) -> None:
-    """Take out the first row of *free* and insert *departure* by compare-exchange; *departure* is used up."""
+    """Take out the first row of *free* and insert *departure* in order; *departure* is used up."""
+    if len(free) > MOST_EXCHANGED:
+        later = np.maximum(free[1:], departure)  # as rows are sorted, what compare-exchange carries on from each
+        np.minimum(free[1], departure, out=free[0])
+        np.minimum(free[2:], later[:-1], out=later[:-1])
+        free[1:] = later
+        return
     for server in range(len(free) - 1):
         np.minimum(free[server + 1], departure, out=free[server])
         np.maximum(free[server + 1], departure, out=departure)
