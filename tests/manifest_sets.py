@@ -3,10 +3,11 @@
 Other people's sets are not part of this project, and are read where they lie beside it.
 """
 
+import pickle
 from collections.abc import Callable, Iterator
 from copy import deepcopy
 from dataclasses import dataclass, field
-from functools import cache
+from functools import cache, lru_cache
 from itertools import cycle
 from pathlib import Path
 from string import Template
@@ -38,6 +39,12 @@ SETS = (GX, *OTHER_PEOPLES)
 
 
 def as_yaml(objects: list[Object], **style: Any) -> str:
+    return _dumped(pickle.dumps(objects), **style)
+
+
+@lru_cache(maxsize=1024)  # a change leaves most files as they are
+def _dumped(pickled: bytes, **style: Any) -> str:
+    objects = pickle.loads(pickled)
     return yaml.dump_all(objects, Dumper=getattr(yaml, "CSafeDumper", yaml.SafeDumper), sort_keys=False, **style)
 
 
@@ -50,7 +57,7 @@ class Manifests:
     text: Callable[[list[Object]], str] = as_yaml
 
     def copy(self) -> "Manifests":
-        return deepcopy(self)
+        return Manifests(pickle.loads(pickle.dumps(self.files)), dict(self.beside), self.text)  # quicker than deepcopy
 
     def of_kind(self, *kinds: str) -> list[Object]:
         """The objects of these *kinds*; without any, all."""
@@ -139,6 +146,7 @@ def _read(name: str) -> Manifests:
 def _files(top: Path, folders: list[Path], variables: dict[str, str]) -> dict[str, list[Object]]:
     files = {}
     for file in sorted(file for folder in folders for file in folder.rglob("*.yaml")):
-        documents = filter(None, yaml.safe_load_all(Template(file.read_text()).safe_substitute(variables)))
+        text = Template(file.read_text()).safe_substitute(variables)
+        documents = filter(None, yaml.load_all(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
         files[str(file.relative_to(top))] = [one for each in documents for one in each.get("items", [each])]
     return files

@@ -21,7 +21,8 @@ ONE = WEB.replace("replicas: 2", "replicas: 1")
 
 def git(command):
     who = ["-c", "user.name=a", "-c", "user.email=a@example.com", "-c", "commit.gpgsign=false"]
-    return subprocess.run(["git", *who, *shlex.split(command)], check=True, capture_output=True, text=True).stdout
+    words = ["git", *who, "-c", "maintenance.auto=false", *shlex.split(command)]  # or each commit starts a second git
+    return subprocess.run(words, check=True, capture_output=True, text=True).stdout
 
 
 def commit(**files):

@@ -3,6 +3,7 @@
 import ast
 import dataclasses
 import json
+import os
 import typing
 from collections.abc import Iterator
 from pathlib import Path
@@ -83,7 +84,7 @@ def test_a_field_that_shares_its_name_is_read_itself() -> None:
     """What mypy knows of each expression tells fields of one name apart; where it knows nothing the name counts."""
     options = Options()
     parse_config_file(options, lambda: None, str(SOURCE.parent / "pyproject.toml"))
-    options.incremental, options.export_types = False, True
+    options.incremental, options.cache_dir, options.export_types = False, os.devnull, True
     options.python_executable, options.ignore_missing_imports = None, True  # the types of libraries tell nothing here
     types = build(create_source_list([str(SOURCE)], options), options).types
     read = set(BY_VARIABLE)
