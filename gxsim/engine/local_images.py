@@ -24,10 +24,11 @@ class LocalImages:
         """Whether the node of *pod* has its images; it is taken to where the input does not say."""
         state, node = self.state, self.state.pod_node.item(pod)
         for container in self._never_pulled(state.pod_template.item(pod)):
-            lacks = not self.images.has(state, node, container.image)
-            if container.image_pull_policy == "Always" or (
-                lacks and self.images.is_known(state, node, container.image)
-            ):
+            unpullable = self.images.obstacle(state, container, node)
+            is_always = container.image_pull_policy == "Always"
+            if unpullable and (is_always or self.images.is_known(state, node, container.image)):
+                subject, reason = f"Pod {state.pod_key(pod)}", f"it does not start: {unpullable.why}"
+                state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, first=True))
                 return False
         self._keep(pod)
         return True

@@ -11,6 +11,7 @@ from gxsim.garbage import collector_paused
 from gxsim.gate import (
     access_rules,
     drain_rules,
+    image_rules,
     quota_rules,
     restart_rules,
     selector_rules,
@@ -33,6 +34,7 @@ from gxsim.study.case import Input, case_of
 
 RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     restart_rules.restart_findings,
+    image_rules.image_findings,
     access_rules.open_grant_findings,
     access_rules.escalation_findings,
     access_rules.power_findings,

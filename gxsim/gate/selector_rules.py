@@ -13,6 +13,7 @@ from gxsim.loader.monitoring_files import is_of_operator
 from gxsim.model.cluster import CONFIGURING_KINDS, PodDisruptionBudget, Service
 from gxsim.model.notes import Note
 from gxsim.model.pod import PodTemplate
+from gxsim.model.target_ports import undeclared_ports
 from gxsim.security.pod_groups import Place
 from gxsim.units import listed
 
@@ -69,6 +70,7 @@ def _of_services(selections: Selections) -> Verdicts:
         else:
             members = [*selections.pods.selected(service.selector, scope)]
             yield from _missed_ports(selections, service, members)
+            yield from _undeclared_ports(selections, service, members)
             yield from _strangers(selections, place, service, members)
 
 
@@ -82,6 +84,15 @@ def _missed_ports(selections: Selections, service: Service, members: Sequence[Me
             else:
                 weight = LEFTOVER if service.headless else OUTAGE
                 yield selections.finding(place, what, f" ({missed}): port {port.port} has no endpoint", weight)
+
+
+def _undeclared_ports(selections: Selections, service: Service, members: Sequence[Member]) -> Iterator[Finding]:
+    templates = [member.template for member in members if member.template]
+    if len(templates) == len(members) and not selections.why_more_ports(members):
+        for one in undeclared_ports(service, templates):
+            place = Place(("Service", service.namespace, service.name), ("spec", "ports", one.position, "targetPort"))
+            effect = f": requests to its port {one.port.port} fail unless they listen on it all the same"
+            yield selections.finding(place, f"the Service {one.what}", effect, LEFTOVER)
 
 
 def _strangers(selections: Selections, place: Place, service: Service, members: Sequence[Member]) -> Iterator[Finding]:

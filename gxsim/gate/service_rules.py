@@ -13,6 +13,7 @@ from gxsim.loader.endpoints import KINDS, written_endpoints
 from gxsim.loader.fields import nearest_name
 from gxsim.loader.precedence import identity_of
 from gxsim.model.cluster import Service, ServicePort
+from gxsim.model.target_ports import undeclared_ports
 
 SERVICE, EXTERNAL_NAME, EACH = "Service", "ExternalName", "*"
 # Where routes name Services. Sources: networking.k8s.io/v1, the Gateway API, route.openshift.io/v1.
@@ -44,6 +45,8 @@ def service_findings(change: Change) -> Iterator[Finding]:
             yield from _target_ports(change, key, old[key], new[key])
         elif name_of(key) not in said:
             yield from _unserved(change, key, (old[key], new[key]), written)
+    for key in (key for key in new if key[1] in namespaces and key not in change.refused):
+        yield from _new_target_ports(change, key, old.get(key), new[key])
     if any(key[0] in (SERVICE, *BACKENDS) for key in change.edits):
         yield from _routes(change, old, new)
 
@@ -131,6 +134,26 @@ def _target_ports(change: Change, key: Key, old: Service, new: Service) -> Itera
                 summary=f"Service {name_of(key)}: {what}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),
                 path=("spec", "ports", index) if is_edited else (),
+            )
+
+
+def _new_target_ports(change: Change, key: Key, old: Service | None, new: Service) -> Iterator[Finding]:
+    """The same for a port that the Service did not have, or that led to no pod."""
+    before = old.ports if old and _selected(change.old, old) else ()
+    workloads = _selected(change.new, new)
+    for one in undeclared_ports(new, [change.new.workloads[own].workload.template for own in workloads]):
+        if not any(port.name == one.port.name or port.port == one.port.port for port in before):
+            is_edited = old is None or old.ports != new.ports
+            yield Finding(
+                object=name_of(key),
+                rule="no-endpoint",
+                severity=WARNING,
+                before="",
+                after=f"no containerPort {one.port.target_port}",
+                message=f"requests to its port {one.port.port} likely fail (it {one.what})",
+                summary=f"Service {name_of(key)} {one.what}",
+                cause=key if is_edited else change.edits.first((*workloads, key)),
+                path=("spec", "ports", one.position) if is_edited else (),
             )
 
 

@@ -1,6 +1,7 @@
 """A strict reader from documents to declared dataclasses: unknown fields are refused with the nearest name."""
 
 import dataclasses
+import math
 import types
 import typing
 from collections.abc import Collection, Mapping
@@ -168,6 +169,8 @@ def _read_tuple(hints: tuple[Any, ...], value: Any, field: dataclasses.Field, do
 
 def _read_scalar(hint: Any, value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
     """*value* as a number or text, converted from the unit that ends the field's name."""
+    if field.metadata.get("endless") and value in ("inf", math.inf):
+        return math.inf
     is_number = hint in (int, float)
     unit = unit_of(field.name) if is_number else ""
     convert, expected = _UNITS[unit] if unit else (partial(_of_type, hint), _PLAIN[hint])

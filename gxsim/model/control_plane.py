@@ -320,7 +320,7 @@ class PodTiming:
     annotations: Mapping[str, str] = spec(doc="Annotations the pod must carry", factory=dict)
     pull_s: Duration | None = spec(None, doc="To pull their images on a node that lacks them", ge=0)
     start_s: Duration | None = spec(None, doc="From binding to running containers", ge=0)
-    ready_s: Duration | None = spec(None, doc="From running to an application that answers; inf: never")
+    ready_s: Duration | None = spec(None, doc="From running to an application that answers; inf: never", endless=True)
     unprobed_ready_s: float = spec(
         0.0, doc="From running to Ready of pods without a readiness probe: at once, as a kubelet reports it", ge=0
     )

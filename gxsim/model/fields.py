@@ -31,6 +31,7 @@ def spec(
     no_effect: str = "",
     small: bool = False,
     time_of_day: bool = False,
+    endless: bool = False,
 ) -> Any:
     """A dataclass field with its meaning.
 
@@ -39,10 +40,10 @@ def spec(
     text is a name, such as ``node``; ``loader.references`` looks whether there is one. *no_effect* says why the value
     changes no answer; the documentation and each answer whose input sets it repeat that. *small* amounts of bytes are
     ordinary values of the field; else a small number without a unit is refused. A duration since midnight may be
-    written as a *time_of_day*.
+    written as a *time_of_day*, and one that may be *endless* as ``inf``.
     """
     metadata = {"doc": doc, "gt": gt, "ge": ge, "le": le, "choices": choices, "name": name, "names": names}
-    metadata |= {"no_effect": no_effect, "small": small, "time_of_day": time_of_day}
+    metadata |= {"no_effect": no_effect, "small": small, "time_of_day": time_of_day, "endless": endless}
     if factory is not MISSING:
         return field(default_factory=factory, metadata=metadata)
     return field(default=default, metadata=metadata)

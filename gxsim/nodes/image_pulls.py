@@ -85,18 +85,18 @@ class Images:
 
     def unpullable(self, state: ClusterState, template: PodTemplate, node: int) -> Unpullable | None:
         """What keeps pods of *template* from starting on *node* for good."""
-        name = state.nodes[node].name
-        for container in self.never_pulled(template):
-            image, policy = container.image, container.image_pull_policy
-            if policy == "Always":
-                return Unpullable(image, BACK_OFF, f"no registry has image {image}, and its imagePullPolicy is Always")
-            if self.has(state, node, image):
-                continue
-            if policy == "Never":
-                why = f"image {image} is not on {name}, and its imagePullPolicy is Never"
-                return Unpullable(image, NEVER_PULLED, why)
-            return Unpullable(image, BACK_OFF, f"image {image} is not on {name}, and no registry has it")
-        return None
+        return next(filter(None, (self.obstacle(state, one, node) for one in self.never_pulled(template))), None)
+
+    def obstacle(self, state: ClusterState, container: Container, node: int) -> Unpullable | None:
+        """The same for one *container* among those that are ``never_pulled``."""
+        image, policy, name = container.image, container.image_pull_policy, state.nodes[node].name
+        if policy == "Always":
+            return Unpullable(image, BACK_OFF, f"no registry has image {image}, and its imagePullPolicy is Always")
+        if self.has(state, node, image):
+            return None
+        if policy == "Never":
+            return Unpullable(image, NEVER_PULLED, f"image {image} is not on {name}, and its imagePullPolicy is Never")
+        return Unpullable(image, BACK_OFF, f"image {image} is not on {name}, and no registry has it")
 
     def is_known(self, state: ClusterState, node: int, image: str) -> bool:
         """Whether the input says if *image* is on *node*: the Model names its nodes, or the node lists all it has."""

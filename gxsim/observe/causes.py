@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.controllers.bad_revisions import present_revision, revision_of
 from gxsim.controllers.names import REVISION_LABEL
 from gxsim.controllers.stateful_set import revision_label
 from gxsim.controllers.taint_eviction import toleration_s
@@ -18,7 +19,7 @@ from gxsim.model.denial import POD_SECURITY, WEBHOOK, Denial
 from gxsim.nodes.emptied_disks import why_not_mounted
 from gxsim.nodes.image_pulls import NEVER_PULLED, Images
 from gxsim.observe.degradations import OVER_QUOTA, too_slow
-from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event, kind_of
+from gxsim.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event, kind_of, root_of, workload_of
 from gxsim.state.columns import NOT_CREATED
 from gxsim.state.lost_disks import LostDisks
 from gxsim.state.volume_nodes import area_of, disk_nodes, volume_nodes
@@ -27,6 +28,7 @@ from gxsim.timeline import Timeline
 from gxsim.units import counted, human_duration
 
 OUT_OF_SERVICE = "taint it node.kubernetes.io/out-of-service, which lets its pods go"
+UNDO = "kubectl rollout undo: the rollout is past its progress deadline, and Kubernetes does not take it back"
 FAILED_JOB = "failed Job"
 OLD_REVISION = "old revision"
 CONFIGURATION = "configuration"
@@ -82,12 +84,14 @@ WAITS = (  # Event of a pod whose containers do not start: the cause
 class Cause(NamedTuple):
     """One word of ``REMEDIES``, and why in a sentence; both empty where nothing is wrong.
 
-    *denial* has the decision of the API server where it refuses a pod.
+    *denial* has the decision of the API server where it refuses a pod. The pod *is_late* if it is a new one of a
+    rollout that is past its progress deadline.
     """
 
     word: str
     why: str
     denial: Denial | None = None
+    is_late: bool = False
 
     @property
     def remedy(self) -> str:
@@ -95,6 +99,8 @@ class Cause(NamedTuple):
         if self.denial and self.denial.rule == POD_SECURITY:
             fields = f": {self.denial.advice}" if self.denial.advice else ""
             return f"lower the Pod Security level of the namespace, or change the pod template{fields}"
+        if self.is_late:
+            return UNDO if self.word == "starting" else f"{UNDO}; or {REMEDIES[self.word]}"
         return REMEDIES.get(self.word, "")
 
 
@@ -175,7 +181,18 @@ class Causes:
         cause = self._unbound(pod) if node == PENDING else self._starting(pod)
         if cause.word in OF_TEMPLATE and _has_withdrawn_revision(state, pod):
             return Cause(OLD_REVISION, f"it has a template that was taken back: {cause.why}")
-        return cause
+        return cause._replace(is_late=cause.word in (*OF_TEMPLATE, "starting") and self._is_late(pod))
+
+    def _is_late(self, pod: int) -> bool:
+        """Whether *pod* is of the present revision of a Deployment that has exceeded its deadline since it was made."""
+        state, root = self.state, root_of(self.state, pod)
+        if root == NO_OWNER:
+            return False
+        event = self.last_events.get(("Deployment", workload_of(state, pod), "ProgressDeadlineExceeded"))
+        if event is None or _last_s(event) < state.pod_created_s[pod]:
+            return False
+        has_earlier = sum(owner.parent == root for owner in state.owners) > 1
+        return has_earlier and revision_of(state, pod) == present_revision(state, root)
 
     def of_missing(self, owner: int) -> Cause:
         """Why a controller has not made a pod that it should."""

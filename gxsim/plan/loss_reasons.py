@@ -15,6 +15,7 @@ from gxsim.dependencies.graph import Vertex
 from gxsim.dependencies.states import FAILS
 from gxsim.model.pod import DEFAULT_TOLERATION_S
 from gxsim.observe.event_harms import is_for_memory
+from gxsim.observe.held_images import returns_by_image
 from gxsim.plan.explain_pods import what_holds
 from gxsim.plan.loss import LOOK_S, RECOVERY_S, PlayedLoss
 from gxsim.plan.lost_data import LostData, claims_of
@@ -94,7 +95,7 @@ class Reasons:
         if self.loss.failed.issuperset(pods):
             return "all its pods fail"
         if row["none_to_s"] is not None and row["none_to_s"] < self.loss.ends_s:
-            doubts = [*self._guess(pods), *self._requirement(pods)]
+            doubts = [*self._guess(pods), *self._requirement(pods), *self._by_image(pods)]
             return "; ".join([self._where(pods, members), *doubts, *self._delays(pods, row["none_s"])])
         causes: dict[str, list[int]] = {}
         for pod in pods:
@@ -189,6 +190,11 @@ class Reasons:
         if moved and all(moved):
             paths = list(dict.fromkeys(chain(*moved)))
             yield f"new pods start only where {listed(paths)} exist{'s' if len(paths) == 1 else ''}"
+
+    def _by_image(self, pods: Sequence[int]) -> Iterator[str]:
+        """That *pods* come back only because another node has an image which cannot be pulled."""
+        fates = (self.loss.moved[pod] for pod in pods if pod in self.loss.moved)
+        yield from dict.fromkeys(f"it {where}" for where in returns_by_image(self.timeline, fates).values())
 
     def _made_after(self, pods: Sequence[int]) -> str:
         """How long after the loss the first successor of *pods* is made."""

@@ -183,6 +183,8 @@ def _amount(unit: str, field: dataclasses.Field) -> Schema:
     written = _reference(unit)
     if declared["time_of_day"]:
         written = {"anyOf": [written, _text(rf"{_HALF_OF_DAY}|\d{{1,2}}(:[0-5]\d){{1,2}}", "a time such as 14:30")]}
+    if declared["endless"]:
+        written = {"anyOf": [written, {"const": "inf"}]}
     if declared["gt"] is not None and declared["gt"] >= 0:
         positive = {"pattern": r"^(?!\s*-).*[1-9]", "patternErrorMessage": "Expected more than 0"}
         return {"allOf": [written], "exclusiveMinimum": 0} | positive

@@ -17,6 +17,7 @@ from gxsim.model.names import namespace_in
 from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
 from gxsim.observe.event_harms import memory_events
+from gxsim.observe.held_images import returns_by_image
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, NOT_RECOVERED, SKEW, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.ready_pods import ready_pods
@@ -345,6 +346,7 @@ def _findings(result: Result) -> Findings:
         *_slow_etcd(result),
         *_without_leader(result),
         *erased_data(result.timeline),
+        *_returns_by_image(result),
         *leases_and_voters(result.timeline, start_s),
         *refused_faults(result.state, start_s),
         *refused_connections(tables, start_s),
@@ -359,6 +361,11 @@ def _findings(result: Result) -> Findings:
     ]
     last = [*of_callers, *filter(None, [only_in_other_runs(tables.get("ranges"))])]
     return Findings(tables, of_users, of_causes, lost, last)
+
+
+def _returns_by_image(result: Result) -> list[str]:
+    returns = returns_by_image(result.timeline, result.tables["pods"].rows())
+    return [f"{listed([f'{workload} {where}' for workload, where in returns.items()], 2)}."] if returns else []
 
 
 def _first_run(result: Result) -> list[str]:

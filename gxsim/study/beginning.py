@@ -22,6 +22,7 @@ from gxsim.model.export_command import BESIDE_PODS, EXPORTED_KINDS
 from gxsim.model.names import is_in
 from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, UNKNOWN, Note, unknown_without
 from gxsim.model.pod import PodTemplate
+from gxsim.model.target_ports import undeclared_ports
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.scheduler import Framework, Profile
 from gxsim.security.connections import policies_of
@@ -271,12 +272,16 @@ def _unknown_endpoints(state: ClusterState) -> Iterator[Note]:
 
 
 def _missing_ports(state: ClusterState) -> Iterator[Note]:
-    """A note for each port of a Service that has no endpoint, because none of the pods has a port of that name."""
+    """A note for each port of a Service that has no endpoint, or whose number none of the pods declares."""
     existing = _Templates(state, state.pod_active)
     for service in state.cluster.services:
-        if service.headless or all(isinstance(port.target_port, int) for port in service.ports):
+        if service.headless:
             continue
         templates = existing.selected_by(service)
+        for undeclared in undeclared_ports(service, templates):
+            reason = f"it {undeclared.what}; they are taken to listen on it, else its requests fail"
+            subject = f"Service {service.key}"
+            yield Note(category=ASSUMED, subject=subject, reason=reason, source=service.source, first=True)
         for port in service.ports if templates else ():
             if not any(port.is_port_of(template) for template in templates):
                 subject = f"port {port.port} of Service {service.namespace}/{service.name}"

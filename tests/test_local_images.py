@@ -1,0 +1,93 @@
+"""Images that no registry has, or that may not be pulled."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from gxsim.gate.check import check
+from gxsim.nodes.image_pulls import full_name, is_named_by
+from gxsim.plan.lose import lose
+from gxsim.report.story import headline
+from tests.small_runs import Object, app, node, run, stop, write
+
+
+def cluster(*holders: str, policy: str = "IfNotPresent", listed: int = 1) -> list[Object]:
+    """Three nodes that each list so many images, and one pod that prefers the first."""
+    nodes, (workload, service) = [node(name) for name in "abc"], app("web", 1)
+    for one in nodes:
+        first = "docker.io/library/web:1" if one["metadata"]["name"] in holders else "other:0"
+        names = [first, *(f"other:{number}" for number in range(1, listed))]
+        one["status"]["images"] = [{"names": [name], "sizeBytes": 1} for name in names]
+    workload["spec"]["template"]["spec"]["containers"][0]["imagePullPolicy"] = policy
+    return [*nodes, workload, service]
+
+
+def files(folder: Path, objects: list[Object], **model: Any) -> list[Path]:
+    write(folder, objects, [], "1h", **model)
+    return [folder / "cluster.yaml", folder / "model.yaml"]
+
+
+@pytest.mark.parametrize(
+    ("image", "name"),
+    [
+        ("nginx", "docker.io/library/nginx:latest"),
+        ("docker.io/nginx:1", "docker.io/library/nginx:1"),
+        ("index.docker.io/shop/web:1", "docker.io/shop/web:1"),
+        ("localhost:5000/web", "localhost:5000/web:latest"),
+        ("web:1@sha256:ab", "docker.io/library/web@sha256:ab"),
+    ],
+)
+def test_names_are_those_of_the_runtime(image: str, name: str) -> None:
+    assert full_name(image) == name
+
+
+@pytest.mark.parametrize(
+    ("pattern", "matches"), [("shop/*", True), ("docker.io/shop/web", True), ("shop/web:2", False), ("web", False)]
+)
+def test_a_pattern_names_an_image_in_any_of_its_forms(pattern: str, matches: bool) -> None:
+    assert is_named_by("shop/web:1", pattern) is matches
+
+
+def test_a_pod_comes_back_on_the_last_node_with_its_image(tmp_path: Path) -> None:
+    result = run(tmp_path, cluster("a", "b"), [stop("1m", None, nodes=["a"])], "20m", localImages=[{"image": "web"}])
+    assert "default/web comes back on b, the last node with its image." in headline(result)
+
+
+@pytest.mark.parametrize(
+    ("policy", "images", "reason"),
+    [("IfNotPresent", [{"image": "web"}], "no registry has it"), ("Never", [], "its imagePullPolicy is Never")],
+)
+def test_a_pod_stays_away_where_no_other_node_has_its_image(
+    tmp_path: Path, policy: str, images: list[Object], reason: str
+) -> None:
+    answer = lose(files(tmp_path, cluster("a", policy=policy), localImages=images), "a", advise=False)
+    assert [row["why"] for row in answer.missing_pods.rows()] == [f"image web:1 is not on b, and {reason}"]
+
+
+@pytest.mark.parametrize(
+    ("objects", "severity", "words"),
+    [
+        (
+            cluster("a"),
+            "warning",
+            "could not start again elsewhere: its image is on no other node than a (",
+        ),
+        (cluster("a", listed=50), "warning", "on no other node than a, as far as the input shows"),
+        (cluster("b"), "error", "1 pod cannot start: image web:1 is not on a"),
+        (cluster("a", "b", policy="Always"), "error", "its imagePullPolicy is Always"),
+        (cluster("a", "b"), None, ""),
+    ],
+)
+def test_check_names_pods_that_depend_on_the_images_of_one_node(
+    tmp_path: Path, objects: list[Object], severity: str | None, words: str
+) -> None:
+    findings = check(files(tmp_path, objects, localImages=[{"image": "web"}])).findings.rows()
+    found = [(row["severity"], words in row["message"]) for row in findings if row["rule"] == "restart"]
+    assert found == ([(severity, True)] if severity else [])
+
+
+def test_a_rollout_that_never_gets_ready_is_to_be_undone(tmp_path: Path) -> None:
+    restart = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["default/web"]}, "at": "1m"}
+    result = run(tmp_path, cluster(), [restart], "1h", podTimings=[{"ready": "inf"}])
+    assert [row["remedy"].partition(":")[0] for row in result.tables["unrecovered"].rows()] == ["kubectl rollout undo"]
