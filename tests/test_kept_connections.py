@@ -110,13 +110,13 @@ def one_pod(folder: Path, web: Fields, proxy: Fields | None = None, fault: Field
 def test_an_outage_that_retries_bridge_is_not_said_to_fail_requests(tmp_path: Path) -> None:
     case = one_pod(tmp_path, {"retries": RETRIES})
     for text in (" ".join(first_lines(paths(case))), headline(simulate(case))):
-        assert "All requests fail" not in text
+        assert "No request is answered" not in text
         assert "first attempts fail, and are answered after a retry." in text
 
 
 @pytest.mark.parametrize("hit_ratio", [0.5, 1])
 def test_an_outage_behind_a_cache_is_not_said_to_fail_all_requests(tmp_path: Path, hit_ratio: float) -> None:
-    assert "All requests fail" not in headline(simulate(one_pod(tmp_path, {}, {"hitRatio": hit_ratio})))
+    assert "No request is answered" not in headline(simulate(one_pod(tmp_path, {}, {"hitRatio": hit_ratio})))
 
 
 def test_of_an_outage_that_is_partly_bridged_the_failures_are_counted(tmp_path: Path) -> None:
@@ -133,7 +133,7 @@ def test_calls_that_wait_for_a_pool_during_an_outage_are_not_said_to_fail(tmp_pa
 
 
 def test_an_outage_that_nothing_bridges_fails_all_requests(tmp_path: Path) -> None:
-    assert headline(simulate(one_pod(tmp_path, {}))).startswith("All requests fail for")
+    assert headline(simulate(one_pod(tmp_path, {}))).startswith("No request is answered for")
 
 
 def test_tries_that_find_no_endpoint_are_counted(tmp_path: Path) -> None:

@@ -9,6 +9,7 @@ from gxsim.model.fault import Effect
 from gxsim.observe.ready_pods import ReadyPods, ready_pods
 from gxsim.observe.rollouts import Course, last_rollouts
 from gxsim.observe.table import Table
+from gxsim.report.failing import NONE_ANSWERED
 from gxsim.report.question import MOST_NAMED, Named
 from gxsim.report.unknown import why_data_is_unknown
 from gxsim.report.words import counted, duration, listed, percent, time_of_day
@@ -19,6 +20,7 @@ from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
 Row = Mapping[str, Any]
+MANY_UNANSWERED = 0.01  # of the requests of a phase; chosen: a rollout loses fewer
 
 
 def named_facts(result: Result, named: Named) -> list[str]:
@@ -232,9 +234,9 @@ def played_requests(tables: Tables) -> list[str]:
     before, after = ([row for row in of_all if row["phase"] == phase] for phase in ("before", "after"))
     during = [row for row in of_all if row["phase"] not in ("before", "after")]
     if not during:
-        return [f"{_answered(of_all)} of the requests are answered."]
+        return [f"{_are_answered(of_all)}."]
     others = [f"{_answered(own)} {when}" for own, when in ((before, "before"), (after, "after")) if own]
-    text = f"{_answered(during)} of the requests are answered during the faults"
+    text = f"{_are_answered(during)} during the faults"
     text += f" ({', '.join(others)})" if others else ""
     if queued := max(row["endless_queue_percent"] or 0.0 for row in during):
         text += f"; {percent(queued)} wait in a queue that grows"
@@ -246,6 +248,22 @@ def played_requests(tables: Tables) -> list[str]:
     if cut_off:
         return [f"{text}; users without any answer: {listed(cut_off, MOST_NAMED)}."]
     return [" ".join([f"{text}.", *(() if queued else latency_sentence(tables["paths"]))])]
+
+
+def many_unanswered(tables: Tables) -> bool:
+    """Whether a good part of the requests that were played in some phase got no answer."""
+    if "paths" not in tables:
+        return False
+    from gxsim.observe.traffic import ALL  # start-up time: most runs follow no request
+
+    rows = (row for row in tables["paths"].rows() if row["path"] == ALL)
+    return any(row["sent"] - row["answered"] > MANY_UNANSWERED * row["sent"] for row in rows)
+
+
+def _are_answered(phases: Sequence[Row]) -> str:
+    if any(row["answered"] for row in phases):
+        return f"{_answered(phases)} of the requests are answered"
+    return NONE_ANSWERED.capitalize()
 
 
 def _answered(phases: Sequence[Row]) -> str:

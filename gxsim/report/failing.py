@@ -17,6 +17,9 @@ from gxsim.units import counted, human_duration, listed
 Row = Mapping[str, Any]
 Span = Callable[[Row], str]  # for how long a row fails: "for 6m", "until repaired"
 ALL = 0.999  # of the requests
+ALIKE = 0.9  # of the longest time, for a path to be named with it; chosen
+NONE_ANSWERED = "no request is answered"
+OTHER_SIDE = "users on the side with all their steps are answered"
 BRIDGES = {RETRY: "after a retry", WAIT: "after a wait in a pool or queue"}
 
 
@@ -32,17 +35,20 @@ def first_sentences(
     ranges: Table | None = None,
     *,
     bridged: Table | None = None,
+    is_headed: bool = False,
 ) -> Iterator[str]:
     """What users cannot do, which channels stop, and what follows from the loss of DNS; *ranges* are of all runs.
 
-    Where requests were played, *bridged* has the paths whose requests do not all fail.
+    Where requests were played, *bridged* has the paths whose requests do not all fail. They are *headed* where
+    ``lost_requests`` stands before them.
     """
     played = {one["path"]: one for one in bridged.rows()} if bridged is not None else {}
     certain = [one for one in failing.rows() if one["state"] == STATES[FAILS]]
     for state, verb in ((FAILS, "fail"), (MAY_FAIL, "may fail")):
         paths = [one for one in failing.rows() if (one["kind"], one["state"]) == (PATH, STATES[state])]
         spared = [one for one in paths if state == FAILS and _is_spared(one, played.get(one["object"]))]
-        yield from _requests([one for one in paths if one not in spared], model, span, verb, ranges)
+        hit = [one for one in paths if one not in spared]
+        yield from _requests(hit, model, span=span, verb=verb, ranges=ranges, is_headed=is_headed)
         yield from _spared_requests(spared, played, span)
     for channel in (one for one in certain if one["kind"] == CHANNEL):
         yield f"Channel {channel['object']} stops {span(channel)}, as it needs {_lacking([channel])}."
@@ -51,21 +57,60 @@ def first_sentences(
         yield f"DNS fails{side} {span(dns)}: calls that need a name lookup fail, open connections go on."
 
 
-def _requests(paths: Sequence[Row], model: Model, span: Span, verb: str, ranges: Table | None) -> Iterator[str]:
+def lost_requests(failing: Table, model: Model, span: Span, *, bridged: Table | None = None) -> str:
+    """``no request is answered for 4h``, ``40% of the requests fail for 6m``; empty where none fails for certain.
+
+    Paths that fail on one side of a partition only, or of whose *bridged* requests some are answered, do not count.
+    """
+    shares = {path.name: path.share for path in model.paths}
+    spared = bridged.columns["path"] if bridged is not None else ()
+    rows = (one for one in failing.rows() if (one["kind"], one["state"]) == (PATH, STATES[FAILS]))
+    paths = [one for one in rows if shares[one["object"]] > 0 and one["object"] not in spared]
+    paths = [one for one in paths if not one["why"].endswith(ONE_SIDE)]
+    if not paths:
+        return ""
+    longest, alike = _longest(paths)
+    if (share := sum(shares[path["object"]] for path in alike)) >= ALL:
+        return f"{NONE_ANSWERED} {span(longest)}"
+    shortest = min(paths, key=lambda path: path["failing_s"])
+    if sum(shares[path["object"]] for path in paths) >= ALL and all(_covers(path, shortest) for path in paths):
+        return f"{NONE_ANSWERED} {span(shortest)}, and {100 * share:.0f}% fail {span(longest)}"
+    return f"{100 * share:.0f}% of the requests fail {span(longest)}"
+
+
+def _longest(paths: Sequence[Row]) -> tuple[Row, list[Row]]:
+    """That of *paths* which fails longest, and all that fail about as long."""
+    longest = max(paths, key=lambda path: path["failing_s"])
+    return longest, [path for path in paths if path["failing_s"] >= ALIKE * longest["failing_s"]]
+
+
+def _covers(path: Row, other: Row) -> bool:
+    """Whether *path* begins to fail no later than *other*, or hardly, and ends no earlier."""
+    slack_s = (1 - ALIKE) * other["failing_s"]
+    ends_later = path["to_s"] is None or (other["to_s"] is not None and path["to_s"] >= other["to_s"] - slack_s)
+    return bool(ends_later and path["from_s"] <= other["from_s"] + slack_s)
+
+
+def _requests(
+    paths: Sequence[Row], model: Model, *, span: Span, verb: str, ranges: Table | None, is_headed: bool
+) -> Iterator[str]:
     shares = {path.name: path.share for path in model.paths}
     paths = [path for path in paths if shares[path["object"]] > 0]
     while paths:
-        longest = max(paths, key=lambda path: path["failing_s"])
-        alike = [path for path in paths if path["failing_s"] >= 0.9 * longest["failing_s"]]
+        longest, alike = _longest(paths)
         share, names = sum(shares[path["object"]] for path in alike), [path["object"] for path in alike]
         which = f"{100 * share:.0f}% of the requests ({listed(names, 3)})" if share < ALL else "All requests"
         why = f"as they {'need' if verb == 'fail' else 'may need'} {_lacking(alike)}"
+        text = f"{which} {verb} {span(longest)}, {why}"
         if all(path["why"].endswith(ONE_SIDE) for path in alike):
-            why = "as links are cut: users on the side with all their steps are answered"
+            text = f"{which} {verb} {span(longest)}, as links are cut: {OTHER_SIDE}"
+        elif share >= ALL and verb == "fail" and not any(path["why"].endswith(ONE_SIDE) for path in alike):
+            opening = "Requests need" if is_headed else f"{NONE_ANSWERED.capitalize()} {span(longest)}, as they need"
+            text = f"{opening} {_lacking(alike)}"
         may_s = longest["may_fail_s"]
         varies = in_brackets(ranges, PATH, longest["object"], MAY_FAIL_FOR)
         beside = f"; they may fail for {human_duration(may_s)}{varies} more" if may_s > longest["failing_s"] else ""
-        yield f"{which} {verb} {span(longest)}, {why}{beside}."
+        yield f"{text}{beside}."
         paths = [path for path in paths if path not in alike]
 
 

@@ -28,12 +28,13 @@ from gxsim.plan.lose import LossAnswer
 from gxsim.plan.replacements import refused_by_pod_security
 from gxsim.report.advice import advice_lists, in_documents
 from gxsim.report.advice_text import AdviceList, advice_lines, advice_markdown
-from gxsim.report.failing import dependents, first_sentences, is_service_or_workload, more_services
+from gxsim.report.failing import dependents, first_sentences, is_service_or_workload, lost_requests, more_services
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.grid import Cell, Grid, Heading
 from gxsim.report.jobs import job_sentences
 from gxsim.report.left_behind import left_behind, left_behind_clauses
 from gxsim.report.markdown import escaped
+from gxsim.report.needed_volumes import needed_volumes
 from gxsim.report.ranges import in_brackets, job_ranges, only_in_other_runs, span
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
@@ -62,7 +63,7 @@ SHARES = {
 
 
 def headline(answer: LossAnswer) -> str:
-    """One sentence: what is down for how long, and how many Services lose their last ready endpoint."""
+    """One sentence: what is down for how long, which requests fail, and how many Services lose their last endpoint."""
     lost = len(answer.lost)
     had = sum(
         row["answering_at_start"] > 0 and row["service"] not in answer.unready_before for row in answer.services.rows()
@@ -133,6 +134,8 @@ def headline(answer: LossAnswer) -> str:
     meant = "; ".join((meant, *left_behind_clauses(answer)))
     if answer.taken_down:
         meant = f"the changes take {listed(answer.taken_down, 2)} down before; {meant}"
+    if requests := lost_requests(answer.failing_objects, answer.case.model, partial(_during, answer)):
+        meant = f"{requests}; {meant}"
     if answer.control_plane_down:
         meant += "; the control plane is down"
     if groups := _majorities_of_other_runs(answer):
@@ -317,8 +320,10 @@ def markdown(answer: LossAnswer, *, full: bool = False, command: Sequence[str] =
 
 
 def _users(answer: LossAnswer) -> list[str]:
-    """What the loss means for requests, channels and name lookups."""
-    return list(first_sentences(answer.failing_objects, answer.case.model, partial(_during, answer), answer.ranges))
+    """Where the data is that requests lack, and what the loss means for them, for channels and name lookups."""
+    failing, model = answer.failing_objects, answer.case.model
+    sentences = first_sentences(failing, model, partial(_during, answer), answer.ranges, is_headed=True)
+    return [*needed_volumes(answer), *sentences]
 
 
 def _beside_stores(answer: LossAnswer) -> Table:

@@ -33,6 +33,7 @@ from gxsim.report.facts import (
     drain_facts,
     job_facts,
     load_facts,
+    many_unanswered,
     named_facts,
     no_pod_for,
     of_workload,
@@ -44,7 +45,7 @@ from gxsim.report.facts import (
     resize_facts,
     rollout_facts,
 )
-from gxsim.report.failing import first_sentences, for_how_long, more_services
+from gxsim.report.failing import first_sentences, for_how_long, lost_requests, more_services
 from gxsim.report.jobs import job_sentences
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.lost_disks import erased_data
@@ -77,7 +78,8 @@ from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
 MOST_SENTENCES = 3  # of the answer
-UNANSWERED = "gxsim reads nothing in this question that the run answers. What happens:"
+NOT_READ = "gxsim reads nothing in this question that the run answers."
+UNANSWERED = f"{NOT_READ} What happens:"
 PAST = {
     "moved": "moved",
     "back in place": "came back in place",
@@ -209,7 +211,11 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
         ranked = [part for one in ranked for part in (opening[: 1 if is_joined else 2] if one == asked[0] else [one])]
     elif opening and not asked:
         ranked, asked = [*opening, *ranked], opening
-    ranked = ranked if asked or is_open(question) else [f"{UNANSWERED} {ranked[0]}", *ranked[1:]]
+    of_requests = [*of_paths, *requests]
+    if not (outside(result.case) or spared(result) or result.runs > 1):
+        ranked = _with_requests_first(result, tables, ranked, of_requests, is_asked=bool(asked))
+    if not (asked or is_open(question)):
+        ranked[0] = f"{ranked[0]} {NOT_READ}" if _fail(result, tables) else f"{UNANSWERED} {ranked[0]}"
     if not namespace:
         return list(dict.fromkeys(ranked))
     own = [" ".join([*_first_run(result), sentence]) for sentence in _of_namespace(result, tables, namespace)]
@@ -217,6 +223,33 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     ranked = [sentence for sentence in ranked if not is_only_of_others(sentence, scope, namespaces)]
     unjudged = [verdict(result)] if result.not_judged and not result.verdicts else []
     return list(dict.fromkeys([*own, *ranked, *unjudged]))
+
+
+def _lost_requests(result: Result, tables: Tables) -> str:
+    span_of = partial(_for_how_long, tables)
+    return lost_requests(tables["failing"], result.case.model, span_of, bridged=tables.get("bridged"))
+
+
+def _fail(result: Result, tables: Tables) -> bool:
+    """Whether requests fail for certain: by the dependency graph, or many of those that were played."""
+    return bool(_lost_requests(result, tables)) or many_unanswered(tables)
+
+
+def _with_requests_first(
+    result: Result, tables: Tables, ranked: list[str], of_requests: list[str], *, is_asked: bool
+) -> list[str]:
+    """*ranked* so that the first begins with the requests that fail; the answer to what *is asked* stays a part of it.
+
+    *of_requests* are its sentences on these, the last of them on those that were played.
+    """
+    if not _fail(result, tables) or any(ranked[0].endswith(sentence) for sentence in of_requests):
+        return ranked
+    if clause := _lost_requests(result, tables):
+        fact = ranked[0].removeprefix("No: ")
+        first = f"No: {clause}; {fact}" if fact != ranked[0] else f"{_sentence([clause])[0]} {fact}"
+        return [first, *ranked[1:]]
+    played, rest = of_requests[-1], [sentence for sentence in ranked if sentence != of_requests[-1]]
+    return [f"{played} {rest[0]}", *rest[1:]] if is_asked else [played, *rest]
 
 
 def _others_kept(tables: Tables) -> list[str]:

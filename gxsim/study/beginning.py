@@ -176,6 +176,8 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
     unready = tuple(unready_services(state))
     found = (*_unknown_endpoints(state), *_missing_ports(state), *_unknown_nodes(state), *_few_addresses(state))
     notes = notes_of(case, [*state.notes, *found, *notes_on_new_volumes(case.cluster, state)])
+    if from_placement or any(pod.placed for pod in case.cluster.pods):
+        notes = (*_written_placement(case), *notes)
     return Beginning(
         running=running,
         given=from_placement,
@@ -197,6 +199,15 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         namespaces=frozenset(state.cluster.namespaces),
         has_jobs=any(one.kind in TO_AN_END and not one.finished for one in state.cluster.workloads),
     )
+
+
+def _written_placement(case: Case) -> Iterator[Note]:
+    """A note that the answer rests on the Placement of *case*, if a file has one."""
+    for document in case.own_documents if case.placement else ():
+        if document.kind == "Placement":
+            file = case.file_names.get(document.file, document.file)
+            reason = "not read from a running cluster; gxsim snapshot shows where pods run"
+            yield Note(category=ASSUMED, subject=f"the placement written in {file}", reason=reason, first=True)
 
 
 def _apart_at_start(health: Health) -> Iterator[RefusedAtStart]:
