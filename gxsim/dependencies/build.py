@@ -37,6 +37,7 @@ from gxsim.dependencies.graph import (
 from gxsim.dependencies.inferred import inferred_dependencies, is_self_contained
 from gxsim.dependencies.paths import path_dependencies
 from gxsim.dependencies.refused_needs import RefusedNeeds, is_disproved, notes_on_refusals
+from gxsim.dependencies.separate_databases import behind_one_name, on_pods_with_data
 from gxsim.dependencies.stated import Stated, stated_needs
 from gxsim.dependencies.stores import claims_on, has_several, stores
 from gxsim.dependencies.workloads import TO_AN_END, Workloads, workloads_of
@@ -142,7 +143,7 @@ def _build(
     named = [_ending(d) if d.source.kind in TO_AN_END and d.kind == ANSWER and d.is_certain else d for d in named]
     named = [dependency for dependency in named if dependency not in removed]
     dependencies = [
-        *named,
+        *on_pods_with_data(named, list(behind_one_name(state, model))),
         *of_groups,
         *_of_objects(workloads),
         *_of_aliases(state.cluster, workloads),

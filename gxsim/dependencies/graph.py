@@ -72,7 +72,8 @@ class Dependency:
 
     *why* says where that is written. The source of one that is not *certain* may fail with its target, as what was
     inferred does. Its containers end *ends_after_s* after the target has failed; None: they run on.
-    It calls only these *pods* of a Service, of which one is enough; none: any.
+    It calls only these *pods* of a Service, of which one is enough; none: any. They are named *by_data* where it
+    calls all, and only these have what it asks for.
     A wait for the *name_only* ends without an endpoint, as the name of a Service with a cluster IP always resolves.
     *port* is the port of a Service that its settings name; 0: none. Unless it *is_direct*, others connect for it.
     Its probe fails only once the target has failed for *older_than_s*; None: at once.
@@ -89,6 +90,7 @@ class Dependency:
     certain: bool = True
     ends_after_s: float | None = None
     pods: tuple[str, ...] = ()
+    by_data: bool = False
     name_only: bool = False
     port: int = 0
     is_direct: bool = True
@@ -196,7 +198,7 @@ class Graph:
 
         That is its target, or the Service behind it where it is DNS or an ExternalName.
         """
-        target, pods, seen = dependency.target, dependency.pods, set[Vertex]()
+        target, pods, seen = dependency.target, () if dependency.by_data else dependency.pods, set[Vertex]()
         while target not in seen and (target == DNS or target.kind == SERVICE):
             seen.add(target)
             for need in (need for need in self.needs(target) if need.target.kind == SERVICE):

@@ -10,6 +10,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.gate import (
     access_rules,
+    database_rules,
     drain_rules,
     image_rules,
     quota_rules,
@@ -33,6 +34,7 @@ from gxsim.study.beginning import PENDING_PODS, Beginning
 from gxsim.study.case import Input, case_of
 
 RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
+    database_rules.database_findings,
     restart_rules.restart_findings,
     image_rules.image_findings,
     access_rules.open_grant_findings,
@@ -45,8 +47,9 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     quota_rules.quota_findings,
     drain_rules.drain_findings,
 ]
-# The rules of their findings, by what is at stake: pods that stay away, the whole cluster, outages, work that is stuck.
+# The rules of their findings, by what is at stake: data, pods that stay away, the whole cluster, outages, stuck work.
 NAMES = (
+    database_rules.RULE,
     restart_rules.RULE,
     access_rules.OPEN_GRANT,
     access_rules.ESCALATION,
@@ -179,7 +182,7 @@ def _best_cut(inspection: Inspection, findings: Sequence[Finding]) -> BestCut | 
 
 def _beginning(inspection: Inspection) -> Beginning:
     """Where the pods come from; without nodes it is no news that they are Pending."""
-    beginning = inspection.placed.beginning
+    beginning = replace(inspection.placed.beginning, separate_databases=())  # they are findings
     if inspection.cluster.nodes:
         return beginning
     return replace(beginning, pending=PENDING_PODS.table(()), unready_services=(), without_nodes=len(beginning.pending))

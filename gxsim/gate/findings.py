@@ -21,6 +21,7 @@ RULES = {
     "refused": "The API server refuses the change of an object",
     "no-endpoint": "A Service has no ready endpoint after the change, or for a time during its rollout",
     "connection": "A network policy refuses what is needed: a call, a name lookup, a link of a group, a scrape",
+    "separate-databases": "A Service leads to several databases that do not share their data",
     "not-ready": "New pods stay Pending, are refused or do not get ready",
     "restart": "A running pod could not be created again: admission, scheduler, a volume or the kubelet stops it",
     "escalation": "A compromised pod of a workload reaches cluster-admin",

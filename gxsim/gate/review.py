@@ -15,6 +15,7 @@ from gxsim.gate.change import Change, played_change
 from gxsim.gate.chart_releases import Releases, chart_release
 from gxsim.gate.connection_table import CONNECTION_CHANGES, changes_in
 from gxsim.gate.cost_rules import cost_findings
+from gxsim.gate.database_rules import new_database_findings
 from gxsim.gate.drift import Drift, without_repetitions
 from gxsim.gate.exceptions import EXCEPTIONS, Exceptions
 from gxsim.gate.expectation_rules import EXPECTED, judge_change, with_exceptions
@@ -200,7 +201,7 @@ def _findings(
 ) -> tuple[list[Finding], list[Note]]:
     """What the rules find: first in the objects, then by the losses and the rollout that these findings point to."""
     rules = (workload_findings, removal_findings, placement_findings, policy_findings, service_findings)
-    findings = [finding for rule in (*rules, pod_security_findings) for finding in rule(change)]
+    findings = [finding for rule in (*rules, pod_security_findings, new_database_findings) for finding in rule(change)]
     pointing = [*findings, *of_network]
     stopped, notes = loss_findings(change, losses, findings=pointing, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
@@ -233,6 +234,8 @@ def _beginning(change: Change, notes: list[Note], has_effect: bool) -> Beginning
     notes += notes_on_new_volumes(before.case.cluster, after.state)
     said = {(note.subject, note.reason) for note in before.beginning.notes}  # of the old side's copy of a file
     started = before.beginning.with_notes(note for note in notes if (note.subject, note.reason) not in said)
+    staying = [one for one in started.separate_databases if one in after.beginning.separate_databases]
+    started = replace(started, separate_databases=tuple(staying))  # new ones are findings
     if not has_effect:
         ignored = notes_on_ignored(notes_of(sides.old), notes_of(sides.new))
         texts = {(note.subject, note.reason) for note in ignored}

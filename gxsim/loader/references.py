@@ -162,6 +162,7 @@ def notes_on_idle_entries(model: Model, cluster: Cluster, document: Document) ->
         patterns = [f"{entry.namespace}/{entry.workload}" for entry in entries]
         wrong = _unmatched(patterns, workloads, (part, "workload"), "workload")
         yield from (one.note(document) for one in wrong if one.name.partition("/")[0] not in elsewhere)
+    _check_pods_with_data(model, cluster, document)
     yield from (one.note(document) for one in _unmatched_steps(model))
     of_hosts: Mapping[str, Sequence[HostUsage | HostGrowth]] = {
         "hostUsage": model.host_usage,
@@ -177,6 +178,23 @@ def notes_on_idle_entries(model: Model, cluster: Cluster, document: Document) ->
             place, reason = ("consensusGroups", index), NO_LABELS
             source = document.at(("spec", *place))
             yield Note(category=NO_EFFECT, subject=dotted_path(place), reason=reason, source=source)
+
+
+def _check_pods_with_data(model: Model, cluster: Cluster, document: Document) -> None:
+    """Raise ScenarioError for ``podsWithData`` that are none, stand beside replicas, or are not of the workload."""
+    for index, store in enumerate(model.stores):
+        if store.pods_with_data is None:
+            continue
+        place = ("spec", "stores", index, "podsWithData")
+        if store.replicas or not store.pods_with_data:
+            raise document.error(place, "expected at least one pod, and replicas: 0; leave it out if all have the data")
+        sets = [one for one in cluster.workloads if store.is_about(one.namespace, one.name)]
+        pods = [f"{one.name}-{one.first_ordinal + number}" for one in sets for number in range(one.replicas)]
+        for position, pod in enumerate(store.pods_with_data if sets else ()):
+            name, _, ordinal = pod.rpartition("-")
+            if not (ordinal.isdigit() and any((one.kind, one.name) == ("StatefulSet", name) for one in sets)):
+                problem = f"{pod!r} is no pod of a StatefulSet {store.workload}; {unknown_name(pod, pods)}"
+                raise document.error((*place, position), problem)
 
 
 def notes_on_repeated_entries(value: Model | Placement, document: Document) -> Iterator[Note]:

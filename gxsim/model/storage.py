@@ -154,6 +154,9 @@ class Store:
         None, doc="PostgreSQL's WAL since its last checkpoint; recovery then replays it, beside recovery", ge=0
     )
     replicas: int = spec(0, doc="Further copies of the data on other nodes: standbys, or members of a group", ge=0)
+    pods_with_data: tuple[str, ...] | None = spec(
+        None, doc="Without replicas: the pods that have the data; requests that reach another fail. Absent: none fails"
+    )
     replica_lag_s: tuple[float, float] = spec((0.0, 0.0), doc="How far a replica is behind what was acknowledged", ge=0)
     failover_s: tuple[float, float] | None = spec(
         None, doc="Until a replica serves by itself; absent: it is not promoted", ge=0

@@ -10,6 +10,7 @@ from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, Verte
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.own_states import Votes
 from gxsim.dependencies.refused_needs import refused_at_start
+from gxsim.dependencies.separate_databases import lost_parts, separate_databases
 from gxsim.dependencies.states import FAILS, STATES, failing_by_policies, failing_without
 from gxsim.dependencies.workloads import workloads_of_pods
 from gxsim.kernels.intervals import at
@@ -101,9 +102,14 @@ def worst_first(damages: Iterable[Damage]) -> list[Damage]:
 
 
 def outages_of(
-    health: Health, failing: Sequence[Mapping[str, Any]], *, without_majority: Collection[str], gone_s: Sequence[float]
+    health: Health,
+    failing: Sequence[Mapping[str, Any]],
+    *,
+    start: ClusterState,
+    without_majority: Collection[str],
+    gone_s: Sequence[float],
 ) -> tuple[Outage, ...]:
-    """What stops in a run whose nodes are gone from and to *gone_s*, worst first.
+    """What stops in a run from *start* whose nodes are gone from and to *gone_s*, worst first.
 
     *failing* are the rows of that table, *without_majority* the groups that end so.
     """
@@ -114,6 +120,7 @@ def outages_of(
         for row in failing
         if row["kind"] in kinds and row["state"] == STATES[FAILS]
     ]
+    stopped += _without_some_data(health, start, from_s, beside={one.name for one in stopped if not one.is_workload})
     stopped.sort(key=lambda outage: (not outage.lasts, -round(outage.failing_s), outage.name))
     outages = [outage for outage in stopped if not outage.is_workload]
     outages += [Outage(GROUP, name, name in without_majority) for name in majorities_lost_s(health, from_s)]
@@ -122,6 +129,17 @@ def outages_of(
     if control_plane.at(np.nextafter(to_s, 0.0)) == FAILS != control_plane.at(np.nextafter(from_s, 0.0)):
         outages.append(Outage(CONTROL_PLANE.kind, CONTROL_PLANE.name, bool(control_plane.states[-1] == FAILS)))
     return (*outages, *(outage for outage in stopped if outage.is_workload))
+
+
+def _without_some_data(health: Health, start: ClusterState, from_s: float, *, beside: Collection[str]) -> list[Outage]:
+    """The Services, *beside* those that fail, that lose a pod from *from_s* on whose data no other has."""
+    found = separate_databases(start, health.model, lambda: health.graph)
+    outages = dict[str, Outage]()
+    for service, _, (times_s, states) in lost_parts(found, health.own.of_named_pods, from_s):
+        away_s = float(np.diff(times_s, append=health.timeline.horizon_s)[states == FAILS].sum())
+        if service not in beside and (service not in outages or away_s > outages[service].failing_s):
+            outages[service] = Outage(SERVICE, service, bool(states[-1] == FAILS), away_s)
+    return list(outages.values())
 
 
 def majorities_lost_s(health: Health, from_s: float) -> dict[str, float]:

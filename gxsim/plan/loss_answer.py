@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.dependencies.health import Health
+from gxsim.dependencies.separate_databases import lost_parts
 from gxsim.loader.case import Case
 from gxsim.loader.targets import Target
 from gxsim.observe.answer import Answer
@@ -138,10 +139,20 @@ class LossAnswer(Answer):
         return [row for row in self.lost_majorities.rows() if row["fewest_ready"] or row["group"] in without_log]
 
     @property
+    def without_some_data(self) -> dict[str, list[str]]:
+        """The Services that keep an endpoint and lose pods whose data no other has, with these pods."""
+        lost, found = {row["service"] for row in self.lost}, dict[str, list[str]]()
+        databases = self.beginning.separate_databases
+        for service, pod, _ in lost_parts(databases, self.health.own.of_named_pods, self.lost_s):
+            if service not in lost and self._is_asked_for(service):
+                found.setdefault(service, []).append(pod)
+        return found
+
+    @property
     def is_outage(self) -> bool:
         """Whether a Service, a workload, a store or the control plane is down, by the loss or the manifests."""
         lost = self.lost or self.lost_workloads or self.without_majority or self.hanging or self.control_plane_down
-        fails = "fails" in self.failing_objects.columns["state"]
+        fails = "fails" in self.failing_objects.columns["state"] or self.without_some_data
         return bool(lost or fails or self.down_as_placed or self.taken_down or self.runs_nothing or self.outage_runs)
 
     @property

@@ -487,7 +487,7 @@ def _outcome(start: Start, question: Question, nodes: tuple[str, ...]) -> Outcom
         **_node_figures(run, np.delete(np.arange(len(state.nodes)), lost)),
     }
     gone_s = (AT_S, horizon_s if duration_s is None else min(horizon_s, AT_S + duration_s))
-    outages = outages_of(run.health, failing, without_majority=without_majority, gone_s=gone_s)
+    outages = outages_of(run.health, failing, start=state, without_majority=without_majority, gone_s=gone_s)
     return Outcome(
         row,
         failing,

@@ -15,6 +15,7 @@ from gxsim.report.unknown import why_data_is_unknown
 from gxsim.report.words import counted, duration, listed, percent, time_of_day
 from gxsim.state import PENDING
 from gxsim.state.selection import lasting_workloads
+from gxsim.state.storage import RELEASED
 from gxsim.state.workloads import Resized
 from gxsim.study.result import Result
 
@@ -113,6 +114,8 @@ def data_facts(result: Result) -> list[str]:
     volumes = list(result.tables["volumes"].rows())
     if lost := [row["claim"] for row in volumes if row["lost"]]:
         return [f"The data of {counted(len(lost), 'volume')} is lost: {listed(lost, MOST_NAMED)}."]
+    if emptied := emptied_facts(result):
+        return emptied
     if unknown := unknown_data(result):
         return [f"Whether data on volumes is lost is unknown: {unknown}."]
     parts = ["No volume is lost"]
@@ -122,6 +125,22 @@ def data_facts(result: Result) -> list[str]:
         parts.append(f"{names} {'are' if away[1:] else 'is'} out of reach for {'up to ' if away[1:] else ''}{longest}")
         parts[0] += " if the disks survive"
     return [f"{'; '.join(parts)}. Data in memory, emptyDir and hostPath is not counted."]
+
+
+def emptied_facts(result: Result) -> list[str]:
+    """Which pods are ready at the end on a new volume, as their claim was deleted during the run."""
+    state = result.state
+    claims = {volume.claim for volume in state.storage.volumes.values() if volume.claim_uid == RELEASED}
+    ready = (state.pod_active & state.pod_ready).nonzero()[0].tolist() if claims else []
+    templates = ((pod, state.templates[state.pod_template[pod]]) for pod in ready)
+    pods = [
+        state.pod_key(pod) for pod, one in templates if claims & {f"{one.namespace}/{c}" for c in one.lasting_claims}
+    ]
+    if not pods:
+        return []
+    if pods[1:]:
+        return [f"{listed(pods, MOST_NAMED)} answer, but have lost their data: their claims were deleted."]
+    return [f"{pods[0]} answers, but has lost its data: its claim was deleted."]
 
 
 def pending_facts(tables: Tables) -> list[str]:

@@ -244,8 +244,15 @@ def _cause(answer: PathsAnswer, cause: str, by_step: Counter[str], *, is_certain
         text = denial_clause(answer.tables, names) or text
     elif cause == "needs_unmet" and (clause := denial_clause(answer.tables, names, of_needs=True)):
         text += f": {clause}"
+    elif cause == "needs_unmet" and (pods := _without_data(answer, names)):
+        text += f": the data is not on {listed(pods, MOST)}"
     doubt = ", if each call looks a name up" if cause == "no_lookup" else ", by inferred calls"
     return f"{text} ({by_step.total():,}{'' if is_certain else doubt})"
+
+
+def _without_data(answer: PathsAnswer, steps: Sequence[str]) -> list[str]:
+    """The pods behind *steps* that the Model says lack the data."""
+    return [pod for one in answer.beginning.separate_databases if one.service in steps for pod in one.without_data]
 
 
 def _changes(remedies: Iterable[Row], failed: int) -> list[str]:

@@ -101,7 +101,8 @@ def input_lines(
     """
     lines = missing_kinds(beginning, about=about, full=full, option=option, more_files=more_files)
     refused = _refused_needs(beginning, full=full, option=option)
-    return [*refused, *lines, *first_lines(beginning.notes, full=full, option=option)]
+    separate = _separate_databases(beginning, full=full)
+    return [*separate, *refused, *lines, *first_lines(beginning.notes, full=full, option=option)]
 
 
 def first_lines(notes: Sequence[Note], *, full: bool = False, option: str = "-v") -> list[str]:
@@ -111,6 +112,14 @@ def first_lines(notes: Sequence[Note], *, full: bool = False, option: str = "-v"
         own = [note for note in notes if note.first and note.category == category]
         lines += _lines(category, own, full=full, option=option, most_characters=MOST_FIRST)
     return lines
+
+
+def _separate_databases(beginning: Beginning, *, full: bool) -> list[str]:
+    """A line for the first Service that leads to databases which do not share their data, or with *full* for each."""
+    found = sorted(beginning.separate_databases, key=lambda one: not one.is_stated)
+    if full or not found[1:]:
+        return [one.sentences for one in found]
+    return [f"{found[0].sentences} Likewise: {listed([one.service for one in found[1:]], MOST_NAMES)}."]
 
 
 def _refused_needs(beginning: Beginning, *, full: bool, option: str) -> Iterator[str]:
@@ -200,6 +209,7 @@ def with_missing(
 def footer_document(beginning: Beginning, *, about: Collection[str] = ()) -> dict[str, Any]:
     """The same for programs: ``missing``, ``beginning`` and ``notes``, which stand beside the tables of an answer."""
     counts = {name: getattr(beginning, name) for name in ("running", "given", "placed")}
+    separate = _separate_databases(beginning, full=True)
     return {
         "missing": " ".join(missing_kinds(beginning, about=about)),
         "beginning": {
@@ -210,6 +220,7 @@ def footer_document(beginning: Beginning, *, about: Collection[str] = ()) -> dic
             "takenDown": list(beginning.taken_down),
             "unknownNeeds": beginning.unknown_needs[0],
             **({"refusedNeeds": [need.why for need in beginning.refused_needs]} if beginning.refused_needs else {}),
+            **({"separateDatabases": separate} if separate else {}),
         },
         "notes": [note_document(note) for note in beginning.in_documents().notes],
     }

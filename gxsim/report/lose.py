@@ -134,6 +134,8 @@ def headline(answer: LossAnswer) -> str:
     meant = "; ".join((meant, *left_behind_clauses(answer)))
     if answer.taken_down:
         meant = f"the changes take {listed(answer.taken_down, 2)} down before; {meant}"
+    for service, pods in list(answer.without_some_data.items())[:1]:
+        meant = f"{service} lacks the data of {listed(pods, 2)}, which no other pod has; {meant}"
     if requests := lost_requests(answer.failing_objects, answer.case.model, partial(_during, answer)):
         meant = f"{requests}; {meant}"
     if answer.control_plane_down:
@@ -608,7 +610,8 @@ def _reduced(answer: LossAnswer, *, full: bool) -> str:
     services = [row for row in answer.services.rows() if row["degraded_s"] or not autoscaled]
     rows = [(row["service"], row["fewest_answering"], row["answering_at_start"]) for row in services]
     rows += [(row["workload"], row["fewest_ready"], row["ready_before"]) for row in answer.workloads.rows()]
-    rows = [row for row in rows if 0 < row[1] < row[2]]
+    without_some_data = answer.without_some_data
+    rows = [row for row in rows if 0 < row[1] < row[2] and row[0] not in without_some_data]
     if not rows:
         return ""
     rows.sort(key=lambda row: row[1] / row[2])

@@ -31,6 +31,7 @@ from gxsim.report.facts import (
     channel_facts,
     data_facts,
     drain_facts,
+    emptied_facts,
     job_facts,
     load_facts,
     many_unanswered,
@@ -373,6 +374,7 @@ def _findings(result: Result) -> Findings:
         *job_ranges(tables.get("ranges")),
     ]
     of_causes = [
+        *emptied_facts(result),
         *refusal_sentences(tables.get("refused_connections"), start_s),
         *_out_of_memory(result),
         *_refused_writes(result),

@@ -2,17 +2,19 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import SERVICE, Graph, service_vertex
 from gxsim.dependencies.graph import UNKNOWN as UNKNOWN_NEEDS
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.refused_needs import RefusedAtStart, refused_at_start
+from gxsim.dependencies.separate_databases import SeparateDatabases, separate_databases
 from gxsim.dependencies.states import FAILS, failing_by_policies, failing_without
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.loader.case import Case, only_namespaces
@@ -84,6 +86,7 @@ class Beginning:
     ``failing_services`` fail from the start with the unready ones. ``one_run`` is set where times are of a single run.
     ``refused_needs`` are the stated ones that network policies refuse, and the links within consensus groups;
     ``refused_services`` fail by these.
+    ``separate_databases`` are called by one name and do not share their data.
     ``has_jobs`` says that the input has CronJobs, or Jobs that have not ended.
     """
 
@@ -108,6 +111,7 @@ class Beginning:
     failing_services: tuple[str, ...] = ()
     refused_needs: tuple[RefusedAtStart, ...] = ()
     refused_services: tuple[str, ...] = ()
+    separate_databases: tuple[SeparateDatabases, ...] = ()
     one_run: OneRun | None = None
     has_jobs: bool = False
     namespaces: frozenset[str] = frozenset()
@@ -196,6 +200,7 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         files=tuple(Path(name).name for name in case.digests),
         file_names=case.file_names,
         lacks_pods=state.cluster.lacks("Pod"),
+        separate_databases=tuple(separate_databases(state, case.model, partial(graph_of, state, case.model))),
         namespaces=frozenset(state.cluster.namespaces),
         has_jobs=any(one.kind in TO_AN_END and not one.finished for one in state.cluster.workloads),
     )

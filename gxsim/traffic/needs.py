@@ -35,6 +35,20 @@ def needs_met_of(health: Health, replicas: Replicas) -> tuple[Mapping[int, Windo
     return lacking, tuple(denials if lacking else ())
 
 
+def without_data(health: Health, replicas: Replicas) -> Mapping[int, Windows]:
+    """No time at all for each of *replicas* whose pod is not among the ``podsWithData`` of its store."""
+    stores = [store for store in health.model.stores if store.in_force]
+    if not any(store.pods_with_data for store in stores):
+        return {}
+    never, names = dict[int, Windows](), health.timeline.pod_names
+    for replica, pod in enumerate(replicas.pod.tolist()):
+        workload = health.own.pod_workloads[pod]
+        store = next((store for store in stores if store.is_about(workload.namespace, workload.name)), None)
+        if store and store.pods_with_data and names[pod] not in store.pods_with_data:
+            never[replica] = np.empty((0, 2))
+    return never
+
+
 def lookups_of(health: Health) -> Mapping[int, Windows]:
     """When pods can look names up, by node; nodes on which they always can are left out.
 

@@ -27,7 +27,7 @@ from gxsim.traffic.call_order import calls_of
 from gxsim.traffic.delays import node_delays, user_delays
 from gxsim.traffic.denials import EACH_CALL, EACH_CONNECTION, Denial, Denials, Hop, denials_of
 from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints, stopped_templates
-from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of
+from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of, without_data
 from gxsim.traffic.partitions import away, node_changes_s
 from gxsim.traffic.pool_sizes import PoolSizes, pool_sizes
 from gxsim.traffic.processors import Cores, replica_cores
@@ -320,6 +320,7 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
     station = _with_connections(station, endpoints)
     room = room_of(timeline, endpoints.replicas) if written else {}
     needs_met, denied_needs = needs_met_of(health, endpoints.replicas)
+    needs_met = {**needs_met, **without_data(health, endpoints.replicas)}
     cores = None
     if station.cpu_bound:
         cores = replica_cores(

@@ -1,0 +1,41 @@
+"""Whether a template runs a database as its public image does by itself: alone, without any replication."""
+
+import json
+import re
+from collections.abc import Mapping
+from fnmatch import fnmatchcase
+from typing import Any
+
+from gxsim.model.pod import PodTemplate
+from gxsim.nodes.datastores import keeps_data
+
+PLAIN_IMAGES = ("postgres", "postgis", "mysql", "mariadb", "redis", "valkey", "mongo")
+CLIENT_PORTS = frozenset({5432, 3306, 6379, 27017})  # the defaults of these programs
+PROGRAMS = ("docker-entrypoint.sh", "postgres", "mysqld", "mariadbd", "redis-server", "valkey-server", "mongod")
+# Parts of the options and variables by which they replicate or shard, or read further settings; chosen to be many.
+HINTS = re.compile(
+    r"repl|slave|master|primary|standby|sentinel|cluster|shard|configsvr|galera|wsrep|patroni|server.id|\.c(o?nf)\b",
+    re.IGNORECASE,
+)
+OF_OTHERS = re.compile(r"bitnami|operator", re.IGNORECASE)  # images and labels of those with scripts of their own
+OF_FILES = ("configMap", "secret", "projected")  # kinds of volumes that may hold settings or scripts
+
+
+def runs_alone(template: PodTemplate) -> bool:
+    """Whether its pods keep data with a plain image, and no script, file, option or helper might replicate it."""
+    spec = template.manifest.get("spec") or {}
+    programs = [one for one in template.containers if not fnmatchcase(one.image_name, "*[-_]exporter")]
+    if len(programs) != 1 or programs[0].image_name not in PLAIN_IMAGES or not keeps_data(template):
+        return False
+    container = next((one for one in spec.get("containers") or () if one.get("name") == programs[0].name), None)
+    if container is None or template.init_containers or _may_replicate(container):
+        return False
+    has_files = any(kind in volume for volume in spec.get("volumes") or () for kind in OF_FILES)
+    return not (has_files or OF_OTHERS.search(json.dumps([programs[0].image, dict(template.labels)])))
+
+
+def _may_replicate(container: Mapping[str, Any]) -> bool:
+    first = str(next(iter((*(container.get("command") or ()), *(container.get("args") or ()))), "-"))
+    is_script = not first.startswith("-") and first.rpartition("/")[2] not in PROGRAMS
+    settings = json.dumps([container.get(field) for field in ("command", "args", "env")], default=str)
+    return is_script or bool((container.get("lifecycle") or {}).get("postStart")) or bool(HINTS.search(settings))

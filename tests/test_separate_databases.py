@@ -1,0 +1,168 @@
+"""One name for several databases that do not replicate, a written placement, and what the first line begins with."""
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+import gxsim
+from gxsim.errors import ScenarioError
+from gxsim.report.footer import input_lines
+from gxsim.report.lose import paragraphs
+from gxsim.report.story import answer_sentences, ranked_sentences
+from tests.test_lose import node
+
+SELECTOR = "selector: {app: db}"
+CLUSTER = f"""\
+apiVersion: v1
+kind: Service
+metadata: {{name: db}}
+spec:
+  {SELECTOR}
+  ports: [{{port: 5432}}]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{name: db}}
+spec:
+  replicas: 3
+  serviceName: db
+  selector: {{matchLabels: {{app: db}}}}
+  template:
+    metadata: {{labels: {{app: db}}}}
+    spec:
+      containers: [{{name: main, image: "postgres:16"}}]
+  volumeClaimTemplates:
+    - metadata: {{name: data}}
+      spec: {{accessModes: [ReadWriteOnce], storageClassName: local, resources: {{requests: {{storage: 1Gi}}}}}}
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {{name: local}}
+provisioner: rancher.io/local-path
+volumeBindingMode: WaitForFirstConsumer
+"""
+ONE_POD = "selector: {statefulset.kubernetes.io/pod-name: db-0}"
+IMAGE = 'image: "postgres:16"'
+SAID = (
+    "default/db leads to three databases that do not share their data: each write is on one of three, "
+    "two of three reads miss it. Select one pod, or replicate."
+)
+
+
+def own(folder: Path, kind: str, **spec) -> Path:
+    path = folder / f"{kind.lower()}.yaml"
+    document = {"apiVersion": "gxsim/v1alpha1", "kind": kind, "metadata": {"name": "own"}, "spec": spec}
+    path.write_text(yaml.safe_dump(document))
+    return path
+
+
+def cluster(folder: Path, old: str = "", new: str = "", name: str = "cluster.yaml") -> Path:
+    nodes = "".join(node(ord(name), "one").replace(f"node-{ord(name)}", name) for name in "abc")
+    (folder / name).write_text(CLUSTER.replace(old, new) + nodes)
+    return folder / name
+
+
+def files(folder: Path, old: str = "", new: str = "", **store) -> list[Path]:
+    """db-0 and db-1 on node a, db-2 on b; users come in at c."""
+    model = own(
+        folder,
+        "Model",
+        stores=[{"name": "own", "namespace": "default", "workload": "db", "source": "test", **store}],
+        edges=[{"name": "proxy", "nodes": ["c"], "source": "test"}],
+        populations=[{"name": "all", "latitude": 0, "longitude": 0, "edge": "c", "rate": 1, "source": "test"}],
+        paths=[{"name": "register", "steps": ["proxy", "default/db"], "share": 1, "source": "test"}],
+        stations=[{"step": "*", "serviceTime": "5ms", "source": "test"}],
+    )
+    pods = [{"namespace": "default", "pod": f"db-{i}", "node": name} for i, name in enumerate("aab")]
+    return [cluster(folder, old, new), model, own(folder, "Placement", pods=pods)]
+
+
+def findings(answer) -> list[tuple]:
+    rows = (row for row in answer.findings.rows() if row["rule"] == "separate-databases")
+    return [(row["severity"], Path(row["file"]).name, row["line"]) for row in rows]
+
+
+def test_the_loss_of_one_of_them_is_an_outage(tmp_path):
+    answer = gxsim.lose(files(tmp_path), "b", duration_s="1h")
+    assert answer.is_outage
+    assert answer.without_some_data == {"default/db": ["db-2"]}
+    assert SAID in paragraphs(answer, width=200)[:3]
+
+
+def test_survive_finds_each_node_with_one_of_them_unsafe(tmp_path):
+    assert sorted(damage.lost for damage in gxsim.survive(files(tmp_path)).unsafe("1 node")) == ["a", "b"]
+
+
+def test_replicas_of_the_model_make_the_loss_harmless(tmp_path):
+    answer = gxsim.lose(files(tmp_path, replicas=2), "b", duration_s="1h")
+    assert not answer.is_outage
+    assert not answer.beginning.separate_databases
+
+
+def test_check_has_an_error_at_the_selector_where_the_model_states_it(tmp_path):
+    assert findings(gxsim.check(files(tmp_path))) == [("error", "cluster.yaml", 5)]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_found"),
+    [
+        ("", "", True),
+        (IMAGE, "image: redis, args: [--appendonly, 'yes']", True),
+        (IMAGE, "image: mongo, args: [--replSet, rs0]", False),
+        (IMAGE, "image: bitnami/redis", False),
+        (IMAGE, "image: postgres, command: [sh, /start.sh]", False),
+        (IMAGE, "image: own-store", False),
+        (SELECTOR, ONE_POD, False),
+        (SELECTOR, f"{SELECTOR}\n  clusterIP: None", False),
+        ("port: 5432", "port: 9187", False),
+    ],
+)
+def test_without_a_model_only_a_plain_image_behind_a_name_for_clients_is_a_warning(tmp_path, old, new, is_found):
+    assert findings(gxsim.check(cluster(tmp_path, old, new))) == [("warning", "cluster.yaml", 5)] * is_found
+
+
+def test_diff_names_the_selector_that_brings_it_about_and_nothing_once_it_is_repaired(tmp_path):
+    one, several = cluster(tmp_path, SELECTOR, ONE_POD, "one.yaml"), cluster(tmp_path)
+    assert findings(gxsim.diff(one, several)) == [("warning", "cluster.yaml", 5)]
+    repaired = gxsim.diff(several, one)
+    assert not findings(repaired)
+    assert not repaired.beginning.separate_databases
+
+
+def test_requests_fail_on_the_pods_without_the_data(tmp_path):
+    scenario = own(tmp_path, "Scenario", horizon="20m", dataPlane=["traffic"])
+    result = gxsim.simulate(gxsim.load([*files(tmp_path, podsWithData=["db-0", "db-2"]), scenario]))
+    row = next(result.tables["paths"].rows())
+    assert row["answered"] / row["sent"] == pytest.approx(2 / 3, abs=0.05)
+    assert "db-1 lacks it, so one of three requests fails" in input_lines(result.beginning)[0]
+
+
+def test_a_pod_with_data_that_is_none_of_the_workload_is_refused(tmp_path):
+    with pytest.raises(ScenarioError, match=r"podsWithData\[0\].*'dv-0' is no pod of a StatefulSet db.*db-0"):
+        gxsim.check(files(tmp_path, podsWithData=["dv-0"]))
+
+
+@pytest.mark.parametrize("changes", [{"old": SELECTOR, "new": ONE_POD}, {"podsWithData": ["db-0"]}])
+def test_lose_begins_with_the_requests_and_the_volume_that_they_need(tmp_path, changes):
+    lines = paragraphs(gxsim.lose(files(tmp_path, **changes), "a", duration_s="4h"), width=200)
+    assert lines[0].startswith("a down for 4h: no request is answered for 4h")
+    assert lines[1] == "db-0 and its volume are only on a; db-1 is on the same node."
+
+
+def test_a_reassuring_answer_names_the_written_placement_once_and_at_once(tmp_path):
+    lines = paragraphs(gxsim.lose(files(tmp_path, SELECTOR, ONE_POD), "b", duration_s="4h"), width=200)
+    assert "keeps a ready endpoint" in lines[0]
+    assert [place for place, line in enumerate(lines) if "the placement written in placement.yaml" in line] == [1]
+
+
+def test_a_run_begins_with_the_requests_and_names_the_pod_that_answers_without_its_data(tmp_path):
+    force = {"kind": "Operation", "action": "force-delete", "parameters": {"claims": True}}
+    faults = [
+        {"name": "loss", "kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "1m"},
+        {"name": "anew", "selector": {"workloads": ["default/db"]}, "at": "10m", **force},
+    ]
+    scenario = own(tmp_path, "Scenario", question="Do pods move?", horizon="20m", faults=faults)
+    result = gxsim.simulate(gxsim.load([*files(tmp_path, SELECTOR, ONE_POD), scenario]))
+    assert answer_sentences(result)[0].startswith("No request is answered for 9m")
+    assert any("default/db-0 and default/db-1 answer, but have lost their" in one for one in ranked_sentences(result))
