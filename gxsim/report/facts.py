@@ -15,7 +15,6 @@ from gxsim.report.unknown import why_data_is_unknown
 from gxsim.report.words import counted, duration, listed, percent, time_of_day
 from gxsim.state import PENDING
 from gxsim.state.selection import lasting_workloads
-from gxsim.state.storage import RELEASED
 from gxsim.state.workloads import Resized
 from gxsim.study.result import Result
 
@@ -130,7 +129,7 @@ def data_facts(result: Result) -> list[str]:
 def emptied_facts(result: Result) -> list[str]:
     """Which pods are ready at the end on a new volume, as their claim was deleted during the run."""
     state = result.state
-    claims = {volume.claim for volume in state.storage.volumes.values() if volume.claim_uid == RELEASED}
+    claims = set(state.storage.deletions)
     ready = (state.pod_active & state.pod_ready).nonzero()[0].tolist() if claims else []
     templates = ((pod, state.templates[state.pod_template[pod]]) for pod in ready)
     pods = [

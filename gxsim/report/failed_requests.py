@@ -252,7 +252,8 @@ def _cause(answer: PathsAnswer, cause: str, by_step: Counter[str], *, is_certain
 
 def _without_data(answer: PathsAnswer, steps: Sequence[str]) -> list[str]:
     """The pods behind *steps* that the Model says lack the data."""
-    return [pod for one in answer.beginning.separate_databases if one.service in steps for pod in one.without_data]
+    found = answer.beginning.separate_databases if answer.beginning else ()
+    return [pod for one in found if one.service in steps for pod in one.without_data]
 
 
 def _changes(remedies: Iterable[Row], failed: int) -> list[str]:

@@ -213,7 +213,7 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     elif opening and not asked:
         ranked, asked = [*opening, *ranked], opening
     of_requests = [*of_paths, *requests]
-    if not (outside(result.case) or spared(result) or result.runs > 1):
+    if not (any(outside(result.case)) or spared(result) or result.runs > 1):
         ranked = _with_requests_first(result, tables, ranked, of_requests, is_asked=bool(asked))
     if not (asked or is_open(question)):
         ranked[0] = f"{ranked[0]} {NOT_READ}" if _fail(result, tables) else f"{UNANSWERED} {ranked[0]}"
@@ -245,12 +245,14 @@ def _with_requests_first(
     """
     if not _fail(result, tables) or any(ranked[0].endswith(sentence) for sentence in of_requests):
         return ranked
-    if clause := _lost_requests(result, tables):
-        fact = ranked[0].removeprefix("No: ")
-        first = f"No: {clause}; {fact}" if fact != ranked[0] else f"{_sentence([clause])[0]} {fact}"
-        return [first, *ranked[1:]]
-    played, rest = of_requests[-1], [sentence for sentence in ranked if sentence != of_requests[-1]]
-    return [f"{played} {rest[0]}", *rest[1:]] if is_asked else [played, *rest]
+    clause = _lost_requests(result, tables)
+    if clause and ranked[0].startswith("No: "):
+        return [f"No: {clause}; {ranked[0].removeprefix('No: ')}", *ranked[1:]]
+    first = _sentence([clause])[0] if clause else of_requests[-1]
+    if of_requests[0].startswith(first.removesuffix(".")):  # the same, with its reason
+        first = of_requests[0]
+    rest = [sentence for sentence in ranked if sentence != first]
+    return [f"{first} {rest[0]}", *rest[1:]] if is_asked or clause else [first, *rest]
 
 
 def _others_kept(tables: Tables) -> list[str]:
