@@ -39,6 +39,14 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     ),
     "detected": (True, "duration", "time from a matching node's loss until it was no longer believed Ready"),
     "without": (True, "duration", "longest time that a matching workload (namespace/name) missed a desired pod"),
+    "ready": (True, "count", "pods of all matching workloads (namespace/name) that are Ready and answer at the end"),
+    "not_ready": (
+        True,
+        "count",
+        "desired pods of all matching workloads that do not answer at the end, or are missing",
+    ),
+    "not_ready_for": (True, "count", "desired pods that do not answer at the end for a matching cause, such as volume"),
+    "restarts": (True, "count", "most restarts of the containers of one pod of a matching workload in the run"),
     "moved": (False, "count", "pods that came back on another node"),
     "in_place": (False, "count", "pods that came back on their own node"),
     "stuck": (
@@ -91,6 +99,7 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
         "delay",
         "longest time from a failure until a matching receiver is notified of it; never if an alert for it is not sent",
     ),
+    "targets_down": (True, "count", "targets of all matching scrape jobs that no Prometheus scrapes at the end"),
     "volumes_lost": (False, "count", "volumes whose data is gone"),
     "volumes_unreachable": (False, "count", "volumes that were out of reach at any time"),
     "requests": (
@@ -100,6 +109,7 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     ),
 }
 OF_ALERTS = ("fires", "notified")
+OF_SCRAPES = "targets_down"
 NEVER = "never"  # the delay of what does not happen
 WORDS = ("kept", "lost")
 EXAMPLES = {

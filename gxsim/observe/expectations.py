@@ -19,7 +19,7 @@ from gxsim.model.alert_verdicts import ALWAYS, MISSES, PENDING, WITHOUT_NEED
 from gxsim.model.expectation import MEASURES, NEVER, Expectation
 from gxsim.model.notes import UNKNOWN
 from gxsim.observe.alert_delays import causes_s, longest_bounds_s, soonest_bounds_s, with_misses
-from gxsim.observe.causes import REFUSERS
+from gxsim.observe.causes import REFUSERS, REMEDIES, text_of_cause
 from gxsim.observe.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.observe.nodes import GIVE_DISK_SIZE
 from gxsim.observe.ranges import NOT_RECOVERED
@@ -314,6 +314,30 @@ def _without(tables: Tables, expectation: Expectation) -> float:
     if not rows and not waits_s:
         _matching(tables["workloads"], "workload", expectation)
     return float(max((*waits_s, *(row["without_s"] for row in rows)), default=0.0))
+
+
+def _ready(tables: Tables, expectation: Expectation) -> float:
+    return float(sum(row["answering_end"] for row in _matching(tables["workloads"], "workload", expectation)))
+
+
+def _not_ready(tables: Tables, expectation: Expectation) -> float:
+    rows = _matching(tables["workloads"], "workload", expectation)
+    return float(sum(max(row["desired"] - row["answering_end"], 0) for row in rows))
+
+
+def _not_ready_for(tables: Tables, expectation: Expectation) -> float:
+    """A cause matches by its name in tables, and by that in texts."""
+    names = {name: cause for cause in REMEDIES for name in (cause, text_of_cause(cause))}
+    causes = {cause for name, cause in names.items() if fnmatchcase(name, expectation.argument)}
+    if not causes:
+        raise LookupError(f"no cause matches; {unknown_name(expectation.argument, sorted(names))}")
+    return float(sum(row["pods"] for row in tables["unrecovered"].rows() if row["cause"] in causes))
+
+
+def _targets_down(tables: Tables, expectation: Expectation) -> float:
+    if not tables.get("scrape_targets"):
+        raise NotKnown("no Prometheus has a target; its configuration, or monitors of its operator, give them")
+    return float(sum(not row["is_up"] for row in _matching(tables["scrape_targets"], "job", expectation)))
 
 
 def _stuck(tables: Tables, _: Expectation) -> float:
@@ -635,6 +659,11 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "p99": _p99,
     "detected": _detected,
     "without": _without,
+    "ready": _ready,
+    "not_ready": _not_ready,
+    "not_ready_for": _not_ready_for,
+    "restarts": _worst("workloads", "workload", "restarts"),
+    "targets_down": _targets_down,
     "moved": _outcomes("moved"),
     "in_place": _outcomes("back in place", "recreated in place"),
     "stuck": _stuck,

@@ -25,6 +25,7 @@ WORKLOADS = TableSchema(
         Column("missing", int, "Pods that do not exist at the end and should", "Missing"),
         Column("cause", str, "The most common cause among the pods that do not recover", "Cause"),
         Column("why", str, "The cause in a sentence"),
+        Column("restarts", int, "Most restarts of the containers of one of its pods during the run"),
     ),
 )
 NODE_LOSSES = TableSchema(
@@ -55,6 +56,7 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
         unmade[key] += 0 if row["pod"] else row["pods"]
     at_start, at_end = answering_by_owner(timeline)
     active, pending = _by_owner(state, state.pod_active, state.pod_active & (state.pod_node == PENDING))
+    restarts = _most_restarts(timeline)
     rows = []
     for index, owner in enumerate(state.owners):
         if owner.parent != NO_OWNER or owner.deleted:
@@ -75,13 +77,14 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
                 "missing": unmade[key],
                 "cause": cause,
                 "why": why,
+                "restarts": restarts[index],
             }
         )
     for pod in np.flatnonzero(state.pod_active & (state.pod_node == PENDING) & (state.pod_owner == NO_OWNER)).tolist():
         workload = workload_of(state, pod)
         cause, why = _most(causes[workload, "Pod"])
         counts = {"desired": 1, "wanted": 1, "answering_start": 0, "answering_end": 0, "pending": 1, "missing": 0}
-        rows.append({"workload": workload, "kind": "Pod", **counts, "cause": cause, "why": why})
+        rows.append({"workload": workload, "kind": "Pod", **counts, "cause": cause, "why": why, "restarts": 0})
     return WORKLOADS.table(rows)
 
 
@@ -89,6 +92,15 @@ def answering_by_owner(timeline: Timeline) -> list[list[int]]:
     """(2, owners) how many pods of each topmost owner answer at the start, and at the end."""
     moments_s = (0.0, timeline.horizon_s)
     return _by_owner(timeline.state, *(timeline.at("pod_serving", t) & timeline.at("pod_ready", t) for t in moments_s))
+
+
+def _most_restarts(timeline: Timeline) -> list[int]:
+    """(owners,) the most restarts of one pod of each topmost owner, without those that it had at the start."""
+    state, root = timeline.state, roots(timeline.state)
+    restarts = timeline.at("pod_restarts", timeline.horizon_s) - timeline.at("pod_restarts", 0.0)
+    most = np.zeros(len(state.owners), np.int64)
+    np.maximum.at(most, root[root != NO_OWNER], restarts[root != NO_OWNER])
+    return most.tolist()
 
 
 def _by_owner(state: ClusterState, *masks: NDArray[np.bool_]) -> list[list[int]]:

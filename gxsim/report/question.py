@@ -27,6 +27,7 @@ SUBJECTS = {
     "scaling": r"scal(?:e[sd]?|ing)|autoscal\w*|hpa",
     "jobs": r"(?:cron)?jobs?",
     "ledger": r"ledger|channels?|piles? up|writes",
+    "scrapes": r"scrap(?:e[sd]?|ing)|dashboards?",
     "users": r"users?|clients?|customers?|requests (?:fail|are answered)|latency|who notices",
     "outage": r"outages?|downtime|unavailable|(?:what|who) (?:stops|fails|breaks)|surviv\w+|affected|impact\w*|"
     r"(?:to|(?:can|could|may) (?:we|i)|safely) lose(?! (?:any )?(?:data|volume|quorum|write))|tolerate|withstand|"

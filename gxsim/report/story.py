@@ -71,6 +71,7 @@ from gxsim.report.refused_connections import refusal_sentences
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
+from gxsim.report.scrape_targets import targets_down
 from gxsim.report.verdict import verdict
 from gxsim.report.words import counted, duration, listed, time_of_day
 from gxsim.state import READY, workload_of
@@ -179,6 +180,7 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
         "scaling": lambda: [*_autoscaled(result), *resize_facts(result)] or ["No workload is scaled."],
         "jobs": lambda: [] if named.jobs else job_sentences(tables, result.case.scenario.clock_s) or job_facts(tables),
         "ledger": lambda: ledger,
+        "scrapes": lambda: targets_down(tables.get("scrape_targets")),
         "users": lambda: of_paths or requests or ([] if named.services else outages[:1] or kept),
         "outage": lambda: (
             [] if named.services or named.workloads else [*[*of_paths, *outages][:1], *_others_kept(tables)] or kept
@@ -377,6 +379,7 @@ def _findings(result: Result) -> Findings:
     ]
     of_causes = [
         *emptied_facts(result),
+        *targets_down(tables.get("scrape_targets")),
         *refusal_sentences(tables.get("refused_connections"), start_s),
         *_out_of_memory(result),
         *_refused_writes(result),

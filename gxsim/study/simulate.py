@@ -10,7 +10,7 @@ from typing import NamedTuple
 from gxsim.dependencies.stores import notes_on_removed_members
 from gxsim.loader.case import Case
 from gxsim.loader.monitoring_use import with_monitoring_read
-from gxsim.model.expectation import MEASURES, OF_ALERTS
+from gxsim.model.expectation import MEASURES, OF_ALERTS, OF_SCRAPES
 from gxsim.observe.answer import by_name
 from gxsim.observe.degradations import caveats
 from gxsim.observe.event_harms import event_harms
@@ -107,7 +107,7 @@ def _measured(case: Case, scope: Scope, seed: int) -> _Measured:
         run = RunTables(case, future.timeline)
         if case.scenario.expect:
             whole = data_plane.play(case, run.health, future.streams)
-            played: Sequence[Table] = _with_alerts(start, run, whole).tables
+            played: Sequence[Table] = _with_targets(run, _with_alerts(start, run, whole)).tables
         else:
             played = data_plane.gap_tables(case, future.timeline, future.streams)
         tables = ChainMap(by_name(*played), run)  # type: ignore[arg-type]  # only read
@@ -148,6 +148,19 @@ def _with_alerts(start: Start, tables: RunTables, played: data_plane.Played) -> 
     return replace(played, tables=(*played.tables, *of_alerts), notes=notes)
 
 
+def _with_targets(tables: RunTables, played: data_plane.Played) -> data_plane.Played:
+    """*played* with the table ``scrape_targets`` and its notes, where an expectation reads it."""
+    case = tables.case
+    if not any(expectation.measure == OF_SCRAPES for expectation in case.scenario.expect):
+        return played
+    from gxsim.loader.monitoring_setup import monitoring_setup  # start-up time: most runs ask for no scrape
+    from gxsim.monitoring.target_table import scrape_targets
+    from gxsim.study.monitored import run_of
+
+    table, notes = scrape_targets(run_of(case, tables, played), monitoring_setup(case))
+    return replace(played, tables=(*played.tables, table), notes=tuple(dict.fromkeys((*played.notes, *notes))))
+
+
 def _with_refusals(tables: RunTables, played: data_plane.Played) -> data_plane.Played:
     """*played* with the table ``refused_connections`` and its notes, where the run has network policies."""
     if not tables.health.refusals:
@@ -167,7 +180,7 @@ def _simulated(case: Case, seed: int, progress: Callable[[float], None] | None, 
     scenario, future = case.scenario, _future(start, progress)
     run = RunTables(case, future.timeline)
     played = _with_alerts(start, run, data_plane.play(case, run.health, future.streams))
-    played = _with_refusals(run, played)
+    played = _with_refusals(run, _with_targets(run, played))
     evicts = any(event.reason == EVICTED for event in future.timeline.events)
     case = with_monitoring_read(case)
     at_first = beginning(case, start.state).with_notes(notes_on_new_volumes(case.cluster, future.state))

@@ -22,11 +22,20 @@ _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER
 SEEDS = 3  # of what hangs on chance, such as the phase of a probe or a tie of the scheduler; chosen
 _WITHOUT_FAULTS = (  # the measures that say something of a run in which nothing is made to fail
     *("pending", "missing", "requests", "tolerates_members", "tolerates_nodes", "commit", "full"),
+    *("ready", "not_ready", "not_ready_for"),
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
     *("p99", "answered", "attempts", "outbox", "projector_lag", "commit_p99"),
 )
 _UNTIL_BACK = ("without", "degraded", "unavailable", "no_endpoint", "quorum_lost")  # until a pod answers again
-_ADDING_UP = ("degraded", "undetected", "full", "stood_still", "without_success", "projector_lag")  # while they last
+_ADDING_UP = (
+    "restarts",
+    "degraded",
+    "undetected",
+    "full",
+    "stood_still",
+    "without_success",
+    "projector_lag",
+)  # while they last
 
 
 def played(subject: Subject) -> Result:
@@ -135,4 +144,5 @@ def _doubt(verdict: Verdict) -> str:
 MEASURES = {
     name: Measure(_KINDS[unit], ("NAME",) * takes_name, meaning, partial(_observed, name))
     for name, (takes_name, unit, meaning) in expectation.MEASURES.items()
+    if name != expectation.OF_SCRAPES  # its table is made only for a Scenario that expects it
 }
