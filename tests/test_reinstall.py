@@ -1,11 +1,15 @@
 """A node that comes back with empty disks, under its old name."""
 
+import math
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from gxsim.consensus.lost_voters import EMPTIED, VOTER_LOST
+from gxsim.dependencies.health import Health
+from gxsim.monitoring.failures import failures_of
+from gxsim.monitoring.run import Run
 from gxsim.report.story import headline
 from gxsim.study.result import Result
 from tests.small_runs import Object, app, node, run
@@ -101,3 +105,10 @@ def test_a_member_pod_that_starts_on_an_erased_volume_is_no_voter(tmp_path: Path
     group = {"name": "db", "namespace": "default", "podSelector": {"app": "db"}, "source": "test"}
     result = run(tmp_path, database("hostPath"), [reinstall()], "1h", consensusGroups=[group])
     assert [event.message for event in result.timeline.events if event.reason == VOTER_LOST] == [EMPTIED]
+
+
+@pytest.mark.parametrize(("cures", "to_s"), [([], math.inf), ([CURE | {"parameters": {"claims": True}}], 2400)])
+def test_for_alerts_the_failure_lasts_until_the_claim_is_new(tmp_path: Path, cures: list[Object], to_s: float) -> None:
+    result = run(tmp_path, database(), [reinstall(), *cures], "1h")
+    monitored = Run(case=result.case, health=Health(result.timeline, result.case.model), tables=result.tables)
+    assert failures_of(monitored)[0].to_s == to_s

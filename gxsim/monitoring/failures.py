@@ -14,6 +14,7 @@ from gxsim.dependencies.states import FAILS
 from gxsim.model.fault import Effect
 from gxsim.monitoring.run import Run
 from gxsim.state import workload_of
+from gxsim.state.lost_disks import LostDisks
 from gxsim.timeline import FaultEvent
 from gxsim.units import listed
 
@@ -46,9 +47,14 @@ def failures_of(run: Run) -> list[Failure]:
         for target in event.targets or ("",):
             ends_s[event.fault, target].append(event.time_s)
 
+    lost = [one for one in run.state.records.take(LostDisks).volumes.values() if one.claim and not one.starts_empty]
+
     def end_s(event: FaultEvent) -> float:
+        """A fault that erases volumes acts until their claims are made anew."""
         own = (ends_s[event.fault, target] for target in event.targets or ("",))
-        return max(min(times_s[bisect_right(times_s, event.time_s) :][:1], default=math.inf) for times_s in own)
+        over_s = max(min(times_s[bisect_right(times_s, event.time_s) :][:1], default=math.inf) for times_s in own)
+        erased = (one for one in lost if one.lost_s == event.time_s and run.state.nodes[one.node].name in event.targets)
+        return max([over_s, *(one.replaced_s for one in erased)])
 
     at_once = _with_repeats((one for one in events if one.begins), end_s)
     begins_s = [own[0].time_s for own in at_once]
