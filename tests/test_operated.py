@@ -1,11 +1,15 @@
 """``gx/operated``: the bundled cluster as its operator recorded it on 13 December 2025."""
 
+import math
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from typer.testing import CliRunner
 
 import gxsim
+from gxsim.cli import app
 from gxsim.loader.own_kinds import bundled
 from gxsim.model.notes import NO_EFFECT
 from tests.scenario_results import scenario_case, scenario_result
@@ -33,6 +37,51 @@ def test_on_a_day_without_faults_every_pod_runs_and_every_service_answers() -> N
 
 def test_nothing_that_is_written_is_without_effect() -> None:
     assert [note.subject for note in scenario_result(OPERATED).notes if note.category == NO_EFFECT] == []
+
+
+def lose_the_worker(cluster: str) -> tuple[int, str]:
+    """The exit code and the first line."""
+    ended = CliRunner().invoke(app, ["lose", "srv1117946", "--for", "4h", "-f", cluster, "-q", "--no-advise"])
+    return ended.exit_code, ended.stdout.splitlines()[0]
+
+
+def test_the_documented_cluster_survives_the_loss_of_its_worker() -> None:
+    assert lose_the_worker("gx")[0] == 0
+
+
+def test_without_its_worker_the_operated_cluster_answers_no_request() -> None:
+    code, line = lose_the_worker(OPERATED)
+    assert code == 1
+    assert "no request is answered for 4h" in line
+
+
+@pytest.mark.parametrize("node", NODES)
+def test_the_loss_of_any_node_stops_all_commits_for_its_whole_hour(node: str) -> None:
+    failing = gxsim.lose(scenario_case(OPERATED), node, duration_s="1h", advise=False).tables["failing"]
+    [channel] = [row for row in failing.rows() if row["kind"] == "Channel"]
+    assert channel["failing_s"] >= 3600
+
+
+def test_nodes_use_the_recorded_memory_and_disk() -> None:
+    """gx-infra-arch: audit-outputs, 13 Dec 2025."""
+    tables = scenario_result(OPERATED).tables
+    memory = {row["node"]: row["usage_memory_bytes"] / 2**30 for row in tables["nodes"].rows()}
+    disk = {row["node"]: row["used_start_bytes"] / 2**30 for row in tables["disks"].rows()}
+    assert [memory[node] for node in NODES] == pytest.approx([21, 7.0, 6.7, 5.2], rel=0.02)
+    assert [disk[node] for node in NODES] == pytest.approx([312, 234, 205, 75], rel=0.02)
+
+
+def test_a_lost_disk_loses_all_rows_of_the_database() -> None:
+    volumes = {row["claim"]: row for row in scenario_result(OPERATED).tables["volumes"].rows()}
+    assert volumes["backend-mainnet/postgres-data-postgres-0"]["disk_loss_s"] == math.inf
+
+
+def test_one_submitter_that_waits_for_each_commit_limits_the_channel() -> None:
+    case = scenario_case(OPERATED)
+    stages = gxsim.ledger(replace(case, scenario=replace(case.scenario, horizon_s=600.0))).tables["ledger_capacity"]
+    slowest = min(stages.rows(), key=lambda row: row["per_s"])
+    assert slowest["limit"] == "submitter"
+    assert slowest["per_s"] < 1  # a block of one transaction is cut after a second
 
 
 def test_the_worker_runs_two_of_three_databases_and_all_of_testnet(node_of: dict[str, str]) -> None:

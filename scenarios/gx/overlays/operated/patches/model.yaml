@@ -228,7 +228,8 @@ spec:
   # Jobs for PostgreSQL and Redis ran every 6 h, and never made a valid copy. Nothing else was copied by a schedule that worked.
   backups: []
   stores:
-    - {name: independent, namespace: backend-mainnet, workload: postgres, noBackup: true, source: *backups}
+    - {name: independent, namespace: backend-mainnet, workload: postgres, podsWithData: [postgres-0], noBackup: true,
+       source: "B docs/operations/INFRASTRUCTURE_FIXES_2025-11-25.md, 25 Nov; I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec"}
     - {name: append-only file, namespace: backend-mainnet, workload: redis, powerLoss: [0s, 2s], noBackup: true,
        source: "B k8s/infrastructure/cache/redis-config.yaml, 16 Nov; I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec"}
     - {name: Raft group, namespace: fabric, workload: "orderer*", replicas: 4, failover: [1s, 10s], restoreRate: [20M, 100M],
