@@ -5,6 +5,7 @@ BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 SHARED ?= ../shared
 TABLE ?= $(SHARED)/truth/fabric_performance/results.csv
+MARKS ?= not slow
 PYTEST := $(BIN)/python -m pytest -n auto --dist worksteal
 
 .PHONY: demo test test-slow test-all check bench bench-parts docs validate fit swarm fuzz clean
@@ -13,13 +14,13 @@ demo: $(READY)  ## a recorded cluster is saved by kubectl and loses a node; exit
 	$(BIN)/python tests/demo.py || test $$? = 1
 
 test: $(READY)  ## the tests that tell most in a few minutes
-	$(PYTEST) -m "not slow"
+	$(PYTEST) -m "$(MARKS)"
 
 test-slow: $(READY)  ## the others: long recordings, most scenarios, the notebooks, more of the swarm
 	$(PYTEST) -m slow
 
 test-all: $(READY)  ## all tests, in one run, so that they share what they load
-	$(PYTEST)
+	$(MAKE) test MARKS=
 
 check: $(READY)  ## lint, format, types
 	$(BIN)/ruff check .
