@@ -134,10 +134,11 @@ def headline(answer: LossAnswer) -> str:
     meant = "; ".join((meant, *left_behind_clauses(answer)))
     if answer.taken_down:
         meant = f"the changes take {listed(answer.taken_down, 2)} down before; {meant}"
-    for service, pods in list(answer.without_some_data.items())[:1]:
-        meant = f"{service} lacks the data of {listed(pods, 2)}, which no other pod has; {meant}"
     if requests := lost_requests(answer.failing_objects, answer.case.model, partial(_during, answer)):
         meant = f"{requests}; {meant}"
+    elif without_data := answer.without_some_data:
+        service, pods = next(iter(without_data.items()))
+        meant = f"{service} lacks the data of {listed(pods, 2)}, which no other pod has; {meant}"
     if answer.control_plane_down:
         meant += "; the control plane is down"
     if groups := _majorities_of_other_runs(answer):

@@ -208,11 +208,15 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
 
 def _written_placement(case: Case) -> Iterator[Note]:
     """A note that the answer rests on the Placement of *case*, if a file has one."""
-    for document in case.own_documents if case.placement else ():
-        if document.kind == "Placement":
-            file = case.file_names.get(document.file, document.file)
-            reason = "not read from a running cluster; gxsim snapshot shows where pods run"
-            yield Note(category=ASSUMED, subject=f"the placement written in {file}", reason=reason, first=True)
+    document = next((document for document in case.own_documents if document.kind == "Placement"), None)
+    if document is None or case.placement is None:
+        return
+    entries = enumerate(case.placement.pods)
+    places = (("spec", "pods", index, "node" if entry.pod else "nodes") for index, entry in entries)
+    files = dict.fromkeys(document.written_at(place)[0].file for place in places)  # patches have files of their own
+    subject = f"the placement written in {listed([case.file_names.get(file, file) for file in files])}"
+    reason = "not read from a running cluster; gxsim snapshot shows where pods run"
+    yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)
 
 
 def _apart_at_start(health: Health) -> Iterator[RefusedAtStart]:
