@@ -2,6 +2,9 @@
 
 from gxsim.cli.view import View, with_view
 
+INCIDENTS = "Recorded incidents of gx/operated, by date"
+CLUSTERS = "After -f, gx is the cluster as documented, and gx/operated as it really ran."
+
 
 @with_view(has_namespaces=False)
 def scenarios(
@@ -17,12 +20,14 @@ def scenarios(
 
     answer = bundled()
     questions = {scenario["scenario"]: scenario["question"] for scenario in answer.scenarios.rows()}
-    rows = tuple(row(name, question) for name, question in questions.items())
-    grid = Grid(
-        name="scenarios", title="Bundled scenarios", columns=(Heading("Scenario"), Heading("Question")), rows=rows
-    )
+    columns, grids = (Heading("Scenario"), Heading("Question")), []
+    for name, title, is_incident in (("scenarios", "Bundled scenarios", False), ("incidents", INCIDENTS, True)):
+        names = (one["scenario"] for one in answer.scenarios.rows() if one["is_incident"] == is_incident)
+        if rows := tuple(row(scenario, questions[scenario]) for scenario in names):
+            grids.append(Grid(name=name, title=title, columns=columns, rows=rows))
     shown = Answer(
-        grids=lambda: [grid],
+        grids=lambda: grids,
+        closing=[CLUSTERS],
         document=lambda: tables_document("ScenariosResult", answer.tables.values(), scenarios=questions),
     )
     show_answer(shown, view)

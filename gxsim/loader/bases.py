@@ -1,6 +1,7 @@
 """The Scenarios that a Scenario builds on by its field ``base``."""
 
 import os
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -53,6 +54,11 @@ def layers_of(document: Document, digests: dict[str, str] | None = None) -> list
     return layers[::-1]
 
 
+def has_manifests(layers: Iterable[Layer]) -> bool:
+    """Whether a Scenario, by its *layers*, names a cluster itself, and needs none from ``-f``."""
+    return any(layer.scenario.manifests for layer in layers)
+
+
 def _file_of_base(layer: Layer) -> tuple[Path, bool]:
     """The file that the base of *layer* means, and whether that is by the name of a bundled scenario."""
     name, names = layer.scenario.base, [CLUSTER, *scenario_names()]
@@ -60,7 +66,11 @@ def _file_of_base(layer: Layer) -> tuple[Path, bool]:
     if file.is_file():
         return file, False
     if name in names:
-        return bundled() / f"{file.name}.yaml", True
+        copy = layer.folder / f"{file.name}.yaml"  # so that an edited or earlier copy of them builds on itself
+        is_copy = (layer.folder / f"{CLUSTER}.yaml").is_file() and (layer.folder / CLUSTER).is_dir()
+        if is_copy and copy.is_file() and copy != Path(layer.document.file):
+            return copy, layer.is_bundled
+        return bundled() / copy.name, True
     if file.is_dir():
         problem = f"expected a scenario file or a bundled name, got the folder {name!r}; list that under manifests"
     elif file.suffix:

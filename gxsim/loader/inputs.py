@@ -236,9 +236,13 @@ def _is_kustomization(file: str) -> bool:
     return PurePath(file).stem.lower() == "kustomization"
 
 
-@functools.lru_cache(maxsize=1 << 12)
 def _normal(file: str) -> str:
-    return os.path.normpath(os.path.abspath(file)) if file != "<stdin>" else file
+    return _normal_in("" if os.path.isabs(file) else os.getcwd(), file)
+
+
+@functools.lru_cache(maxsize=1 << 12)
+def _normal_in(folder: str, file: str) -> str:
+    return os.path.normpath(os.path.join(folder, file)) if file != "<stdin>" else file
 
 
 def _is_within(file: str, path: Input) -> bool:

@@ -63,16 +63,16 @@ class StoredFile:
     def document(self) -> Document:
         """Its YAML, whose fields know their lines where it is written as a block; raises ScenarioError."""
         path = self.field, self.key
-        key_line = int(self.source.rpartition(":")[2])
+        file, key_line = self.holder.written_at(path)[0].file, int(self.source.rpartition(":")[2])
         has_lines = self.holder.is_block_at(path) and self.holder.text_at(path) == self.text
         try:
             first = next(iter(yaml_documents(self.text.encode())), None)
         except YamlError as error:
             line = key_line + (error.line or 0) * has_lines
-            raise ScenarioError(f"{self.holder.file}:{line}", f"not YAML: {error.problem}") from None
+            raise ScenarioError(f"{file}:{line}", f"not YAML: {error.problem}") from None
         if first and has_lines:
-            return Document(first.value, self.holder.file, first.node, key_line + first.line)
-        return Document(first.value if first else None, self.holder.file, None, key_line)
+            return Document(first.value, file, first.node, key_line + first.line)
+        return Document(first.value if first else None, file, None, key_line)
 
     @cached_property
     def format(self) -> str:

@@ -45,6 +45,14 @@ def scenario_names() -> list[str]:
     return sorted(f"gx/{file.stem}" for file in bundled().glob("*.yaml") if file.stem != CLUSTER)
 
 
+def bundled_name(path: str | Path) -> str:
+    """The name of the bundled scenario in the file at *path*; empty for any other."""
+    file = Path(path).resolve()
+    if file.parent != bundled().resolve() or file.suffix != ".yaml":
+        return ""
+    return file.stem if file.stem == CLUSTER else f"{CLUSTER}/{file.stem}"
+
+
 def incident_names() -> list[str]:
     """Names of the bundled scenarios that play a recorded incident, by the date that they begin with."""
     return [name for name in scenario_names() if re.match(r"gx/\d{4}-\d\d-\d\d-", name)]

@@ -4,15 +4,19 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
 from gxsim.api.identity import Identity
+from gxsim.api.live_types import wrong_type
+from gxsim.errors import ScenarioError
 from gxsim.loader.bases import Layer
-from gxsim.loader.documents import Document, read
+from gxsim.loader.documents import Document, read, steps, subject_of
 from gxsim.loader.fields import nearest_name, unknown_name
 from gxsim.loader.inputs import Inputs
+from gxsim.loader.objects import WORKLOADS
 from gxsim.loader.own_kinds import check_header, named_in
 from gxsim.loader.strategic_patch import DELETE, DIRECTIVE, directive_of, patched
-from gxsim.model.notes import NO_EFFECT, Note
+from gxsim.model.notes import ASSUMED, NO_EFFECT, Note
 
 PATCHED_KINDS = ("Model", "Placement")  # of gxsim's own
+PODS_STAY = "is patched, but its pods stay as the snapshot has them; a manifest under overlays is rolled out"
 
 
 def patches_of(layer: Layer, inputs: Inputs) -> list[Document]:
@@ -35,8 +39,13 @@ def patches_of(layer: Layer, inputs: Inputs) -> list[Document]:
     return patches
 
 
-def patched_objects(objects: Sequence[Document], patches: Iterable[Document]) -> list[Document | None]:
-    """What *patches* make of each of *objects*, None where they delete it; raises ScenarioError for one without any."""
+def patched_objects(
+    objects: Sequence[Document], patches: Iterable[Document], notes: list[Note]
+) -> list[Document | None]:
+    """What *patches* make of each of *objects*, None where they delete it; raises ScenarioError for one without any.
+
+    *notes* receives the workloads of a snapshot whose pods do not follow their patch.
+    """
     result: list[Document | None] = [*objects]
     patches = [patch for patch in patches if not _is_own(patch)]
     places = defaultdict[Identity, list[int]](list)
@@ -50,8 +59,18 @@ def patched_objects(objects: Sequence[Document], patches: Iterable[Document]) ->
         is_deleted = directive_of(patch, patch.value) == DELETE
         for index in places.pop(patch.identity) if is_deleted else places[patch.identity]:
             original = result[index]
-            result[index] = patched(original, patch) if original and not is_deleted else None
+            assert original
+            result[index] = None if is_deleted else _checked(patched(original, patch))
+            if original.is_live and original.kind in WORKLOADS and (is_deleted or "spec" in patch.value):
+                notes.append(Note(category=ASSUMED, subject=subject_of(patch), reason=PODS_STAY, source=patch.source))
     return result
+
+
+def _checked(document: Document) -> Document:
+    """*document*; raises ScenarioError for a value of a wrong type in a live object, which nothing checks later."""
+    if document.is_live and (problem := wrong_type(document.value)):
+        raise ScenarioError(f"{document.at(steps(problem.path))}: {subject_of(document)}", str(problem))
+    return document
 
 
 def patched_own(document: Document | None, kind: str, patches: Iterable[Document]) -> Document | None:

@@ -41,7 +41,7 @@ class ScenarioFiles:
                 paths = [_beside(name, layer.folder) for name in layer.scenario.overlays]
                 overlays += inputs.add_objects(paths, own_files)
             inputs.forget(patch_files)  # which may lie in a folder of manifests
-            changed = dict(zip(inputs.objects, patched_objects(inputs.objects, patches), strict=True))
+            changed = dict(zip(inputs.objects, patched_objects(inputs.objects, patches, inputs.notes), strict=True))
             inputs.objects = [*filter(None, changed.values())]
             overlays = [*filter(None, map(changed.get, overlays))]
         return overlays

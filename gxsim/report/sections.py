@@ -364,14 +364,21 @@ def _workloads(result: Result) -> Grid:
 
 def _expectations(result: Result) -> Grid:
     ranges, rows = by_figure(result.tables.get("ranges")), []
+    has_sources = any(verdict.expectation.source for verdict in result.verdicts)
     for verdict in result.verdicts:
         text = verdict.expectation.text
         figure, seeds = ranges.get((EXPECTATION, text, verdict.expectation.measure)), result.failed_seeds.get(text)
         fails = f"FAILS in {len(seeds)} of {result.runs} runs" if seeds else "" if verdict.holds else "FAILS"
         observed = f"{verdict.observed_text}, {span(figure)}" if figure and span(figure) else verdict.observed_text
-        rows.append(row(text, observed, Cell(fails, "bad") if fails else Cell("holds", "good")))
-    rows.sort(key=lambda cells: cells[-1].tone != "bad")
-    columns = (Heading("Expectation"), Heading("Observed", True), Heading("Verdict"))
+        judged = Cell(fails, "bad") if fails else Cell("holds", "good")
+        rows.append(row(text, observed, judged, *[verdict.expectation.source] * has_sources))
+    rows.sort(key=lambda cells: cells[2].tone != "bad")
+    columns = (
+        Heading("Expectation"),
+        Heading("Observed", True),
+        Heading("Verdict"),
+        *[Heading("Source")] * has_sources,
+    )
     unknown = (verdict for verdict in result.verdicts if verdict.why_unknown)
     note = " ".join(f"{verdict.expectation.text} is unknown: {verdict.why_unknown}." for verdict in unknown)
     return Grid(name="expectations", title="Expectations", note=note, columns=columns, rows=tuple(rows))

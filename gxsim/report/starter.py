@@ -7,10 +7,11 @@ from importlib import resources
 from pathlib import Path
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.bases import Layer, has_manifests, layers_of
 from gxsim.loader.case import Case
 from gxsim.loader.documents import STDIN
 from gxsim.loader.inputs import SCHEDULER, Inputs, items_of, path_of
-from gxsim.loader.own_kinds import read_kind
+from gxsim.loader.own_kinds import bundled_name
 from gxsim.loader.scenario_files import FIELDS
 from gxsim.model.notes import Note
 from gxsim.plan.graph import graph
@@ -73,7 +74,8 @@ def init(
     inputs = Inputs(variables or {})
     inputs.add(given)
     targets = [folder / MODEL, folder / SCENARIO, *schemas]
-    check_not_input(targets, {one.file for one in (*inputs.objects, *case.objects)}, "write to another folder")
+    bases = [layer.document for layer in layers] if _is_base(layers := _layers(inputs)) else []
+    check_not_input(targets, {one.file for one in (*inputs.objects, *case.objects, *bases)}, "write to another folder")
     options = [word for shape in items_of(node_shapes) for word in ("--node-shape", shape)]
     options += [word for name, value in (variables or {}).items() for word in ("--set-var", f"{name}={value}")]
     subjects = subjects_of(placed.state)
@@ -115,21 +117,38 @@ def _named_files(
 ) -> dict[str, str | list[str]]:
     """The fields by which a Scenario in *folder* names what is *given*, and what a Scenario in these *inputs* names."""
     files = {Path(document.file) for document in inputs.objects}
-    lists = {"manifests": [path for path in given if _is_read(path, files)], "overlays": []}
+    lists = {"manifests": [path for path in given if _is_read(path, files)], "overlays": [], "patches": []}
     single = {FIELDS[kind]: Path(one.file) for kind in ("Placement", SCHEDULER) if (one := inputs.chosen(kind))}
-    if document := inputs.chosen("Scenario"):
-        scenario, beside = read_kind(document, "Scenario"), Path(document.file).parent
+    base, layers = {}, _layers(inputs)
+    if _is_base(layers):
+        file = layers[-1].document.file
+        base = {"base": bundled_name(file) or _seen_from(folder, Path(file))}
+        lists["manifests"] = [path for path in lists["manifests"] if not _is_read(path, [Path(file)])]
+        single = {FIELDS[kind]: single[FIELDS[kind]] for kind in ("Placement", SCHEDULER) if inputs.named(kind)}
+    for layer in () if base else layers:
+        scenario, beside = layer.scenario, layer.folder
         stated = [beside / name for name in scenario.manifests]
         lists["manifests"] += [path for path in stated if not any(_is_read(one, [path]) for one in given)]
         lists["overlays"] += [beside / name for name in scenario.overlays]
+        lists["patches"] += [beside / name for name in scenario.patches]
         for kind in ("Placement", SCHEDULER):
             if (name := getattr(scenario, FIELDS[kind])) and not inputs.named(kind):
                 single[FIELDS[kind]] = beside / name
     single |= {FIELDS[SCHEDULER]: Path(scheduler)} if scheduler else {}
     return {
+        **base,
         **{field: [*dict.fromkeys(_seen_from(folder, p) for p in paths)] for field, paths in lists.items() if paths},
         **{field: _seen_from(folder, path) for field, path in single.items()},
     }
+
+
+def _layers(inputs: Inputs) -> list[Layer]:
+    return layers_of(document) if (document := inputs.chosen("Scenario")) else []
+
+
+def _is_base(layers: Sequence[Layer]) -> bool:
+    """Whether the new Scenario builds on that of *layers*: it has a cluster which no list of files describes."""
+    return has_manifests(layers) and any(layer.scenario.base or layer.scenario.patches for layer in layers)
 
 
 def _is_read(path: Path, files: Iterable[Path]) -> bool:

@@ -82,7 +82,7 @@ def _without_what_holds(grid: Grid) -> Grid:
     """Of expectations only those that fail: the verdict counts the others."""
     if grid.name != "expectations":
         return grid
-    return replace(grid, rows=tuple(cells for cells in grid.rows if cells[-1].tone == "bad"))
+    return replace(grid, rows=tuple(cells for cells in grid.rows if any(cell.tone == "bad" for cell in cells)))
 
 
 def _cut(grid: Grid) -> Grid:

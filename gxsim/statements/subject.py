@@ -7,9 +7,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, TypeVar
 
+from gxsim.loader.bases import has_manifests, layers_of
 from gxsim.loader.case import Case
 from gxsim.loader.documents import read_one
-from gxsim.loader.own_kinds import CLUSTER, bundled, find_scenario, read_kind
+from gxsim.loader.own_kinds import bundled_name, find_scenario
 from gxsim.plan.place import Placed, place_case
 from gxsim.study.case import case_of
 
@@ -56,7 +57,7 @@ class Subject:
 
     def command(self, *words: str) -> str:
         """``gxsim`` with *words* and the options that give it this input, for a shell."""
-        files = (word for path in self.paths for word in ("-f", _short_name(path)))
+        files = (word for path in self.paths for word in ("-f", bundled_name(path) or os.path.normpath(path)))
         shapes = (word for shape in self._node_shapes for word in ("--node-shape", shape))
         variables = (word for name, value in self._variables.items() for word in ("--set-var", f"{name}={value}"))
         return shlex.join(["gxsim", *words, *files, *shapes, *variables])
@@ -67,13 +68,5 @@ class Subject:
 
 def _in_scenario(subject: Subject, file: str) -> Subject:
     document = read_one(file)
-    stands_alone = isinstance(document.value, dict) and bool(read_kind(document, "Scenario").manifests)
+    stands_alone = isinstance(document.value, dict) and has_manifests(layers_of(document))
     return subject._beside([file] if stands_alone else [*subject.paths, file], with_shapes=not stands_alone)
-
-
-def _short_name(path: str | Path) -> str:
-    """The name of a bundled scenario, else the path."""
-    file = Path(path).resolve()
-    if file.parent != bundled().resolve() or file.suffix != ".yaml":
-        return os.path.normpath(path)
-    return file.stem if file.stem == CLUSTER else f"{CLUSTER}/{file.stem}"

@@ -1,15 +1,20 @@
 """The scenarios that come with gxsim."""
 
 from dataclasses import dataclass
+from operator import itemgetter
 
-from gxsim.loader.own_kinds import questions
+from gxsim.loader.own_kinds import incident_names, questions
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
 
 SCENARIOS = TableSchema(
     "scenarios",
     "Bundled scenarios, and the question that each one answers",
-    (Column("scenario", str, "Name of the scenario"), Column("question", str, "The question that it answers")),
+    (
+        Column("scenario", str, "Name of the scenario"),
+        Column("question", str, "The question that it answers"),
+        Column("is_incident", bool, "Whether it plays a recorded incident, with whose date its name begins"),
+    ),
     given_by=("gxsim scenarios",),
 )
 
@@ -23,5 +28,9 @@ class BundledScenarios(Answer):
 
 def scenarios() -> BundledScenarios:
     """The names of the bundled scenarios, which every function takes, and the question that each one answers."""
-    rows = ({"scenario": name, "question": question} for name, question in questions().items())
-    return BundledScenarios(scenarios=SCENARIOS.table(rows))
+    incidents = incident_names()
+    rows = [
+        {"scenario": name, "question": question, "is_incident": name in incidents}
+        for name, question in questions().items()
+    ]
+    return BundledScenarios(scenarios=SCENARIOS.table(sorted(rows, key=itemgetter("is_incident"))))
