@@ -1,11 +1,15 @@
 """Probes that fail only once what their pod has is older than a limit: a projection, a replica, a cache."""
 
+import json
 from pathlib import Path
 
 import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
+from gxsim.report.alert_words import sentences
+from gxsim.report.lose import paragraphs
+from gxsim.report.story import answer_sentences
 from tests.small_channel import channel, partition, policy
 from tests.test_dependencies import PROBE, Object, intervals, need, scenario, shop, stop
 
@@ -107,3 +111,42 @@ def test_a_liveness_probe_restarts_its_pod_only_after_the_limit(tmp_path: Path) 
 def test_a_limit_that_means_nothing_is_refused(tmp_path: Path, entry: Object, problem: str) -> None:
     with pytest.raises(ScenarioError, match=problem):
         gxsim.run(scenario(channel(tmp_path, entry)))
+
+
+@pytest.mark.parametrize("leg", [("submitter", "gateway"), ("endorser", "chaincode"), ("gateway", "orderer")])
+@pytest.mark.parametrize("by_policy", [False, True])
+def test_a_channel_that_commits_nothing_lets_its_projection_age(tmp_path: Path, leg: tuple, by_policy: bool) -> None:
+    files = channel(tmp_path, FRESH, more=[policy(*leg)] * by_policy)
+    result = gxsim.run(scenario(files, *[partition(*leg, at="0s")] * (not by_policy)))
+    assert outages(result, "shop/api") == [(*about(1200), 3600)]
+
+
+def test_the_age_is_a_measure_without_a_data_plane(tmp_path: Path) -> None:
+    expect = ["projection_age(trade) >= 29m", "projection_age(trade) <= 31m", "projection_age(trade) <= 29m"]
+    result = gxsim.run(scenario(channel(tmp_path), CUT, expect=expect))
+    assert [verdict.holds for verdict in result.verdicts] == [True, True, False]
+
+
+def test_an_age_that_still_grows_keeps_no_bound(tmp_path: Path) -> None:
+    fault = partition("projector", "gateway", at="10m")
+    assert not gxsim.run(scenario(channel(tmp_path), fault, expect=["projection_age(trade) <= 2h"])).verdicts[0].holds
+
+
+def test_the_first_sentence_says_since_when_and_who_gets_unready(tmp_path: Path) -> None:
+    assert answer_sentences(gxsim.run(scenario(channel(tmp_path, FRESH), CUT)))[0] == (
+        "The projection of trade falls behind from 00:10:00 to 00:40:00, as the fault cut keeps shop/projector from "
+        "shop/gateway. At 00:30:00 shop/api, 3 of 3, gets unready."
+    )
+
+
+def test_run_lose_and_alerts_say_what_comes_after_their_end(tmp_path: Path) -> None:
+    rule = {"alert": "NodeDown", "expr": 'kube_node_status_condition{condition="Ready",status="true"} == 0'}
+    rules = tmp_path / "rules.json"
+    rules.write_text(json.dumps({"groups": [{"name": "nodes", "rules": [rule]}]}))
+    files = channel(tmp_path, FRESH | {"olderThan": "24h"})
+    lost = paragraphs(gxsim.lose(files, "b"), width=1000)
+    assert lost[1] == "The projection of trade falls behind. In 1d shop/api, 3 of 3, gets unready, if that lasts."
+    files = scenario(files, partition("projector", "gateway", at="0s"))
+    coming = "The projection of trade is 1h old and grows. In 23h shop/api, 3 of 3, gets unready, if that lasts."
+    assert answer_sentences(gxsim.run(files))[0] == coming
+    assert next(sentences(gxsim.alerts([*files, rules]))) == f"{coming} No receiver is notified: no alert fires."

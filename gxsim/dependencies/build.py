@@ -134,7 +134,8 @@ def _build(
     later = list(_applied_later(state.cluster))
     stated = stated_needs(model.needs, workloads, [*every_group, *projections], later, found=found)
     dns = [vertex for vertex in map(service_vertex, DNS_SERVICES) if workloads.backends.get(vertex)][:1]
-    channels = [d for ledger in model.ledgers for d in channel_dependencies(ledger, workloads, groups)]
+    of_channel = partial(channel_dependencies, groups=groups, services=state.cluster.services)
+    channels = [d for ledger in model.ledgers for d in of_channel(ledger, model, workloads)]
     asked = dict.fromkeys(d.target for d in stated.dependencies if d.target in projections)
     channels += [d for vertex in asked for d in projection_dependencies(projections[vertex], model, workloads.owners)]
     played = [*path_dependencies(model, workloads.backends, dns), *channels]

@@ -56,6 +56,8 @@ class Judged(NamedTuple):
 def callers_of(graph: Graph, model: Model, dependency: Dependency) -> list[Vertex]:
     """Whose pods make the calls of *dependency*; the lookups of a path are made by several of its steps."""
     source = dependency.source
+    if dependency.caller:
+        return [dependency.caller]
     if (source.kind, dependency.target) == (PATH, DNS):
         path = _path(model, source)
         return [service_vertex(caller_of(path, step)) for step in looked_up(model, path)]

@@ -199,6 +199,15 @@ def refused_dependencies(own: OwnStates, model: Model, refusals: Refusals) -> It
             yield from Restriction(own, Calls(own.state, own.graph, model, period), period, refusable).severed()
 
 
+def severed_onward(by_workload: Sequence[Sequence[Severed]]) -> Iterator[Severed]:
+    """What the cuts of the onward need of each workload behind a Service mean for its caller: all have to lack it."""
+    times_s, states = on_one_grid([worst(*(one.steps for one in cuts)) for cuts in by_workload])
+    of_all = Steps.of(times_s, states.min(axis=0))
+    for one in by_workload[0]:
+        times_s, states = on_one_grid([one.steps, of_all])
+        yield one._replace(steps=Steps.of(times_s, states.min(axis=0)), directly=WORKING)
+
+
 def cut_from_dns(cuts: Sequence[Partition], pod: int) -> Steps:
     """It fails while a partition keeps *pod* from all pods of DNS that answer."""
     return worst(*(partition.severed([pod], Dependency(source=DNS, target=DNS)) for partition in cuts))

@@ -26,6 +26,7 @@ from gxsim.dependencies.graph import (
     NODE,
     SERVICE,
     SLOW_DISK,
+    TITLES,
     VOLUME,
     ZONE,
     Dependency,
@@ -109,6 +110,27 @@ class FirstCauses:
         steps = self.states.of(last[0])
         return [Reason(last[0], int(steps.at(last[1])), steps.since_s(last[1]), "it is part of a cycle of needs")]
 
+    def of_need(self, dependency: Dependency, time_s: float) -> list[Reason]:
+        """Why the source of *dependency* lacks its target at *time_s*; empty where not all of its pods do."""
+        steps = self.states.of_target(dependency)
+        if steps.at(time_s) != FAILS:
+            return []
+        cause = self._through(dependency, time_s, _text(dependency))
+        further = [cause.last] if cause.last else self.chain(cause.vertex or dependency.target, time_s)
+        return [Reason(dependency.source, FAILS, steps.since_s(time_s), cause.text, dependency), *further]
+
+    def cut_of(self, chain: Sequence[Reason]) -> str:
+        """``the fault cut keeps shop/web from shop/db`` where *chain* ends in such a cut; else empty."""
+        need, first = chain[-2].dependency if len(chain) > 1 else None, chain[-1].vertex
+        if need is None or not (first.kind == LINK or first.kind.endswith("NetworkPolicy")):
+            return ""
+        time_s = max(chain[-2].since_s, chain[-1].since_s)
+        if (severed := self.health.cut(need, time_s)) is None or severed.directly.at(time_s) != FAILS:
+            return ""
+        target = f"a majority of {need.target.key}" if need.target.kind == GROUP else TITLES.get(need.target)
+        what = "fault" if first.kind == LINK else "network policy"
+        return f"the {what} {first.key} keeps {severed.caller.key} from {target or need.target.key}"
+
     def by_needs_of_pods(self, pods: Sequence[int], time_s: float) -> str:
         """The need for whose lack the last of *pods* ceased to answer until *time_s*; empty where it was none."""
         times_s, rows, step = self.own.answering_of(pods)
@@ -167,8 +189,12 @@ class FirstCauses:
             and self.states.of(dependency.target).at(time_s) != FAILS
         ):
             is_direct = severed.directly.at(time_s) == FAILS
+            onward = self.health.graph.onward_needs(dependency)
+            if onward and not is_direct and all(self.health.cut(need, time_s) for need in onward):
+                return _Next(text, dependency.target, time_s, dependency)
             how = "from which it is cut off" if is_direct else "whose pods on its side lack what they need"
             how = "which has no majority on its side" if dependency.target.kind == GROUP else how
+            how = f"from which {dependency.caller.title} is cut off" if dependency.caller and is_direct else how
             return _Next(f"{text}, {how}", Vertex(LINK, "", severed.cut.cut.fault), time_s, dependency)
         return _Next(text, dependency.target, time_s, dependency)
 

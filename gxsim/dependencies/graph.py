@@ -77,6 +77,7 @@ class Dependency:
     A wait for the *name_only* ends without an endpoint, as the name of a Service with a cluster IP always resolves.
     *port* is the port of a Service that its settings name; 0: none. Unless it *is_direct*, others connect for it.
     Its probe fails only once the target has failed for *older_than_s*; None: at once.
+    The pods of *caller* connect for a source that has none. Its target serves it only while that reaches *onward*.
     """
 
     source: Vertex
@@ -95,6 +96,8 @@ class Dependency:
     port: int = 0
     is_direct: bool = True
     older_than_s: float | None = None
+    caller: Vertex | None = None
+    onward: Vertex | None = None
 
     @property
     def is_certain(self) -> bool:
@@ -204,6 +207,12 @@ class Graph:
             for need in (need for need in self.needs(target) if need.target.kind == SERVICE):
                 target, pods = need.target, need.pods
         return target, pods
+
+    def onward_needs(self, dependency: Dependency) -> list[Dependency]:
+        """For each workload behind the target of *dependency* its need for ``onward``; none unless each has one."""
+        behind = self.backends.get(dependency.target, ()) if dependency.onward else ()
+        needs = {one: need for one in behind for need in self.needs(one) if need.target == dependency.onward}
+        return list(needs.values()) if len(needs) == len(behind) else []
 
     def looks_up(self, workload: Vertex) -> bool:
         """Whether the pods of *workload* ask the cluster's DNS for what they call."""

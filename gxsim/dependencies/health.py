@@ -14,6 +14,7 @@ from gxsim.dependencies.cuts import (
     caps_of_paths,
     refused_dependencies,
     severed_dependencies,
+    severed_onward,
 )
 from gxsim.dependencies.endpoints import ServiceSeries, service_series
 from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, Dependency, RefusedNeed, Vertex
@@ -127,6 +128,10 @@ class Health:
         by_partitions = severed_dependencies(self.own, self.model, self.partitions)
         for dependency, one in (*by_partitions, *refused_dependencies(self.own, self.model, self.refusals)):
             severed.setdefault(dependency, []).append(one)
+        for dependency in self.graph.dependencies if severed else ():
+            onward = [severed.get(need, []) for need in self.graph.onward_needs(dependency)]
+            if onward and all(onward):
+                severed.setdefault(dependency, []).extend(severed_onward(onward))
         return severed
 
     @cached_property

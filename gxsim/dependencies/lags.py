@@ -4,7 +4,7 @@ A need with ``olderThan`` is unmet only once that age is reached. The same rules
 """
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -40,9 +40,10 @@ class Projection(NamedTuple):
         return Projection(saved_s, has_commands and not stages.commits, has_blocks and not stages.projects)
 
 
-def stages_of(projection: Vertex, states: States, time_s: float) -> Stages:
-    """What works at *time_s* of all that brings *projection* its events."""
-    needs = [(d.target.kind, states.of(d.target).at(time_s) != FAILS) for d in states.graph.needs(projection)]
+def stages_of(of_projection: Sequence[Dependency], states: States, time_s: float) -> Stages:
+    """What works at *time_s* of the needs of a projection."""
+    projection = of_projection[0].source
+    needs = [(d.target.kind, states.of(d.target).at(time_s) != FAILS) for d in of_projection]
     paths = [works for kind, works in needs if kind == PATH]
     return Stages(
         written=bool(states.own(projection).at(time_s) != FAILS) and (any(paths) or not paths),

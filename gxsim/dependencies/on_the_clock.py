@@ -181,7 +181,7 @@ class NeedsOfPods:
         lags, present = self.lags, set[tuple[Dependency, int]]()
         for need in self._lagging:
             if need.target in self._ages_s:
-                stages = stages_of(need.target, self._states, now)
+                stages = stages_of(self.graph.needs(need.target), self._states, now)
                 since_s = {EVERY_POD: lags.saved_s(need.target, stages, now, age_s=self._ages_s[need.target])}
             else:
                 pods = self._pods[need.source]
@@ -373,7 +373,11 @@ class NeedsOfPods:
 
     def _is_severed(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
         """Whether the source of *dependency* lacks a target that may answer others."""
-        pods = self._pods[dependency.source] if dependency.source in self.graph.workloads else np.empty(0, np.intp)
+        caller = dependency.source if dependency.source in self.graph.workloads else dependency.caller
+        pods = self._pods[caller] if caller and caller in self._pods else np.empty(0, np.intp)
+        onward = [need for need in self.graph.onward_needs(dependency) if need.is_certain]
+        if onward and all(self._is_severed(state, need, serving) for need in onward):
+            return True
         callers = Places(state.pod_node[pods], pods)
         is_cut = any(reach.severs(callers, serving[pods, None], dependency).all() for reach in self._reaches)
         return is_cut or self._lacks_named_pods(state, dependency, serving)

@@ -6,7 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.consensus.history import LeaderHistory
-from gxsim.dependencies.graph import DISK, PATH, Vertex, service_vertex
+from gxsim.dependencies.graph import DISK, ORGANISATION, PATH, Vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import Orderer
@@ -32,6 +32,9 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
     inside = {party: mask for party, mask in pods.items() if mask.any()}
     found = network_delays(ledger, history, inside, timeline, delays_s)
     allowed = allowed_ways(ledger, health)
+    for name in ledger.endorsers if health.partitions else ():  # the graph has which peers reach their chaincode
+        endorses = health.works(Vertex(ORGANISATION, ledger.name, name))
+        allowed[f"endorse/{name}"] = both(allowed.get(f"endorse/{name}", ALWAYS), endorses)
 
     def if_allowed(way: str, windows: Windows) -> Windows:
         return both(windows, allowed[way]) if way in allowed else windows

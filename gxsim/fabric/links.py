@@ -4,11 +4,12 @@ With a gateway, clients connect only to the event peer, and that to endorsers an
 has no pods and no links. Gossip between peers is taken to pass.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 import numpy as np
 
-from gxsim.consensus.peer_ports import ORDERER_PORT, declared_ports
+from gxsim.consensus.peer_ports import ORDERER_PORT
+from gxsim.dependencies.channels import COUCHDB_PORT, PEER_PORT, usual_port
 from gxsim.dependencies.graph import group_vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.pod_links import Link, allowed_windows
@@ -16,8 +17,6 @@ from gxsim.dependencies.refusals import Period, port_of
 from gxsim.kernels.uptime import ALWAYS, Windows, both
 from gxsim.model.ledger import GATEWAY, Ledger
 from gxsim.state.selection import selected
-
-PEER_PORT, COUCHDB_PORT = 7051, 5984  # peer.listenAddress and couchDBAddress in Fabric's core.yaml
 
 
 def allowed_ways(ledger: Ledger, health: Health) -> dict[str, Windows]:
@@ -63,15 +62,9 @@ def _links(ledger: Ledger, health: Health, period: Period) -> Iterator[tuple[str
     wanted += [(f"state/{peer}", behind(peer), behind(db), COUCHDB_PORT) for peer, db in ledger.state_databases.items()]
     for way, callers, targets, usual in wanted:
         if callers and targets:
-            yield way, Link(callers, targets, (_port(health, targets, usual), "TCP"))
+            templates = (state.templates[state.pod_template[pod]] for pod in targets)
+            yield way, Link(callers, targets, (usual_port(templates, usual), "TCP"))
     for name, peers in ledger.endorsers.items() if chaincode else ():
         service = period.version_of(health.own.services[ledger.chaincode])
         port = port_of(service, state.templates[state.pod_template[chaincode[0]]])
         yield f"endorse/{name}", Link(behind(*peers), chaincode, port)
-
-
-def _port(health: Health, pods: Sequence[int], usual: int) -> int | None:
-    """The *usual* port, unless one of *pods* declares others only; then it is not known."""
-    state = health.timeline.state
-    declared = (declared_ports(state.templates[state.pod_template[pod]]) for pod in pods)
-    return usual if all(not ports or usual in ports for ports in declared) else None

@@ -9,8 +9,8 @@ from numpy.typing import NDArray
 from gxsim.consensus.history import LeaderHistory
 from gxsim.fabric.channel import Steps
 from gxsim.kernels.intervals import at
-from gxsim.kernels.uptime import Windows, windows_of
-from gxsim.model.ledger import Ledger
+from gxsim.kernels.uptime import Windows, both, windows_of
+from gxsim.model.ledger import GATEWAY, Ledger
 from gxsim.state.degradation import change_times
 from gxsim.state.links import links_at
 from gxsim.timeline import Timeline
@@ -37,7 +37,7 @@ def network_delays(
     ways = {f"endorse/{org}": (SUBMITTER, *peers) for org, peers in ledger.endorsers.items()}
     ways |= {f"relay/{org}": (ledger.event_peer, *peers) for org, peers in ledger.endorsers.items()}
     ways |= {"submit": (SUBMITTER, ORDERERS), "forward": (ORDERERS, LEADER), "event": (ledger.event_peer, PROJECTOR)}
-    ways |= {"relay": (ledger.event_peer, ORDERERS)}
+    ways |= {"relay": (ledger.event_peer, ORDERERS), "gateway": (SUBMITTER, ledger.event_peer)}
     ways |= {f"deliver/{peer}": (ORDERERS, peer) for peer in ledger.peers}
     placed, serving = timeline.changes("pod_node"), timeline.changes("pod_serving")
     moved = [c.times_s[np.any([mask[c.rows] for mask in pods.values()], axis=0)] for c in (placed, serving) if pods]
@@ -58,10 +58,12 @@ def network_delays(
                 found[way, number] = 0.0
     delays = {name: (times_s, np.where(np.isfinite(row), row, 0.0)) for name, row in zip(ways, found, strict=True)}
     relayed = delays.pop("relay")  # what a submitter outside the cluster sends goes on from its gateway
-    return NetworkDelays(
-        delays=delays if SUBMITTER in pods else delays | {"submit": relayed},
-        open={name: windows_of(times_s, np.isfinite(row)) for name, row in zip(ways, found, strict=True)},
-    )
+    del delays["gateway"]
+    passes = {name: windows_of(times_s, np.isfinite(row)) for name, row in zip(ways, found, strict=True)}
+    if ledger.broadcast == GATEWAY:  # the submitter connects to nothing else
+        passes |= {f"endorse/{org}": passes[f"relay/{org}"] for org in ledger.endorsers}
+        passes["submit"] = both(passes["gateway"], passes["relay"])
+    return NetworkDelays(delays=delays if SUBMITTER in pods else delays | {"submit": relayed}, open=passes)
 
 
 def _orderers(history: LeaderHistory, time_s: float) -> dict[str, tuple[NDArray, NDArray]]:

@@ -87,6 +87,11 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
         "duration",
         "furthest that a matching channel's projection was behind its blocks",
     ),
+    "projection_age": (
+        True,
+        "duration",
+        "longest time in which the projector of a matching channel saved no event; it needs no data plane",
+    ),
     "commit_p99": (
         True,
         "duration",

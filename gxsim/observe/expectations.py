@@ -524,15 +524,24 @@ def _played(tables: Tables, name: str, plane: str) -> Table:
     return tables[name]
 
 
+def _ageing_at_end(tables: Tables) -> Iterator[str]:
+    return (row["channel"] for row in tables["projections"].rows() if row["oldest_s"] and row["to_s"] is None)
+
+
 LASTING: dict[str, Callable[[Tables], Iterator[str]]] = {  # by measure: the objects whose outage has not ended
     "unavailable": _failing_at_end,
     "no_endpoint": _without_endpoint_at_end,
     "degraded": partial(_in_last_interval, "state", "degraded"),
     "undetected": partial(_in_last_interval, "knowledge", "not yet detected"),
     "without": _short_at_end,
+    "projection_age": _ageing_at_end,
     **dict.fromkeys(("quorum_lost", "write_gap"), _without_quorum_at_end),
 }
-_STILL = {"degraded": "short of endpoints", "undetected": "sending traffic to dead endpoints"}
+_STILL = {
+    "projection_age": "without an event",
+    "degraded": "short of endpoints",
+    "undetected": "sending traffic to dead endpoints",
+}
 AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence[Span], float], float]]] = {
     # by measure: the kinds of its objects, and its value if one of them fails whenever it may
     "unavailable": ((SERVICE,), _longer_s),
@@ -682,6 +691,7 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "stood_still": _stood_still,
     "outbox": _of_channel("ledger", "most_outbox"),
     "projector_lag": _of_channel("ledger", "projector_lag_s"),
+    "projection_age": _worst("projections", "channel", "oldest_s"),
     "commit_p99": _commit_p99,
     "applied_twice": _of_channel("ledger_clients", "applied_twice"),
     "volumes_lost": lambda tables, _: float(sum(tables["volumes"].columns["lost"])),

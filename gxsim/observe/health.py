@@ -46,6 +46,7 @@ FAILING = TableSchema(
         Column("needs", str, "The object that it lacks then: Kind/name, after its namespace; empty: none"),
         *CAUSE,
         Column("other_causes", str, "How much of that time has other first causes, and which; empty: none"),
+        Column("cut", str, "Of a channel: which partition or network policy keeps what from what; empty: none"),
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim paths", "gxsim ledger"),
 )
@@ -96,6 +97,7 @@ def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = (
                 "needs": needs,
                 **cause,
                 "other_causes": _other_causes(causes, vertex, intervals, cause),
+                "cut": causes.cut_of(causes.chain(vertex, intervals[0].from_s)) if vertex.kind == CHANNEL else "",
             }
         )
     return FAILING.table(sorted(rows, key=_order))

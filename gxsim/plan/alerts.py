@@ -17,6 +17,7 @@ from gxsim.monitoring.outcomes import Outcome
 from gxsim.monitoring.run import Run
 from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.expectations import Verdict, judge
+from gxsim.observe.lags import lag_table
 from gxsim.observe.scope import scope_of
 from gxsim.observe.table import Table
 from gxsim.plan import standard_failures as standard
@@ -38,7 +39,8 @@ class Alerting(Answer):
     """The alerts of a scenario, or of the standard failures; ``kinds`` then has the kind of each by its name.
 
     ``verdicts`` are those on the expectations ``fires`` and ``notified`` of the scenario. ``refused_connections``
-    has the scrapes and notifications that network policies refuse; None without policies.
+    has the scrapes and notifications that network policies refuse; None without policies. ``lags`` are those of
+    probes that allow an age; None without any.
     """
 
     alerts: Table
@@ -50,6 +52,7 @@ class Alerting(Answer):
     case: Case = field(repr=False)
     horizon_s: float
     refused_connections: Table | None = None
+    lags: Table | None = None
     verdicts: tuple[Verdict, ...] = ()
     kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
 
@@ -91,6 +94,7 @@ def alerts(
         with step(SIMULATE, "alerts"):
             run = runs.run(case.scenario.faults) if case.scenario.faults else runs.calm.watch.run
             tables: dict[str, Any] = by_name(*alert_tables(runs.calm, runs.outcomes(run)), *_refused(runs, run))
+            tables |= by_name(lags) if len(lags := lag_table(run.health)) else {}
         verdicts = judge(case.scenario.expect, tables, measures=OF_ALERTS)
     return Alerting(
         **tables,

@@ -39,6 +39,7 @@ from gxsim.model.notes import (
 )
 from gxsim.observe.causes import Causes
 from gxsim.observe.health import FAILING, chain_of, failing_table
+from gxsim.observe.lags import lag_table
 from gxsim.observe.ranges import Figures, range_table
 from gxsim.observe.returns import RETURNS, returns_table
 from gxsim.observe.scalings import SCALINGS, scaling_table
@@ -336,6 +337,7 @@ class _Answer:
             afterwards=self._afterwards(failing, workloads, alone),
             outlasting=self._outlasting(failing, services),
             returns=self._returns(),
+            lags=lag_table(self.loss.health).where(lambda row: self._is_asked_for(row["workload"])),
             degraded=self._degraded(members, failing),
             contending=self.loss.contending(),
             partly_evicted=self.loss.is_partly_evicted(),

@@ -49,6 +49,7 @@ class LossAnswer(Answer):
     afterwards: Mapping[str, str]  # what keeps Services and workloads down once the loss is over, by name
     outlasting: Mapping[str, str]  # why Services go on failing once they have a ready endpoint again, by name
     returns: Table  # the order in which things come back, where most nodes are lost for a time
+    lags: Table  # of the probes that allow an age
     degraded: Mapping[str, str]  # Services that lose a side function, with what they lack
     lost_majorities: Table
     lost_voters: Table  # members that start without their log

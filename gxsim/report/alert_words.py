@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from operator import itemgetter
 from typing import Any
 
@@ -20,7 +21,8 @@ from gxsim.model.alert_verdicts import (
 from gxsim.model.expectation import OF_ALERTS
 from gxsim.plan.alerts import Alerting
 from gxsim.report.advice_text import AdviceList
-from gxsim.report.words import counted, duration, listed
+from gxsim.report.lags import lag_causes, lag_sentences
+from gxsim.report.words import counted, duration, listed, time_of_day
 
 Row = Mapping[str, Any]
 MOST_NAMED = 3
@@ -37,14 +39,17 @@ VERDICT_WORDS = {
 def sentences(answer: Alerting) -> Iterator[str]:
     """What fires for the failures, and whether the expectations hold."""
     failures = list(answer.alert_failures.rows())
-    if not failures:
+    if of_lags := _of_lags(answer):
+        yield f"{of_lags[0]} {_receivers_notified(answer)}"
+    if not failures and not of_lags:
         needless = _names(answer, WITHOUT_NEED)
         fires = f"{listed(needless, MOST_NAMED)} {_verb(needless, 'fire')}" if needless else "no alert fires"
         yield f"Nothing fails in the {duration(answer.horizon_s)} of this scenario, and {fires}."
     elif answer.kinds or len(failures) > 1:
         yield _of_all(failures, "standard failure" if answer.kinds else "failure")
-    else:
+    elif failures:
         yield _of_one(answer, failures[0])
+    yield from of_lags[1:]
     if answer.kinds:
         yield _of_rules(answer)
         if expected := sum(one.measure in OF_ALERTS for one in answer.case.scenario.expect):
@@ -60,6 +65,27 @@ def sentences(answer: Alerting) -> Iterator[str]:
         yield f"{len(failed)} of {counted(len(answer.verdicts), 'expectation')} failed: {listed(texts)}."
     elif answer.verdicts:
         yield f"All {len(answer.verdicts)} expectations hold." if answer.verdicts[1:] else "The expectation holds."
+
+
+def _of_lags(answer: Alerting) -> list[str]:
+    if answer.lags is None:
+        return []
+    moment, end_s = partial(time_of_day, start_s=answer.case.scenario.clock_s), answer.horizon_s
+    return [*lag_sentences(answer.lags, moment, end_s=end_s), *lag_causes(answer.lags, moment, end_s=end_s)]
+
+
+def _receivers_notified(answer: Alerting) -> str:
+    """Who is notified of which alert in the whole run; the failures or the tables say why not."""
+    rows = [row for row in answer.alerts.rows() if row["failure"] or not len(answer.alert_failures)]
+    sent = [row for row in rows if row["notified_after_s"] is not None]
+    receivers, alerts = (list(dict.fromkeys(row[name] for row in sent or rows)) for name in ("receiver", "alert"))
+    if sent:
+        return f"{listed(receivers, MOST_NAMED)} {'are' if receivers[1:] else 'is'} notified of {listed(alerts, 2)}."
+    if not rows:
+        return "No receiver is notified: no alert fires."
+    is_unknown = any(row["notifications"] is None for row in rows)
+    fires = f"{listed(alerts, 2)} {_verb(alerts, 'fire')}"
+    return f"{fires}; {'who is notified is unknown' if is_unknown else 'no receiver is notified'}."
 
 
 def lines(answer: Alerting) -> Iterator[str]:

@@ -51,7 +51,8 @@ def first_sentences(
         yield from _requests(hit, model, span=span, verb=verb, ranges=ranges, is_headed=is_headed)
         yield from _spared_requests(spared, played, span)
     for channel in (one for one in certain if one["kind"] == CHANNEL):
-        yield f"Channel {channel['object']} stops {span(channel)}, as it needs {_lacking([channel])}."
+        why = channel["cut"] or f"it needs {_lacking([channel])}"
+        yield f"Channel {channel['object']} stops {span(channel)}, as {why}."
     for dns in (one for one in certain if one["kind"] == DNS.kind):
         side = " on the side of the control plane" if dns["first_cause"].startswith(f"{LINK}/") else ""
         yield f"DNS fails{side} {span(dns)}: calls that need a name lookup fail, open connections go on."

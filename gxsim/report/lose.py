@@ -5,7 +5,7 @@ from fractions import Fraction
 from functools import partial
 from typing import Any
 
-from gxsim.dependencies.graph import DNS, GROUP, SERVICE, group_vertex
+from gxsim.dependencies.graph import DNS, GROUP, PATH, SERVICE, group_vertex
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.loader.servers import run_outside
 from gxsim.loader.targets import DOMAIN, KINDS
@@ -32,6 +32,7 @@ from gxsim.report.failing import dependents, first_sentences, is_service_or_work
 from gxsim.report.footer import footer, input_lines
 from gxsim.report.grid import Cell, Grid, Heading
 from gxsim.report.jobs import job_sentences
+from gxsim.report.lags import has_reached_limit, lag_sentences
 from gxsim.report.left_behind import left_behind, left_behind_clauses
 from gxsim.report.markdown import escaped
 from gxsim.report.needed_volumes import needed_volumes
@@ -326,7 +327,21 @@ def _users(answer: LossAnswer) -> list[str]:
     """Where the data is that requests lack, and what the loss means for them, for channels and name lookups."""
     failing, model = answer.failing_objects, answer.case.model
     sentences = first_sentences(failing, model, partial(_during, answer), answer.ranges, is_headed=True)
-    return [*needed_volumes(answer), *sentences]
+    return [*needed_volumes(answer), *sentences, *(_lags(answer) if _are_lags_first(answer) else ())]
+
+
+def _lags(answer: LossAnswer) -> list[str]:
+    """What the loss means for probes that allow an age."""
+
+    def moment(time_s: float) -> str:
+        return f"{human_duration(time_s - answer.lost_s)} after the loss" if time_s > answer.lost_s else "the loss"
+
+    return list(lag_sentences(answer.lags, moment, end_s=answer.played_s, now_s=answer.lost_s))
+
+
+def _are_lags_first(answer: LossAnswer) -> bool:
+    """What is only to come stands after the requests that fail already."""
+    return has_reached_limit(answer.lags, answer.played_s) or PATH not in answer.failing_objects.columns["kind"]
 
 
 def _beside_stores(answer: LossAnswer) -> Table:
@@ -393,6 +408,7 @@ def _sentences(answer: LossAnswer, *, full: bool) -> list[str]:
     sentences = (
         _other_runs(answer, full=full),
         only_in_other_runs(answer.ranges, said=(NO_ENDPOINT, NO_POD), full=full),
+        *(() if _are_lags_first(answer) else _lags(answer)),
         _may_fail(answer, full=full),
         _degraded(answer, full=full),
         *(_refused_by(answer, webhook, full=full) for webhook in _lost_webhooks(answer)),

@@ -48,6 +48,7 @@ from gxsim.report.facts import (
 )
 from gxsim.report.failing import first_sentences, for_how_long, lost_requests, more_services
 from gxsim.report.jobs import job_sentences
+from gxsim.report.lags import cut_projections, has_reached_limit, lag_causes, lag_sentences, lagging_channels
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.lost_disks import erased_data
 from gxsim.report.one_namespace import is_only_of_others
@@ -204,6 +205,11 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     played = [*requests, *(() if CHANNEL in tables["failing"].columns["kind"] else ledger)]
     rest = [*unserved, *of_causes, *played, *services, *_sentence(_short(tables)), lost, *returns, *quorum]
     rest += [*_sentence([_pods(tables), dead]), *last]
+    of_lags, why_lags = _lags(result)
+    if has_reached_limit(tables["lags"], result.timeline.horizon_s) or not (harm or of_paths):
+        harm, asked = [*of_lags, *harm, *why_lags], asked and [asked[0], *of_lags, *asked[1:]]
+    else:  # what is only to come stands after what fails already
+        harm = [*harm, *of_lags, *why_lags]
     if result.runs > 1:
         first, *others = dict.fromkeys(sentence for sentence in (*asked, *harm, *rest) if sentence not in of_users)
         ranked = [*outside(result.case), *of_users, " ".join([*_first_run(result), first]), *others]
@@ -366,6 +372,7 @@ def _findings(result: Result) -> Findings:
         lost = f"{node} and no pod is lost." if replaced or removed else f"{node} is lost and no pod stops answering."
     lost = " ".join([lost, *away] if len(tables["node_losses"]) else [*away, lost])
     of_load, of_callers = _request_sentences(tables, start_s)
+    of_lags, why_lags = _lags(result)
     of_users = [
         *uptime_sentences(result),
         *first_sentences(
@@ -380,6 +387,8 @@ def _findings(result: Result) -> Findings:
     of_causes = [
         *emptied_facts(result),
         *targets_down(tables.get("scrape_targets")),
+        *of_lags,
+        *why_lags,
         *refusal_sentences(tables.get("refused_connections"), start_s),
         *_out_of_memory(result),
         *_refused_writes(result),
@@ -406,6 +415,16 @@ def _findings(result: Result) -> Findings:
 def _returns_by_image(result: Result) -> list[str]:
     returns = returns_by_image(result.timeline, result.tables["pods"].rows())
     return [f"{listed([f'{workload} {where}' for workload, where in returns.items()], 2)}."] if returns else []
+
+
+def _lags(result: Result) -> tuple[list[str], list[str]]:
+    """What probes with a limit of age make of the run; and why projections or other data fall behind."""
+    tables, end_s = result.tables, result.timeline.horizon_s
+    moment = partial(time_of_day, start_s=result.case.scenario.clock_s)
+    stopped = {row["object"] for row in tables["failing"].rows() if row["kind"] == CHANNEL}
+    cut = cut_projections(tables["projections"], moment, beside=stopped | lagging_channels(tables["lags"]))
+    causes = [*lag_causes(tables["lags"], moment, end_s=end_s), *cut]
+    return list(lag_sentences(tables["lags"], moment, end_s=end_s)), causes
 
 
 def _first_run(result: Result) -> list[str]:

@@ -10,6 +10,7 @@ from gxsim.dependencies.health import Health
 from gxsim.loader.case import Case
 from gxsim.observe.causes import Causes
 from gxsim.observe.health import failing_table, health_table
+from gxsim.observe.lags import lag_table, projection_table
 from gxsim.observe.nodes import NodeLoad, documented_table, node_load, node_table
 from gxsim.observe.pods import pod_counts, pod_fates
 from gxsim.observe.quorum import QuorumSeries, quorum_intervals, quorum_series
@@ -135,6 +136,8 @@ MAKERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "failing": lambda run: failing_table(run.health, SOONEST_S),
     "returns": lambda run: returns_table(run.health, run.causes),
     "health": lambda run: health_table(run.health),
+    "lags": lambda run: lag_table(run.health),
+    "projections": lambda run: projection_table(run.health),
     "uptime": lambda run: uptime_table(run.health),
     "skews": lambda run: skew_table(run.timeline),
     "service_intervals": lambda run: service_intervals(run.services, run.timeline.horizon_s),

@@ -24,7 +24,7 @@ _WITHOUT_FAULTS = (  # the measures that say something of a run in which nothing
     *("pending", "missing", "requests", "tolerates_members", "tolerates_nodes", "commit", "full"),
     *("ready", "not_ready", "not_ready_for"),
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
-    *("p99", "answered", "attempts", "outbox", "projector_lag", "commit_p99"),
+    *("p99", "answered", "attempts", "outbox", "projector_lag", "projection_age", "commit_p99"),
 )
 _UNTIL_BACK = ("without", "degraded", "unavailable", "no_endpoint", "quorum_lost")  # until a pod answers again
 _ADDING_UP = (
@@ -35,6 +35,7 @@ _ADDING_UP = (
     "stood_still",
     "without_success",
     "projector_lag",
+    "projection_age",
 )  # while they last
 
 
