@@ -12,6 +12,8 @@ from gxsim.study.result import Result
 MOST_NAMED = 3  # objects with a sentence each
 ETCD = "etcd"  # other groups have names that are words, such as orderers, and count only beside a word for quorum
 SUBJECTS = {
+    "why": r"why",
+    "restarts": r"(?:how often|how many times) .* restarts?|how many restarts",
     "memory": r"memory|oom\w*",
     "quorum": r"quorums?|majority|consensus",
     "order": r"order",

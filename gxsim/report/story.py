@@ -68,6 +68,7 @@ from gxsim.report.question import (
     subjects,
 )
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
+from gxsim.report.reasons import reason_facts, restart_facts
 from gxsim.report.refused_connections import refusal_sentences
 from gxsim.report.refused_faults import refused_faults
 from gxsim.report.returns import returns_sentence
@@ -166,6 +167,8 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     question, names = result.case.scenario.question, [*named.workloads, *(row["service"] for row in named.services)]
     asked_for, groups = subjects(question), named.groups or [series.name for series in result.quorum]
     facts: dict[str, Callable[[], list[str]]] = {
+        "why": lambda: reason_facts(result, named),
+        "restarts": lambda: restart_facts(result, named),
         "memory": lambda: list(_out_of_memory(result)) or ["No pod is killed or evicted for want of memory."],
         "quorum": lambda: [] if named.groups else quorum_facts(result, groups),
         "order": lambda: returns,
