@@ -77,7 +77,10 @@ def lag_table(health: Health) -> Table:
     for lag in (lag for lag in lags if lag.pod == EVERY_POD or (lag.need, lag.since_s) not in of_all):
         alike[lag._replace(pod=EVERY_POD)].append(lag.pod)
     rows = [_row(lag, pods, causes) for lag, pods in alike.items()]
-    return LAGS.table(sorted(rows, key=lambda row: (row["limit_s"], row["workload"], row["target"])))
+    firsts = dict[tuple[Any, ...], dict[str, Any]]()  # of several limits of one probe the shortest decides
+    for row in sorted(rows, key=lambda row: (row["limit_s"], row["workload"], row["target"])):
+        firsts.setdefault(tuple(value for column, value in row.items() if column != "limit_s"), row)
+    return LAGS.table(firsts.values())
 
 
 def _row(lag: Lag, pods: Sequence[int], causes: FirstCauses) -> dict[str, Any]:

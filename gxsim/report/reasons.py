@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Mapping
 from gxsim.dependencies.graph import SERVICE
 from gxsim.model.names import namespace_in
 from gxsim.observe.table import Table
-from gxsim.report.question import Named, named_namespaces
-from gxsim.report.words import counted, duration
+from gxsim.report.question import MOST_NAMED, Named, named_namespaces
+from gxsim.report.words import counted, duration, listed
 from gxsim.study.result import Result
 
 Tables = Mapping[str, Table]
@@ -17,7 +17,8 @@ IsMeant = Callable[[str], bool]
 def reason_facts(result: Result, named: Named) -> list[str]:
     """Why the pods or Services that the question means do not answer; what lasts to the end first."""
     tables, is_meant = result.tables, _meant(result, named)
-    return [*_at_the_end(tables, is_meant), *_unscheduled(tables, is_meant), *_of_services(tables, is_meant)][:1]
+    of_pods = (*_at_the_end(tables, is_meant), *_unscheduled(tables, is_meant))
+    return [*of_pods, *_of_services(tables, is_meant), *_without_data(result, is_meant)][:1]
 
 
 def restart_facts(result: Result, named: Named) -> list[str]:
@@ -28,7 +29,7 @@ def restart_facts(result: Result, named: Named) -> list[str]:
         return []
     worst = max(rows, key=lambda row: row["restarts"])
     if not worst["restarts"]:
-        return [f"No container {'' if rows[1:] else 'of ' + worst['workload'] + ' '}restarts."]
+        return [f"No container of {listed([row['workload'] for row in rows], MOST_NAMED)} restarts."]
     within = duration(result.timeline.horizon_s)
     return [f"A pod of {worst['workload']} has up to {counted(worst['restarts'], 'restart')} in {within}."]
 
@@ -71,3 +72,11 @@ def _of_services(tables: Tables, is_meant: IsMeant) -> Iterator[str]:
     if rows:
         row = max(rows, key=lambda row: row["failing_s"] or 0.0)
         yield f"{row['object']} {row['state']}: {row['why']}; the first cause is {row['first_cause']}."
+
+
+def _without_data(result: Result, is_meant: IsMeant) -> Iterator[str]:
+    """Databases on a request path that are ready and lack the data."""
+    steps = {step for path in result.case.model.paths if any(map(is_meant, path.steps)) for step in path.steps}
+    for databases in result.beginning.separate_databases if result.beginning else ():
+        if databases.without_data and databases.service in steps:
+            yield f"{databases.summary}: {databases.effect}."

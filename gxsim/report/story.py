@@ -326,7 +326,7 @@ def _of_namespace(result: Result, tables: Tables, namespace: str) -> list[str]:
     prefix = f"{namespace}/"
     fates = [
         (
-            (max(row["none_s"], row["failing_s"] or 0.0), -row["fewest_answering"]),
+            (_down_s(tables, row), -row["fewest_answering"]),
             _fate_of_service(tables, row) + _against_limit(row, result.case.scenario.question),
         )
         for row in tables["services"].rows()
@@ -344,6 +344,13 @@ def _of_namespace(result: Result, tables: Tables, namespace: str) -> list[str]:
         down = sum(harm[0] > 0 for harm, _ in others)
         parts.append(f"{len(others)} more in {namespace}, {down or 'none'} with an outage")
     return [f"{'; '.join(parts) or f'Namespace {namespace} has no Service with pods and no lasting workload'}."]
+
+
+def _down_s(tables: Tables, service: Mapping) -> float:
+    """For how long *service* has no endpoint or fails; infinite for one that never has any."""
+    if not (service["answering_at_start"] or service["none_s"]) and _is_always_down(tables, service["service"]):
+        return math.inf
+    return max(service["none_s"], service["failing_s"] or 0.0)
 
 
 def _rollout_answer(result: Result, named: Collection[str]) -> list[str]:

@@ -1,0 +1,52 @@
+"""A run whose question asks why, or how often pods restart, says so in its first lines."""
+
+from pathlib import Path
+
+import gxsim
+from gxsim.report.story import answer_sentences
+from tests.small_channel import channel
+from tests.test_dependencies import Object, application, need, scenario, shop, stop
+from tests.test_lags import CUT, FRESH
+from tests.test_measures_at_end import CRASH
+from tests.test_separate_databases import files as databases
+
+
+def answer(files: list[Path], question: str, *faults: Object) -> str:
+    return " ".join(answer_sentences(gxsim.run(scenario(files, *faults, question=question))))
+
+
+def test_the_reason_is_that_of_the_workload_which_is_asked_for(tmp_path: Path) -> None:
+    files = shop(tmp_path, more=[*application("lost", "nowhere"), *application("other", "nowhere")])
+    assert "A pod of shop/other does not answer at the end: 0/3 nodes" in answer(files, "Why is other down?")
+    assert "does not answer" not in answer(files, "Why is web down?")
+
+
+def test_a_pod_that_is_back_has_the_reason_of_the_scheduler(tmp_path: Path) -> None:
+    said = answer(shop(tmp_path), "Why is db down?", stop("b", duration="20m"))
+    assert "is Pending for 14m" in said
+    assert "untolerated taint" in said
+
+
+def test_a_service_with_ready_pods_has_what_it_lacks_as_its_reason(tmp_path: Path) -> None:
+    said = answer(shop(tmp_path, need("web", "db")), "Why does web fail?", stop("b"))
+    assert "shop/web fails: it needs Service shop/db; the first cause is Node/b." in said
+
+
+def test_databases_without_the_data_are_the_reason_where_all_pods_are_ready(tmp_path: Path) -> None:
+    said = answer(databases(tmp_path, podsWithData=["db-0", "db-2"]), "Why do requests fail?")
+    assert "db-1 lacks it, so one of three requests fails" in said
+
+
+def test_restarts_are_counted_for_who_asks(tmp_path: Path) -> None:
+    said = answer(shop(tmp_path), "How often does web restart?", CRASH | {"at": "5m"})
+    assert "A pod of shop/web has up to 3 restarts in 1h." in said
+
+
+def test_services_that_never_answer_are_the_worst_of_their_namespace(tmp_path: Path) -> None:
+    lost = [one for name in "wxyz" for one in application(name, "nowhere")]
+    assert "5 more in shop, 1 with an outage" in answer(shop(tmp_path, more=lost), "What happens in shop?")
+
+
+def test_of_two_limits_of_one_probe_only_the_shorter_is_told(tmp_path: Path) -> None:
+    result = gxsim.run(scenario(channel(tmp_path, FRESH | {"olderThan": "9d"}, FRESH), CUT))
+    assert [row["limit_s"] for row in result.tables["lags"].rows()] == [1800]
