@@ -1,9 +1,9 @@
-# What is left of postgres and redis without srv1117946, and why?
+# What is left of backend-mainnet/postgres and backend-mainnet/redis without srv1117946, and why?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-11-17-databases-on-worker}
 spec:
-  question: What is left of postgres and redis without srv1117946, and why?
+  question: What is left of backend-mainnet/postgres and backend-mainnet/redis without srv1117946, and why?
   base: gx/operated
   date: "2025-11-17"
   horizon: 30m

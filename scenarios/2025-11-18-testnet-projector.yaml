@@ -1,9 +1,9 @@
-# What happens when backend-testnet/projector runs on a server and does not reach its peer on srv1117946?
+# Why does backend-testnet/projector get no events, although it runs?
 apiVersion: gxsim/v1alpha1
 kind: Scenario
 metadata: {name: 2025-11-18-testnet-projector}
 spec:
-  question: What happens when backend-testnet/projector runs on a server and does not reach its peer on srv1117946?
+  question: Why does backend-testnet/projector get no events, although it runs?
   base: gx/operated
   date: "2025-11-18"
   patches: [gx/overlays/history/testnet-projector-on-server.yaml]
