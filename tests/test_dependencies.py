@@ -380,3 +380,11 @@ def test_a_host_outside_alone_leaves_the_needs_unknown(tmp_path: Path) -> None:
 def test_a_peer_answers_without_its_gossip_bootstrap(tmp_path: Path) -> None:
     files = shop(tmp_path, env=[{"name": "CORE_PEER_GOSSIP_BOOTSTRAP", "value": "db:80"}])
     assert states(gxsim.lose(files, "b")) == {"shop/db": "fails"}
+
+
+def test_a_pod_that_is_cut_off_from_what_its_probe_asks_names_the_partition(tmp_path: Path) -> None:
+    files = shop(tmp_path, need("web", "db", "ready"), readinessProbe={"tcpSocket": {"port": 80}})
+    ends = {"selector": {"workloads": ["web"]}, "target": {"workloads": ["db"]}}
+    result = gxsim.run(scenario(files, {"name": "cut", "kind": "NetworkChaos", "action": "partition", **ends}))
+    (row,) = result.tables["unrecovered"].rows()
+    assert row["why"] == "its readiness probe asks Service shop/db, and the fault cut keeps the pod from that"

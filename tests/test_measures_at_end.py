@@ -73,3 +73,11 @@ def test_a_target_that_is_back_is_not_down(tmp_path: Path) -> None:
 
 def test_without_a_prometheus_it_is_unknown_how_many_targets_are_down(tmp_path: Path) -> None:
     assert observed(shop(tmp_path), "targets_down(*)") == ["unknown"]
+
+
+@pytest.mark.parametrize(("new_pods", "stuck"), [("work", 0), ("crash", 1)])
+def test_a_rollout_is_stuck_if_its_new_pods_crash(tmp_path: Path, new_pods: str, stuck: int) -> None:
+    release = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["web"]}}
+    faults = (release | {"at": "1m", "parameters": {"newPods": new_pods}},)
+    files = shop(tmp_path, readinessProbe={"tcpSocket": {"port": 80}, "initialDelaySeconds": 5})
+    assert observed(files, "stuck_rollouts(shop/*)", "stuck_rollouts(shop/db)", faults=faults) == [stuck, 0]

@@ -41,6 +41,7 @@ from gxsim.dependencies.separate_databases import behind_one_name, on_pods_with_
 from gxsim.dependencies.stated import Stated, stated_needs
 from gxsim.dependencies.stores import claims_on, has_several, stores
 from gxsim.dependencies.workloads import TO_AN_END, Workloads, workloads_of
+from gxsim.dependencies.wrong_addresses import with_wrong_addresses
 from gxsim.kernels.quorum import majority
 from gxsim.loader.targets import place_of
 from gxsim.model.cluster import Cluster
@@ -141,6 +142,7 @@ def _build(
     played = [*path_dependencies(model, workloads.backends, dns), *channels]
     stated.dependencies = list(_following_manifests(stated.dependencies, inferred, found))
     named = list(_as_in_manifests(_by_precedence(stated, played, inferred), inferred))
+    named = list(with_wrong_addresses(named, inferred))
     named = [_ending(d) if d.source.kind in TO_AN_END and d.kind == ANSWER and d.is_certain else d for d in named]
     named = [dependency for dependency in named if dependency not in removed]
     dependencies = [

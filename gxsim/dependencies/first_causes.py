@@ -28,6 +28,7 @@ from gxsim.dependencies.graph import (
     SLOW_DISK,
     TITLES,
     VOLUME,
+    WRONG_ADDRESS,
     ZONE,
     Dependency,
     Vertex,
@@ -228,6 +229,8 @@ class FirstCauses:
             return self._of_nodes(vertex, since_s, fails=fails)
         if vertex.kind == DISK:
             return self._of_space(vertex, since_s, "it is full" if fails else "it runs short of space")
+        if vertex.kind == WRONG_ADDRESS:
+            return _Next("there is no Service of this name")
         if vertex.kind == PROJECTION:
             return _Next("it gets no event, as no command is written to its channel")
         if vertex.kind == LINK:

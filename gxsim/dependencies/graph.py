@@ -15,6 +15,7 @@ SERVICE, VOLUME, NODE, DISK, ZONE, LINK = "Service", "Volume", "Node", "Disk", "
 GROUP, CHANNEL, ORGANISATION, PATH, PROXY = "ConsensusGroup", "Channel", "Organisation", "Path", "Proxy"
 EXTERNAL, WEBHOOK, DOMAIN = "External", "Webhook", "FailureDomain"
 UNRESOLVED = "Unresolved"  # a host name of the cluster that no Service of the input has
+WRONG_ADDRESS = "Address"  # such a name, where the Model has the Service in another namespace; it always fails
 SLOW_DISK = "SlowDisk"  # the disks that one fault slows down, by its name, as a Link is named by its fault
 HOSTS = (EXTERNAL, UNRESOLVED)
 

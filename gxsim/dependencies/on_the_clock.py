@@ -23,6 +23,7 @@ from gxsim.dependencies.graph import (
     NODE,
     SERVICE,
     WEBHOOK,
+    WRONG_ADDRESS,
     Dependency,
     Graph,
     Vertex,
@@ -262,7 +263,7 @@ class NeedsOfPods:
             if not len(pods) and (service.owner or state.cluster.lacks("Pod", service.namespace)):
                 return False
             return not len(self._endpoints(state, vertex, serving))
-        if vertex in self._quiet:
+        if vertex in self._quiet or vertex.kind == WRONG_ADDRESS:
             return True
         if vertex.kind == NODE:
             return bool(vertex.name in state.node_index and state.node_down[state.node_index[vertex.name]])

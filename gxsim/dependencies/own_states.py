@@ -23,6 +23,7 @@ from gxsim.dependencies.graph import (
     SERVICE,
     SLOW_DISK,
     VOLUME,
+    WRONG_ADDRESS,
     ZONE,
     Graph,
     Vertex,
@@ -350,6 +351,7 @@ OF_KIND = {
     SLOW_DISK: OwnStates._of_link,
     DISK: OwnStates._of_disk,
     VOLUME: OwnStates._of_volume,
+    WRONG_ADDRESS: lambda own, vertex: FAILING,
 }
 
 

@@ -24,6 +24,7 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     "quorum_lost": (True, "duration", "how long the consensus group was without a majority"),
     "tolerates_members": (True, "count", "fewest further members the group could lose at any time"),
     "tolerates_nodes": (True, "count", "fewest further nodes the group could lose at any time"),
+    "members": (True, "count", "members with a vote that the consensus group has at the start"),
     "write_gap": (True, "duration", "longest stretch in which the consensus group committed no write"),
     "commit": (True, "duration", "slowest commit of the consensus group while writes could be made"),
     "elections": (True, "count", "how often the consensus group came by a new leader, or the old one by a new term"),
@@ -56,6 +57,12 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     ),
     "pending": (False, "count", "pods that no node could take at the end"),
     "missing": (False, "count", "pods that admission refused and that were still missing at the end"),
+    "refused_claims": (
+        False,
+        "count",
+        "volume claims refused while the clock runs; not those that are left out when the files are read",
+    ),
+    "stuck_rollouts": (True, "count", "matching workloads (namespace/name) whose rollout is stuck at the end"),
     "succeeded": (True, "count", "fewest Jobs of a matching CronJob that completed; 1 or 0 for a Job without one"),
     "failed": (True, "count", "most Jobs of a matching CronJob that failed; 1 or 0 for a Job without one"),
     "missed": (True, "count", "most runs of a matching CronJob that were due and got no Job"),
@@ -106,6 +113,7 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     ),
     "targets_down": (True, "count", "targets of all matching scrape jobs that no Prometheus scrapes at the end"),
     "volumes_lost": (False, "count", "volumes whose data is gone"),
+    "data_lost": (True, "count", "volumes of all matching workloads (namespace/name) whose data is gone"),
     "volumes_unreachable": (False, "count", "volumes that were out of reach at any time"),
     "requests": (
         True,

@@ -1,6 +1,7 @@
 """Why a pod is not where it should be when a run ends: one word of a fixed vocabulary, and the sentence behind it."""
 
 import math
+from itertools import product
 from typing import NamedTuple
 
 import numpy as np
@@ -10,8 +11,9 @@ from gxsim.controllers.names import REVISION_LABEL
 from gxsim.controllers.stateful_set import revision_label
 from gxsim.controllers.taint_eviction import toleration_s
 from gxsim.dependencies.first_causes import PROBE_KILLS, RECENT_S
-from gxsim.dependencies.graph import DNS
+from gxsim.dependencies.graph import DNS, Dependency
 from gxsim.dependencies.health import Health
+from gxsim.dependencies.on_the_clock import LOOKUP
 from gxsim.dependencies.stated import PROBES
 from gxsim.dependencies.states import FAILS
 from gxsim.loader.required_objects import missing_configuration
@@ -33,8 +35,18 @@ FAILED_JOB = "failed Job"
 OLD_REVISION = "old revision"
 CONFIGURATION = "configuration"
 LOCAL_IMAGE = "image in no registry"
+NO_CLAIM = "missing claim"
 # Causes that a template can have.
-OF_TEMPLATE = ("nothing fits", "image", "image never pulled", LOCAL_IMAGE, "probe", "not ready", CONFIGURATION)
+OF_TEMPLATE = (
+    "nothing fits",
+    NO_CLAIM,
+    "image",
+    "image never pulled",
+    LOCAL_IMAGE,
+    "probe",
+    "not ready",
+    CONFIGURATION,
+)
 
 REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     "volume": "bring the node back; or give this copy up: delete claim and pod, then restore the data elsewhere",
@@ -43,6 +55,7 @@ REMEDIES: dict[str, str] = {  # every cause there is, and what helps
     "host path": "create the path on the node again, or give the hostPath a type that does so",
     "attach": "wait until the volume is detached from its old node, or force that once the node is surely off",
     "nothing fits": "add a node, or free what the scheduler finds short",
+    NO_CLAIM: "create the claim, or correct claimName in the pod template",
     "quota": "raise the quota, or remove pods that still count against it",
     "admission": "change the pod template, or the LimitRange or quota that refuses it",
     "webhook": "bring a pod of the webhook back, or set its failurePolicy to Ignore until one runs; then give it "
@@ -99,6 +112,8 @@ class Cause(NamedTuple):
         if self.denial and self.denial.rule == POD_SECURITY:
             fields = f": {self.denial.advice}" if self.denial.advice else ""
             return f"lower the Pod Security level of the namespace, or change the pod template{fields}"
+        if self.word == NO_CLAIM and self.denial:
+            return "raise the quota, and apply the claim again" if self.denial.exceeded_quota else REMEDIES[NO_CLAIM]
         if self.is_late:
             return UNDO if self.word == "starting" else f"{UNDO}; or {REMEDIES[self.word]}"
         return REMEDIES.get(self.word, "")
@@ -136,6 +151,20 @@ def pinned(state: ClusterState, pod: int) -> Cause:
             return Cause("volume", f"volume of claim {name} is on this node")
         if len(state.nodes) > 1 and len(volume_nodes(state, volume)) == 1:
             return Cause("volume zone", f"volume of claim {name} is in {area_of(volume)}, where no other node is")
+    return NO_CAUSE
+
+
+def missing_claim(timeline: Timeline, pod: int) -> Cause:
+    """The claim that *pod* names and that does not exist at the end, and what refused it if it was applied."""
+    state = timeline.state
+    template = state.templates[state.pod_template[pod]]
+    for name in template.lasting_claims:
+        if (key := f"{template.namespace}/{name}") in state.storage.claims:
+            continue
+        for event in reversed(timeline.events):
+            if event.denial and (event.kind, event.name) == ("PersistentVolumeClaim", key):
+                return Cause(NO_CLAIM, event.message, event.denial)
+        return Cause(NO_CLAIM, f'persistentvolumeclaim "{name}" not found')
     return NO_CAUSE
 
 
@@ -286,6 +315,8 @@ class Causes:
         event = self.last_events.get(("Pod", self.state.pod_key(pod), "FailedScheduling"))
         if event is None:
             return Cause("starting", "not tried by the scheduler yet")
+        if (claim := missing_claim(self.timeline, pod)).word:
+            return claim
         cause = pinned(self.state, pod)
         return Cause(cause.word or "nothing fits", event.message)
 
@@ -315,15 +346,18 @@ class Causes:
         if self.health is None:
             return NO_CAUSE
         runs, states = self.state.pod_running[pod], self.health.states
-        for dependency in self.health.graph.needs(self.health.own.pod_workloads[pod]):
+        needs = self.health.graph.needs(self.health.own.pod_workloads[pod])
+        for dependency in sorted(needs, key=lambda need: need.older_than_s or 0.0):
             if PROBES.get(dependency.kind) == "readiness_probe" and runs and states.of(DNS).states[-1] == FAILS:
                 return Cause("dependency", f"its readiness probe asks {dependency.target.title}, and DNS fails")
+            probe = PROBES.get(dependency.kind, "").replace("_", " ") if runs or self.state.pod_restarts[pod] else ""
+            if probe and (cut := _cut_from(self.health, pod, dependency)):
+                return Cause("dependency", f"its {probe} asks {dependency.target.title}, and {cut}")
             if states.of_target(dependency).states[-1] != FAILS:
                 continue
             refused = self.health.refused(dependency, self.health.timeline.horizon_s)
             policy = f"; {refused.why}" if refused else ""
-            if dependency.kind in PROBES and (runs or self.state.pod_restarts[pod]):
-                probe = PROBES[dependency.kind].replace("_", " ")
+            if probe:
                 return Cause("dependency", f"its {probe} asks {dependency.target.title}{policy or ', which fails'}")
             if dependency.holds_start and not runs:
                 return Cause("dependency", f"it waits for {dependency.target.title} before it starts{policy}")
@@ -373,6 +407,14 @@ class Causes:
         if not state.pod_ready[pod]:
             return Cause("not ready", "its containers run and are not Ready")
         return NO_CAUSE
+
+
+def _cut_from(health: Health, pod: int, dependency: Dependency) -> str:
+    """Which partition keeps *pod* from the target of *dependency*, or from DNS, at the end; empty if none does."""
+    for partition, (need, what) in product(health.partitions, ((dependency, "that"), (LOOKUP, "DNS"))):
+        if partition.severed([pod], need, directly=True).at(health.timeline.horizon_s) == FAILS:
+            return f"the fault {partition.cut.fault} keeps the pod from {what}"
+    return ""
 
 
 def _has_withdrawn_revision(state: ClusterState, pod: int) -> bool:

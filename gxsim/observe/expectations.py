@@ -17,6 +17,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.fields import unknown_name
 from gxsim.model.alert_verdicts import ALWAYS, MISSES, PENDING, WITHOUT_NEED
 from gxsim.model.expectation import MEASURES, NEVER, Expectation
+from gxsim.model.names import namespace_in
 from gxsim.model.notes import UNKNOWN
 from gxsim.observe.alert_delays import causes_s, longest_bounds_s, soonest_bounds_s, with_misses
 from gxsim.observe.causes import REFUSERS, REMEDIES, text_of_cause
@@ -372,6 +373,21 @@ def _never_up(tables: Tables) -> Iterator[dict[str, Any]]:
             yield row | {"never_up": pods}
 
 
+def _stuck_rollouts(tables: Tables, expectation: Expectation) -> float:
+    return float(sum(bool(row["stuck_rollout"]) for row in _matching(tables["workloads"], "workload", expectation)))
+
+
+def _refused_claims(tables: Tables, _: Expectation) -> float:
+    events = (row for row in tables["events"].rows() if row["kind"] == "PersistentVolumeClaim")
+    return float(len({row["object"] for row in events if row["reason"] == "FailedCreate"}))
+
+
+def _data_lost(tables: Tables, expectation: Expectation) -> float:
+    workloads = {row["workload"] for row in _matching(tables["workloads"], "workload", expectation)}
+    lost = (f"{namespace_in(row['claim'])}/{row['workload']}" for row in tables["volumes"].rows() if row["lost"])
+    return float(sum(workload in workloads for workload in lost))
+
+
 def _horizon_s(tables: Tables) -> float:
     return float(max(tables["nodes"].columns["time_s"]))
 
@@ -657,6 +673,7 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "quorum_lost": _quorum_lost,
     "tolerates_members": _worst("quorum", "group", "tolerates_members", min),
     "tolerates_nodes": _worst("quorum", "group", "tolerates_nodes", min),
+    "members": _worst("consensus_groups", "group", "members", min),
     "write_gap": _write_gap,
     "commit": _commit,
     "elections": _elections,
@@ -678,6 +695,8 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "stuck": _stuck,
     "pending": lambda tables, _: float(sum(tables["workloads"].columns["pending"])),
     "missing": lambda tables, _: float(sum(tables["workloads"].columns["missing"])),
+    "refused_claims": _refused_claims,
+    "stuck_rollouts": _stuck_rollouts,
     "succeeded": _succeeded,
     "failed": _failed,
     "missed": lambda tables, expectation: float(max(row["skipped"] for row in _cron_jobs(tables, expectation))),
@@ -695,6 +714,7 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "commit_p99": _commit_p99,
     "applied_twice": _of_channel("ledger_clients", "applied_twice"),
     "volumes_lost": lambda tables, _: float(sum(tables["volumes"].columns["lost"])),
+    "data_lost": _data_lost,
     "volumes_unreachable": lambda tables, _: float(sum(s > 0 for s in tables["volumes"].columns["unreachable_s"])),
     "requests": _requests,
 }

@@ -251,6 +251,8 @@ def _news(scene: Scene, reason: str, found: Sequence[Event]) -> Entry:
     what, event, text = NEWS.get(reason, (CONTROL_PLANE, "event", f"{reason}: {{message}} ({{who}})"))
     if (found[0].kind, reason) == ("CronJob", "FailedCreate"):
         text = "{cause} refuses Jobs of {who} (FailedCreate: {message})"
+    elif (found[0].kind, reason) == ("PersistentVolumeClaim", "FailedCreate"):
+        text = "{cause} refuses the claim{n} {who} ({message})"
     one = len(names) == 1
     words = {"s": "s" if one else "", "n": "" if one else "s"}
     sentence = text.format(who=who, cause=_refusal(found[0]), message=found[0].message, **words)

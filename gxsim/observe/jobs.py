@@ -6,6 +6,7 @@ from typing import Any
 
 from gxsim.model.model import Model
 from gxsim.nodes.durations import RunTimes, Timings
+from gxsim.observe.causes import missing_claim
 from gxsim.observe.job_pods import JobPods
 from gxsim.observe.table import Column, TableSchema
 from gxsim.state import NO_OWNER, ClusterState, Event, Owner, top_owner
@@ -145,7 +146,8 @@ def _unfinished(pods: JobPods, job: int) -> tuple[str, str]:
     if owner.workload.suspend:
         return SUSPENDED, ""
     if pods.is_unplaced(job, horizon_s):
-        return WAITING, "its pod gets no node"
+        causes = (missing_claim(pods.timeline, pod) for pod in pods.of_job[job])
+        return WAITING, "its pod gets no node" + next((f": {cause.why}" for cause in causes if cause.word), "")
     if held := pods.on_lost_node(job, horizon_s):
         return CANNOT_END, held
     return RUNNING if pods.of_job[job] else WAITING, ""

@@ -18,7 +18,7 @@ from gxsim.controllers.bad_revisions import (
 )
 from gxsim.controllers.names import template_hash
 from gxsim.kernels.intervals import at
-from gxsim.observe.causes import OLD_REVISION, Causes
+from gxsim.observe.causes import NO_CLAIM, OLD_REVISION, Causes
 from gxsim.observe.scalings import resized_pods, scaled_pods
 from gxsim.state import NO_OWNER, ClusterState, Owner, roots
 from gxsim.state.autoscaling import replica_changes
@@ -28,6 +28,7 @@ from gxsim.timeline import Timeline
 
 STUCK = {  # by the cause of the new pods
     "nothing fits": "no node fits its new pods",
+    NO_CLAIM: "a claim of its new pods does not exist",
     "not ready": "its new pods do not get ready",
     "probe": "its new pods fail their probes",
     "attach": "the volume of its new pods is attached to another node",
@@ -120,10 +121,15 @@ def replaced_pods(state: ClusterState) -> list[int]:
     return replaced
 
 
+def stuck_rollouts(timeline: Timeline) -> dict[int, str]:
+    """The rows of the workloads whose rollout is stuck at the end, each with the reason."""
+    causes = Causes(timeline)
+    return dict([*_stuck_deployments(timeline.state, causes), *_stuck_in_place(timeline, causes)])
+
+
 def stalled_rollouts(timeline: Timeline) -> list[Stall]:
     """Rollouts that are stuck at the end, then bad releases that were ended, then others that were late."""
-    state, causes = timeline.state, Causes(timeline)
-    stuck = dict([*_stuck_deployments(state, causes), *_stuck_in_place(timeline, causes)])
+    state, stuck = timeline.state, stuck_rollouts(timeline)
     late = defaultdict[str, list[float]](list)
     for event in timeline.events:
         if event.reason == "ProgressDeadlineExceeded":

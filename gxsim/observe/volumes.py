@@ -18,7 +18,7 @@ VOLUMES = TableSchema(
     "Volumes that one node holds: how long out of reach, whether lost, and what a loss costs at worst",
     (
         Column("claim", str, "Namespace and name of the PersistentVolumeClaim", "Claim"),
-        Column("workload", str, "Namespace and name of the workload that uses it"),
+        Column("workload", str, "Name of the workload that uses it"),
         Column("node", str, "Node with the data", "Node"),
         Column("size_bytes", int, "Size of the volume", "Size"),
         Column("reclaim_policy", str, "What happens to the data when the claim is deleted: Retain or Delete"),

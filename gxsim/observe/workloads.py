@@ -5,6 +5,7 @@ from collections import Counter, defaultdict
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.observe.rollouts import stuck_rollouts
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, roots, workload_of
 from gxsim.timeline import Timeline
@@ -26,6 +27,7 @@ WORKLOADS = TableSchema(
         Column("cause", str, "The most common cause among the pods that do not recover", "Cause"),
         Column("why", str, "The cause in a sentence"),
         Column("restarts", int, "Most restarts of the containers of one of its pods during the run"),
+        Column("stuck_rollout", str, "Why its rollout is stuck at the end; empty: it is not"),
     ),
 )
 NODE_LOSSES = TableSchema(
@@ -56,7 +58,7 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
         unmade[key] += 0 if row["pod"] else row["pods"]
     at_start, at_end = answering_by_owner(timeline)
     active, pending = _by_owner(state, state.pod_active, state.pod_active & (state.pod_node == PENDING))
-    restarts = _most_restarts(timeline)
+    restarts, stuck = _most_restarts(timeline), stuck_rollouts(timeline)
     rows = []
     for index, owner in enumerate(state.owners):
         if owner.parent != NO_OWNER or owner.deleted:
@@ -78,13 +80,15 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
                 "cause": cause,
                 "why": why,
                 "restarts": restarts[index],
+                "stuck_rollout": stuck.get(index, ""),
             }
         )
     for pod in np.flatnonzero(state.pod_active & (state.pod_node == PENDING) & (state.pod_owner == NO_OWNER)).tolist():
         workload = workload_of(state, pod)
         cause, why = _most(causes[workload, "Pod"])
         counts = {"desired": 1, "wanted": 1, "answering_start": 0, "answering_end": 0, "pending": 1, "missing": 0}
-        rows.append({"workload": workload, "kind": "Pod", **counts, "cause": cause, "why": why, "restarts": 0})
+        reasons = {"cause": cause, "why": why, "stuck_rollout": ""}
+        rows.append({"workload": workload, "kind": "Pod", **counts, **reasons, "restarts": 0})
     return WORKLOADS.table(rows)
 
 

@@ -258,7 +258,7 @@ class Reasons:
                 return ", ", "which nodeName in its template names"
             case "image" | "image never pulled" | "image in no registry":
                 return ": ", why
-            case "data lost" | "order" | "not ready" | "gated" | "dependency" | "probe":
+            case "data lost" | "missing claim" | "order" | "not ready" | "gated" | "dependency" | "probe":
                 return ": ", why
         return "; ", ""
 

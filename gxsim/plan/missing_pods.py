@@ -8,7 +8,7 @@ from typing import Any
 from gxsim.controllers.admission import Admission
 from gxsim.dependencies.graph import group_vertex
 from gxsim.model.denial import QUOTA_EXCEEDED, WEBHOOK
-from gxsim.observe.causes import CONFIGURATION, LOCAL_IMAGE, REFUSERS, Cause, stays
+from gxsim.observe.causes import CONFIGURATION, LOCAL_IMAGE, NO_CLAIM, REFUSERS, Cause, stays
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.lasting_refusals import denied_field, lasting_denial, refusal_with_place
 from gxsim.plan.loss import RECOVERY_S, PlayedLoss
@@ -37,7 +37,7 @@ MISSING_PODS = TableSchema(
     given_by=("gxsim lose",),
 )
 LASTING = ("admission", "quota", "bare pod", "data lost", "gated", CONFIGURATION)  # no repair of the loss ends them
-WITHOUT_PLACE = ("nothing fits", "image never pulled", LOCAL_IMAGE)  # the same once it is repaired
+WITHOUT_PLACE = ("nothing fits", NO_CLAIM, "image never pulled", LOCAL_IMAGE)  # the same once it is repaired
 OF_STAGES = {ADMISSION: "admission", SCHEDULER: "nothing fits", VOLUME: "volume", KUBELET: CONFIGURATION}
 
 

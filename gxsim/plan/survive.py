@@ -523,7 +523,7 @@ def _pod_figures(run: RunTables, namespace: str) -> dict[str, Any]:
             and not owner.deleted
             and namespace in ("", owner.namespace)
         ),
-        "pods_pending": lasting["nothing fits"],
+        "pods_pending": lasting["nothing fits"] + lasting["missing claim"],
         "pods_waiting": lasting["volume"] + lasting["volume zone"],
         "causes": ", ".join(f"{count} {cause}" for cause, count in lasting.most_common()),
     }

@@ -5,6 +5,8 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
+from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.graph import WRONG_ADDRESS
 from gxsim.model.fault import Effect
 from gxsim.observe.ready_pods import ReadyPods, ready_pods
 from gxsim.observe.rollouts import Course, last_rollouts
@@ -41,6 +43,26 @@ def named_facts(result: Result, named: Named) -> list[str]:
             else []
         ),
     ]
+
+
+def never_up_facts(tables: Tables, workloads: Collection[str]) -> list[str]:
+    """Why pods of the first of these *workloads* that has such ones never come up."""
+    rows = [row for row in tables["unrecovered"].rows() if row["never_up"] and row["workload"] in workloads]
+    if not rows:
+        return []
+    workload, why = rows[0]["workload"], rows[0]["why"]
+    pods = sum(row["never_up"] for row in rows if (row["workload"], row["why"]) == (workload, why))
+    reason = why.partition(" preemption: ")[0].rstrip(".")
+    return [f"{counted(pods, 'pod')} of {workload} {'do' if pods > 1 else 'does'} not come up: {reason}."]
+
+
+def wrong_addresses(result: Result) -> list[str]:
+    """Which workloads are given an address that leads nowhere for a Service that they need."""
+    needs = graph_of(result.state, result.case.model).dependencies
+    calls = dict.fromkeys((need.source.key, need.target.name) for need in needs if need.target.kind == WRONG_ADDRESS)
+    parts = [f"{source} calls {address}" for source, address in calls]
+    names = "these names" if parts[1:] else "this name"
+    return [f"{listed(parts, MOST_NAMED)}, and there is no Service of {names}."] if parts else []
 
 
 def no_pod_for(pods: ReadyPods) -> str:
@@ -89,7 +111,9 @@ def quorum_facts(result: Result, groups: Iterable[str]) -> list[str]:
         fate = f"loses its quorum for {duration(lost_s)}" if lost_s else "keeps its quorum"
         up = f"{'at worst ' if least['up'] < least['voters'] else ''}{least['up']} of {least['voters']} up"
         gap = f", no write for up to {duration(gap_s)}" if gap_s and not lost_s else ""
-        parts.append((not lost_s, f"{group} {fate} ({up}{gap})"))
+        is_even = least["up"] == least["voters"] and least["voters"] % 2 == 0 and not lost_s
+        spare = f"; it may lose {least['tolerates_members']}, as with {least['voters'] - 1}" if is_even else ""
+        parts.append((not lost_s, f"{group} {fate} ({up}{gap}{spare})"))
     if not parts:
         return ["Whether a quorum is kept is unknown: the input shows no consensus group; a Model can name one."]
     shown = [text for _, text in sorted(parts, key=lambda part: part[0])]

@@ -1,4 +1,4 @@
-"""Sentences of a run's headline about faults whose request the API server refuses to the end."""
+"""Sentences of a run's headline about requests of faults that the API server refuses."""
 
 import math
 from collections.abc import Iterator
@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from gxsim.report.words import time_of_day
 from gxsim.state import ClusterState
 from gxsim.state.fault_runs import FaultRuns
+from gxsim.timeline import Timeline
 
 
 def refused_faults(state: ClusterState, start_s: float) -> Iterator[str]:
@@ -17,3 +18,13 @@ def refused_faults(state: ClusterState, start_s: float) -> Iterator[str]:
             first_s[what] = min(run.refused_s, first_s.get(what, math.inf))
     for what, time_s in first_s.items():
         yield f"{what}: the API server does not take its request from {time_of_day(time_s, start_s)} to the end."
+
+
+def refused_claims(timeline: Timeline, start_s: float) -> Iterator[str]:
+    """The first volume claim that is applied and refused, why, and how many more are."""
+    refusals = [event for event in timeline.events if event.kind == "PersistentVolumeClaim" and event.denial]
+    if refusals:
+        first, others = refusals[0], len({event.name for event in refusals}) - 1
+        when = time_of_day(first.time_s, start_s)
+        more = f" So {'are' if others > 1 else 'is'} {others} more." if others else ""
+        yield f"The claim {first.name} is refused at {when}: {first.message.rstrip('.')}.{more}"

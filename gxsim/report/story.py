@@ -36,6 +36,7 @@ from gxsim.report.facts import (
     load_facts,
     many_unanswered,
     named_facts,
+    never_up_facts,
     no_pod_for,
     of_workload,
     pending_facts,
@@ -45,6 +46,7 @@ from gxsim.report.facts import (
     recovery_facts,
     resize_facts,
     rollout_facts,
+    wrong_addresses,
 )
 from gxsim.report.failing import first_sentences, for_how_long, lost_requests, more_services
 from gxsim.report.jobs import job_sentences
@@ -70,7 +72,7 @@ from gxsim.report.question import (
 from gxsim.report.ranges import job_ranges, only_in_other_runs, span, uptime_sentences
 from gxsim.report.reasons import reason_facts, restart_facts
 from gxsim.report.refused_connections import refusal_sentences
-from gxsim.report.refused_faults import refused_faults
+from gxsim.report.refused_faults import refused_claims, refused_faults
 from gxsim.report.returns import returns_sentence
 from gxsim.report.scalings import scaling_sentences
 from gxsim.report.scrape_targets import targets_down
@@ -192,7 +194,7 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     }
     fates = (_fate_of_service(tables, one) + _against_limit(one, question) for one in named.services)
     asked = _sentence([*fates], capital=False)
-    asked += named_facts(result, named)
+    asked += [*named_facts(result, named), *never_up_facts(tables, names)]
     asked += [sentence for name in named_namespaces(result, named) for sentence in _of_namespace(result, tables, name)]
     of_doing = [subject for subject in asked_for if subject in ("rollout", "scaling")]  # a name says only whose it is
     asked[:0] = [sentence for subject in of_doing for sentence in facts[subject]()]
@@ -396,6 +398,7 @@ def _findings(result: Result) -> Findings:
     ]
     of_causes = [
         *emptied_facts(result),
+        *wrong_addresses(result),
         *targets_down(tables.get("scrape_targets")),
         *of_lags,
         *why_lags,
@@ -408,6 +411,7 @@ def _findings(result: Result) -> Findings:
         *_returns_by_image(result),
         *leases_and_voters(result.timeline, start_s),
         *refused_faults(result.state, start_s),
+        *refused_claims(result.timeline, start_s),
         *refused_connections(tables, start_s),
         *of_load,
         *_stalled_rollouts(result),

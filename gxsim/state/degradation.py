@@ -12,6 +12,7 @@ PARTITION, DELAY, LOSS, BANDWIDTH = "partition", "delay", "loss", "bandwidth"
 DISK_SLOW, CPU_STRESS, CLOCK_SKEW = "disk-slow", "cpu-stress", "clock-skew"
 LINK_ACTIONS = (PARTITION, DELAY, LOSS, BANDWIDTH)
 OUTSIDE = -1  # node of users and of whatever else is not in the cluster; pod of a process that is in none
+FEW_PAIRS = 2048  # up to which comparing all takes less time than the preparations of np.isin; chosen
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,7 +24,13 @@ class Ends:
 
     def has(self, node: NDArray, pod: NDArray) -> NDArray[np.bool_]:
         """Where the process in *pod* (``OUTSIDE``: in none) on *node* is one of these; arrays of one shape."""
-        return np.isin(node, self.nodes) | np.isin(pod, self.pods)
+        return _among(node, self.nodes) | _among(pod, self.pods)
+
+
+def _among(values: NDArray, rows: tuple[int, ...]) -> NDArray[np.bool_]:
+    if np.size(values) * len(rows) > FEW_PAIRS:
+        return np.isin(values, rows)
+    return np.asarray(np.equal.outer(values, rows).any(axis=-1))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -22,7 +22,7 @@ _KINDS = {"word": TEXT, "duration": DURATION, "delay": DURATION, "count": NUMBER
 SEEDS = 3  # of what hangs on chance, such as the phase of a probe or a tie of the scheduler; chosen
 _WITHOUT_FAULTS = (  # the measures that say something of a run in which nothing is made to fail
     *("pending", "missing", "requests", "tolerates_members", "tolerates_nodes", "commit", "full"),
-    *("ready", "not_ready", "not_ready_for"),
+    *("ready", "not_ready", "not_ready_for", "members"),
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
     *("p99", "answered", "attempts", "outbox", "projector_lag", "projection_age", "commit_p99"),
 )

@@ -1,0 +1,18 @@
+# Do writes reach the ledger of mainnet?
+apiVersion: gxsim/v1alpha1
+kind: Scenario
+metadata: {name: 2025-12-25-peers-misaddressed}
+spec:
+  question: Do writes reach the ledger of mainnet?
+  base: gx/operated
+  date: "2025-12-25"
+  patches: [gx/overlays/history/after-reinstall.yaml, gx/overlays/history/submitter-asks-both.yaml, gx/overlays/history/peer-address-cause.yaml]
+  horizon: 10m
+  dataPlane: [traffic, ledger]
+  incident:
+    happened: The submitter of mainnet was given a peer in the namespace fabric-mainnet, which did not exist; no write reached a chain, while registration and login worked.
+    differs: The real error was that no peer endorsed for the two new organisations that the submitter also named; gxsim knows no identities, and stops at the address.
+    source: &record "gx-infra-arch: CRITICAL_FINDINGS_2025-12-25.md, 25 Dec 2025"
+  expect:
+    - {that: "stood_still(mainnet) >= 10m", source: *record}      # the whole run
+    - {that: "answered(identity*) == 100%", source: *record}

@@ -1,0 +1,103 @@
+# The cluster from the evening of 13 December on, after srv1117946 was installed anew: I WORK_RECORD_2025-12-13.md, 13 Dec.
+# chosen: the API services keep the replicas and versions of gx/operated, though some ran with fewer.
+# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+---
+# Four servers, and the label that keeps the databases off the fourth: session 6. Its own images went with its disk.
+apiVersion: v1
+kind: Node
+metadata:
+  name: srv1117946
+  labels:
+    node-role: testdev
+    node-role.kubernetes.io/control-plane: "true"
+    node-role.kubernetes.io/etcd: "true"
+    node-role.kubernetes.io/master: "true"
+status: {images: null}
+---
+apiVersion: v1
+kind: Node
+metadata: {name: srv1089618, labels: {node-role: primary}}
+---
+apiVersion: v1
+kind: Node
+metadata: {name: srv1089624, labels: {node-role: primary}}
+---
+apiVersion: v1
+kind: Node
+metadata: {name: srv1092158, labels: {node-role: primary}}
+---
+# PostgreSQL and Redis must run on the first three servers: session 8.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: postgres, namespace: backend-mainnet}
+spec:
+  template:
+    spec:
+      affinity:
+        $patch: replace
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms: [{matchExpressions: [{key: node-role, operator: In, values: [primary]}]}]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: redis, namespace: backend-mainnet}
+spec:
+  template:
+    spec:
+      affinity:
+        $patch: replace
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms: [{matchExpressions: [{key: node-role, operator: In, values: [primary]}]}]
+---
+# The StatefulSets of fabric-testnet were deleted (session 6), and no pod of backend-testnet ran (I WORK_RECORD_2025-12-14.md,
+# 14 Dec). chosen: all have no replica, also after testnet was set up again.
+apiVersion: v1
+kind: List
+items:
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: orderer0-ordererorg, namespace: fabric-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: orderer1-ordererorg, namespace: fabric-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: orderer2-ordererorg, namespace: fabric-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: peer0-org1, namespace: fabric-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: peer0-org2, namespace: fabric-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: couchdb0-org1, namespace: fabric-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: couchdb0-org2, namespace: fabric-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: gxtv3-chaincode, namespace: fabric-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: postgres, namespace: backend-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: redis, namespace: backend-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: Deployment, metadata: {name: svc-identity, namespace: backend-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: Deployment, metadata: {name: outbox-submitter, namespace: backend-testnet}, spec: {replicas: 0}}
+  - {apiVersion: apps/v1, kind: Deployment, metadata: {name: projector, namespace: backend-testnet}, spec: {replicas: 0}}
+---
+apiVersion: gxsim/v1alpha1
+kind: Placement
+metadata: {name: after-reinstall}
+spec:
+  pods:
+    # session 8
+    - {namespace: backend-mainnet, pod: postgres-0, node: srv1089618}
+    - {namespace: backend-mainnet, pod: postgres-1, node: srv1092158}
+    - {namespace: backend-mainnet, pod: redis-0, node: srv1089624}
+    - {namespace: backend-mainnet, pod: redis-1, node: srv1092158}
+    - {namespace: fabric-testnet, pod: orderer0-ordererorg-0, $patch: delete}
+    - {namespace: fabric-testnet, pod: orderer1-ordererorg-0, $patch: delete}
+    - {namespace: fabric-testnet, pod: orderer2-ordererorg-0, $patch: delete}
+    - {namespace: fabric-testnet, pod: peer0-org1-0, $patch: delete}
+    - {namespace: fabric-testnet, pod: peer0-org2-0, $patch: delete}
+    - {namespace: fabric-testnet, pod: couchdb0-org1-0, $patch: delete}
+    - {namespace: fabric-testnet, pod: couchdb0-org2-0, $patch: delete}
+    - {namespace: fabric-testnet, pod: gxtv3-chaincode-0, $patch: delete}
+    - {namespace: backend-testnet, pod: postgres-0, $patch: delete}
+    - {namespace: backend-testnet, pod: redis-0, $patch: delete}
+    - {namespace: backend-testnet, deployment: svc-identity, $patch: delete}
+    - {namespace: backend-testnet, deployment: outbox-submitter, $patch: delete}
+    - {namespace: backend-testnet, deployment: projector, $patch: delete}
+---
+apiVersion: gxsim/v1alpha1
+kind: Model
+metadata: {name: after-reinstall}
+spec:
+  consensusGroups:
+    - {$patch: merge}
+    - {name: testnet-orderers, $patch: delete}

@@ -1,0 +1,10 @@
+# srv1117946 is a server, and a voter of etcd: I WORK_RECORD_2025-12-13.md, session 6, 13 Dec.
+# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+apiVersion: v1
+kind: Node
+metadata:
+  name: srv1117946
+  labels:
+    node-role.kubernetes.io/control-plane: "true"
+    node-role.kubernetes.io/etcd: "true"
+    node-role.kubernetes.io/master: "true"

@@ -1,0 +1,14 @@
+# svc-tax runs only where its image is, with two replicas: I WORK_RECORD_2025-12-13.md, session 3, 13 Dec.
+# chosen: which two nodes these are.
+# B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: svc-tax, namespace: backend-mainnet}
+spec: {replicas: 2}
+---
+apiVersion: gxsim/v1alpha1
+kind: Placement
+metadata: {name: svc-tax-two-replicas}
+spec:
+  pods:
+    - {namespace: backend-mainnet, deployment: svc-tax, nodes: [srv1089618, srv1089624]}
