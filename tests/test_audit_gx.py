@@ -50,6 +50,11 @@ def test_the_verdicts_are_those_of_the_transcript_and_turn_with_the_stated_value
     answer = gxsim.audit("gx")
     rows = list(answer.claims.rows())
     lines = [f"{row['id']}: {row['verdict']}\n  {row['evidence']}\n  {row['command']}" for row in rows]
+    lines += [
+        f"{row['id']}, by the record: {row['record_verdict']}\n  {row['record_value']}\n  {row['record_evidence']}"
+        for row in rows
+        if row["record_verdict"] != "not recorded"
+    ]
     lines += [f"{row['first']} / {row['second']}\n  {row['why']}" for row in answer.contradictions.rows()]
     if request.config.getoption("--rewrite", default=False):
         TRANSCRIPT.write_text("\n".join(lines) + "\n")

@@ -20,11 +20,19 @@ def audit(
         Path | None,
         typer.Option(metavar="FILE", help="Another list; a statement without a measure takes that of the same id."),
     ] = None,
+    record: Annotated[
+        list[str] | None,
+        typer.Option(metavar="INPUT", help="The cluster as recorded, such as a snapshot; or none. Repeatable."),
+    ] = None,
     only: Annotated[
         list[str] | None, typer.Option(metavar="ID", help="Only these statements; * stands for any text. Repeatable.")
     ] = None,
     fail_on: Annotated[
-        str, typer.Option(metavar="contradicted|depends|never", help="The mildest verdict that gives exit code 1.")
+        str,
+        typer.Option(
+            metavar="contradicted|depends|never",
+            help="The mildest verdict that gives exit code 1; of the record only contradicted counts.",
+        ),
     ] = "contradicted",
     out: Annotated[Path | None, typer.Option(metavar="FOLDER", help="Write a page and the tables.")] = None,
     node_shape: Shapes = None,
@@ -36,7 +44,8 @@ def audit(
     """Is what our documentation says about the cluster true?
 
     Each statement of a list holds, is contradicted, or depends on what the input leaves open: with the stated value,
-    gxsim's value, the evidence and the command that shows it. Exits with 1 if a statement is contradicted.
+    gxsim's value, the evidence and the command that shows it. Exits with 1 if a statement is contradicted, by the
+    model or by the record.
     """
     from gxsim.cli.answers import show_answer
     from gxsim.cli.output import variables_of
@@ -49,6 +58,7 @@ def audit(
     answer = audit_of(
         paths,
         claims=claims,
+        record=record or (),
         only=only or (),
         fail_on=fail_on,
         node_shapes=node_shape or (),

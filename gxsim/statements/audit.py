@@ -1,7 +1,7 @@
 """Whether what the documentation says about a cluster is true: the function behind ``gxsim audit``."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 
@@ -16,9 +16,10 @@ from gxsim.observe.answer import Answer
 from gxsim.observe.table import Table
 from gxsim.progress import SIMULATE, step
 from gxsim.statements.assertions import assertions_of
-from gxsim.statements.claims_file import KIND, Claim, Claims, read_claims, with_measures_of
+from gxsim.statements.claims_file import KIND, NO_RECORD, Claim, Claims, read_claims, with_measures_of
 from gxsim.statements.contradictions import contradictions
 from gxsim.statements.judging import JudgedClaim, judge
+from gxsim.statements.record import Recorded, on_record, record_of
 from gxsim.statements.scenario_notes import runs_of, scenario_notes
 from gxsim.statements.subject import Subject
 from gxsim.statements.tables import assertions_table, claims_table, contradictions_table
@@ -37,6 +38,7 @@ class Audit(Answer):
     """The ``claims`` of the list *name* with their verdicts, the ``assertions`` of each, and ``contradictions``.
 
     ``beginning`` has the notes of the scenarios that statements name, too; ``runs`` has the first run of each played.
+    ``record`` names the cluster as recorded, if there is one, and ``record_note`` is what the list says about it.
     """
 
     claims: Table
@@ -47,10 +49,14 @@ class Audit(Answer):
     case: Case
     beginning: Beginning
     runs: tuple[Result, ...] = field(default=(), repr=False)
+    record: str = ""
+    record_note: str = ""
 
     @property
     def fails(self) -> bool:
-        """Whether a statement is contradicted, or what else ``fail_on`` names."""
+        """Whether a statement is contradicted, by the model or by the record, or what else ``fail_on`` names."""
+        if self.fail_on != "never" and CONTRADICTED in self.claims.columns["record_verdict"]:
+            return True
         return any(verdict in FAIL_ON[self.fail_on] for verdict in self.claims.columns["verdict"])
 
 
@@ -58,6 +64,7 @@ def audit(
     paths: Paths = (),
     *,
     claims: str | Path | None = None,
+    record: Paths = (),
     only: str | Sequence[str] = (),
     fail_on: str = CONTRADICTED,
     node_shapes: str | Sequence[str] = (),
@@ -67,35 +74,45 @@ def audit(
     """Each statement of a list held against the cluster in *paths*: it holds, is contradicted, or depends.
 
     The list is the file *claims*, else a file of the kind Claims among *paths*, or the claims.yaml of a folder among
-    them. *only* are ids or patterns of them. *fail_on* is contradicted, depends or never. The other arguments are as
-    for ``place``. Raises ScenarioError.
+    them. *only* are ids or patterns of them. *record* is the cluster as recorded, in place of the list's, or "none".
+    *fail_on* is contradicted (by the model or by the record), depends (also where the model leaves it open) or never.
+    The other arguments are as for ``place``. Raises ScenarioError.
     """
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
     given, shapes = items_of(paths), items_of(node_shapes)
-    name, statements, inputs = _list_and_inputs(given, claims)
+    statements, inputs = _list_and_inputs(given, claims)
     is_replaced = bool(given) and not any(map(_list_at, given))
-    selected = _selected(statements, items_of(only))
+    selected = _selected(statements.claims, items_of(only))
     for claim in selected:
         assertions_of(claim)  # raises before anything is played
     cluster, judged = Subject(inputs, shapes, variables, strict=strict), list[JudgedClaim]()
     beginning = cluster.placed.beginning
+    other = [*map(str, items_of(record))]
+    files = [] if other == [NO_RECORD] else other or [*statements.record]
+    recorded = record_of(Subject(files, (), variables, strict=strict), statements.record) if files else None
+    records = dict[str, Recorded]()
     with step(SIMULATE, "statements") as progress:
         for claim in selected:
             progress.advance(len(judged), len(selected))
             judged.append(judge(claim, cluster))
-    again = Subject(given, shapes, variables).command("audit", *(["--claims", str(claims)] if claims else []))
+            if recorded and (found := on_record(claim, recorded)):
+                records[claim.id] = found
+    options = [*(["--claims", str(claims)] if claims else []), *(word for file in other for word in ("--record", file))]
+    again = Subject(given, shapes, variables).command("audit", *options)
     subjects = [*dict.fromkeys(one.subject for one in judged)]
     notes = [*(_on_other_input(judged, cluster) if is_replaced else []), *scenario_notes(cluster, subjects)]
     return Audit(
-        claims=claims_table(judged, again),
-        assertions=assertions_table(judged, again),
+        claims=claims_table(judged, records, again),
+        assertions=assertions_table(judged, records, again),
         contradictions=contradictions_table(contradictions(judged)),
-        name=name,
+        name=statements.name,
         fail_on=fail_on,
         case=cluster.case,
         beginning=beginning.with_notes(notes),
         runs=runs_of(subjects),
+        record=recorded.subject.name if recorded else "",
+        record_note=statements.record_note if recorded and recorded.is_of_list else "",
     )
 
 
@@ -106,10 +123,8 @@ def _on_other_input(claims: Iterable[JudgedClaim], cluster: Subject) -> list[Not
     return [Note(category=NO_EFFECT, subject=f"the input, for {listed(ids, 3)}", reason=reason, first=True)] * bool(ids)
 
 
-def _list_and_inputs(
-    paths: Sequence[str | Path], other: str | Path | None
-) -> tuple[str, Sequence[Claim], list[str | Path]]:
-    """The name of the list, its statements, and the files of the cluster."""
+def _list_and_inputs(paths: Sequence[str | Path], other: str | Path | None) -> tuple[Claims, list[str | Path]]:
+    """The list, and the files of the cluster."""
     own, inputs = list[Claims](), list[str | Path]()
     for path in paths:
         file = _list_at(path)
@@ -121,7 +136,9 @@ def _list_and_inputs(
     taken = read_claims(other) if other else own[0]
     if not (inputs := inputs or [*taken.inputs]):
         raise ScenarioError(taken.file, "it names no cluster; add spec.input, or give the files of one")
-    return taken.name, with_measures_of(taken.claims, own[0].claims if own else ()), inputs
+    if own and not taken.record:
+        taken = replace(taken, record=own[0].record, record_note=own[0].record_note)
+    return replace(taken, claims=with_measures_of(taken.claims, own[0].claims if own else ())), inputs
 
 
 def _list_at(path: str | Path) -> Path | None:

@@ -12,7 +12,24 @@ from gxsim.loader.parts import Part
 
 KIND = "Claims"
 OF_KEY = "#"  # between the id of a statement and one key of its value
-_FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scenario", "followsFrom", "chosen")
+_FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scenario", "followsFrom", "chosen", "record")
+NO_RECORD = "none"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OnRecord:
+    """That the record *applies* to a statement, or to *only* some keys of its value, by *source*.
+
+    *scenario* is the file of an incident to measure in, *measure* stands for that of the statement. With *as given*
+    the source records the input on which the value would else depend, such as a placement.
+    """
+
+    applies: bool = True
+    source: str = ""
+    only: tuple[str, ...] = ()
+    scenario: str = ""
+    measure: Part | None = None
+    as_given: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,29 +46,33 @@ class Claim:
     measure: Part
     scenario: Part
     follows_from: Part
+    record: OnRecord | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Claims:
-    """The *claims* of one *file*; *inputs* are the files of the cluster, if it names them."""
+    """The *claims* of one *file*; *inputs* and *record* are the files of the cluster as documented and as recorded."""
 
     name: str
     file: str
     inputs: tuple[str, ...]
     claims: tuple[Claim, ...]
+    record: tuple[str, ...] = ()
+    record_note: str = ""
 
 
 def read_claims(path: str | Path) -> Claims:
     """The document of the kind Claims at *path*, or a bare list of its entries; raises ScenarioError."""
     entries = [Part.of(document) for document in read([path])]  # the items of a bare list are documents
     inputs, name = tuple[str, ...](), Path(path).stem
+    record, record_note = tuple[str, ...](), ""
     if len(entries) == 1 and {"apiVersion", "kind", "spec"}.intersection(entries[0].names()):
         (whole,) = entries
         check_header(whole.document, KIND)
-        whole["spec"].check_names(("input", "claims"))
+        whole["spec"].check_names(("input", "record", "recordNote", "claims"))
         entries, name = whole["spec"]["claims"].entries(), whole["metadata"]["name"].text(name)
-        named = whole["spec"]["input"]
-        inputs = tuple(map(file_named_by, [named] if isinstance(named.value, str) else named.entries()))
+        inputs, record = _files(whole["spec"]["input"]), _files(whole["spec"]["record"])
+        record_note = whole["spec"]["recordNote"].text()
     claims: dict[str, Claim] = {}
     for entry in entries:
         claim = _claim(entry)
@@ -65,7 +86,13 @@ def read_claims(path: str | Path) -> Claims:
             raise other.error(f"no statement has the id {meant!r}; {unknown_name(meant, claims)}")
         if key and key not in (keys := [*map(str, claims[meant].value.names())]):
             raise other.error(f"the value of {meant} has no key {key!r}; {unknown_name(key, keys)}")
-    return Claims(name=name, file=str(path), inputs=inputs, claims=tuple(claims.values()))
+    return Claims(
+        name=name, file=str(path), inputs=inputs, claims=tuple(claims.values()), record=record, record_note=record_note
+    )
+
+
+def _files(named: Part) -> tuple[str, ...]:
+    return tuple(map(file_named_by, [named] if isinstance(named.value, str) else named.entries()))
 
 
 def _claim(entry: Part) -> Claim:
@@ -83,6 +110,28 @@ def _claim(entry: Part) -> Claim:
         measure=entry["measure"],
         scenario=entry["scenario"],
         follows_from=entry["followsFrom"],
+        record=_on_record(entry["record"], entry["value"]),
+    )
+
+
+def _on_record(record: Part, value: Part) -> OnRecord | None:
+    if not record:
+        return None
+    if record.value == NO_RECORD:
+        return OnRecord(applies=False)
+    if not isinstance(record.value, dict):
+        raise record.error(f"expected {NO_RECORD}, or a mapping such as {{source: the audit of 13 December}}")
+    record.check_names(("source", "only", "scenario", "measure", "asGiven"))
+    keys = [*map(str, value.value)] if isinstance(value.value, dict | list) else []
+    for key in record["only"].entries():
+        if key.text() not in keys:
+            raise key.error(f"the value has no key {key.text()!r}; {unknown_name(key.text(), keys)}")
+    return OnRecord(
+        source=record["source"].required_text("where it is recorded"),
+        only=record["only"].texts(),
+        scenario=file_named_by(record["scenario"]) if record["scenario"] else "",
+        measure=record["measure"] or None,
+        as_given=record["asGiven"].flag(),
     )
 
 
@@ -111,4 +160,11 @@ def with_measures_of(claims: Sequence[Claim], others: Sequence[Claim]) -> tuple[
 
 def _measured_as(claim: Claim, other: Claim) -> Claim:
     scenario, chosen = claim.scenario or other.scenario, claim.chosen or other.chosen
-    return replace(claim, measure=other.measure, scenario=scenario, follows_from=other.follows_from, chosen=chosen)
+    return replace(
+        claim,
+        measure=other.measure,
+        scenario=scenario,
+        follows_from=other.follows_from,
+        chosen=chosen,
+        record=claim.record or other.record,
+    )

@@ -36,7 +36,7 @@ class JudgedClaim(NamedTuple):
 def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
     """*claim* held against *cluster*, or against the scenario that it names; raises ScenarioError."""
     subject = cluster.with_scenario(file_named_by(claim.scenario)) if claim.scenario else cluster
-    parts = (judged(one, _measured(one, subject)) for one in assertions_of(claim))
+    parts = (judged(one, measured_on(one, subject)) for one in assertions_of(claim))
     return JudgedClaim(claim, subject, tuple(_with_choice(part, claim.chosen) for part in parts))
 
 
@@ -60,7 +60,8 @@ def _with_unmatched(assertion: Assertion, measured: Measured) -> Measured:
     return replace(measured, depends_on=measured.depends_on or what, bounds=(least, math.inf) if least else None)
 
 
-def _measured(assertion: Assertion, subject: Subject) -> Measured:
+def measured_on(assertion: Assertion, subject: Subject) -> Measured:
+    """What the measure of *assertion* gives on *subject*; raises ScenarioError."""
     if assertion.call is None:
         return not_measured("It is not judged.", lacking="a measure for it, which the list lacks")
     try:

@@ -40,6 +40,11 @@ class Subject:
         """The cluster at the start, as ``gxsim place`` has it."""
         return place_case(self.case)
 
+    @property
+    def name(self) -> str:
+        """Its files, as a command names them."""
+        return ", ".join(map(_short_name, self.paths))
+
     def once(self, answer: Callable[..., T], *arguments: Hashable) -> T:
         """``answer(self, *arguments)``, which is kept."""
         key = answer, *arguments
@@ -57,7 +62,7 @@ class Subject:
 
     def command(self, *words: str) -> str:
         """``gxsim`` with *words* and the options that give it this input, for a shell."""
-        files = (word for path in self.paths for word in ("-f", bundled_name(path) or os.path.normpath(path)))
+        files = (word for path in self.paths for word in ("-f", _short_name(path)))
         shapes = (word for shape in self._node_shapes for word in ("--node-shape", shape))
         variables = (word for name, value in self._variables.items() for word in ("--set-var", f"{name}={value}"))
         return shlex.join(["gxsim", *words, *files, *shapes, *variables])
@@ -70,3 +75,7 @@ def _in_scenario(subject: Subject, file: str) -> Subject:
     document = read_one(file)
     stands_alone = isinstance(document.value, dict) and has_manifests(layers_of(document))
     return subject._beside([file] if stands_alone else [*subject.paths, file], with_shapes=not stands_alone)
+
+
+def _short_name(path: str | Path) -> str:
+    return bundled_name(path) or os.path.normpath(path)

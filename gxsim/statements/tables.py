@@ -11,9 +11,11 @@ from gxsim.loader.own_kinds import bundled
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.statements.contradictions import Contradiction
 from gxsim.statements.judging import JudgedClaim
+from gxsim.statements.record import NOT_RECORDED, Recorded
 from gxsim.statements.verdicts import Judged
 
 Row = Mapping[str, Any]
+Records = Mapping[str, Recorded]  # by the id of the statement
 _BY = ("gxsim audit",)
 _ID = Column("id", str, "Name of the statement", "Statement")
 _JUDGED = (
@@ -24,6 +26,14 @@ _JUDGED = (
     Column("depends_on", str, "What would decide a verdict of depends", "Depends on"),
     Column("command", str, "The command that shows the value", "Command"),
 )
+_ON_RECORD = (
+    Column("record_verdict", str, "The verdict on the cluster as recorded, or: not recorded", "Record's verdict"),
+    Column("record_value", str, "What gxsim finds in the record; empty where that has nothing on it", "Record"),
+    Column("record_evidence", str, "How that value comes about", "Evidence"),
+    Column("record_source", str, "Where it is recorded", "Source"),
+    Column("record_command", str, "The command that shows the value of the record", "Command"),
+)
+_UNRECORDED = {column.name: "" for column in _ON_RECORD} | {"record_verdict": NOT_RECORDED}
 CLAIMS = TableSchema(
     "claims",
     "Each statement of the list, with the evidence of the first assertion that decides its verdict",
@@ -35,6 +45,7 @@ CLAIMS = TableSchema(
         Column("says", str, "The documentation's words, if the list has them"),
         Column("file", str, "The list"),
         Column("line", int, "The line of the statement in it"),
+        *_ON_RECORD,
     ),
     given_by=_BY,
 )
@@ -48,6 +59,7 @@ ASSERTIONS = TableSchema(
         Column("is_condition", bool, "Whether the list gives it as the meaning of words"),
         *_JUDGED,
         Column("read_from", str, "File and line of the fields that give a value which no other command prints"),
+        *_ON_RECORD,
     ),
     given_by=_BY,
 )
@@ -63,7 +75,7 @@ CONTRADICTIONS = TableSchema(
 )
 
 
-def claims_table(claims: Iterable[JudgedClaim], again: str) -> Table:
+def claims_table(claims: Iterable[JudgedClaim], records: Records, again: str) -> Table:
     """*again* is the command of the whole audit, which shows what no other command does."""
     rows = []
     for one in claims:
@@ -71,13 +83,19 @@ def claims_table(claims: Iterable[JudgedClaim], again: str) -> Table:
         stated, value = stated_and_found([*_of_parts(one, again)])
         texts = {"section": one.claim.section, "unit": one.claim.unit, "says": one.claim.says}
         own = {"stated": stated, "value": value, **texts, "file": _in_documents(file), "line": int(line)}
-        rows.append(_row(one, one.deciding[0], again) | own)
+        rows.append(_row(one, one.deciding[0], again) | own | _of_record(records.get(one.claim.id), again))
     return CLAIMS.table(rows)
 
 
-def assertions_table(claims: Iterable[JudgedClaim], again: str) -> Table:
+def assertions_table(claims: Iterable[JudgedClaim], records: Records, again: str) -> Table:
     """*again* is as for ``claims_table``."""
-    return ASSERTIONS.table(row for one in claims for row in _of_parts(one, again))
+    rows = []
+    for one in claims:
+        recorded = records.get(one.claim.id)
+        for place, row in enumerate(_of_parts(one, again)):
+            part = recorded.parts[place] if recorded else None
+            rows.append({**row, **(_record_row(recorded, part, again) if recorded and part else _UNRECORDED)})
+    return ASSERTIONS.table(rows)
 
 
 def contradictions_table(pairs: Iterable[Contradiction]) -> Table:
@@ -95,6 +113,20 @@ def _row(claim: JudgedClaim, part: Judged, again: str) -> dict[str, object]:
         "depends_on": part.depends_on,
         "command": part.measured.command or f"{again} --only {shlex.quote(claim.claim.id)} -v",
     }
+
+
+def _record_row(recorded: Recorded, part: Judged, again: str) -> dict[str, object]:
+    row = _row(recorded.judged, part, again)
+    evidence = part.measured.evidence + f" Depends on {part.depends_on}." * bool(part.depends_on)
+    own = {"record_evidence": evidence, "record_source": recorded.source}
+    return {f"record_{name}": row[name] for name in ("verdict", "value", "command")} | own
+
+
+def _of_record(recorded: Recorded | None, again: str) -> Row:
+    if recorded is None:
+        return _UNRECORDED
+    _, value = stated_and_found([*_of_parts(recorded.judged, again)])
+    return _record_row(recorded, recorded.judged.deciding[0], again) | {"record_value": value}
 
 
 def _of_parts(claim: JudgedClaim, again: str) -> Iterator[Row]:

@@ -7,6 +7,10 @@ kind: Claims
 metadata: {name: gx}
 spec:
   input: [../gx.yaml]
+  # It builds on gx, so it counts only where a statement has `record`: what it inherits, or has chosen, is no record.
+  record: ../operated.yaml
+  recordNote: >-
+    It is of 13 December 2025, the report of 17 November. Sources: B is the repository gx-protocol-backend, I is gx-infra-arch.
   claims:
     # ---- 1 cluster and nodes
     - id: hw.nodes
@@ -15,6 +19,7 @@ spec:
       unit: nodes
       says: "3 control-plane + 1 worker (srv1117946 still planned)"
       measure: nodes
+      record: {source: "I audit-outputs, 13 Dec"}
     - id: hw.node_shape
       section: "1.1"
       value: {vcpu: 16, memory_gb: 64, ssd_tb: 1}
@@ -22,6 +27,7 @@ spec:
         vcpu: node_cpu
         memory_gb: node_memory in Gi
         ssd_tb: node_disk in TB
+      record: {source: "I audit-outputs, 13 Dec; the three servers had run since October"}
     - id: hw.totals
       section: "1.1"
       value: {vcpu: 64, memory_gb: 256, storage_tb: 4}
@@ -31,24 +37,28 @@ spec:
         memory_gb: total_memory in Gi
         storage_tb: total_disk in TB
       chosen: whether the planned node srv1117946 counts as active
+      record: {source: "I audit-outputs, 13 Dec"}
     - id: hw.load.srv1089618
       section: "1.1"
       value: {cpu_pct: 60, memory_gb: 32}
       measure:
         cpu_pct: node_cpu_usage(srv1089618) in % of 16, about
         memory_gb: node_memory_usage(srv1089618) in Gi, about
+      record: {source: "I audit-outputs, 13 Dec, four weeks after the report", only: [memory_gb], asGiven: true}
     - id: hw.load.srv1089624
       section: "1.1"
       value: {cpu_pct: 55, memory_gb: 30}
       measure:
         cpu_pct: node_cpu_usage(srv1089624) in % of 16, about
         memory_gb: node_memory_usage(srv1089624) in Gi, about
+      record: {source: "I audit-outputs, 13 Dec, four weeks after the report", only: [memory_gb], asGiven: true}
     - id: hw.load.srv1092158
       section: "1.1"
       value: {cpu_pct: 65, memory_gb: 31}
       measure:
         cpu_pct: node_cpu_usage(srv1092158) in % of 16, about
         memory_gb: node_memory_usage(srv1092158) in Gi, about
+      record: {source: "I audit-outputs, 13 Dec, four weeks after the report", only: [memory_gb], asGiven: true}
     - id: hw.regions
       section: "3.1-3.2"
       value: {srv1089618: Malaysia, srv1089624: USA, srv1092158: "Germany/Europe"}
@@ -58,6 +68,7 @@ spec:
           Malaysia: node_region({key}) == asia-southeast
           USA: node_region({key}) == americas
           Germany/Europe: node_region({key}) == europe
+      record: {source: "B docs/infrastructure/LOADBALANCING.md, 16 Nov"}
     - id: sys.versions
       section: "1.1"
       value: {k3s: v1.33.5, containerd: 2.1.4, os: AlmaLinux 10}
@@ -74,12 +85,16 @@ spec:
         ca: pods(fabric/ca-[!p]*)
         postgres: pods(fabric/ca-postgres)
         '*': pods(fabric/{key}*)
+      record:
+        source: I audit-outputs, 13 Dec
+        measure: {ca: "pods(fabric/ca-[!p]*)", postgres: pods(fabric/ca-postgres), '*': "pods(fabric/*{key}*)", peer: pods(fabric/peer*), orderer: pods(fabric/orderer*)}
     - id: ns.fabric.pods
       section: "2.1"
       value: 35
       unit: pods
       measure: pods(fabric/*), about
       followsFrom: [ns.fabric.workloads]
+      record: {source: "I audit-outputs, 13 Dec"}
     - id: ns.fabric.cpu_used
       section: "2.1"
       value: 35
@@ -110,6 +125,7 @@ spec:
       value: {orderer: 3, peer: 2, couchdb: 2, ca: 3}
       measure: pods(fabric-testnet/{key}*)
       scenario: ../testnet-devnet.yaml
+      record: {source: "I audit-outputs, 13 Dec"}
     - id: ns.fabric_testnet.pods
       section: "2.1"
       value: 10
@@ -117,6 +133,7 @@ spec:
       measure: pods(fabric-testnet/*), about
       scenario: ../testnet-devnet.yaml
       followsFrom: [ns.fabric_testnet.workloads]
+      record: {source: "I audit-outputs, 13 Dec"}
     - id: ns.fabric_testnet.quota
       section: "2.1"
       value: {cpu_requests: 8, memory_requests_gb: 16, pvc: 5}
@@ -166,12 +183,14 @@ spec:
       section: "2.1"
       value: {postgres: 3, redis: 3, outbox-submitter: 2, projector: 2, svc-identity: 3, svc-wallet: 3, svc-tokenomics: 3, api-gateway: 3}
       measure: pods(backend-mainnet/{key})
+      record: {source: "I audit-outputs, 13 Dec; the submitter had two replicas in November"}
     - id: ns.backend_mainnet.pods
       section: "2.1"
       value: 22
       unit: pods
       measure: pods(backend-mainnet/*), about
       followsFrom: [ns.backend_mainnet.workloads]
+      record: {source: "I audit-outputs, 13 Dec, four weeks after the report"}
     - id: ns.backend_mainnet.quota
       section: "2.1"
       value: {cpu_requests: 16, cpu_limits: 32, memory_requests_gb: 32, memory_limits_gb: 64, pvc: 10}
@@ -188,6 +207,7 @@ spec:
         postgres_gb: claimed(backend-mainnet/postgres) in Gi
         redis_gb: claimed(backend-mainnet/redis) in Gi
         total_gb: claimed(backend-mainnet/*) in Gi
+      record: {source: "B k8s/infrastructure/database/postgres-statefulset.yaml, 16 Nov; B k8s/infrastructure/cache/redis-statefulset.yaml, 16 Nov"}
     - id: ns.backend_mainnet.affinity
       section: "2.1"
       value: "prefer control-plane nodes"
@@ -225,6 +245,7 @@ spec:
       measure:
         node-exporter: workload_kind(monitoring/node-exporter)
         '*': pods(monitoring/{key})
+      record: {source: "I audit-reports/INFRASTRUCTURE_AUDIT_REPORT.md, 13 Dec", only: [couchdb-exporter]}
     - id: ns.monitoring.quota
       section: "2.1"
       value: {cpu: 2, memory_gb: 6}
@@ -237,6 +258,7 @@ spec:
       measure:
         prometheus_gi: [claimed(monitoring/prometheus) in Gi, "kept_data(monitoring/prometheus) in Gi, at most"]
         loki_gb: [claimed(monitoring/loki) in Gi, "kept_data(monitoring/loki) in Gi, at most"]
+      record: {source: "I WORK_RECORD_2025-12-14.md, 14 Dec", measure: {loki_gb: claimed(monitoring/loki) in Gi}}
     - id: ns.system
       section: "2.1"
       value: [coredns, metrics-server, ingress-controller]
@@ -274,10 +296,12 @@ spec:
       value: "one svc-identity pod on each of the three nodes"
       measure:
         one svc-identity pod on each of the three nodes: [most_per_node(backend-mainnet/svc-identity) == 1, nodes_of(backend-mainnet/svc-identity) == srv1089618 srv1089624 srv1092158]
+      record: {source: "B docs/infrastructure/POD_DISTRIBUTION_ANALYSIS.md, 17 Nov", asGiven: true}
     - id: raft.orderers
       section: "3.4"
       value: {orderer0: srv1089618, orderer1: srv1092158, orderer2: srv1089624, orderer3: srv1089618, orderer4: srv1092158}
       measure: nodes_of(fabric/{key})
+      record: {source: "I audit-outputs, 13 Dec", asGiven: true}
     - id: raft.tolerance
       section: "3.4"
       value: 2
@@ -288,6 +312,7 @@ spec:
       value: {peer0-org1: srv1089618, peer1-org1: srv1092158, peer0-org2: srv1089624, peer1-org2: srv1092158}
       says: "anti-affinity within an org"
       measure: nodes_of(fabric/{key})
+      record: {source: "I audit-outputs, 13 Dec", asGiven: true}
     - id: ha.pod_crash
       section: "3.5"
       value: 60
@@ -300,6 +325,7 @@ spec:
       unit: "s, at most"
       measure: restarted(backend-mainnet/svc-identity) in s, at most
       scenario: ../pod-unresponsive.yaml
+      record: {source: "the probes in B k8s/backend/deployments/svc-identity.yaml, 16 Nov", scenario: record/pod-unresponsive.yaml}
     - id: ha.node_failure
       section: "3.5"
       value: [120, 300]
@@ -312,6 +338,7 @@ spec:
       value: 2
       unit: "pods always available"
       measure: stay_available(backend-mainnet/*), at least
+      record: {source: "B k8s/ has no budget for the backend, 3 Dec"}
     - id: ha.uptime_service
       section: "3.5, 9.2"
       value: 99.9
@@ -329,6 +356,10 @@ spec:
       value: "one per node, mandatory"
       measure:
         one per node, mandatory: [most_per_node(backend-mainnet/postgres) == 1, kept_apart(backend-mainnet/postgres)]
+      record:                          # the manifest requires the rule; the live object is not recorded
+        source: B docs/infrastructure/POD_DISTRIBUTION_ANALYSIS.md, 17 Nov; I audit-outputs, 13 Dec
+        measure: {"one per node, mandatory": most_per_node(backend-mainnet/postgres) == 1}
+        asGiven: true
     - id: pg.crash_loss
       section: "3.5"
       value: 5
@@ -338,11 +369,13 @@ spec:
       section: "3.5"
       value: "independent instances, no replication"
       measure: {"independent instances, no replication": data_replicas(backend-mainnet/postgres) == 0}
+      record: {source: "B docs/operations/INFRASTRUCTURE_FIXES_2025-11-25.md, 25 Nov"}
     - id: pg.snapshots
       section: "3.5"
       value: 6
       unit: h
       measure: backup_interval(backend-mainnet/postgres) in h
+      record: {source: "the jobs ran, and made no valid copy: I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec"}
     - id: ha.mttr_pod
       section: "9.2"
       value: [120, 300]
@@ -367,6 +400,7 @@ spec:
         cpu: ['pod_cpu(fabric/orderer*, requests)', 'pod_cpu(fabric/orderer*, limits)']
         memory: ['pod_memory(fabric/orderer*, requests)', 'pod_memory(fabric/orderer*, limits)']
         pvc: claim_size(fabric/orderer*)
+      record: {source: "I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec", only: [pvc]}
     - id: res.peer
       section: "4.1"
       value: {cpu: [500m, 1000m], memory: [1Gi, 2Gi], pvc: 100Gi}
@@ -374,6 +408,7 @@ spec:
         cpu: ['pod_cpu(fabric/peer*, requests)', 'pod_cpu(fabric/peer*, limits)']
         memory: ['pod_memory(fabric/peer*, requests)', 'pod_memory(fabric/peer*, limits)']
         pvc: claim_size(fabric/peer*)
+      record: {source: "I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec", only: [pvc]}
     - id: res.couchdb
       section: "4.1"
       value: {cpu: [250m, 500m], memory: [512Mi, 1Gi], pvc: 50Gi}
@@ -381,6 +416,7 @@ spec:
         cpu: ['pod_cpu(fabric/couchdb*, requests)', 'pod_cpu(fabric/couchdb*, limits)']
         memory: ['pod_memory(fabric/couchdb*, requests)', 'pod_memory(fabric/couchdb*, limits)']
         pvc: claim_size(fabric/couchdb*)
+      record: {source: "B docs/work-records/work-record-2025-12-20.md, 20 Dec", only: [pvc]}
     - id: res.ca
       section: "4.1"
       value: {cpu: [200m, 1000m], memory: [512Mi, 1Gi], pvc: 10Gi}
@@ -402,6 +438,7 @@ spec:
         cpu: ['pod_cpu(backend-mainnet/postgres, requests)', 'pod_cpu(backend-mainnet/postgres, limits)']
         memory: ['pod_memory(backend-mainnet/postgres, requests)', 'pod_memory(backend-mainnet/postgres, limits)']
         pvc: claim_size(backend-mainnet/postgres)
+      record: {source: "B k8s/infrastructure/database/postgres-statefulset.yaml, 16 Nov"}
     - id: res.redis
       section: "4.1"
       value: {cpu: [500m, 2000m], memory: [1Gi, 4Gi], pvc: 20Gi}
@@ -409,6 +446,7 @@ spec:
         cpu: ['pod_cpu(backend-mainnet/redis, requests)', 'pod_cpu(backend-mainnet/redis, limits)']
         memory: ['pod_memory(backend-mainnet/redis, requests)', 'pod_memory(backend-mainnet/redis, limits)']
         pvc: claim_size(backend-mainnet/redis)
+      record: {source: "B k8s/infrastructure/cache/redis-statefulset.yaml, 16 Nov"}
     - id: res.service
       section: "4.1"
       value: {cpu: [500m, 1000m], memory: [1Gi, 2Gi]}
@@ -416,6 +454,11 @@ spec:
       measure:
         cpu: ['pod_cpu(*-mainnet/svc-* *-mainnet/api-gateway *-mainnet/outbox-submitter *-mainnet/projector, requests)', 'pod_cpu(*-mainnet/svc-* *-mainnet/api-gateway *-mainnet/outbox-submitter *-mainnet/projector, limits)']
         memory: ['pod_memory(*-mainnet/svc-* *-mainnet/api-gateway *-mainnet/outbox-submitter *-mainnet/projector, requests)', 'pod_memory(*-mainnet/svc-* *-mainnet/api-gateway *-mainnet/outbox-submitter *-mainnet/projector, limits)']
+      record:                          # there was no api-gateway
+        source: B k8s/backend/deployments, 16 and 23 Nov
+        measure:
+          cpu: ['pod_cpu(*-mainnet/svc-* *-mainnet/outbox-submitter *-mainnet/projector, requests)', 'pod_cpu(*-mainnet/svc-* *-mainnet/outbox-submitter *-mainnet/projector, limits)']
+          memory: ['pod_memory(*-mainnet/svc-* *-mainnet/outbox-submitter *-mainnet/projector, requests)', 'pod_memory(*-mainnet/svc-* *-mainnet/outbox-submitter *-mainnet/projector, limits)']
     - id: res.total.srv1089618
       section: "4.1"
       value: {cpu: 3.2, memory_gi: [8, 10], storage_gi: [140, 180], pods: [11, 12], headroom_pct: 82}
@@ -630,6 +673,7 @@ spec:
         ca_gi: claimed(fabric/ca-root fabric/ca-tls fabric/ca-or*) in Gi
         postgres_gi: claimed(fabric/ca-postgres) in Gi
         total_gi: claimed(fabric/*) in Gi, about
+      record: {source: "I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec; B docs/work-records/work-record-2025-12-20.md, 20 Dec", only: [orderers_gi, peers_gi, couchdb_gi]}
     - id: sto.backend
       section: "6.2"
       value: {postgres_gi: 300, redis_gi: 60, total_gi: 360}
@@ -637,6 +681,7 @@ spec:
         postgres_gi: claimed(backend-mainnet/postgres) in Gi
         redis_gi: claimed(backend-mainnet/redis) in Gi
         total_gi: claimed(backend-mainnet/*) in Gi, about
+      record: {source: "B k8s/infrastructure/database/postgres-statefulset.yaml, 16 Nov; B k8s/infrastructure/cache/redis-statefulset.yaml, 16 Nov"}
     - id: sto.mainnet
       section: "6.2"
       value: 1.31
@@ -675,6 +720,7 @@ spec:
       value: [100, 200]
       unit: "MB/day on every orderer and peer"
       measure: daily_growth(fabric/orderer* fabric/peer*, ledger) in MB
+      record: {source: "820 kB after six weeks: I WORK_RECORD_2025-12-13.md, 13 Dec", asGiven: true}
     - id: grow.database
       section: "6.3"
       value: {transactions_mb_day: [500, 1000], audit_mb_day: 200, stated_gb_month: [15, 20]}
@@ -692,6 +738,7 @@ spec:
         prometheus_days: retention(monitoring/prometheus) in d
         loki_days: retention(monitoring/loki) in d
       followsFrom: [backup.postgres#every_h]
+      record: {source: "I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec", only: [backups]}
     - id: backup.postgres
       section: "6.3"
       value: {every_h: 6, keep: 30, volume_gb: 50, restore_min: [10, 30]}
@@ -700,6 +747,7 @@ spec:
         keep: backups_kept(backend-mainnet/postgres)
         volume_gb: backup_size(backend-mainnet/postgres) in Gi, at most
         restore_min: restore_time(backend-mainnet/postgres) in min, at most
+      record: {source: "the jobs ran, and made no valid copy: I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec", only: [every_h, keep]}
     - id: backup.redis
       section: "6.3"
       value: {every_h: 6, keep: 30, restore_min: [2, 5]}
@@ -707,6 +755,7 @@ spec:
         every_h: backup_interval(backend-mainnet/redis) in h
         keep: backups_kept(backend-mainnet/redis)
         restore_min: restore_time(backend-mainnet/redis) in min, at most
+      record: {source: "the jobs ran, and made no valid copy: I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec", only: [every_h, keep]}
     - id: backup.fabric
       section: "6.3"
       value: {every_h: 24, keep: {daily: 7, weekly: 4, monthly: 12}, restore_min: [30, 60]}
@@ -717,6 +766,7 @@ spec:
           daily: backups_kept(fabric/orderer* fabric/peer* fabric/couchdb-* fabric/ca-*)
           "*": backups_kept(fabric/*, {key})
         restore_min: restore_time(fabric/orderer*) in min, at most
+      record: {source: "I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec", only: [every_h]}
 
     # ---- 7 communication
     - id: raft.heartbeat
@@ -775,6 +825,7 @@ spec:
         same_node_ms: delay_within_node in ms, at most
         cross_node_ms: delay_between_nodes in ms
       followsFrom: [hw.regions]
+      record: {source: "places: B docs/infrastructure/LOADBALANCING.md, 16 Nov; 208 ms from Kuala Lumpur to Phoenix and back: I audit-reports/2025-12-17-*, 17 Dec", only: [cross_node_ms]}
     - id: chain.latency
       section: "9.2"
       value: {backend_to_chain_ms: [5, 10], submission_ms: [5, 10], projection_ms: 100}
@@ -821,6 +872,7 @@ spec:
         memory_pct: alert_threshold_share(container_memory_working_set_bytes) in %
         disk_pct: alert_threshold_share(node_filesystem_avail_bytes) in %
       followsFrom: [alert.FabricLedgerNotProgressing]
+      record: {source: "B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov", only: [queue_depth, projector_lag_s]}
     - id: alert.PodCrashLoop
       section: "8.3"
       value: "increase(kube_pod_container_status_restarts_total[10m]) > 5 for 5m"
@@ -895,3 +947,4 @@ spec:
         repeat_interval_h: repeat_interval in h
         critical: [routed_to(severity=critical), "notified_of(PodCrashLoop, crash loop of backend-mainnet/postgres-0)"]
         warning: [routed_to(severity=warning), "notified_of(APIErrorRateHigh, crash loop of backend-mainnet/postgres-0)"]
+      record: {source: "no receiver was set up: B docs/reports/2025-11-19-enterprise-monitoring-implementation.md, 19 Nov", only: [critical, warning]}

@@ -9,12 +9,18 @@ from gxsim.report.document import tables_document
 from gxsim.report.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.terminal import about_run
 from gxsim.statements.audit import Audit
+from gxsim.statements.record import NOT_RECORDED
 from gxsim.statements.tables import ASSERTIONS, CLAIMS, CONTRADICTIONS, Row, stated_and_found
 from gxsim.statements.verdicts import CONTRADICTED, DEPENDS, HOLDS, VERDICTS
 from gxsim.units import counted
 
 TONES: dict[str, Tone] = {CONTRADICTED: "bad", DEPENDS: "warn", HOLDS: "good"}
 TITLES = {CONTRADICTED: "Contradicted", DEPENDS: "Depends on what the input leaves open", HOLDS: "Holds"}
+RECORD_TITLES = {
+    CONTRADICTED: "Contradicted by the record",
+    DEPENDS: "Depends on what the record leaves open",
+    HOLDS: "Confirmed by the record",
+}
 VERBS = {CONTRADICTED: ("is contradicted", "are contradicted"), DEPENDS: ("depends", "depend"), HOLDS: (HOLDS, "hold")}
 WIDTH = 140  # of a terminal in which evidence and command can be read as columns
 MOST_PARTS = 3  # of a statement in its row
@@ -25,9 +31,11 @@ def audit_answer(audit: Audit) -> Answer:
     return Answer(
         sentences=_sentences(audit),
         grids=lambda: [
-            grid for grid in (*(_of_verdict(audit, one) for one in VERDICTS), _of_pairs(audit)) if grid.rows
+            grid
+            for grid in (*(of(audit, one) for one in VERDICTS for of in (_of_verdict, _of_record)), _of_pairs(audit))
+            if grid.rows
         ],
-        details=lambda: [_of_assertions(audit)],
+        details=lambda: [_of_assertions(audit), *[_of_recorded_assertions(audit)] * bool(audit.record)],
         closing=_on_runs(audit),
         document=lambda: tables_document("AuditResult", audit.tables.values(), passed=not audit.fails),
         main_table=CLAIMS.name,
@@ -38,10 +46,26 @@ def audit_answer(audit: Audit) -> Answer:
 
 def _sentences(audit: Audit) -> list[str]:
     counts, pairs = Counter(audit.claims.columns["verdict"]), len(audit.contradictions)
-    parts = [f"{counts[one]} {VERBS[one][counts[one] > 1]}" for one in VERDICTS if counts[one]]
     return [
-        f"Of {counted(counts.total(), 'statement')}, {', '.join(parts)}.",
+        *(_on_both(audit) if audit.record else [f"Of {counted(counts.total(), 'statement')}, {_counts(counts)}."]),
         *[f"In {counted(pairs, 'pair')} of statements the documentation contradicts itself."] * bool(pairs),
+    ]
+
+
+def _counts(counts: Counter[str]) -> str:
+    return ", ".join(f"{counts[one]} {VERBS[one][counts[one] > 1]}" for one in VERDICTS if counts[one])
+
+
+def _on_both(audit: Audit) -> list[str]:
+    verdicts = audit.claims.columns["verdict"], audit.claims.columns["record_verdict"]
+    model, record = map(Counter, verdicts)
+    both = [*zip(*verdicts, strict=True)].count((CONTRADICTED, CONTRADICTED))
+    first = f"{model[CONTRADICTED]} {VERBS[CONTRADICTED][model[CONTRADICTED] != 1]} by the model"
+    on_record = filter(None, (_counts(record), f"{record[NOT_RECORDED]} {NOT_RECORDED}" * bool(record[NOT_RECORDED])))
+    return [
+        f"Of {counted(model.total(), 'statement')}, {first}, {record[CONTRADICTED]} by the record, {both} by both.",
+        f"By the model: {_counts(model)}.",
+        f"By the record, {audit.record}: {', '.join(on_record)}. {audit.record_note}".rstrip(),
     ]
 
 
@@ -70,6 +94,32 @@ def _of_claim(claim: Row, parts: Sequence[Row]) -> tuple[Cell, ...]:
     evidence += f" This is the first of {len(parts)} values." * (len(parts) > 1)
     says = f" ({claim['says']})" * bool(claim["says"])
     return row(name, stated + more + says, Cell(value, TONES[claim["verdict"]]), evidence, claim["command"])
+
+
+def _of_record(audit: Audit, verdict: str) -> Grid:
+    deciding = defaultdict[str, list[Row]](list)
+    for part in (part for part in audit.assertions.rows() if part["record_verdict"] != NOT_RECORDED):
+        deciding[part["id"]] += [_as_recorded(part)] * (verdict != CONTRADICTED or part["record_verdict"] == verdict)
+    claims = (_as_recorded(one) for one in audit.claims.rows() if one["record_verdict"] == verdict)
+    rows = tuple(_of_claim(one, deciding[one["id"]]) for one in claims)
+    columns = headings(CLAIMS, "id", "stated", "record_value", "record_evidence", "record_command")
+    return Grid(name=CLAIMS.name, title=RECORD_TITLES[verdict], columns=columns, rows=rows, records_below=WIDTH)
+
+
+def _as_recorded(one: Row) -> Row:
+    """A row with what the record gives in the columns of the model."""
+    own = {name: one[f"record_{name}"] for name in ("verdict", "value", "command")}
+    return {**one, **own, "evidence": f"{one['record_evidence']} Source: {one['record_source']}.", "depends_on": ""}
+
+
+def _of_recorded_assertions(audit: Audit) -> Grid:
+    rows = tuple(
+        row(one["id"], one["part"], one["stated"], Cell(one["value"], TONES[one["verdict"]]), one["evidence"])
+        for one in (_as_recorded(one) for one in audit.assertions.rows() if one["record_verdict"] != NOT_RECORDED)
+    )
+    columns = headings(ASSERTIONS, "id", "part", "stated", "record_value", "record_evidence")
+    title = "Each single value in the record"
+    return Grid(name=ASSERTIONS.name, title=title, columns=columns, rows=rows, records_below=WIDTH)
 
 
 def _of_pairs(audit: Audit) -> Grid:

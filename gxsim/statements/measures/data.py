@@ -74,6 +74,16 @@ def _lacks(part: str, patterns: str) -> Measured:
     return not_measured(f"Nothing of {patterns} is in the Model's {part}.", lacking=f"{part} in the Model")
 
 
+def _without_backup(subject: Subject, patterns: str, value: float) -> Measured:
+    """*value* where the Model says of each workload that it has no backup; else that is unknown."""
+    stores = [_about(subject.case.model.stores, [one])[:1] for one in sorted(workloads_of(subject, patterns))]
+    if not (stores and all(first and first[0].no_backup for first in stores)):
+        return _lacks("backups", patterns)
+    return Measured(
+        value=value, evidence="It has no backup: its store says noBackup.", command=forecast_command(subject)
+    )
+
+
 def _chosen_amounts(entries: Sequence[Growth]) -> str:
     """What is chosen of *entries*, for ``depends_on``."""
     names = sorted({entry.name for entry in entries if is_chosen(entry.source)})
@@ -150,7 +160,7 @@ def _retention(subject: Subject, patterns: str) -> Measured:
 
 def _backup_interval(subject: Subject, patterns: str, name: str = "") -> Measured:
     if not (backups := _backups_of(subject, patterns, name)):
-        return _lacks("backups", patterns)
+        return _without_backup(subject, patterns, math.inf)
     every_s = _around((backup.every_s, backup.every_s) for backup in backups)
     lost = human_duration(max(backup.every_s + backup.copy_s[1] for backup in backups))
     namespaces = {backup.namespace for backup in backups}
@@ -163,7 +173,7 @@ def _backup_interval(subject: Subject, patterns: str, name: str = "") -> Measure
 
 def _backups_kept(subject: Subject, patterns: str, name: str = "") -> Measured:
     if not (backups := _backups_of(subject, patterns, name)):
-        return _lacks("backups", patterns)
+        return _without_backup(subject, patterns, 0)
     back = figures.reach(backups[0])
     return Measured(
         value=_around((backup.keep, backup.keep) for backup in backups),
@@ -175,7 +185,7 @@ def _backups_kept(subject: Subject, patterns: str, name: str = "") -> Measured:
 
 def _backup_reach(subject: Subject, patterns: str, name: str = "") -> Measured:
     if not (backups := _backups_of(subject, patterns, name)):
-        return _lacks("backups", patterns)
+        return _without_backup(subject, patterns, 0)
     back, backup = min(((figures.reach(own), own) for own in backups), key=lambda pair: pair[0].amount)
     evidence = f"The Model's {backup.name} has {back.how} = {human_duration(back.amount[0])}."
     return Measured(value=back.amount, evidence=evidence, command=forecast_command(subject))

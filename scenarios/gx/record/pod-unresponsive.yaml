@@ -1,0 +1,16 @@
+# The fault of gx/pod-unresponsive on the cluster as recorded, for the statement ha.pod_unresponsive of ../claims.yaml.
+apiVersion: gxsim/v1alpha1
+kind: Scenario
+metadata: {name: operated-pod-unresponsive}
+spec:
+  question: With the recorded probes, is a pod that hangs restarted within the documented half minute?
+  base: gx/operated
+  horizon: 15m
+  faults:
+    - name: hang
+      kind: PodChaos
+      action: pod-unresponsive
+      mode: one
+      selector: {namespaces: [backend-mainnet], labelSelectors: {app: svc-identity}}
+      at: 5m
+      duration: 10m                          # unless a restart ends it sooner
