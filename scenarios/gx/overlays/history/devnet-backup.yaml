@@ -1,11 +1,6 @@
-# The backup of devnet's MinIO, every 6 h at half past, to a claim of 10Gi: I WORK_RECORD_2025-12-25.md, part 8, 25 Dec.
+# The backup of devnet's MinIO, every 6 h at half past: I WORK_RECORD_2025-12-25.md, part 8, 25 Dec.
 # Image and resources are those of mainnet's: I k8s/mainnet/messaging/minio-backup.yaml, 25 Dec.
 # B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: minio-backup-pvc, namespace: backend-devnet}
-spec: {accessModes: [ReadWriteOnce], storageClassName: local-path, resources: {requests: {storage: 10Gi}}}
----
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: minio-backup, namespace: backend-devnet}
