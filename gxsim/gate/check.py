@@ -78,7 +78,8 @@ class Checked(Answer):
     """The ``findings`` on a cluster, with their details; it ``fails`` if one has a severity that ``fail_on`` names.
 
     ``workloads`` counts those of the user. ``lone_replicas`` have one ready pod that nothing is known to need.
-    ``unknown`` are sentences on what the input does not allow to judge.
+    ``unknown`` are sentences on what the input does not allow to judge. ``obstacles`` are the workloads whose pods
+    could not start again, each with the reason in a few words, the worst first.
     """
 
     findings: Table
@@ -96,6 +97,7 @@ class Checked(Answer):
     fail_on: str
     namespace: str
     beginning: Beginning
+    obstacles: tuple[tuple[str, str], ...] = ()
 
     @property
     def fails(self) -> bool:
@@ -160,6 +162,7 @@ def check(
             *restart_rules.unknown_on_absent_nodes(inspection),
             *restart_rules.unknown_restarts(inspection, namespace),
         ),
+        obstacles=_obstacles(findings),
         fail_on=fail_on,
         namespace=namespace,
         beginning=_beginning(inspection).with_needs(inspection.single_points.graph).with_notes(notes),
@@ -171,6 +174,11 @@ def _damage(finding: Finding) -> tuple[int, float]:
     if finding.severity == WARNING and finding.rule in LAST_WARNINGS:
         return len(NAMES) + LAST_WARNINGS.index(finding.rule), -finding.weight
     return NAMES.index(finding.rule), -finding.weight
+
+
+def _obstacles(findings: Sequence[Finding]) -> tuple[tuple[str, str], ...]:
+    own = (one for severity in (ERROR, WARNING) for one in findings if one.obstacle and one.severity == severity)
+    return tuple(dict.fromkeys((one.object, one.obstacle) for one in own))
 
 
 def _best_cut(inspection: Inspection, findings: Sequence[Finding]) -> BestCut | None:

@@ -41,10 +41,11 @@ from gxsim.traffic.refused_paths import ROUNDING, RefusedPath
 
 LOOKUPS = PortSet.of("UDP", 53)
 OF_MEMBERS = "members of a consensus group, taken to find each other by host names when one starts"
+OF_SCRAPES = "a scrape"
 OF_LINKS = {  # the severity of each kind, and what is lost with it
     CONSENSUS: (ERROR, "members of a consensus group"),
     LEDGER: (ERROR, "a link of a channel"),
-    SCRAPE: (WARNING, "a scrape"),
+    SCRAPE: (WARNING, OF_SCRAPES),
     NOTIFICATION: (WARNING, "notifications of alerts"),
 }
 

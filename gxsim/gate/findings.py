@@ -88,7 +88,8 @@ class Finding:
 
     A rule names the changed object that is the *cause*, and the *path* of the field in it, as far as it knows them;
     ``Edits.located`` adds what is missing, and *file* and *line*. *workloads* are those that the finding is about.
-    Of the findings of one rule and severity, that with the most *weight* is listed first.
+    Of the findings of one rule and severity, that with the most *weight* is listed first. *obstacle* says in a few
+    words what keeps running pods from starting again.
     """
 
     object: str
@@ -106,6 +107,7 @@ class Finding:
     reason: str = ""
     last_day: str = ""
     weight: float = 0.0
+    obstacle: str = ""
 
 
 def name_of(key: Key) -> str:

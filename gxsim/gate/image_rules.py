@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 
 import numpy as np
 
@@ -38,7 +39,8 @@ def _not_starting(inspection: Inspection, workload: Key, pods: list[int]) -> Fin
     if not obstacles:
         return None
     effect = "could not start again" if state.pod_running[list(obstacles)].all() else "cannot start"
-    return _finding(workload, ERROR, f"{counted(len(obstacles), 'pod')} {effect}", next(iter(obstacles.values())).why)
+    found = _finding(workload, ERROR, f"{counted(len(obstacles), 'pod')} {effect}", next(iter(obstacles.values())).why)
+    return replace(found, obstacle="image not to be pulled")
 
 
 def _without_other_node(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
@@ -56,7 +58,8 @@ def _without_other_node(inspection: Inspection, workload: Key, pods: list[int]) 
     why = "no registry has it" if images.entry_of(image) else "its imagePullPolicy is Never"
     reason = f"its image is on no other node than {nodes}{'' if is_known else ', as far as the input shows'}"
     runs = f"{counted(len(pods), 'pod')} run{'' if pods[1:] else 's'}"
-    return _finding(workload, WARNING, f"{runs} and could not start again elsewhere", f"{reason} ({image}; {why})")
+    found = _finding(workload, WARNING, f"{runs} and could not start again elsewhere", f"{reason} ({image}; {why})")
+    return replace(found, obstacle="image on no other node")
 
 
 def _finding(workload: Key, severity: str, what: str, reason: str) -> Finding:

@@ -124,7 +124,7 @@ class Inspection:
     @cached_property
     def restarts(self) -> Restarts:
         """What the successor of each running pod would meet."""
-        return judge_restarts(self.case, self.state)
+        return judge_restarts(self.case, self.state, of_placement=True)
 
     def is_shipped(self, grant: Grant) -> bool:
         """Whether *grant* is of Kubernetes or its distribution.

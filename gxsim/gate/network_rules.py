@@ -8,7 +8,7 @@ from gxsim.dependencies import graph
 from gxsim.dependencies.graph import Vertex
 from gxsim.gate.change import Change
 from gxsim.gate.connection_changes import Block, changed_blocks, changes_table, common_workloads, ports_text
-from gxsim.gate.cut_connections import Cut, cuts_of
+from gxsim.gate.cut_connections import OF_SCRAPES, Cut, cuts_of
 from gxsim.gate.findings import CUT, ERROR, WARNING, Finding, idle_selector
 from gxsim.gate.network_sides import Cause, NetworkSide, NetworkSides, key_of_policy
 from gxsim.loader.monitoring_files import OPERATOR_KINDS
@@ -17,10 +17,11 @@ from gxsim.model.notes import UNKNOWN, Note, unknown_without
 from gxsim.observe.table import Table
 from gxsim.plan.one_connection import lacks_policies
 from gxsim.plan.parties import OUTSIDE, Party
-from gxsim.units import listed
+from gxsim.units import counted, listed
 
 OPENED = "isolation"
 MOST_NAMED = 3
+ABOVE_OTHER_SCRAPES = 1e-6  # the weight of the finding that sums them up
 
 
 def network_findings(change: Change) -> tuple[list[Finding], Table, list[Note]]:
@@ -78,9 +79,31 @@ def _of_cuts(sides: NetworkSides, cuts: Sequence[Cut]) -> Iterator[Finding]:
         is_lookup = cut.target is sides.new.connections.dns
         name = cut.source.vertex.namespace if is_lookup else _about(cut).vertex.key
         groups[_cause_of(sides, cut), cut.severity, name, is_lookup, cut.may, is_lookup or cut.is_used].append(cut)
+    blind = _blind_scrapers(cuts)
     for (cause, severity, _, is_lookup, *_), own in groups.items():
         own.sort(key=_weight, reverse=True)
-        yield _of_group(sides, cause, own, is_lookup=is_lookup, severity=severity)
+        finding = _of_group(sides, cause, own, is_lookup=is_lookup, severity=severity)
+        if any(map(_ends_scrapes, own)) and (lost := blind.pop(finding.object, "")):
+            message = f"{lost}. {finding.message[0].upper()}{finding.message[1:]}"
+            finding = replace(finding, message=message, weight=finding.weight + ABOVE_OTHER_SCRAPES)
+        yield finding
+
+
+def _ends_scrapes(cut: Cut) -> bool:
+    return cut.purpose == OF_SCRAPES and not cut.may and bool(cut.target.vertex.namespace)
+
+
+def _blind_scrapers(cuts: Sequence[Cut]) -> dict[str, str]:
+    """What each Prometheus loses by all *cuts* together, as a sentence about it."""
+    targets, sentences = defaultdict[str, set[Vertex]](set), {}
+    for cut in filter(_ends_scrapes, cuts):
+        targets[cut.source.vertex.key].add(cut.target.vertex)
+    for name, own in targets.items():
+        namespaces = sorted({one.namespace for one in own})
+        where = f"{counted(len(own), 'workload')} in {counted(len(namespaces), 'namespace')}"
+        blind = f"alerts on {'their' if len(own) > 1 else 'its'} metrics go blind"
+        sentences[name] = f"it is cut from {where}, and {blind} ({listed(namespaces, MOST_NAMED)})"
+    return sentences
 
 
 def _weight(cut: Cut) -> float:

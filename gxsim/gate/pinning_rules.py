@@ -15,8 +15,9 @@ from gxsim.model.node import Taint
 from gxsim.model.pod import NODE_CONDITIONS, PodTemplate, Toleration
 from gxsim.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.state.volume_nodes import volume_nodes
-from gxsim.units import counted
+from gxsim.units import counted, listed
 
+MOST_NAMED = 3
 # Kinds whose edits take nodes from a workload that is not edited itself.
 NODES, VOLUMES = ("Node", "LimitRange"), ("PersistentVolume", "PersistentVolumeClaim")
 SELECTOR, TAINTS, SIZE, VOLUME = "its node selector or affinity", "taints or cordons", "its requests", "its volume"
@@ -67,6 +68,12 @@ class Nodes:
         of_pods = (state.templates[state.pod_template[pod]].lasting_claims for pod in self.side.pods[key])
         claims = dict.fromkeys(of_pods) or ({template.lasting_claims: None} if key[0] == "CronJob" else {})
         return [own | {VOLUME: self._reached(key[1], names)} for names in claims]
+
+    def stranded(self, key: Key, template: PodTemplate) -> list[int]:
+        """The pods of a workload whose successors no node takes."""
+        state, left = self.state, nodes_left(self.of_template(template))
+        claims = {pod: state.templates[state.pod_template[pod]].lasting_claims for pod in self.side.pods[key]}
+        return [pod for pod, names in claims.items() if not (left & self._reached(key[1], names)).any()]
 
     @cached_property
     def _taints(self) -> list[list[Taint]]:
@@ -120,9 +127,8 @@ def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator
     if had and len(stranded) > len(before) - len(had):
         if not is_unready:  # else it is said of the rollout
             why, cause = _cause(pair, before, stranded[0])
-            what = "its next pod" if pair.key[0] == "CronJob" else "the successor of a pod"
             states = counted(int(had[0].sum()), "node"), "none"
-            text = f"no node takes {what} ({why}; before: {states[0]})"
+            text = f"{_stranded(pair, new)} ({why}; before: {states[0]})"
             yield pair.finding("pinned", ERROR, states, text, path=(), cause=cause)
         return
     for area in (area for area in new.areas if not new.is_one(area, new.areas[area] != "")):
@@ -137,6 +143,18 @@ def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator
             text = f"{pods} can now run only {place} ({why}; before: {states[0]})"
             yield pair.finding("pinned", ERROR, states, text, path=(), cause=cause)
             return
+
+
+def _stranded(pair: Pair, new: Nodes) -> str:
+    """That no node takes the successors of some pods; only those of a StatefulSet keep their names."""
+    if pair.key[0] == "CronJob":
+        return "no node takes its next pod"
+    if pair.key[0] != "StatefulSet":
+        return "no node takes the successor of a pod"
+    names = sorted(new.state.pod_names[pod] for pod in new.stranded(pair.key, pair.templates[1]))
+    return (
+        f"{listed(names, MOST_NAMED)} cannot start again once deleted, as no node takes {'them' if names[1:] else 'it'}"
+    )
 
 
 def _was_tied(nodes: np.ndarray, old: Nodes, new: Nodes, had: Sequence[np.ndarray]) -> bool:

@@ -14,19 +14,26 @@ from gxsim.model.denial import POD_SECURITY
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.webhook import WEBHOOK_KINDS
 from gxsim.plan.restart_tables import field_of
-from gxsim.plan.restarts import CONTROLLER, Obstacle, workload_key
+from gxsim.plan.restarts import ADMISSION, CONTROLLER, SCHEDULER, VOLUME, Obstacle, workload_key
+from gxsim.plan.successor_places import KUBELET
 from gxsim.security.pod_groups import Place
-from gxsim.state import roots
+from gxsim.state import ORIGIN_PLACEMENT, roots
 from gxsim.state.names import is_in_namespace
 from gxsim.state.selection import ever, member_rows
 from gxsim.units import counted, listed
 
 RULE = "restart"
 LAST_ENDPOINT, QUORUM, ALL_ENDPOINTS = 3.0, 2.0, 1.0  # weights; the number of pods adds less than 1
+BY_STAGE = {ADMISSION: "refused", SCHEDULER: "no node fits", VOLUME: "no volume", KUBELET: "stopped at the kubelet"}
 NOTHING_RUNS = Note(
     category=ASSUMED,
-    subject="pods that could not be created again",
-    reason="none, as no pod runs in the input; new ones that admission or the scheduler refuses are listed as Pending",
+    subject="pods that admission or the scheduler would not take again",
+    reason="none, as no pod runs in the input; new ones that these refuse are listed as Pending",
+)
+OF_PLACEMENT = Note(
+    category=ASSUMED,
+    subject="the pods of the Placement",
+    reason="taken to run; Secrets and other objects that the manifests lack are taken to exist when they start again",
 )
 
 
@@ -62,9 +69,18 @@ def _finding(inspection: Inspection, workload: Key, pods: list[int], damages: "_
         path=obstacle.place.path,
         workloads=(workload,),
         weight=weight + len(pods) / (len(pods) + 1),
+        obstacle=_in_short(obstacle) if obstacle.stops else "",
     )
     own = Place(("Pod", workload[1], state.pod_names[pods[0]]))
     return inspection.located(finding, [obstacle.place, Place(workload), own])
+
+
+def _in_short(obstacle: Obstacle) -> str:
+    if obstacle.denial and obstacle.denial.exceeded_quota:
+        return "quota full"
+    if obstacle.stage == VOLUME and obstacle.reason.endswith("not found"):
+        return "claim does not exist"
+    return BY_STAGE[obstacle.stage]
 
 
 def _effect(obstacle: Obstacle) -> str:
@@ -139,6 +155,8 @@ def restart_notes(inspection: Inspection) -> Iterator[Note]:
     if not inspection.restarts.running:
         yield from [NOTHING_RUNS] * (not cluster.pods_of_absent_nodes)
         return
+    if (inspection.state.pod_origin[inspection.restarts.running] == ORIGIN_PLACEMENT).any():
+        yield OF_PLACEMENT
     kinds = [f"{kind}s" for kind in cluster.lacking("ResourceQuota", "LimitRange")]
     if kinds := kinds + ["admission webhooks"] * all(map(cluster.lacks, WEBHOOK_KINDS)):
         yield Note(category=ASSUMED, subject=listed(kinds), reason="none in the snapshot, so none refuses a new pod")

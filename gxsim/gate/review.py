@@ -9,6 +9,7 @@ from typing import Any
 from gxsim.errors import Argument, ScenarioError
 from gxsim.garbage import collector_paused
 from gxsim.gate.access_edits import concerns_access
+from gxsim.gate.address_rules import address_findings
 from gxsim.gate.bench_suite import Policy, has_policy, is_suite, read_policy
 from gxsim.gate.capacity_rules import capacity_findings, crowded_nodes, headroom_findings, rooms_of
 from gxsim.gate.change import Change, played_change
@@ -201,7 +202,8 @@ def _findings(
 ) -> tuple[list[Finding], list[Note]]:
     """What the rules find: first in the objects, then by the losses and the rollout that these findings point to."""
     rules = (workload_findings, removal_findings, placement_findings, policy_findings, service_findings)
-    findings = [finding for rule in (*rules, pod_security_findings, new_database_findings) for finding in rule(change)]
+    further = (pod_security_findings, new_database_findings, address_findings)
+    findings = [finding for rule in (*rules, *further) for finding in rule(change)]
     pointing = [*findings, *of_network]
     stopped, notes = loss_findings(change, losses, findings=pointing, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)

@@ -8,7 +8,7 @@ from pathlib import Path
 from gxsim.loader.documents import Document, read_one
 from gxsim.loader.fields import unknown_name
 from gxsim.loader.files import nearest_file
-from gxsim.loader.own_kinds import CLUSTER, bundled, named_in, read_kind, scenario_names
+from gxsim.loader.own_kinds import CLUSTER, bundled, bundled_files, named_in, read_kind, scenario_names
 from gxsim.model.scenario import Scenario
 
 
@@ -71,6 +71,8 @@ def _file_of_base(layer: Layer) -> tuple[Path, bool]:
         if is_copy and copy.is_file() and copy != Path(layer.document.file):
             return copy, layer.is_bundled
         return bundled() / copy.name, True
+    if name in bundled_files():
+        return bundled_files()[name], True
     if file.is_dir():
         problem = f"expected a scenario file or a bundled name, got the folder {name!r}; list that under manifests"
     elif file.suffix:

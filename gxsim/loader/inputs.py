@@ -15,7 +15,7 @@ from gxsim.loader.fields import unknown_name
 from gxsim.loader.files import text_of
 from gxsim.loader.monitoring_files import format_of, named_rule_files, note_on
 from gxsim.loader.needs import lists_needs_only
-from gxsim.loader.own_kinds import API_VERSION, CLUSTER, KINDS, bundled, scenario_names
+from gxsim.loader.own_kinds import API_VERSION, CLUSTER, KINDS, bundled_files, unknown_scenario
 from gxsim.loader.skipped_files import recorded
 from gxsim.model.notes import NO_EFFECT, Note
 from gxsim.units import listed
@@ -206,11 +206,10 @@ def path_of(path: Input) -> Input:
     """
     if str(path) == STDIN or Path(path).exists():
         return path
-    names = scenario_names()
-    if str(path) in (CLUSTER, *names):
-        return bundled() / f"{Path(path).name}.yaml"
+    if file := bundled_files().get(str(path)):
+        return file
     if str(path).startswith(f"{CLUSTER}/"):
-        raise ScenarioError(str(path), f"no such file or bundled scenario; {unknown_name(path, names)}")
+        raise ScenarioError(str(path), f"no such file or bundled scenario; {unknown_scenario(path)}")
     return path
 
 

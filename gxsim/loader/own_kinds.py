@@ -20,6 +20,8 @@ from gxsim.model.scenario import Scenario
 
 API_VERSION = "gxsim/v1alpha1"
 CLUSTER = "gx"  # the bundled cluster itself, without a fault
+BEFORE = f"{CLUSTER}/before/"  # begins the name of the state on the day before an incident
+BEFORE_FOLDER = "gx/overlays/history/day-before"
 KINDS = {"Scenario": Scenario, "Model": Model, "Placement": Placement}
 
 
@@ -34,10 +36,21 @@ def find_scenario(path: str | Path) -> Path:
     file = Path(path)
     if file.is_file() or str(path) == STDIN:
         return file
-    names = scenario_names()
-    if str(path) in (CLUSTER, *names):
-        return bundled() / f"{file.name}.yaml"
-    raise ScenarioError(str(path), f"no such scenario file or bundled scenario; {unknown_name(path, names)}")
+    if found := bundled_files().get(str(path)):
+        return found
+    raise ScenarioError(str(path), f"no such scenario file or bundled scenario; {unknown_scenario(path)}")
+
+
+def bundled_files() -> dict[str, Path]:
+    """The file of each bundled name: the cluster, its scenarios, and the unlisted days before incidents."""
+    files = {name: bundled() / f"{Path(name).name}.yaml" for name in (CLUSTER, *scenario_names())}
+    return files | {BEFORE + file.stem: file for file in sorted((bundled() / BEFORE_FOLDER).glob("[0-9]*.yaml"))}
+
+
+def unknown_scenario(name: str | Path) -> str:
+    """The words on the bundled names that *name* may mean."""
+    days = [one for one in bundled_files() if one.startswith(BEFORE)]
+    return unknown_name(name, days if str(name).startswith(BEFORE) else scenario_names())
 
 
 def scenario_names() -> list[str]:
@@ -48,6 +61,8 @@ def scenario_names() -> list[str]:
 def bundled_name(path: str | Path) -> str:
     """The name of the bundled scenario in the file at *path*; empty for any other."""
     file = Path(path).resolve()
+    if file.parent == (bundled() / BEFORE_FOLDER).resolve() and BEFORE + file.stem in bundled_files():
+        return BEFORE + file.stem
     if file.parent != bundled().resolve() or file.suffix != ".yaml":
         return ""
     return file.stem if file.stem == CLUSTER else f"{CLUSTER}/{file.stem}"

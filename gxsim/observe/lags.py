@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.dependencies.channels import projection_dependencies
 from gxsim.dependencies.first_causes import FirstCauses, Reason
-from gxsim.dependencies.graph import CHANNEL, PATH, Dependency, Vertex
+from gxsim.dependencies.graph import CHANNEL, PATH, Dependency, Vertex, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.lags import EVERY_POD, Lag, Lags, Projection, stages_of
 from gxsim.dependencies.states import FAILS, on_one_grid
@@ -70,17 +70,30 @@ def projection_table(health: Health) -> Table:
 
 
 def lag_table(health: Health) -> Table:
-    """The table ``lags``, in the order of their limits; a lag of all pods stands for those of single ones."""
+    """The table ``lags``, in the order of their limits, then of the requests at stake.
+
+    A lag of all pods stands for those of single ones.
+    """
     record, causes = health.timeline.state.records.take(Lags), FirstCauses(health)
     lags, alike = [*record.ended, *record.lasting.values()], defaultdict[Lag, list[int]](list)
     of_all = {(lag.need, lag.since_s) for lag in lags if lag.pod == EVERY_POD}
     for lag in (lag for lag in lags if lag.pod == EVERY_POD or (lag.need, lag.since_s) not in of_all):
         alike[lag._replace(pod=EVERY_POD)].append(lag.pod)
     rows = [_row(lag, pods, causes) for lag, pods in alike.items()]
+    shares = _shares_of_requests(health)
     firsts = dict[tuple[Any, ...], dict[str, Any]]()  # of several limits of one probe the shortest decides
-    for row in sorted(rows, key=lambda row: (row["limit_s"], row["workload"], row["target"])):
+    for row in sorted(rows, key=lambda row: (row["limit_s"], -shares[row["workload"]], row["workload"], row["target"])):
         firsts.setdefault(tuple(value for column, value in row.items() if column != "limit_s"), row)
     return LAGS.table(firsts.values())
+
+
+def _shares_of_requests(health: Health) -> defaultdict[str, float]:
+    """The share of all requests that passes each workload, by its key."""
+    shares = defaultdict[str, float](float)
+    for path in health.model.paths:
+        for workload in {one for step in path.steps for one in health.graph.backends.get(service_vertex(step), ())}:
+            shares[workload.key] += path.share or 0.0
+    return shares
 
 
 def _row(lag: Lag, pods: Sequence[int], causes: FirstCauses) -> dict[str, Any]:

@@ -23,7 +23,7 @@ from gxsim.observe.table import Table
 from gxsim.plan import standard_failures as standard
 from gxsim.plan.standard_failures import StandardFailure, standard_failures
 from gxsim.progress import SIMULATE, step
-from gxsim.study.alert_runs import AlertRuns
+from gxsim.study.alert_runs import AbsentPrometheus, AlertRuns
 from gxsim.study.beginning import Beginning
 from gxsim.study.case import Input, case_of
 from gxsim.study.each_loss import for_each_loss
@@ -40,7 +40,7 @@ class Alerting(Answer):
 
     ``verdicts`` are those on the expectations ``fires`` and ``notified`` of the scenario. ``refused_connections``
     has the scrapes and notifications that network policies refuse; None without policies. ``lags`` are those of
-    probes that allow an age; None without any.
+    probes that allow an age; None without any. ``absent`` are the Prometheuses that do not run even without a fault.
     """
 
     alerts: Table
@@ -55,6 +55,7 @@ class Alerting(Answer):
     lags: Table | None = None
     verdicts: tuple[Verdict, ...] = ()
     kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
+    absent: tuple[AbsentPrometheus, ...] = ()
 
     @property
     def passed(self) -> bool:
@@ -102,6 +103,7 @@ def alerts(
         case=case,
         horizon_s=runs.horizon_s,
         verdicts=verdicts,
+        absent=runs.absent(run),
     )
 
 
@@ -124,6 +126,7 @@ def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
         case=start.case,
         horizon_s=runs.horizon_s,
         kinds={failure.name: failure.kind for failure in failures},
+        absent=runs.absent(runs.calm.watch.run),
     )
 
 

@@ -20,7 +20,7 @@ from gxsim.storage import forecast as storage
 from gxsim.storage.assumptions import deciding_inputs, left_out, without_store
 from gxsim.storage.drivers import Coupling, Draws, couplings
 from gxsim.storage.failing_services import Outage, outages
-from gxsim.storage.forecast import QUANTILES, Forecast, LostStandby, Purchase, Row
+from gxsim.storage.forecast import QUANTILES, Forecast, ImageLimit, LostStandby, Purchase, Row
 from gxsim.storage.moves import Move, restarts_s
 from gxsim.storage.protection import Exposure, SecondLoss, exposures, repair_notes, second_losses
 from gxsim.storage.statements import Finding, judge
@@ -212,6 +212,7 @@ class StorageForecast(Answer):
     ``without_store`` the workloads of which it is unknown what a loss costs; ``pairs_left_out`` how many pairs of
     nodes with volumes ``second_losses`` does not have. ``pod_growth`` says when growing workloads lack room, if
     that was asked; then ``levels`` has no row where no Model says how data grows.
+    ``image_limit`` says when the kubelet begins to remove images from the disk that is full first.
     """
 
     levels: Forecast
@@ -230,6 +231,7 @@ class StorageForecast(Answer):
     without_store: Sequence[str] = ()
     pairs_left_out: int = 0
     pod_growth: Growth | None = None
+    image_limit: ImageLimit | None = None
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -298,6 +300,7 @@ def forecast(
         lost_standbys=storage.lost_standbys(
             state, model, case.scenario.seed, horizon_days=whole_days, paths=paths, from_traffic=from_traffic
         ),
+        image_limit=storage.image_limit(state, model, Streams(case.scenario.seed), levels, from_traffic=from_traffic),
         left_out=left_out(state, model),
         without_store=without_store(state, model),
         pod_growth=pod_growth,

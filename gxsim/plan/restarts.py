@@ -27,7 +27,7 @@ from gxsim.plan.lasting_refusals import denied_field, in_template, shown_denial
 from gxsim.plan.refusals import new_node
 from gxsim.plan.successor_places import KUBELET, NoPlace, SuccessorPlaces
 from gxsim.security.pod_groups import Place
-from gxsim.state import NO_OWNER, PHASE_RUNNING, ClusterState, root_of
+from gxsim.state import NO_OWNER, ORIGIN_PLACEMENT, PHASE_RUNNING, ClusterState, root_of
 from gxsim.state.selection import one_off_pods, selected
 
 CONTROLLER, ADMISSION, SCHEDULER, VOLUME = "controller", "admission", "scheduler", "volume"  # stages, with KUBELET
@@ -74,16 +74,22 @@ class Restarts:
     unknown: dict[int, Sequence[Unknown]] = field(default_factory=dict)
 
 
-def judge_restarts(case: Case, state: ClusterState, pods: Iterable[int] | None = None) -> Restarts:
+def judge_restarts(
+    case: Case, state: ClusterState, pods: Iterable[int] | None = None, *, of_placement: bool = False
+) -> Restarts:
     """Judge those of *pods*, None for all, that run in the input; *state* is that at the start, and stays as it is.
 
     Pods that gxsim made for manifests have just passed admission and scheduler, and those of a lost node do not run.
-    Nor does a Pod that no server returned, such as the file of a static pod.
+    Nor does a Pod that no server returned, such as the file of a static pod. With *of_placement*, the pods that a
+    Placement puts on nodes count as running: they have passed no scheduler.
     """
     shown, runs = state.cluster.pods, state.pod_active & (state.pod_phase == PHASE_RUNNING)
     rows = range(len(shown)) if pods is None else sorted(pod for pod in pods if pod < len(shown))
     running = [pod for pod in rows if runs[pod] and shown[pod].node_name and not state.node_down[state.pod_node[pod]]]
     running = [pod for pod in running if not _is_only_written(shown[pod])]
+    if of_placement:
+        given = runs & (state.pod_origin == ORIGIN_PLACEMENT) & (state.pod_owner != NO_OWNER)
+        running += [pod for pod in np.flatnonzero(given).tolist() if not state.node_down[state.pod_node[pod]]]
     return _Judge(case, state, Restarts(running)).judge() if running else Restarts()
 
 
@@ -152,7 +158,8 @@ class _Judge:
             for pod in admitted:
                 if pod not in obstacles or (last.stops and not obstacles[pod].stops):
                     obstacles[pod] = last
-        if unknown := [*dict.fromkeys((*self._unknown_objects(stored), *doubts))]:
+        is_written = self.state.pod_origin[pods[0]] == ORIGIN_PLACEMENT  # what manifests lack is taken to exist
+        if unknown := [*dict.fromkeys((*(() if is_written else self._unknown_objects(stored)), *doubts))]:
             self.restarts.unknown.update(dict.fromkeys(pods, unknown))
 
     def _successor(self, pod: int) -> NewPod:

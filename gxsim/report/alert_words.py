@@ -39,9 +39,10 @@ VERDICT_WORDS = {
 def sentences(answer: Alerting) -> Iterator[str]:
     """What fires for the failures, and whether the expectations hold."""
     failures = list(answer.alert_failures.rows())
+    yield from _of_absent(answer)
     if of_lags := _of_lags(answer):
         yield f"{of_lags[0]} {_receivers_notified(answer)}"
-    if not failures and not of_lags:
+    if not failures and not of_lags and not any(one.is_last for one in answer.absent):
         needless = _names(answer, WITHOUT_NEED)
         fires = f"{listed(needless, MOST_NAMED)} {_verb(needless, 'fire')}" if needless else "no alert fires"
         yield f"Nothing fails in the {duration(answer.horizon_s)} of this scenario, and {fires}."
@@ -67,6 +68,16 @@ def sentences(answer: Alerting) -> Iterator[str]:
         yield f"All {len(answer.verdicts)} expectations hold." if answer.verdicts[1:] else "The expectation holds."
 
 
+def _of_absent(answer: Alerting) -> Iterator[str]:
+    """``Prometheus itself is Pending: no alert can fire.``, and the scheduler's reason."""
+    reasons = {row["pod"]: row["diagnosis"].rstrip(".") for row in answer.beginning.pending.rows()}
+    for one in answer.absent[:MOST_NAMED]:
+        subject = "itself" if one.is_last and not answer.absent[1:] else one.name
+        lost = "no alert can fire" if one.is_last else "none of its alerts can fire"
+        yield f"Prometheus {subject} {'is Pending' if one.pending else 'does not run'}: {lost}."
+        yield from (f"{pod}: {reasons[pod]}." for pod in one.pending[:1] if pod in reasons)
+
+
 def _of_lags(answer: Alerting) -> list[str]:
     if answer.lags is None:
         return []
@@ -85,7 +96,7 @@ def _receivers_notified(answer: Alerting) -> str:
         return "No receiver is notified: no alert fires."
     is_unknown = any(row["notifications"] is None for row in rows)
     fires = f"{listed(alerts, 2)} {_verb(alerts, 'fire')}"
-    return f"{fires}; {'who is notified is unknown' if is_unknown else 'no receiver is notified'}."
+    return f"{'Who is notified is unknown' if is_unknown else 'No receiver is notified'}, though {fires}."
 
 
 def lines(answer: Alerting) -> Iterator[str]:

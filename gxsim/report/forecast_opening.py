@@ -14,6 +14,7 @@ from gxsim.storage.plan import Row
 from gxsim.units import counted, listed
 
 MOST = 3  # names in a sentence
+SOON_DAYS = 30  # what comes within these is said before a disk that is full later
 NOUNS = {"node": "disk of", "volume": "claim", "copies": "claim", "etcd": "quota of"}
 
 
@@ -27,10 +28,21 @@ def forecast_sentences(answer: StorageForecast, start: date | None) -> list[str]
         return [f"When disks and volumes are full is unknown: {lacks}."]
     filling = [i for i in levels.first_full() if has_hard_limit(levels.rows[i])]
     if not filling:
-        return [_nothing_full(levels), *_resize(answer, start)]
+        return [_nothing_full(levels), *_images(answer, start), *_resize(answer, start)]
     first = filling[0]
     full = f"The {_name(levels.rows[first])} is full {_when(levels.dates[1, first], start)}."
-    return [full, *_failing(answer, first), *_resize(answer, start)]
+    images, failing = [*_images(answer, start)], [*_failing(answer, first)]
+    if answer.image_limit and answer.image_limit.days <= SOON_DAYS:
+        return [*images, full, *failing, *_resize(answer, start)]
+    return [full, *failing, *_resize(answer, start), *images]
+
+
+def _images(answer: StorageForecast, start: date | None) -> Iterator[str]:
+    if one := answer.image_limit:
+        limit = f"the limit for images ({100 * one.unused.limit:.3g} %)"
+        meets = f"At {decimal(one.per_day_bytes)} a day the disk of {one.node} meets {limit} {_day(one.days, start)}"
+        what = meets if one.days else f"The disk of {one.node} is over {limit}"
+        yield f"{what}; {100 * one.unused.share:.0f} % of its images are unused ({decimal(one.unused.bytes)})."
 
 
 def forecast_lines(answer: StorageForecast, start: date | None) -> list[str]:

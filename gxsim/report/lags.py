@@ -92,7 +92,8 @@ def _who(rows: Sequence[Row]) -> tuple[str, list[Row]]:
     names = list(dict.fromkeys(row["workload"] for row in alike))
     pods, replicas = (sum(row[column] for row in alike) for column in ("pods", "replicas"))
     verb = f"{'get' if names[1:] else 'gets'} {'unready' if rows[0]['probe'] == READY else 'restarted'}"
-    return f"{listed(names, MOST_NAMED)}, {pods} of {replicas}, {verb}", [row for row in rows if row not in alike]
+    others = [row for row in rows if row["workload"] not in names or row["probe"] != rows[0]["probe"]]
+    return f"{listed(names, MOST_NAMED)}, {pods} of {replicas}, {verb}", others
 
 
 def _later(rows: Sequence[Row]) -> str:

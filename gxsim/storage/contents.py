@@ -14,6 +14,7 @@ from gxsim.storage.drivers import DAY_S, Middles, Source, levels
 from gxsim.storage.places import container_counts, empty_dir_counts
 from gxsim.storage.plan import Plan, Row, plan
 from gxsim.storage.standbys import slotted_stores
+from gxsim.storage.unused_images import image_bytes
 
 
 def contents(state: ClusterState, model: Model) -> Contents | None:
@@ -44,7 +45,7 @@ def contents(state: ClusterState, model: Model) -> Contents | None:
         disk_bytes=sized(disk_bytes(state)),
         used_bytes=amounts[on_nodes, 0],
         host_rate_bytes=np.maximum(rates[on_nodes] - of_pods, 0.0),
-        unused_image_bytes=_unused_images(state, model.host_growth),
+        unused_image_bytes=image_bytes(state, model.host_growth)[0],
         claim_rates_bytes=claims,
         container_bytes=container,
         container_rate_bytes=container_rate,
@@ -91,13 +92,3 @@ def _claims_of_nodes(state: ClusterState, rows: Sequence[Row], rates: NDArray) -
         if row.kind == "volume" and row.node:
             total[state.node_index[row.node]] += rate
     return total
-
-
-def _unused_images(state: ClusterState, entries: Sequence[HostGrowth]) -> NDArray[np.float64]:
-    """(nodes,) what image garbage collection may remove."""
-    unused = np.zeros(len(state.nodes))
-    for entry in entries:
-        amount = sum(entry.level_bytes) / 2 * sum(entry.unused_share) / 2
-        for node, noun in enumerate(state.nodes):
-            unused[node] += amount if entry.node_selector.items() <= noun.labels.items() else 0.0
-    return unused

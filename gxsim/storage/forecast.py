@@ -15,6 +15,7 @@ from gxsim.storage.drivers import MONTH_DAYS, Copies, Draws, Source, levels
 from gxsim.storage.moves import Move, move
 from gxsim.storage.plan import Disks, Plan, Row, plan
 from gxsim.storage.standbys import slotted_stores
+from gxsim.storage.unused_images import UnusedImages
 
 QUANTILES = (0.1, 0.5, 0.9)
 ALERT_SHARE, FULL_SHARE = 0.85, 1.0  # of a size: where a disk alert usually stands, and where nothing can be written
@@ -109,6 +110,16 @@ class LostStandby:
     disk_days: NDArray
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ImageLimit:
+    """After so many *days* (P50), at *per_day_bytes*, the kubelet of *node* begins to remove the *unused* images."""
+
+    node: str
+    unused: UnusedImages
+    days: float
+    per_day_bytes: float
+
+
 def has_hard_limit(row: Row) -> bool:
     """Whether writes fail when *row* is full: a disk, a network volume or etcd's quota; not a local claim."""
     return row.kind in ("node", "etcd") or (row.kind in ("volume", "copies") and not row.node)
@@ -125,6 +136,27 @@ def forecast(
 ) -> Forecast:
     """Levels and dates of every volume, node disk and of the cluster over *paths* draws of the model's ranges."""
     return forecast_of(plan(state, model, Draws(streams, paths), from_traffic=from_traffic), horizon_days, paths)
+
+
+def image_limit(
+    state: ClusterState, model: Model, streams: Streams, ahead: Forecast, *, from_traffic: bool = False
+) -> ImageLimit | None:
+    """That of the disk that is full first in *ahead*, or else of the fullest; None if its kubelet removes nothing."""
+    disks = [i for i, row in enumerate(ahead.rows) if row.kind == "node" and not np.isnan(ahead.dates[1, i, 1])]
+    first = min(disks, key=lambda i: (*ahead.dates[::-1, i, 1], ahead.rows[i].name), default=None)
+    if first is None or not (unused := (disk := ahead.rows[first]).unused_images):
+        return None
+    planned = plan(state, model, Draws(streams, ahead.paths), from_traffic=from_traffic)
+    planned = planned.of_rows(
+        [next(i for i, row in enumerate(planned.rows) if (row.kind, row.name) == ("node", disk.name))]
+    )
+    up_to_limit = replace(disk, size_bytes=unused.limit * disk.size_bytes, unused_images=None)
+    found = forecast_of(replace(planned, rows=(up_to_limit,)), ahead.horizon_days, ahead.paths)
+    if not np.isfinite(days := float(found.dates[1, 0, 1])):
+        return None
+    until = max(days, 1.0)
+    per_day_bytes = (found.level_bytes(0, until, 1) - found.level_bytes(0, 0, 1)) / until
+    return ImageLimit(node=disk.name, unused=unused, days=days, per_day_bytes=per_day_bytes)
 
 
 def forecast_of(planned: Plan, horizon_days: int, paths: int) -> Forecast:
@@ -167,7 +199,8 @@ def _alike(planned: Plan) -> list[list[int]]:
     for i, (row, weights) in enumerate(zip(planned.rows, planned.weights, strict=True)):
         if not row.is_growth_unknown:
             drivers = np.flatnonzero(weights)[::-1]
-            groups.setdefault((tuple(drivers.tolist()), weights[drivers].tobytes(), str(row.size_bytes)), []).append(i)
+            room = f"{row.size_bytes} {row.unused_images}"
+            groups.setdefault((tuple(drivers.tolist()), weights[drivers].tobytes(), room), []).append(i)
     return [groups[key] for key in sorted(groups)]
 
 
@@ -227,7 +260,13 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterat
     are kept from the search for the first days, or those of the rows where these are fewer.
     """
     sizes = np.nan_to_num([row.size_bytes for row in planned.rows], nan=np.inf, posinf=np.inf)
-    limits = np.stack([ALERT_SHARE * sizes, FULL_SHARE * sizes])
+    images = [row.unused_images for row in planned.rows]
+    limits = np.stack(
+        [
+            share * sizes + [one.removed_bytes(share) if one else 0.0 for one in images]
+            for share in (ALERT_SHARE, FULL_SHARE)
+        ]
+    )
     used = [np.flatnonzero(weights).tolist() for weights in planned.weights]
     copies = sorted({number for row in used for number in row if isinstance(planned.drivers[number], Copies)})
     keeps_rows = len(sizes) <= len(copies)
@@ -252,6 +291,8 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterat
     for row, numbers in enumerate(used):
         times = planned.weights[row, numbers]
         level = kept[row] if keeps_rows else weighted_sum(map(level_of, numbers), times, kept.shape[1:])
+        if unused := images[row]:
+            level = unused.left(level, sizes[row])
         yield first[:, row], np.ascontiguousarray(level.T)
 
 

@@ -27,6 +27,7 @@ from gxsim.storage.drivers import (
     series_of,
 )
 from gxsim.storage.places import Place, container_counts, empty_dir_counts, places
+from gxsim.storage.unused_images import UnusedImages, image_bytes
 
 Filled = tuple[str, int]  # what is filled: a place, space for copies, a node, or AWAY
 AWAY: Filled = ("away", 0)
@@ -52,6 +53,7 @@ class Row:
     holds: tuple[str, ...] = ()  # names of what grows there
     has_unknown_claims: bool = False  # of a disk: no growth is about some of its volumes
     has_unknown_host: bool = False  # of a disk: no hostGrowth is about its system, images and logs
+    unused_images: UnusedImages | None = None  # of a disk of known size whose kubelet removes some
 
     @property
     def is_growth_unknown(self) -> bool:
@@ -149,7 +151,19 @@ def plan(
     for number, place in enumerate(builder.places):
         for backup in place.backups(model.backups):
             builder.copy(number, backup)
-    return builder.plan()
+    return _with_unused_images(builder.plan(), state, model)
+
+
+def _with_unused_images(planned: Plan, state: ClusterState, model: Model) -> Plan:
+    (unused, held), limit = image_bytes(state, model.host_growth), model.kubelet.image_gc_high
+
+    def with_images(row: Row) -> Row:
+        if row.kind != "node" or limit >= 1 or np.isnan(row.size_bytes) or not unused[at := state.node_index[row.name]]:
+            return row
+        images = UnusedImages(bytes=float(unused[at]), share=float(unused[at] / held[at]), limit=limit)
+        return dataclasses.replace(row, unused_images=images)
+
+    return dataclasses.replace(planned, rows=tuple(map(with_images, planned.rows)))
 
 
 class _Builder:

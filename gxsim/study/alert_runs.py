@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 from gxsim.engine.fault_injections import fault_name
 from gxsim.errors import Argument, ScenarioError
@@ -13,9 +13,11 @@ from gxsim.model.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note
 from gxsim.model.prometheus import MonitoringSetup
 from gxsim.monitoring.known_metrics import assumptions_of
 from gxsim.monitoring.outcomes import Calm, Outcome, Replays
+from gxsim.monitoring.replicas import needed_replicas, pods_of
 from gxsim.monitoring.run import Run
 from gxsim.monitoring.time_intervals import notes_on_clock
 from gxsim.monitoring.watch import Watch, alerting_rules
+from gxsim.state import PENDING
 from gxsim.study.monitored import monitored_run
 from gxsim.study.play import Loss, Start
 from gxsim.units import listed
@@ -23,6 +25,17 @@ from gxsim.units import listed
 NO_RULES = "it has no alerting rule; add a rule file or PrometheusRule objects with -f"
 MOST_CAUSES = 3
 MOST_REPLAYS = 20  # of a Scenario with fewer faults, to find the cause of an alert
+
+
+class AbsentPrometheus(NamedTuple):
+    """The Prometheus *name* has alerting rules and never runs; *pending* are its pods without a node, by their keys.
+
+    It *is_last* if no other one runs either.
+    """
+
+    name: str
+    pending: tuple[str, ...]
+    is_last: bool
 
 
 class AlertRuns:
@@ -55,6 +68,17 @@ class AlertRuns:
     def outcomes(self, run: Run) -> list[Outcome]:
         """That of each failure of *run*."""
         return self.calm.outcomes(Watch(run, self.setup), self._before) if run.timeline.fault_events else []
+
+    def absent(self, run: Run) -> tuple[AbsentPrometheus, ...]:
+        """The Prometheuses that run neither in *run* nor without faults."""
+        with_rules, calm = [one for one in self.setup.prometheuses if one.groups], self.calm.watch.run
+        absent = [one for one in with_rules if not any(any(needed_replicas(own, one)) for own in (calm, run))]
+        state = calm.state
+        pods = ([pod for pod in pods_of(calm, one.workload) if state.pod_node[pod] == PENDING] for one in absent)
+        return tuple(
+            AbsentPrometheus(one.name, tuple(map(state.pod_key, pending)), len(absent) == len(with_rules))
+            for one, pending in zip(absent, pods, strict=True)
+        )
 
     def _before(self, time_s: float) -> Replays | None:
         """What fires in the run of the Scenario without the faults that begin at *time_s* or later.

@@ -69,8 +69,17 @@ def _verdict(checked: Checked) -> str:
     groups = defaultdict[tuple[str, str], dict[object, Row]](dict)
     for one in (one for one in rows if one["severity"] != ACCEPTED):
         groups[one["rule"], one["severity"]].setdefault(one["object"], one)
-    parts = [_summed(*key, [*group.values()], checked.workloads) for key, group in groups.items()][:3]
-    return ": ".join(filter(None, (counts + where, "; ".join(parts))))
+    parts = {key: _summed(*key, [*group.values()], checked.workloads) for key, group in groups.items()}
+    if (RESTART, ERROR) in parts and len({name for name, _ in checked.obstacles}) > 1:
+        parts[RESTART, ERROR] = _not_starting_again(checked.obstacles)
+    return ": ".join(filter(None, (counts + where, "; ".join([*parts.values()][:3]))))
+
+
+def _not_starting_again(obstacles: Sequence[tuple[str, str]]) -> str:
+    """``running pods of 3 workloads could not start again (quota full: 2, claim does not exist: 1)``."""
+    counts = Counter(why for _, why in obstacles)
+    reasons = ", ".join(f"{why}: {count}" if len(counts) > 1 else why for why, count in counts.items())
+    return f"running pods of {len({name for name, _ in obstacles})} workloads could not start again ({reasons})"
 
 
 def _summed(rule: str, severity: str, rows: Sequence[Row], workloads: int) -> str:

@@ -1,0 +1,8 @@
+# The change that was found on 25 November. chosen: its day, which is not recorded.
+apiVersion: gxsim/v1alpha1
+kind: Scenario
+metadata: {name: 2025-11-24-service}
+spec:
+  base: gx/operated
+  date: "2025-11-24"
+  patches: [../postgres-1-empty.yaml, ../one-name-for-three-cause.yaml]

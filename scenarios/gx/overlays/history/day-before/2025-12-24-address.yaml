@@ -1,0 +1,8 @@
+# The change that was found on 25 December. chosen: its day, which is not recorded.
+apiVersion: gxsim/v1alpha1
+kind: Scenario
+metadata: {name: 2025-12-24-address}
+spec:
+  base: gx/before/2025-12-24
+  date: "2025-12-24"
+  patches: [../peer-address-cause.yaml]

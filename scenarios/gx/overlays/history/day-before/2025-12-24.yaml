@@ -1,0 +1,8 @@
+# The day before mainnet was found to take no write, with the address of the peer still right.
+apiVersion: gxsim/v1alpha1
+kind: Scenario
+metadata: {name: 2025-12-24}
+spec:
+  base: gx/operated
+  date: "2025-12-24"
+  patches: [../after-reinstall.yaml, ../submitter-asks-both.yaml]

@@ -1,0 +1,16 @@
+# The disks after the clean-up: gx-protocol-backend docs/reports/disk-cleanup-report-2025-11-23.md, 23 Nov 2025.
+# They held 233, 174, 143 and 44 Gi, as df counts. srv1089618 had 102 GB in containerd, and 85 images in Docker, of
+# which 76 were unused; it had filled 301 Gi in the 25 days since the cluster began, which is 12 Gi a day.
+# chosen: the share of Docker's images holds for those of containerd, the only ones that a kubelet removes; all growth is
+# images; the other disks grow as they have since the start; the volumes are those of gx/operated, and "the rest" is less by them.
+apiVersion: gxsim/v1alpha1
+kind: Model
+metadata: {name: disks}
+spec:
+  hostGrowth:
+    - {name: images, nodeSelector: {kubernetes.io/hostname: srv1089618}, level: [102Gi, 102Gi], unusedShare: [0.894, 0.894],
+       perDay: [12Gi, 12Gi], source: &record "gx-protocol-backend: docs/reports/disk-cleanup-report-2025-11-23.md, 23 Nov 2025"}
+    - {name: the rest, nodeSelector: {kubernetes.io/hostname: srv1089618}, level: [124Gi, 124Gi], source: *record}
+    - {name: all, nodeSelector: {kubernetes.io/hostname: srv1089624}, level: [174Gi, 174Gi], perDay: [7Gi, 7Gi], source: *record}
+    - {name: all, nodeSelector: {kubernetes.io/hostname: srv1092158}, level: [143Gi, 143Gi], perDay: [5.7Gi, 5.7Gi], source: *record}
+    - {name: all, nodeSelector: {kubernetes.io/hostname: srv1117946}, level: [44Gi, 44Gi], perDay: [1.8Gi, 1.8Gi], source: *record}
