@@ -136,3 +136,39 @@ def test_every_source_in_the_model_is_a_dated_record_or_a_choice() -> None:
     assert sources
     dated = re.compile(r"\b[BI] \S+.*\d+ (Nov|Dec)|chosen")
     assert [source for source in sources if not dated.search(source)] == []
+
+
+@pytest.fixture(scope="module")
+def worker_drained() -> str:
+    return " ".join(CliRunner().invoke(app, ["drain", "srv1117946", "-f", OPERATED]).stdout.split())
+
+
+def test_a_drain_names_the_database_before_what_needs_it(worker_drained: str) -> None:
+    assert "Services are away: backend-mainnet/postgres-primary until uncordon" in worker_drained
+
+
+def test_advice_begins_with_the_database_whose_other_pods_lack_its_data(worker_drained: str) -> None:
+    first = "simulation: backend-mainnet/postgres-primary: it selects one of 3 pods, and needs replication and"
+    assert first in worker_drained
+
+
+def test_nothing_is_tried_for_pods_whose_probes_ask_the_database(worker_drained: str) -> None:
+    followers = "backend-testnet/outbox-submitter-metrics and backend-testnet/svc-identity: nothing tried"
+    assert f"{followers}, as no pod is ready without backend-testnet/postgres-primary." in worker_drained
+
+
+def test_a_drain_asks_for_no_room_where_a_node_selector_holds_the_pods() -> None:
+    obstacles = gxsim.drain(OPERATED, "srv1117946", advise=False).obstacles.rows()
+    whys = {row["why"] for row in obstacles if row["cause"] == "nothing fits"}
+    assert whys == {"its node selector or affinity matches no other node"}
+
+
+def test_a_long_list_of_lost_services_begins_with_the_first_cause_and_counts_what_needs_it() -> None:
+    ended = CliRunner().invoke(app, ["lose", "srv1117946", "--for", "10m", "-f", OPERATED, "--no-advise"])
+    rows = [line.strip() for line in ended.stdout.splitlines() if re.match(r" {2,4}\S", line)]
+    assert [row.split("  ")[0] for row in rows[:2]] == ["backend-mainnet/postgres-primary", "and 10 that need it"]
+
+
+def test_survive_says_that_the_loss_of_any_node_stops_the_channel() -> None:
+    text = " ".join(CliRunner().invoke(app, ["survive", "-f", OPERATED]).stdout.split())
+    assert "Down at the end: channel mainnet without any one node;" in text

@@ -102,6 +102,10 @@ class Lags:
         """Whether what *pod* has of the target of *need* is as old as its probe allows, or older."""
         return any(lag.limit_s <= now + TOLERANCE_S for lag in self._of(need, pod))
 
+    def too_old(self, now: float) -> list[Lag]:
+        """The lags that are as long as their probes allow, or longer."""
+        return [lag for lag in self.lasting.values() if lag.limit_s <= now + TOLERANCE_S]
+
     def was_too_old(self, need: Dependency, time_s: float) -> bool:
         """Whether a lag of *need* was past its limit at *time_s*."""
         lags = (lag for lag in (*self.ended, *self.lasting.values()) if lag.need == need)

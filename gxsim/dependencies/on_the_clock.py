@@ -105,7 +105,8 @@ class NeedsOfPods:
         self._pods: dict[Vertex, Pods] = {}
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._severed, self._reaches = list[Dependency](), list[Reach]()
-        self._states = States(graph, lambda _: WORKING, ())
+        self._states, self._failed = States(graph, lambda _: WORKING, ()), dict[Vertex, bool]()
+        self._told: tuple[object, int] = None, 0  # what held for all pods when they were last told, and ``touched``
         self._apart: dict[Vertex, frozenset[int]] = {}  # members that policies keep from the largest part of a group
         self._linked: dict[Vertex, list[bytes]] = {}  # the pods, their nodes and starts for which that was found
         refusable, watching = graph.restrictions.refusable, {*self._watched, *self._acting}
@@ -173,9 +174,23 @@ class NeedsOfPods:
         called = {d.target.key for d in self._webhooks if self._has_failed(d.target) or self._is_refused(state, d)}
         record = state.records.take(FailingServices)
         changed, record.names = called != record.names, called
+        has_news = self._with_news(state, now, has_cut=has_cut)
         for workload, dependencies in self._acting.items():
-            changed |= self._tell(state, self._pods[workload], dependencies, serving, now)
+            pods = self._pods[workload]
+            changed |= self._tell(state, pods[has_news[pods]], dependencies, serving, now)
         return changed
+
+    def _with_news(self, state: ClusterState, now: float, *, has_cut: bool) -> NDArray[np.bool_]:
+        """(pods,) those that may lack something else than they were told.
+
+        While every pod reaches all that works, and the same things fail, these are the pods that have changed.
+        """
+        is_alike = not (has_cut or any(self._apart.values()) or self._has_failed(DNS))
+        holds = (self._states, self.lags.too_old(now), state.node_down.tobytes()) if is_alike else None
+        (held, touched), self._told = self._told, (holds, len(state.touched))
+        has_news = np.full(len(state.pod_names), holds is None or holds != held)
+        has_news[state.touched[touched:]] = True
+        return has_news & state.pod_exists
 
     def _follow_lags(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
         """Take note of who gets nothing new of what it may lag behind, and since when."""
@@ -197,7 +212,7 @@ class NeedsOfPods:
             lags.note(need, pod, None, now)
 
     def _solve(self, failing: set[Vertex], lookups: list[Dependency]) -> None:
-        self._failing, self._lookups = failing, lookups
+        self._failing, self._lookups, self._failed = failing, lookups, {}
         counting, cuts = [*self._below, *lookups], dict.fromkeys(self._severed, FAILING)
         self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, counting, cuts)
 
@@ -284,16 +299,18 @@ class NeedsOfPods:
         return pods[serving[pods] & are_listed(service, state.pod_endpoint[pods], state.pod_terminating[pods])]
 
     def _has_failed(self, vertex: Vertex) -> bool:
-        return bool(self._states.of(vertex).states[0] == FAILS)
+        if vertex not in self._failed:
+            self._failed[vertex] = bool(self._states.of(vertex).states[0] == FAILS)
+        return self._failed[vertex]
 
     # ---- what that does to pods ---------------------------------------------------------------------------------
 
     def _tell(
         self, state: ClusterState, pods: Pods, dependencies: list[Dependency], serving: NDArray[np.bool_], now: float
     ) -> bool:
-        """Let those of *pods* lack what they do not reach of *dependencies*; returns whether that is news."""
+        """Let *pods* lack what they do not reach of *dependencies*; returns whether that is news."""
         changed = False
-        for pod in pods[state.pod_exists[pods]].tolist():
+        for pod in pods.tolist():
             node = int(state.pod_node[pod])
             is_away = node >= 0 and state.node_down[node] > 0  # it may reach what is cut off with it
             unmet = [] if is_away else list(self._unmet(state, pod, dependencies, serving, now))

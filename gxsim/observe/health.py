@@ -1,6 +1,6 @@
 """The tables of the dependency graph in a run: when each object did not work, and which Services and paths failed."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -106,6 +106,11 @@ def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = (
 def chain_of(row: Mapping[str, Any]) -> list[str]:
     """The objects in the column ``chain`` of a *row*."""
     return str(row["chain"]).split(LEADS_TO)
+
+
+def dependent_counts(failing: Iterable[Mapping[str, Any]]) -> Counter[str]:
+    """How many rows of the table *failing* fail for certain for want of an object, by its name in ``chain``."""
+    return Counter(name for row in failing if row["state"] == STATES[FAILS] for name in chain_of(row)[1:])
 
 
 def is_policy(written: str) -> bool:

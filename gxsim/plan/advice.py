@@ -49,7 +49,7 @@ from gxsim.plan.volume_moves import nodes_for
 from gxsim.state import NO_OWNER, root_of, workload_of
 from gxsim.state.volume_nodes import pinning_volumes
 from gxsim.study.node_loss_headroom import lose, losses
-from gxsim.study.play import Future, Start
+from gxsim.study.play import Future, Loss, Start
 from gxsim.units import listed
 
 WORDS = {
@@ -66,6 +66,7 @@ WORDS = {
 }
 MOST_NODES = 16  # the largest and fullest, whose loss a change may leave no room for
 STALLED_S = 900.0  # drains that take so much longer have waited for a time-out; chosen
+NOT_READY = "not all its pods get ready"
 SILENCING = (Effect.STOPS_NODES, Effect.CUTS_OFF, Effect.STOPS_COMPONENTS)  # after which a node is marked NotReady
 SUBJECT = (
     Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
@@ -110,10 +111,16 @@ def advice_row(subject: Subject, down_s: float) -> dict[str, Any]:
 
 
 def advice(subjects: Sequence[Subject], trials: "Trials", *, most_trials: float) -> Iterator[dict[str, Any]]:
-    """One row for each of *subjects*; changes are tried for their workloads until *most_trials* are made."""
-    tried = set[Target]()
-    for subject in subjects:
+    """One row for each of *subjects*; changes are tried for their workloads until *most_trials* are made.
+
+    First causes come first, by what fails with them. Nothing is tried for pods that cannot be ready without them.
+    """
+    tried, causes = set[Target](), trials.before.first_causes(subjects)
+    for subject in trials.before.by_dependents(subjects, causes):
         row, target = advice_row(subject, trials.before.lasting_s[subject]), trials.workload_of(subject)
+        if subject in causes:
+            yield row | {"caveat": f"nothing tried, as no pod is ready without {causes[subject].name}"}
+            continue
         if target is None:
             yield row | {"caveat": _why_unchangeable(trials.before, subject)}
             continue
@@ -122,7 +129,7 @@ def advice(subjects: Sequence[Subject], trials: "Trials", *, most_trials: float)
             first = f"first let its template meet Pod Security {denial.rule_name}, or lower that level"
             yield row | {"caveat": f"nothing tried, as no new pod of it is let in; {first}"}
             continue
-        if len(trials.played) < most_trials:
+        if trials.count < most_trials:
             tried.add(target)
         row |= {"is_tried": target in tried, "workload": f"{target.namespace}/{target.name}"}
         yield row | trials.best(subject, target) if target in tried else row
@@ -171,8 +178,14 @@ class Trials:
             self.silenced, self.drained = set(), set(range(len(before.state.nodes)))
         self.played: dict[Changes, Outages] = {}
         self.chosen: dict[Subject, Changes] = {}  # those that the row of each subject names
+        self._unready = set[Changes]()  # those that are turned down before the faults begin
         self._starts: dict[Changes, Start] = {}
         self._pending: dict[Changes, dict[str, set[str]]] = {}
+
+    @property
+    def count(self) -> int:
+        """How many changes have been tried."""
+        return len(self._unready.union(self.played))
 
     def workload_of(self, subject: Subject) -> Target | None:
         """The first of the workloads behind *subject* that can be changed."""
@@ -190,6 +203,9 @@ class Trials:
         for changes in candidates:  # which grow by those that need one more node
             words = self._words(changes)
             try:
+                if self._leaves_pods_unready(changes, target):
+                    tried[words] = NOT_READY
+                    continue
                 after = self.play(changes)
             except ScenarioError as error:  # a fault, a Model or a Placement may name the pods as they were
                 tried[words] = f"cannot be played: {error}"
@@ -212,9 +228,19 @@ class Trials:
                 break
         others = "; ".join(f"{words} ({why or 'less gain'})" for words, why in tried.items() if words != row["change"])
         if not row["change"] and (count := self._unselected(subject, target)):
-            row["caveat"] = f"it selects one of {count + 1} pods, and needs a failover that selects another"
+            needs = "replication and a failover" if self._is_unreplicated(target) else "a failover"
+            row["caveat"] = f"it selects one of {count + 1} pods, and needs {needs} that selects another"
         row["caveat"] = "; ".join(filter(None, [row.get("caveat"), self._unready_elsewhere(subject, target)]))
         return {**row, **gain, "tried": others}
+
+    def _leaves_pods_unready(self, changes: Changes, target: Target) -> bool:
+        """Whether more pods of *target* are not ready with *changes* before the faults; these are not played."""
+        from_s, faults = self.before.from_s, self.before.timeline.fault_events
+        if changes not in self._unready and changes not in self.played and faults and 0 < from_s <= faults[0].time_s:
+            quiet = Outages.played(self.start(changes), Loss(faults=(), horizon_s=from_s), from_s)
+            if len(quiet.unready(target)) > len(self.before.unready(target)):
+                self._unready.add(changes)
+        return changes in self._unready
 
     def _unready_elsewhere(self, subject: Subject, target: Target) -> str:
         """That the workload has pods on nodes which the faults spare, and that these are not ready."""
@@ -231,6 +257,11 @@ class Trials:
         is_one = subject.kind == SERVICE and len(self.before.nodes_before(subject)) == 1
         workload = self.workloads[target]
         return workload.replicas - 1 if is_one and workload.kind == "StatefulSet" else 0
+
+    def _is_unreplicated(self, target: Target) -> bool:
+        """Whether the Model says that each pod of the StatefulSet *target* has data of its own."""
+        stores = (store for store in self.case.model.stores if store.in_force)
+        return any(store.is_about(target.namespace, target.name) and not store.replicas for store in stores)
 
     def _room_taken(self, changes: Changes, target: Target) -> tuple[str, list[str]] | None:
         """A node after whose loss the pods of other workloads find no node, and did without *changes*; and these."""
@@ -362,7 +393,7 @@ class Trials:
     def _objection(self, after: Outages, subject: Subject, target: Target, changes: Changes) -> str:
         """Why *changes*, which gave *after*, are no advice even if they shorten the outage; empty: they are."""
         if len(after.unready(target)) > len(self.before.unready(target)):
-            return "not all its pods get ready"
+            return NOT_READY
         if len(after.unready(target)) < len(self.before.unready(target)) and self._unready_elsewhere(subject, target):
             return "it only replaces pods that are not ready"  # gxsim takes new ones to work
         if worse := after.worse_than(self.before) + after.fewer_than(self.before):

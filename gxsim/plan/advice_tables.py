@@ -118,7 +118,7 @@ class AdviceTables(Mapping[str, Table]):
             is_upgrade=self.is_upgrade,
         )
         yield from server_advice(trials, is_tried=self._most_trials > 0)
-        yield from advice(subjects, trials, most_trials=self._most_trials + len(trials.played))
+        yield from advice(subjects, trials, most_trials=self._most_trials + trials.count)
 
     def _of_earlier_loss(self) -> Iterator[dict[str, Any]]:
         """For outages under way: the nodes that are not Ready are taken to be up, and are lost again."""

@@ -14,6 +14,7 @@ from gxsim.dependencies.separate_databases import lost_parts, separate_databases
 from gxsim.dependencies.states import FAILS, STATES, failing_by_policies, failing_without
 from gxsim.dependencies.workloads import workloads_of_pods
 from gxsim.kernels.intervals import at
+from gxsim.observe.health import dependent_counts
 from gxsim.observe.scope import concerns
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.majorities import judged_groups
@@ -111,7 +112,8 @@ def outages_of(
 ) -> tuple[Outage, ...]:
     """What stops in a run from *start* whose nodes are gone from and to *gone_s*, worst first.
 
-    *failing* are the rows of that table, *without_majority* the groups that end so.
+    *failing* are the rows of that table, *without_majority* the groups that end so. A Service is the worse the more
+    fails for want of it.
     """
     from_s, to_s = gone_s
     kinds = {SERVICE, *(workload.kind for workload in health.graph.workloads)}
@@ -121,7 +123,9 @@ def outages_of(
         if row["kind"] in kinds and row["state"] == STATES[FAILS]
     ]
     stopped += _without_some_data(health, start, from_s, beside={one.name for one in stopped if not one.is_workload})
-    stopped.sort(key=lambda outage: (not outage.lasts, -round(outage.failing_s), outage.name))
+    counts = dependent_counts(failing)
+    needed = {vertex.key: counts[vertex.written] for vertex in health.graph.vertices if vertex.kind == SERVICE}
+    stopped.sort(key=lambda one: (not one.lasts, -needed.get(one.name, 0), -round(one.failing_s), one.name))
     outages = [outage for outage in stopped if not outage.is_workload]
     outages += [Outage(GROUP, name, name in without_majority) for name in majorities_lost_s(health, from_s)]
     # Asked when the loss ends, as the election of a new leader stops the control plane for a moment, too.

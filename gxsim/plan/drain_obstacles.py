@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.consensus.lost_voters import VOTER_LOST
+from gxsim.controllers.named_node import allowed_nodes
 from gxsim.dependencies.graph import CONTROL_PLANE
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
@@ -65,6 +66,7 @@ SPREAD = (
     "set nodeTaintsPolicy: Honor in its topologySpreadConstraints first, so that {node} does not count; else it is "
     "Pending until kubectl uncordon {node}"
 )
+SELECTED = "widen that, or add a node that matches, first; else it is Pending until kubectl uncordon {node}"
 REMEDIES = {  # of causes as everywhere, but for a node that is going to come back
     "volume": "it is Pending until kubectl uncordon {node}; where that is too long, move the data first",
     NEW_NODE: "nothing: it is away until that node has started, not until kubectl uncordon",
@@ -283,6 +285,10 @@ def obstacle_of(state: ClusterState, pod: int, leaving: Sequence[int], message: 
     else:
         return None
     remedy = SPREAD if cause == NO_ROOM and SPREAD_REFUSES in why else REMEDIES[cause]
+    template = state.templates[state.pod_template[pod]]
+    if cause == NO_ROOM and state.nodes[len(leaving) :] and allowed_nodes(template, state.nodes) <= set(leaving):
+        why = "; ".join(filter(None, ["its node selector or affinity matches no other node", new_node(state, pod)]))
+        remedy = SELECTED
     name = state.nodes[state.pod_node[pod]].name
     return Obstacle(name, key, cause, why, remedy.format(node=name, area=area))
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 from math import inf
 from typing import NamedTuple
@@ -10,11 +11,15 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series, since
-from gxsim.dependencies.graph import SERVICE, group_vertex
+from gxsim.dependencies.first_causes import FirstCauses
+from gxsim.dependencies.graph import SERVICE, Dependency, Vertex, group_vertex
 from gxsim.dependencies.health import Health
+from gxsim.dependencies.states import FAILS
 from gxsim.kernels.intervals import at, durations
 from gxsim.loader.targets import Target
 from gxsim.model.fault import Effect, Fault
+from gxsim.model.needs import ALIVE, READY
+from gxsim.observe.health import dependent_counts, failing_table
 from gxsim.observe.services import spent
 from gxsim.plan.majorities import judged_groups
 from gxsim.state import NO_OWNER, PENDING, root_of, roots
@@ -112,6 +117,47 @@ class Outages:
         workloads = {root_of(self.state, pod) for pod in own}
         groups = (pods for other, pods in self.pods.items() if other.kind == MAJORITY)
         return any(own < set(pods) and workloads < {root_of(self.state, pod) for pod in pods} for pods in groups)
+
+    def first_causes(self, subjects: Sequence[Subject]) -> dict[Subject, Subject]:
+        """For each of *subjects* of which no pod can be ready without another of them, the one that failed first.
+
+        That is where a probe asks in vain for the same thing at the begin and in the middle of its outage.
+        """
+        causes, found = FirstCauses(self.health), dict[Subject, Subject]()
+        by_vertex = {self._vertex(subject): subject for subject in subjects}
+        for subject in subjects:
+            series, own = since(self.series[subject], self.from_s), set(self.pods[subject])
+            _, begin_s, end_s = spent(series, series.answering == 0, self.timeline.horizon_s)
+            workloads = {self.health.own.pod_workloads[pod] for pod in own}
+            if begin_s is None or len(workloads) != 1:
+                continue
+            times_s = begin_s, (begin_s + (end_s or self.timeline.horizon_s)) / 2
+            unmet = (need for need in self.health.graph.needs(*workloads) if self._stops_pods(need, times_s))
+            chains = (reversed(causes.chain(need.target, begin_s)) for need in unmet)
+            others = (by_vertex.get(reason.vertex) for chain in chains for reason in chain)
+            if first := next((one for one in others if one and own.isdisjoint(self.pods[one])), None):
+                found[subject] = first
+        return {subject: first for subject, first in found.items() if first not in found}
+
+    def _stops_pods(self, need: Dependency, times_s: Sequence[float]) -> bool:
+        """Whether the lack of *need* keeps all pods of its source from being ready at each of *times_s*."""
+        if not need.is_certain or need.group or (need.kind not in (READY, ALIVE) and need.ends_after_s is None):
+            return False
+        target, allowed_s = self.health.states.of(need.target), need.older_than_s or 0.0
+        return all(target.at(time_s) == FAILS and target.since_s(time_s) + allowed_s <= time_s for time_s in times_s)
+
+    def by_dependents(self, subjects: Sequence[Subject], causes: Mapping[Subject, Subject]) -> list[Subject]:
+        """*subjects* by how much fails for want of each, the most first; those with ``first_causes`` come last."""
+        counts = dependent_counts(failing_table(self.health, self.from_s).rows() if subjects[1:] else ())
+        counts |= Counter(self._vertex(cause).written for cause in causes.values())
+        return sorted(subjects, key=lambda subject: (subject in causes, -counts[self._vertex(subject).written]))
+
+    def _vertex(self, subject: Subject) -> Vertex:
+        if subject.kind == MAJORITY:
+            return group_vertex(subject.name)
+        if subject.kind == WORKLOAD:
+            return self.health.own.pod_workloads[self.pods[subject][0]]
+        return Vertex(SERVICE, *subject.name.split("/", 1))
 
     def nodes_before(self, subject: Subject) -> dict[int, int]:
         """The node of each pod of *subject* that has one just before ``from_s``, by rows."""

@@ -1,9 +1,11 @@
 """What a drain or an upgrade costs, in sentences: Services, quorums and Jobs, each time with its range."""
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from gxsim.dependencies.graph import service_vertex
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.observe.ranges import UNAVAILABLE
 from gxsim.observe.table import Table
@@ -64,13 +66,14 @@ def is_certain(outages: Row) -> bool:
 def services_sentence(
     services: Table, runs: int, lasting: Callable[[str], str] = lambda service: FOR_GOOD, *, namespace: str = ""
 ) -> str:
-    """Which Services are away for how long; *lasting* words an outage of one that has no end."""
+    """Which Services are away for how long, first those that others lack; *lasting* words an outage without end."""
     services, where = of_namespace(services, "service", namespace), f" in {namespace}" * bool(namespace)
     failing = [one for one in services.rows() if one["state"] == STATES[FAILS]]
     may = len(services) - len(failing)
     if not failing:
         return f"No Service{where} is away{f'; {may} may fail' if may else ''}."
-    shown, others = _named(failing)
+    needed = Counter(one["needs"] for one in failing)
+    shown, others = _named(sorted(failing, key=lambda one: -needed[service_vertex(one["service"]).written]))
     named = [_away(one, runs, lasting(one["service"])) for one in shown]
     certain = sum(map(is_certain, failing))
     verb = "can be" if not certain else "is" if len(failing) == 1 else "are"

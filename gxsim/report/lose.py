@@ -5,12 +5,12 @@ from fractions import Fraction
 from functools import partial
 from typing import Any
 
-from gxsim.dependencies.graph import DNS, GROUP, PATH, SERVICE, group_vertex
+from gxsim.dependencies.graph import DNS, GROUP, PATH, SERVICE, group_vertex, service_vertex
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.loader.servers import run_outside
 from gxsim.loader.targets import DOMAIN, KINDS
 from gxsim.model.notes import ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS
-from gxsim.observe.health import FAILING, chain_of
+from gxsim.observe.health import FAILING, chain_of, dependent_counts
 from gxsim.observe.ranges import (
     DETECTED,
     MAY_FAIL_FOR,
@@ -287,7 +287,10 @@ def paragraphs(answer: LossAnswer, *, full: bool = False, width: int = WIDTH, co
     """
     lines, advice = wrapped(headline(answer), width), _advice(answer, command, full=full)
     lines += [line for sentence in _users(answer) for line in wrapped(sentence, width)]
-    lines += _rows(_lost_rows(answer), full=full, width=width) + _rows(_dependent_rows(answer), full=full, width=width)
+    lost, dependent = _lost_rows(answer), _dependent_rows(answer)
+    if not full and len(lost) > MOST_ROWS + 1:
+        lost, dependent = _by_first_causes(answer, [*lost, *dependent]), []
+    lines += _rows(lost, full=full, width=width) + _rows(dependent, full=full, width=width)
     lines += [line for text in (*left_behind(answer, full=full), *_as_placed(answer)) for line in wrapped(text, width)]
     missing = input_lines(answer.beginning, about=ABOUT_LOSSES, full=full)
     closing = footer(answer.beginning, about=ABOUT_LOSSES, full=full, most_characters=MOST_LINES * width, missing=False)
@@ -380,6 +383,24 @@ def _dependent_rows(answer: LossAnswer) -> list[tuple[str, str, str]]:
         for row in failing
         if (row["kind"], row["object"]) not in lost
     ]
+
+
+def _by_first_causes(answer: LossAnswer, rows: Sequence[tuple[str, str, str]]) -> list[tuple[str, str, str]]:
+    """*rows* with the Services first for want of which most fails, each followed by one row for those that need it."""
+    failing, names = list(answer.failing_objects.rows()), {service_vertex(name).written: name for name, _, _ in rows}
+    counts = dependent_counts(failing)
+    needs = {one["object"]: names.get(one["needs"]) for one in failing if one["kind"] == SERVICE}
+    causes = {name: need for name, need in needs.items() if need and not needs.get(need)}
+    firsts, merged = (row for row in rows if row[0] not in causes), list[tuple[str, str, str]]()
+    for first in sorted(firsts, key=lambda row: -counts[service_vertex(row[0]).written]):
+        own = [row for row in rows if causes.get(row[0]) == first[0]]
+        if len(own) > 1:
+            spans = listed(list(dict.fromkeys(span for _, span, _ in own)), 3).replace(" and ", " or ")
+            namespace = f"{first[0].partition('/')[0]}/"
+            why = f"{listed([name.removeprefix(namespace) for name, _, _ in own], MOST_ROWS)} ({spans})"
+            own = [(f"  and {len(own)} that need it", "", why)]
+        merged += [first, *own]
+    return merged
 
 
 def _may_fail(answer: LossAnswer, *, full: bool) -> str:

@@ -4,7 +4,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
+from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
+from gxsim.dependencies.states import FAILS, STATES
 from gxsim.observe.causes import text_of_cause
 from gxsim.plan.damage import FAILING_BEFORE, ONE_NODE, REGIONS, TWO_NODES, ZONES, Damage, Outage, worst_first
 from gxsim.plan.survive import FAILING_BY_LOSS, FULL_PERCENT, REGION, SURVIVAL, ZONE_LABELS, Survival
@@ -19,12 +20,13 @@ LOADS = ("requests", "limits", "usage")
 MOST_ROWS = 15  # of one kind of loss, without -v
 MOST_OUTAGES = 5  # named in one row
 MOST_BEFORE = 3  # Services that fail before any loss, named in the sentence
+USED = {PATH: "request path", CHANNEL: "channel"}  # what users feel, by its kind in the graph
 PAIRS_NOTE = "What fails beyond the loss of either node alone."
 
 
 def survival_sentences(answer: Survival) -> list[str]:
     """Which single nodes are unsafe to lose, what fails before any loss, and the same of zones, regions and pairs."""
-    sentences = [*single_node_sentences(answer), *_never_replaced(answer)]
+    sentences = [*single_node_sentences(answer), *_users(answer), *_never_replaced(answer)]
     areas = (_areas(answer, kind) for kind in (ZONES, REGIONS))
     larger = "" if answer.runs_nothing else "; ".join(filter(None, (*areas, _pairs(answer))))
     return [*sentences, *([f"{larger[0].upper()}{larger[1:]}."] if larger else [])]
@@ -56,6 +58,24 @@ def single_node_sentences(answer: Survival) -> list[str]:
     elif short := [damage.lost for damage in singles if damage.pods_short]:
         verdict += f", but pods stay missing without {listed(short, 3).replace(' and ', ' or ')}"
     return [*before, _if_placed(verdict, answer)]
+
+
+def _users(answer: Survival) -> list[str]:
+    """Which request paths and channels are down at the end without one node; those of the same nodes together."""
+    singles, nodes = {one.lost for one in answer.damages if one.kind == ONE_NODE}, dict[tuple[str, str], list[str]]()
+    for one in answer.failing.rows():
+        if one["lost"] in singles and one["kind"] in USED and one["state"] == STATES[FAILS] and one["to_s"] is None:
+            nodes.setdefault((one["kind"], one["object"]), []).append(one["lost"])
+    alike: dict[tuple[str, str], list[str]] = {}
+    for (kind, name), lost in nodes.items():
+        which = "any one node" if len(lost) == len(answer.nodes) else listed(lost, 3).replace(" and ", " or ")
+        alike.setdefault((kind, which), []).append(name)
+    parts = [
+        f"{USED[kind]}{'s' * bool(names[1:])} {listed(names, 3)} without {which}"
+        for (kind, which), names in alike.items()
+    ]
+    more = f"; and {len(parts) - MOST_OUTAGES} more" * (len(parts) > MOST_OUTAGES)
+    return [f"Down at the end: {'; '.join(parts[:MOST_OUTAGES])}{more}."] if parts else []
 
 
 def _never_replaced(answer: Survival) -> list[str]:
