@@ -10,8 +10,10 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
+from gxsim.dependencies.on_the_clock import NeedsOfPods
 from gxsim.loader.own_kinds import bundled
 from gxsim.model.notes import NO_EFFECT
+from gxsim.study.play import Loss, Start, node_stop, play
 from tests.scenario_results import scenario_case, scenario_result
 
 OPERATED = "gx/operated"
@@ -172,3 +174,13 @@ def test_a_long_list_of_lost_services_begins_with_the_first_cause_and_counts_wha
 def test_survive_says_that_the_loss_of_any_node_stops_the_channel() -> None:
     text = " ".join(CliRunner().invoke(app, ["survive", "-f", OPERATED]).stdout.split())
     assert "Down at the end: channel mainnet without any one node;" in text
+
+
+@pytest.mark.parametrize("node", ["srv1089624", "srv1117946"])
+def test_telling_only_changed_pods_what_they_lack_equals_telling_all(
+    node: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    start, loss = Start(scenario_case(OPERATED)), Loss(faults=(node_stop([node], 1.0, 600.0),), horizon_s=1500.0)
+    events = list(next(play(start, (), [loss])).timeline.events)
+    monkeypatch.setattr(NeedsOfPods, "_with_news", lambda self, state, now, has_cut: state.pod_exists.copy())
+    assert list(next(play(start, (), [loss])).timeline.events) == events
