@@ -106,7 +106,7 @@ class NeedsOfPods:
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._severed, self._reaches = list[Dependency](), list[Reach]()
         self._states, self._failed = States(graph, lambda _: WORKING, ()), dict[Vertex, bool]()
-        self._told: tuple[object, int] = None, 0  # what held for all pods when they were last told, and ``touched``
+        self._last_look: tuple[object, int] = None, 0  # what was so for all pods, and the length of ``touched``
         self._apart: dict[Vertex, frozenset[int]] = {}  # members that policies keep from the largest part of a group
         self._linked: dict[Vertex, list[bytes]] = {}  # the pods, their nodes and starts for which that was found
         refusable, watching = graph.restrictions.refusable, {*self._watched, *self._acting}
@@ -181,14 +181,14 @@ class NeedsOfPods:
         return changed
 
     def _with_news(self, state: ClusterState, now: float, *, has_cut: bool) -> NDArray[np.bool_]:
-        """(pods,) those that may lack something else than they were told.
+        """(pods,) those that may lack something else than at the last look.
 
         While every pod reaches all that works, and the same things fail, these are the pods that have changed.
         """
         is_alike = not (has_cut or any(self._apart.values()) or self._has_failed(DNS))
-        holds = (self._states, self.lags.too_old(now), state.node_down.tobytes()) if is_alike else None
-        (held, touched), self._told = self._told, (holds, len(state.touched))
-        has_news = np.full(len(state.pod_names), holds is None or holds != held)
+        common = (self._states, self.lags.too_old(now), state.node_down.tobytes()) if is_alike else None
+        (before, touched), self._last_look = self._last_look, (common, len(state.touched))
+        has_news = np.full(len(state.pod_names), common is None or common != before)
         has_news[state.touched[touched:]] = True
         return has_news & state.pod_exists
 
