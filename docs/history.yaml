@@ -1,0 +1,34 @@
+# What docs/history.md says beside the runs of the scenarios gx/2025-*. Model-labelled, from the operator's records.
+# The records were searched for incidents before any scenario was written, and gave 27: those below, and the scenarios.
+
+# Scenarios that are not among the 27.
+foundLater: [gx/2025-12-13-quiet-chain]
+
+# Scenarios that do not agree with the record: the expectations that fail, and why.
+disagree: {}
+
+notReplayed:
+  - day: 2025-11-16
+    happened: API and worker pods were in a crash loop for two days, as their image lacked its generated database client.
+    why: gxsim does not know what is in an image. Told that the pods crash, it would only repeat that.
+  - day: 2025-11-23
+    happened: The disk of srv1089618 was 76 % full, of build cache and archives; 68 GB were freed.
+    why: What is written to a host outside Kubernetes is in no manifest. Given the level, `forecast` goes on from it; see above.
+  - day: 2025-12-11
+    happened: Fees were shown as 0, as a new chaincode met an old projector.
+    why: gxsim does not know what is in an event or an answer.
+  - day: 2025-12-13
+    happened: The same disk was 79 % full again; the next day 535 GB of images were removed from three servers.
+    why: How many images are built is in no manifest. The rate up to 23 November was three times that which followed.
+  - day: 2025-12-13
+    happened: Four API services had 1 of 3 pods ready, as the password in their Secret was not that of the database.
+    why: gxsim does not know which password a database accepts.
+  - day: 2025-12-14
+    happened: outbox-submitter had restarted 149 times in 56 hours, and in testnet 1353 times in 19 days.
+    why: Several causes overlap, and the record does not say when each held. A crash every 20 minutes would have to be told.
+  - day: 2025-12-17
+    happened: Two of four servers were found NotReady, while the API server answered.
+    why: No cause is recorded. Had both been down, etcd would have had no majority, so a loss of nodes does not explain it.
+  - day: 2025-12-25
+    happened: Ports 80 and 443 were refused on three of four servers, as only the fourth announced the address of the load balancer.
+    why: gxsim does not model which node announces an address, nor the forwarding rules of a host.
