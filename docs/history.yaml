@@ -5,7 +5,13 @@
 foundLater: [gx/2025-12-13-quiet-chain]
 
 # Scenarios that do not agree with the record: the expectations that fail, and why.
-disagree: {}
+disagree:
+  gx/2025-12-14-pods-cut-off:
+    fails: ["ready(backend-mainnet/svc-governance) == 3"]
+    why: >-
+      The record says that the pods of srv1089618 reached no database, and that svc-governance, whose probe asks the database,
+      had 3 of 3 pods ready. It does not say which pods were spared, or whether one of the three ran there. gxsim is told of a
+      cut of all of them, and has one there.
 
 notReplayed:
   - day: 2025-11-16

@@ -122,7 +122,7 @@ def _record_row(recorded: Recorded, part: Judged, again: str) -> dict[str, objec
     return {f"record_{name}": row[name] for name in ("verdict", "value", "command")} | own
 
 
-def _of_record(recorded: Recorded | None, again: str) -> Row:
+def _of_record(recorded: Recorded | None, again: str) -> dict[str, Any]:
     if recorded is None:
         return _UNRECORDED
     _, value = stated_and_found([*_of_parts(recorded.judged, again)])

@@ -333,6 +333,10 @@ spec:
       says: "pods rescheduled to the other nodes"
       measure: rescheduled(*) in s, at most
       scenario: ../node-loss.yaml
+      record:
+        source: I WORK_RECORD_2025-12-13.md, sessions 6 and 8, 13 Dec
+        scenario: ../2025-12-13-reinstall.yaml
+        measure: rescheduled(backend-mainnet/postgres) in s, at most
     - id: ha.pdb
       section: "3.5"
       value: 2

@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 from typing import TypeVar
 
 from gxsim.loader.fields import unknown_name
-from gxsim.model.storage import Backup, Growth, SampleStore
+from gxsim.model.storage import Backup, Growth, SampleStore, Store
 from gxsim.nodes.datastores import command_line
 from gxsim.statements.chosen import AS_GIVEN, is_chosen
 from gxsim.statements.lines import Lines, container_lines, entry_lines, model_lines
@@ -22,7 +22,7 @@ from gxsim.storage.drivers import Ends
 from gxsim.storage.protection import LOSSES, Exposure, Loss, exposures, in_force
 from gxsim.units import duration_s, human_duration, listed
 
-Entry = TypeVar("Entry", Growth, Backup, SampleStore)
+Entry = TypeVar("Entry", Growth, Backup, SampleStore, Store)
 _RETENTION = re.compile(r"--storage\.tsdb\.retention\.time[= ](\w+)")
 _BACKUP_IS_INPUT = "whether the backups are made as the Model says"
 
