@@ -10,13 +10,13 @@ disagree:
     fails: ["ready(backend-mainnet/svc-governance) == 3"]
     why: >-
       The record says that the pods of srv1089618 reached no database, and that svc-governance, whose probe asks the database,
-      had 3 of 3 pods ready. It does not say which pods were spared, or whether one of the three ran there. gxsim is told of a
+      had 3 of 3 pods ready. It does not say which pods were spared, or whether one of the three ran there. gxsim is given a
       cut of all of them, and has one there.
 
 notReplayed:
   - day: 2025-11-16
     happened: API and worker pods were in a crash loop for two days, as their image lacked its generated database client.
-    why: gxsim does not know what is in an image. Told that the pods crash, it would only repeat that.
+    why: gxsim does not know what is in an image. Given the crashes, it would only repeat that.
   - day: 2025-11-23
     happened: The disk of srv1089618 was 76 % full, of build cache and archives; 68 GB were freed.
     why: What is written to a host outside Kubernetes is in no manifest. Given the level, `forecast` goes on from it; see above.
@@ -31,7 +31,7 @@ notReplayed:
     why: gxsim does not know which password a database accepts.
   - day: 2025-12-14
     happened: outbox-submitter had restarted 149 times in 56 hours, and in testnet 1353 times in 19 days.
-    why: Several causes overlap, and the record does not say when each held. A crash every 20 minutes would have to be told.
+    why: Several causes overlap, and the record does not say when each held. A crash every 20 minutes would have to be given.
   - day: 2025-12-17
     happened: Two of four servers were found NotReady, while the API server answered.
     why: No cause is recorded. Had both been down, etcd would have had no majority, so a loss of nodes does not explain it.

@@ -30,14 +30,16 @@ licence, so only facts and figures are taken. Each incident is played on
 
 ## What the figure shows, and what it does not
 
-- **It is no forecast.** The scenarios were written knowing the outcome, and each is told the cause. It shows that the
-  recorded consequences follow from the recorded cause by gxsim's rules.
+- **It is no forecast.** The scenarios were written knowing the outcome, and each is given the cause. It shows that
+  the recorded consequences follow from the recorded cause by gxsim's rules.
 - **It is no blind test.** Several rules were added or repaired for these very incidents, and what is not recorded was
   chosen.
 - **The comparison is model-labelled.** A language model, not a person, read the records and wrote the expectations.
   Each names its source.
 - A scenario *agrees* if all its expectations hold. They cover what is recorded and can be measured; the last column
   has the rest.
+- Not every incident was an outage. In some the record is what the operator worked out on paper; the last column says
+  so. The first sentence of a run does not always name the incident, even where the expectations hold.
 - With the cause taken away, at least one expectation of each scenario fails; `tests/test_history.py` checks that.
 
 ## Replayed
