@@ -27,7 +27,8 @@ def place(
     """On which node does each pod run?
 
     Places every pod that has no node yet as kube-scheduler would.
-    Pods of a snapshot stay where they run. Exits with 1 if a pod stays Pending or is refused.
+    Pods of a snapshot stay where they run. Exits with 1 if a pod stays Pending or is refused,
+    or if a written placement puts more on a node than it has.
     --scale, --grow and the like change the cluster first, as in whatif.
     """
     from gxsim.cli.answers import show_answer
@@ -40,4 +41,4 @@ def place(
     case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
     placed = place_pods(edits.made_to(case, view, variables, strict=strict), seed=seed)
     show_answer(place_answer(placed, view.namespace), view)
-    raise typer.Exit(1 if placed.waiting_in(view.namespace) else 0)
+    raise typer.Exit(1 if placed.waiting_in(view.namespace) or placed.overfull else 0)

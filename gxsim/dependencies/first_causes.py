@@ -43,6 +43,7 @@ from gxsim.model.needs import ALIVE, PROJECTION, READY
 from gxsim.nodes.replication_slots import Slots
 from gxsim.state import PENDING, Event
 from gxsim.state.degradation import DISK_SLOW, Degradation
+from gxsim.state.selection import lacking_ports
 from gxsim.timeline import FaultEvent
 from gxsim.units import human_duration
 
@@ -319,6 +320,9 @@ class FirstCauses:
             self._stops[vertex] = self.own.stops(vertex)
         times_s, pods = self._stops[vertex]
         if not self.own.pods(vertex):
+            service = self.own.services.get(vertex.key) if vertex.kind == SERVICE else None
+            if service and (names := lacking_ports(self.state, service)):
+                return _Next(f"its pods have no port named {' or '.join(names)}")
             return _Next("it selects no pod" if vertex.kind == SERVICE else "it has no pod")
         if not len(times_s) or times_s[0] > since_s:
             full = (disk for pod in self.own.pods(vertex) if (disk := self._full_disk(pod, since_s)))

@@ -158,8 +158,15 @@ class OwnStates:
         return worst(_by_count(*count(np.append(0.0, times_s), np.append(0, step)), 1), self._of_writes(pods))
 
     def of_named_pods(self, service: Vertex, names: Sequence[str]) -> Steps:
-        """It fails while none of the pods of *service* with these *names* answers, if it has had such pods."""
-        pods = [pod for pod in self.pods(service) if self.state.pod_names[pod] in names]
+        """It fails while none of the pods of *service* with these *names* answers, if it has had such pods.
+
+        A pod with the same volumes, as the one by which a Deployment replaces it, stands for it.
+        """
+        state = self.state
+        claims = {pod: state.templates[state.pod_template[pod]].lasting_claims for pod in self.pods(service)}
+        named = {pod for pod in claims if state.pod_names[pod] in names}
+        volumes = {claims[pod] for pod in named if state.pod_ordinal[pod] < 0} - {()}
+        pods = [pod for pod in claims if pod in named or claims[pod] in volumes]
         times_s, _, step = self.answering_of(pods)
         return _by_count(*count(np.append(0.0, times_s), np.append(0, step)), 1) if pods else WORKING
 

@@ -1,7 +1,7 @@
 """Services that lead to several databases which do not share their data: an endpoint need not have what is asked for.
 
-The databases are the pods of one StatefulSet, each with its own volume. That they do not replicate is stated by the
-Model, or else taken from a template that ``nodes.replication`` finds nothing in.
+The databases are the pods behind a Service, of any workloads, that each have their own volume. That they do not
+replicate is stated by the Model, or else taken from templates that ``nodes.replication`` finds nothing in.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -12,12 +12,16 @@ import numpy as np
 from gxsim.dependencies.graph import SERVICE, Dependency, Graph, Vertex, service_vertex
 from gxsim.dependencies.states import FAILS, Steps
 from gxsim.dependencies.stores import store_of
+from gxsim.dependencies.workloads import POD
 from gxsim.model.cluster import Service
 from gxsim.model.model import Model
 from gxsim.model.needs import ANSWER, TELEMETRY
-from gxsim.nodes.replication import CLIENT_PORTS, runs_alone
-from gxsim.state import ClusterState
-from gxsim.state.selection import selected, services_of_pods
+from gxsim.model.pod import PodTemplate
+from gxsim.model.storage import Store
+from gxsim.nodes.datastores import keeps_data
+from gxsim.nodes.replication import CLIENT_PORTS, runs_alone, sets_up_replication
+from gxsim.state import NO_OWNER, ClusterState, root_of
+from gxsim.state.selection import lasting_services
 from gxsim.units import listed
 
 NUMBERS = dict(enumerate(("one", "two", "three", "four", "five", "six", "seven", "eight", "nine"), 1))
@@ -26,18 +30,23 @@ MOST_NAMES = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeparateDatabases:
-    """The *pods* of the StatefulSet *workload* behind *service*, both ``namespace/name``.
+    """One of the *pods* of each database behind *service*, ``namespace/name``, and their *workloads*.
 
     It *is stated* where the Model says that they have no replicas. Those *with_data* are the only ones that can answer;
     None: each has what was written to it. The Service *is for clients* where it has an address and a database's port.
     """
 
     service: str
-    workload: str
+    workloads: tuple[Vertex, ...]
     pods: tuple[str, ...]
     is_stated: bool
     with_data: tuple[str, ...] | None
     is_for_clients: bool
+
+    @property
+    def workload(self) -> str:
+        """``namespace/name`` of the first of the workloads."""
+        return self.workloads[0].key
 
     @property
     def needed(self) -> tuple[str, ...]:
@@ -69,7 +78,8 @@ class SeparateDatabases:
     def remedy(self) -> str:
         if self.is_stated:
             return "Select one pod, or replicate"
-        return f"Nothing in {self.workload} sets up replication; if they replicate, state replicas in a Model's stores"
+        names = listed([workload.key for workload in self.workloads], MOST_NAMES)
+        return f"Nothing in {names} sets up replication; if they replicate, state replicas in a Model's stores"
 
     @property
     def sentences(self) -> str:
@@ -83,30 +93,85 @@ def separate_databases(state: ClusterState, model: Model, graph: Callable[[], Gr
 
 def behind_one_name(state: ClusterState, model: Model) -> Iterator[SeparateDatabases]:
     """Those of each Service, whether or not anything calls it."""
-    stores, services = [store for store in model.stores if store.in_force], dict[str, Service]()
-    for row, owner in enumerate(state.owners):
-        if owner.kind != "StatefulSet" or owner.deleted or owner.replicas < 2 or not owner.workload.claim_templates:
-            continue
-        store = next((store for store in stores if store.is_about(owner.namespace, owner.name)), None)
-        if store and store.replicas:
-            continue
-        # Members of a quorum replicate, whatever an entry about their crashes leaves unsaid.
-        if not (runs_alone(owner.template) or (store and not store_of(owner.template, has_volume=True))):
-            continue
-        services = services or {service.key: service for service in state.cluster.services}
-        own = state.pod_active & (state.pod_owner == row)
-        for key in sorted(services_of_pods(state, own)):
-            pods = tuple(state.pod_names[pod] for pod in np.flatnonzero(own & selected(state, services[key])).tolist())
-            stated = store.pods_with_data if store else None
-            if len(pods) > 1:
-                yield SeparateDatabases(
-                    service=key,
-                    workload=f"{owner.namespace}/{owner.name}",
-                    pods=pods,
-                    is_stated=store is not None,
-                    with_data=None if stated is None else tuple(pod for pod in pods if pod in stated),
-                    is_for_clients=_is_for_clients(services[key]),
-                )
+    members = _members(state, model)
+    if len(members) < 2:
+        return
+    services = {service.key: service for service in state.cluster.services}
+    for key, periods in sorted(lasting_services(state).items()):
+        separate = _separate([members[pod] for pod in periods[-1][1] if pod in members])
+        if len(separate) > 1:
+            stores = [one.store for one in separate if one.store]
+            with_data = tuple(one.name for one in separate if not one.lacks_data)
+            yield SeparateDatabases(
+                service=key,
+                workloads=tuple(dict.fromkeys(one.workload for one in separate)),
+                pods=tuple(one.name for one in separate),
+                is_stated=bool(stores),
+                with_data=with_data if any(store.pods_with_data for store in stores) else None,
+                is_for_clients=_is_for_clients(services[key]),
+            )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Member:
+    """A pod with lasting *claims*; *template* is that of its *workload*, *store* what the Model says of it."""
+
+    name: str
+    workload: Vertex
+    template: PodTemplate
+    claims: frozenset[str]
+    store: Store | None
+
+    @property
+    def lacks_data(self) -> bool:
+        return bool(self.store and self.store.lacks_data(self.name, self.workload.name))
+
+    @property
+    def is_alone(self) -> bool:
+        """Whether it is stated or seen to have no copy; members of a quorum have, whatever an entry leaves unsaid."""
+        if self.store:
+            return not self.store.replicas and not store_of(self.template, has_volume=True)
+        return runs_alone(self.template)
+
+    @property
+    def replicates(self) -> bool:
+        return bool(self.store and self.store.replicas) or sets_up_replication(self.template)
+
+
+def _members(state: ClusterState, model: Model) -> dict[int, _Member]:
+    """The active pods with a volume that outlives them, by their rows."""
+    stores, members = [store for store in model.stores if store.in_force], dict[int, _Member]()
+    has_claims = np.array([bool(template.lasting_claims) for template in state.templates], bool)
+    for pod in np.flatnonzero(state.pod_active & has_claims[state.pod_template]).tolist():
+        own, root, name = state.templates[state.pod_template[pod]], root_of(state, pod), state.pod_names[pod]
+        owner = None if root == NO_OWNER else state.owners[root]
+        workload = Vertex(owner.kind, own.namespace, owner.name) if owner else Vertex(POD, own.namespace, name)
+        members[pod] = _Member(
+            name=name,
+            workload=workload,
+            template=owner.template if owner else own,
+            claims=frozenset(own.lasting_claims),
+            store=next((store for store in stores if store.is_about(workload.namespace, workload.name)), None),
+        )
+    return members
+
+
+def _separate(members: Sequence[_Member]) -> list[_Member]:
+    """One of *members* for each database without a copy; none where one workload may be the replica of another."""
+    kinds = {one.workload: one for one in members} if members[1:] else {}
+    alone = {workload for workload, one in kinds.items() if one.is_alone}
+    stores = [one.store for workload, one in kinds.items() if one.store and workload in alone]
+    if alone and len(kinds) > 1 and not any(store.pods_with_data for store in stores):
+        in_doubt = (one for workload, one in kinds.items() if workload not in alone and keeps_data(one.template))
+        if any(one.replicates for one in kinds.values()) or (not stores and any(in_doubt)):
+            return []
+    by_claims = dict[frozenset[str], _Member]()
+    for one in (one for one in members if one.workload in alone):
+        by_claims.setdefault(one.claims, one)
+    # A pod that has all volumes of another, and more, works on the same data.
+    most = max(map(len, by_claims), default=0)
+    fewer = [claims for claims in by_claims if len(claims) < most]
+    return [one for claims, one in by_claims.items() if not any(other < claims for other in fewer)]
 
 
 def lost_parts(

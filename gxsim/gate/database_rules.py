@@ -25,13 +25,13 @@ def database_findings(inspection: Inspection) -> Iterator[Finding]:
 def new_database_findings(change: Change) -> Iterator[Finding]:
     """The same where the change makes it so, or adds databases: at the Service, or else at the replicas."""
     found = _of(change.new)
-    before = {(one.service, one.workload): len(one.pods) for one in _of(change.old)} if found else {}
+    before = {one.service: len(one.pods) for one in _of(change.old)} if found else {}
     for databases in found:
-        count = before.get((databases.service, databases.workload), 0)
+        count = before.get(databases.service, 0)
         if len(databases.pods) > count:
             finding = replace(_finding(databases), before=f"{count} databases" if count else "")
-            is_by_replicas = finding.cause not in change.edits and finding.workloads[0] in change.edits
-            yield replace(finding, cause=finding.workloads[0], path=("spec", "replicas")) if is_by_replicas else finding
+            edited = [key for key in finding.workloads if key in change.edits and finding.cause not in change.edits]
+            yield replace(finding, cause=edited[0], path=("spec", "replicas")) if edited else finding
 
 
 def _of(side: Side) -> list[SeparateDatabases]:
@@ -51,5 +51,5 @@ def _finding(databases: SeparateDatabases) -> Finding:
         summary=databases.summary,
         cause=key_of(f"{SERVICE} {databases.service}"),
         path=SELECTOR,
-        workloads=(key_of(f"StatefulSet {databases.workload}"),),
+        workloads=tuple(key_of(f"{one.kind} {one.key}") for one in databases.workloads),
     )

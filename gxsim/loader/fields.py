@@ -55,8 +55,11 @@ def read_fields(cls: type, document: Document, path: Path = ()) -> Any:
 def unknown_name(name: object, known: Collection[str]) -> str:
     """What to say of a *name* that is not among *known*: the nearest one, or the first of them."""
     close = nearest_name(name, known)
-    if close:
-        return f"did you mean {close!r}?"
+    return f"did you mean {close!r}?" if close else expected_names(known)
+
+
+def expected_names(known: Collection[str]) -> str:
+    """``expected one of a, b``, with the first of *known*."""
     more = ", …" if len(known) > MOST_NAMES else ""
     return f"expected one of {', '.join([*known][:MOST_NAMES])}{more}" if known else "the input has none"
 

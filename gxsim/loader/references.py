@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from gxsim.loader.applied import workload_key
 from gxsim.loader.documents import Document, dotted_path
-from gxsim.loader.fields import nearest_name, unknown_name
+from gxsim.loader.fields import expected_names, nearest_name, unknown_name
 from gxsim.model.cluster import Cluster
 from gxsim.model.fields import file_name
 from gxsim.model.ledger import Ledger
@@ -24,23 +24,32 @@ Known = Mapping[str, Collection[str]]  # names by what has them, as ``spec()`` s
 
 
 class WrongName(NamedTuple):
-    """A *name* at *path* of a document, where it means a *kind* of thing that has only the names *known*."""
+    """A *name* at *path* of a document, where it means a *kind* of thing that has only the names *known*.
+
+    One that stands *beside* it is not meant.
+    """
 
     path: Path
     kind: str
     name: str
     known: Collection[str]
+    beside: Collection[str] = ()
+
+    @property
+    def nearest(self) -> str:
+        return nearest_name(self.name, [one for one in self.known if one not in self.beside] or self.known)
 
     @property
     def problem(self) -> str:
-        return f"there is no {self.kind} {self.name!r}; {unknown_name(self.name, self.known)}"
+        hint = unknown_name(self.name, [self.nearest]) if self.nearest else expected_names(self.known)
+        return f"there is no {self.kind} {self.name!r}; {hint}"
 
     def note(self, document: Document) -> Note:
         """That the name has no effect, said first where it may be misspelt.
 
         Those that are near to none have one reason, as the input may be a part.
         """
-        is_near = bool(nearest_name(self.name, self.known))
+        is_near = bool(self.nearest)
         reason = self.problem if is_near else f"there is no such {self.kind} in the input"
         source = document.at(("spec", *self.path))
         return Note(category=NO_EFFECT, subject=dotted_path(self.path), reason=reason, source=source, first=is_near)
@@ -139,8 +148,7 @@ def wrong_names(value: Any, known: Known, path: Path = ()) -> Iterator[WrongName
             continue
         for where, name in _texts(part, place):
             if name and name not in known[kind]:
-                others = [other for other in known[kind] if not isinstance(part, tuple) or other not in part]
-                yield WrongName(where, kind, name, others or known[kind])  # one that stands beside it is not meant
+                yield WrongName(where, kind, name, known[kind], beside=part if isinstance(part, tuple) else ())
 
 
 def notes_on_idle_entries(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
@@ -162,7 +170,7 @@ def notes_on_idle_entries(model: Model, cluster: Cluster, document: Document) ->
         patterns = [f"{entry.namespace}/{entry.workload}" for entry in entries]
         wrong = _unmatched(patterns, workloads, (part, "workload"), "workload")
         yield from (one.note(document) for one in wrong if one.name.partition("/")[0] not in elsewhere)
-    _check_pods_with_data(model, cluster, document)
+    yield from _notes_on_pods_with_data(model, cluster, document)
     yield from (one.note(document) for one in _unmatched_steps(model))
     of_hosts: Mapping[str, Sequence[HostUsage | HostGrowth]] = {
         "hostUsage": model.host_usage,
@@ -180,21 +188,30 @@ def notes_on_idle_entries(model: Model, cluster: Cluster, document: Document) ->
             yield Note(category=NO_EFFECT, subject=dotted_path(place), reason=reason, source=source)
 
 
-def _check_pods_with_data(model: Model, cluster: Cluster, document: Document) -> None:
-    """Raise ScenarioError for ``podsWithData`` that are none, stand beside replicas, or are not of the workload."""
+def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
+    """A note for each of ``podsWithData`` that its StatefulSet does not have now.
+
+    Raises ScenarioError where they are none, stand beside replicas, are not of the workload, or none of its pods.
+    """
     for index, store in enumerate(model.stores):
         if store.pods_with_data is None:
             continue
         place = ("spec", "stores", index, "podsWithData")
         if store.replicas or not store.pods_with_data:
             raise document.error(place, "expected at least one pod, and replicas: 0; leave it out if all have the data")
-        sets = [one for one in cluster.workloads if store.is_about(one.namespace, one.name)]
-        pods = [f"{one.name}-{one.first_ordinal + number}" for one in sets for number in range(one.replicas)]
-        for position, pod in enumerate(store.pods_with_data if sets else ()):
+        about = [one for one in cluster.workloads if store.is_about(one.namespace, one.name)]
+        sets = {one.name: one for one in about if one.kind == "StatefulSet"}
+        bare = (pod for pod in cluster.pods if not pod.owner and store.is_about(pod.template.namespace, pod.name))
+        pods = [f"{name}-{one.first_ordinal + number}" for name, one in sets.items() for number in range(one.replicas)]
+        pods += [*(one.name for one in about if one.kind == "Deployment"), *(pod.name for pod in bare)]
+        for position, pod in enumerate(store.pods_with_data if about or pods else ()):
+            if pod in pods:
+                continue
             name, _, ordinal = pod.rpartition("-")
-            if not (ordinal.isdigit() and any((one.kind, one.name) == ("StatefulSet", name) for one in sets)):
-                problem = f"{pod!r} is no pod of a StatefulSet {store.workload}; {unknown_name(pod, pods)}"
-                raise document.error((*place, position), problem)
+            if not (ordinal.isdigit() and name in sets) or (pods and {*pods}.isdisjoint(store.pods_with_data)):
+                what = f"pod of a StatefulSet {store.workload}" if sets else f"Deployment or bare pod {store.workload}"
+                raise document.error((*place, position), f"{pod!r} is no {what}; {unknown_name(pod, pods)}")
+            yield WrongName((*place[1:], position), "pod", pod, pods, store.pods_with_data).note(document)
 
 
 def notes_on_repeated_entries(value: Model | Placement, document: Document) -> Iterator[Note]:

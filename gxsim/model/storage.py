@@ -186,6 +186,10 @@ class Store:
         """Whether the entry is about this workload."""
         return self.namespace == namespace and fnmatchcase(workload, self.workload)
 
+    def lacks_data(self, pod: str, workload: str) -> bool:
+        """Whether ``podsWithData`` leaves out *pod* of *workload*; pods of a Deployment go by its name."""
+        return self.pods_with_data is not None and not {pod, workload} & {*self.pods_with_data}
+
 
 STATED_IN = {  # figure: the field that states it; what writes are held against follows from the model
     "growth": "amount_bytes",

@@ -17,8 +17,11 @@ HINTS = re.compile(
     r"repl|slave|master|primary|standby|sentinel|cluster|shard|configsvr|galera|wsrep|patroni|server.id|\.c(o?nf)\b",
     re.IGNORECASE,
 )
+# Those of them that mean nothing else; chosen to be few.
+SETS_UP = re.compile(r"replicaof|slaveof|replset|replication|basebackup|primary.conninfo|standby", re.IGNORECASE)
 OF_OTHERS = re.compile(r"bitnami|operator", re.IGNORECASE)  # images and labels of those with scripts of their own
 OF_FILES = ("configMap", "secret", "projected")  # kinds of volumes that may hold settings or scripts
+TOKEN_VOLUME = "kube-api-access-"  # how the name of the volume begins that admission gives every pod
 
 
 def runs_alone(template: PodTemplate) -> bool:
@@ -30,12 +33,24 @@ def runs_alone(template: PodTemplate) -> bool:
     container = next((one for one in spec.get("containers") or () if one.get("name") == programs[0].name), None)
     if container is None or template.init_containers or _may_replicate(container):
         return False
-    has_files = any(kind in volume for volume in spec.get("volumes") or () for kind in OF_FILES)
+    volumes = (one for one in spec.get("volumes") or () if not str(one.get("name")).startswith(TOKEN_VOLUME))
+    has_files = any(kind in volume for volume in volumes for kind in OF_FILES)
     return not (has_files or OF_OTHERS.search(json.dumps([programs[0].image, dict(template.labels)])))
+
+
+def sets_up_replication(template: PodTemplate) -> bool:
+    """Whether a command, option or variable of one of its containers names replication."""
+    spec = template.manifest.get("spec") or {}
+    containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
+    return any(SETS_UP.search(_settings(container)) for container in containers)
+
+
+def _settings(container: Mapping[str, Any]) -> str:
+    return json.dumps([container.get(field) for field in ("command", "args", "env")], default=str)
 
 
 def _may_replicate(container: Mapping[str, Any]) -> bool:
     first = str(next(iter((*(container.get("command") or ()), *(container.get("args") or ()))), "-"))
     is_script = not first.startswith("-") and first.rpartition("/")[2] not in PROGRAMS
-    settings = json.dumps([container.get(field) for field in ("command", "args", "env")], default=str)
+    settings = _settings(container)
     return is_script or bool((container.get("lifecycle") or {}).get("postStart")) or bool(HINTS.search(settings))

@@ -19,7 +19,7 @@ from gxsim.rng import Streams
 from gxsim.scheduler import Framework
 from gxsim.state import CPU, MEMORY, PENDING, PHASE_RUNNING, ClusterState, kind_of, workload_of
 from gxsim.study.arguments import takes_case
-from gxsim.study.beginning import Beginning, beginning, refused_pods
+from gxsim.study.beginning import Beginning, beginning, overfull_nodes, refused_pods
 from gxsim.study.case import Input, case_of
 from gxsim.study.start import started, tie_breaker
 
@@ -68,6 +68,11 @@ class Placed(Answer):
     def waiting(self) -> int:
         """Pods that are Pending, and pods that admission refused."""
         return self.waiting_in("")
+
+    @property
+    def overfull(self) -> dict[str, str]:
+        """The nodes on which a written placement puts more than they have, each with what it lacks."""
+        return overfull_nodes(self.case, self.state)
 
     def waiting_in(self, namespace: str) -> int:
         """As ``waiting``, of one *namespace* if it is given."""

@@ -43,7 +43,7 @@ from gxsim.report.unknown import why_data_is_unknown
 from gxsim.report.words import time_of_day
 from gxsim.report.wrapping import wrapped
 from gxsim.state.names import is_in_namespace
-from gxsim.state.selection import pods_on_unknown_nodes, services_of_pods, with_unknown_pods
+from gxsim.state.selection import lacking_ports, pods_on_unknown_nodes, services_of_pods, with_unknown_pods
 from gxsim.units import counted, human_duration, listed
 
 ABOUT_LOSSES = (*ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS)  # what the notes that are listed decide
@@ -81,6 +81,8 @@ def headline(answer: LossAnswer) -> str:
         meant = f"{_minority(answer)}; {lacking}" if answer.without_majority else lacking
     elif not len(answer.services) and known:
         meant = f"no Service{where} has known endpoints"
+    elif not len(answer.services) and (portless := _without_port(answer)):
+        meant = f"no Service{where} has an endpoint; {portless}"
     elif not len(answer.services):
         meant = f"no Service{where} selects a pod" + (f"; {refusal}" if (refusal := _refusal(answer)) else "")
     elif not had:
@@ -236,6 +238,14 @@ def _refusal(answer: LossAnswer) -> str:
         return ""
     who = "Pod Security" if all(refused[name] for name in names) else "admission"
     return f"{who} refuses the pods of {listed(names, 2)}"
+
+
+def _without_port(answer: LossAnswer) -> str:
+    """``the pods of shop/web have no port named http``, of the first such Service; empty without one."""
+    for service in answer.state.cluster.services:
+        if is_in_namespace(service.key, answer.namespace) and (names := lacking_ports(answer.state, service)):
+            return f"the pods of {service.key} have no port named {' or '.join(names)}"
+    return ""
 
 
 def _lacking_services(answer: LossAnswer) -> str:

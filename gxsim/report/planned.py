@@ -30,6 +30,8 @@ def placed_sentences(placed: Placed, notes: Iterable[Note], namespace: str = "")
     if unattached := placed.unattached_in(namespace):
         verb = "does not start as its volume is" if unattached == 1 else "do not start as their volumes are"
         lacking.append(f"{unattached} {verb} attached to another node")
+    if overfull := placed.overfull:
+        lacking.append(f"but the written placement cannot be: kubelets would reject pods on {listed([*overfull], 3)}")
     where = f" in {namespace}" if namespace else ""
     count = f"{counted(len(pods), 'pod')}{where}, {', '.join(lacking) or 'none Pending'}."
     invalid = sum(n.category == LEFT_OUT and n.first for n in notes)

@@ -67,6 +67,15 @@ def selected(state: ClusterState, service: Service) -> NDArray[np.bool_]:
     return reached[state.pod_template]
 
 
+def lacking_ports(state: ClusterState, service: Service) -> list[str]:
+    """The names that *service* targets, where it selects pods and reaches none, as none has a port of these names."""
+    templates = (state.templates[row] for row in np.unique(state.pod_template).tolist())
+    chosen = [template for template in templates if service.selects(template)]
+    if not chosen or any(map(service.reaches, chosen)):
+        return []
+    return list(dict.fromkeys(str(port.target_port) for port in service.ports))
+
+
 @dataclass(frozen=True, slots=True)
 class Members:
     """Which pods belong to a set over a run: ``pods`` (periods, pods) from each of ``from_s`` (periods,) on."""

@@ -18,6 +18,7 @@ from gxsim.dependencies.separate_databases import SeparateDatabases, separate_da
 from gxsim.dependencies.states import FAILS, failing_by_policies, failing_without
 from gxsim.dependencies.workloads import TO_AN_END
 from gxsim.loader.case import Case, only_namespaces
+from gxsim.loader.fields import unknown_name
 from gxsim.loader.file_names import note_in_documents
 from gxsim.model.cluster import Cluster, Service, Unmodelled
 from gxsim.model.export_command import BESIDE_PODS, EXPORTED_KINDS
@@ -25,6 +26,7 @@ from gxsim.model.names import is_in
 from gxsim.model.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, UNKNOWN, Note, unknown_without
 from gxsim.model.pod import PodTemplate
 from gxsim.model.target_ports import undeclared_ports
+from gxsim.nodes.image_pulls import is_named_by
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.scheduler import Framework, Profile
 from gxsim.security.connections import policies_of
@@ -179,9 +181,9 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
     from_placement = int(np.count_nonzero(bound & (state.pod_origin == ORIGIN_PLACEMENT)))
     unready = tuple(unready_services(state))
     found = (*_unknown_endpoints(state), *_missing_ports(state), *_unknown_nodes(state), *_few_addresses(state))
-    notes = notes_of(case, [*state.notes, *found, *notes_on_new_volumes(case.cluster, state)])
+    notes = notes_of(case, [*state.notes, *found, *notes_on_new_volumes(case.cluster, state), *_idle_images(case)])
     if from_placement or any(pod.placed for pod in case.cluster.pods):
-        notes = (*_written_placement(case), *notes)
+        notes = (*_impossible_placement(case, state), *_written_placement(case), *notes)
     return Beginning(
         running=running,
         given=from_placement,
@@ -217,6 +219,39 @@ def _written_placement(case: Case) -> Iterator[Note]:
     subject = f"the placement written in {listed([case.file_names.get(file, file) for file in files])}"
     reason = "not read from a running cluster; gxsim snapshot shows where pods run"
     yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)
+
+
+def overfull_nodes(case: Case, state: ClusterState) -> dict[str, str]:
+    """The nodes on which the written Placement of *case* puts more than they have, each with the first such resource.
+
+    A kubelet rejects the pods that do not fit, see ``controllers.named_node.rejection``.
+    """
+    if not any(document.kind == "Placement" for document in case.own_documents):
+        return {}
+    given = state.pod_active & (state.pod_origin == ORIGIN_PLACEMENT) & (state.pod_node != PENDING)
+    short = {
+        node: state.requested[node] > state.allocatable[node] for node in np.unique(state.pod_node[given]).tolist()
+    }
+    return {state.nodes[node].name: state.resources[int(of.argmax())] for node, of in short.items() if of.any()}
+
+
+def _impossible_placement(case: Case, state: ClusterState) -> Iterator[Note]:
+    for node, resource in overfull_nodes(case, state).items():
+        reason = f"it cannot be: they request more {resource} than {node} has, so its kubelet would reject some"
+        subject = f"that all pods run which the placement puts on {node}"
+        yield Note(category=ASSUMED, subject=subject, reason=f"{reason} with OutOf{resource}", first=True)
+
+
+def _idle_images(case: Case) -> Iterator[Note]:
+    """A note for each entry of ``localImages`` that names no image of the input."""
+    cluster = case.cluster
+    later = (one.template for manifests in cluster.later_manifests.values() for one in manifests.workloads)
+    templates = (*cluster.templates, *later) if case.model.local_images else ()
+    images = sorted({one.image for template in templates for one in (*template.init_containers, *template.containers)})
+    for index, entry in enumerate(case.model.local_images):
+        if not any(is_named_by(image, entry.image) for image in images):
+            reason = f"no pod has an image {entry.image!r}; {unknown_name(entry.image, images)}"
+            yield Note(category=NO_EFFECT, subject=f"localImages[{index}].image", reason=reason, first=True)
 
 
 def _apart_at_start(health: Health) -> Iterator[RefusedAtStart]:

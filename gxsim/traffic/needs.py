@@ -44,7 +44,7 @@ def without_data(health: Health, replicas: Replicas) -> Mapping[int, Windows]:
     for replica, pod in enumerate(replicas.pod.tolist()):
         workload = health.own.pod_workloads[pod]
         store = next((store for store in stores if store.is_about(workload.namespace, workload.name)), None)
-        if store and store.pods_with_data and names[pod] not in store.pods_with_data:
+        if store and store.lacks_data(names[pod], workload.name):
             never[replica] = np.empty((0, 2))
     return never
 
