@@ -10,7 +10,7 @@ spec:
   horizon: 140m       # until 18:15, when the claims were deleted
   incident:
     happened: K3s was installed anew on srv1117946; postgres-0 and -1 and redis-0 and -1 stayed in ContainerCreating, no API pod was ready, and mainnet's database and all of testnet were lost.
-    differs: The node came back as a fourth server and without the label that testnet's pods select; Prometheus, which gx/operated has on another node, found its volume gone, too.
+    differs: The node came back as a fourth server and without the label that testnet's pods select.
     source: "gx-infra-arch: WORK_RECORD_2025-12-13.md, sessions 6 and 8 to 10, 13 Dec 2025"
   faults:
     # session 6 lasted from 16:00 to 16:50; chosen: the node is away for all of it
@@ -22,6 +22,8 @@ spec:
     - {that: "not_ready(backend-mainnet/redis) == 2", source: *eight}
     - {that: "ready(backend-mainnet/svc-*) == 0", source: &nine "gx-infra-arch: WORK_RECORD_2025-12-13.md, session 9, 13 Dec 2025"}
     - {that: "ready(backend-mainnet/outbox-submitter) == 0", source: *nine}
+    - {that: "data_lost(monitoring/prometheus) == 1", source: &ten "gx-infra-arch: WORK_RECORD_2025-12-13.md, session 10, 13 Dec 2025"}
+    - {that: "ready(monitoring/prometheus) == 0", source: *ten}
     - {that: "ready(fabric-testnet/orderer*) == 0", source: &six "gx-infra-arch: WORK_RECORD_2025-12-13.md, session 6, 13 Dec 2025"}
     - {that: "data_lost(fabric-testnet/orderer*) == 3", source: *six}
     - {that: "ready(fabric/orderer*) == 5", source: *six}

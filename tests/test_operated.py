@@ -99,6 +99,10 @@ def test_the_worker_runs_two_of_three_databases_and_all_of_testnet(node_of: dict
     )
 
 
+def test_prometheus_runs_on_the_worker(node_of: dict[str, str]) -> None:
+    assert node_of["monitoring/prometheus-0"] == "srv1117946"
+
+
 def test_no_couchdb_runs_beside_its_peer(node_of: dict[str, str]) -> None:
     assert [peer for peer in PEERS if node_of[f"fabric/{peer}-0"] == node_of[f"fabric/couchdb-{peer}-0"]] == []
 

@@ -263,6 +263,7 @@ def test_run_prints_the_record_below_its_verdict_and_sources_beside_expectations
     result = CliRunner().invoke(app, ["run", scenario(of_pod(""), "horizon: 1m", incident, expect), "--out", "out"])
     recorded = ["Recorded: db was down (diary).", "Reality differs: It had two pods."]
     assert re.search(rf"(?s)expectation.*{re.escape(chr(10).join(recorded))}.*FAILS +page 3", result.stdout)
+    assert "\n".join(["", "", *recorded, "", ""]) in result.stdout
     document = json.loads(Path("out/result.json").read_text())
     assert (document["recorded"], [one.get("source") for one in document["verdicts"]]) == (recorded, ["page 3", None])
     assert all(text in Path("out/report.html").read_text() for text in (*recorded, "page 3"))

@@ -7,9 +7,10 @@ import yaml
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.report.footer import input_lines
+from gxsim.report.footer import footer, input_lines
+from gxsim.report.question import Named, named_namespaces
 from gxsim.report.lose import paragraphs
-from gxsim.report.story import answer_sentences, ranked_sentences
+from gxsim.report.story import answer_sentences, headline, ranked_sentences
 from tests.test_lose import node
 
 SELECTOR = "selector: {app: db}"
@@ -136,6 +137,28 @@ def test_requests_fail_on_the_pods_without_the_data(tmp_path):
     row = next(result.tables["paths"].rows())
     assert row["answered"] / row["sent"] == pytest.approx(2 / 3, abs=0.05)
     assert "db-1 lacks it, so one of three requests fails" in input_lines(result.beginning)[0]
+
+
+def test_a_service_that_nothing_calls_stands_in_the_footer_and_fails_no_request(tmp_path):
+    store = {"name": "own", "namespace": "default", "workload": "db", "podsWithData": ["db-0"], "source": "test"}
+    beginning = gxsim.lose([cluster(tmp_path), own(tmp_path, "Model", stores=[store])], "c").beginning
+    assert not any("default/db" in line for line in input_lines(beginning))
+    assert "db-1 and db-2 lack it, but no known path or need calls it" in " ".join(footer(beginning, missing=False))
+
+
+def test_a_run_in_which_requests_fail_does_not_say_that_no_pod_stops_answering(tmp_path):
+    scenario = own(tmp_path, "Scenario", horizon="5m", dataPlane=["traffic"])
+    result = gxsim.simulate(gxsim.load([*files(tmp_path, podsWithData=["db-0"]), scenario]))
+    assert "of the requests are answered" in ranked_sentences(result)[0]
+    assert "stops answering" not in " ".join([*ranked_sentences(result), headline(result)])
+
+
+@pytest.mark.parametrize(("word", "is_namespace"), [("default", True), ("Default", False)])
+def test_beside_a_named_service_only_the_exact_spelling_is_a_namespace(tmp_path, word, is_namespace):
+    scenario = own(tmp_path, "Scenario", question=f"Does {word} work?", horizon="1m")
+    result = gxsim.simulate(gxsim.load([cluster(tmp_path), scenario]))
+    named = Named([], ["shop/web"], [], [], [], [])
+    assert named_namespaces(result, named) == ["default"] * is_namespace
 
 
 def test_a_pod_with_data_that_is_none_of_the_workload_is_refused(tmp_path):

@@ -126,8 +126,10 @@ def _show_text(answer: Answer, view: View, only: NamespaceFilter | None) -> None
         from gxsim.report.markdown import summary
 
         advice = "\n".join(advice_markdown(answer.advice))
-        echo(*summary(grids, opening=opening, closing=closing, marked=advice).split("\n"))
+        echo(*summary(grids, opening=[*opening, *answer.recorded], closing=closing, marked=advice).split("\n"))
     else:
+        if answer.recorded:
+            opening += ["", *answer.recorded, *[""] * any(advice.items for advice in answer.advice)]
         _show_in_terminal(opening, answer.advice, grids, closing, view)
 
 

@@ -5,7 +5,8 @@ replicate is stated by the Model, or else taken from templates that ``nodes.repl
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import cache
 
 import numpy as np
 
@@ -33,7 +34,8 @@ class SeparateDatabases:
     """One of the *pods* of each database behind *service*, ``namespace/name``, and their *workloads*.
 
     It *is stated* where the Model says that they have no replicas. Those *with_data* are the only ones that can answer;
-    None: each has what was written to it. The Service *is for clients* where it has an address and a database's port.
+    None: each has what was written to it. The Service *is for clients* where it has an address and a database's port,
+    and *is called* where a known path or need uses it as a whole.
     """
 
     service: str
@@ -42,6 +44,7 @@ class SeparateDatabases:
     is_stated: bool
     with_data: tuple[str, ...] | None
     is_for_clients: bool
+    is_called: bool = field(default=True, compare=False)
 
     @property
     def workload(self) -> str:
@@ -67,8 +70,10 @@ class SeparateDatabases:
     def effect(self) -> str:
         """What follows for requests."""
         count, lacking = _number(len(self.pods)), self.without_data
+        which = f"{listed(lacking, MOST_NAMES)} {'lack' if lacking[1:] else 'lacks'} it" if lacking else ""
+        if not self.is_called:
+            return f"{which or f'a write would be on one of {count}'}, but no known path or need calls it as a whole"
         if lacking:
-            which = f"{listed(lacking, MOST_NAMES)} {'lack' if lacking[1:] else 'lacks'} it"
             return f"{which}, so {_number(len(lacking))} of {count} requests {'fail' if lacking[1:] else 'fails'}"
         others = len(self.pods) - 1
         misses = f"{_number(others)} of {count} reads {'miss' if others > 1 else 'misses'} it"
@@ -87,8 +92,10 @@ class SeparateDatabases:
 
 
 def separate_databases(state: ClusterState, model: Model, graph: Callable[[], Graph]) -> list[SeparateDatabases]:
-    """Those that are called by their common name; *graph* is asked only where the Service itself does not tell."""
-    return [one for one in behind_one_name(state, model) if one.is_for_clients or _is_called(graph(), one.service)]
+    """Those that are called by their common name, or are made to be; *graph* is asked only if there are any."""
+    graph = cache(graph)
+    found = (replace(one, is_called=_is_called(graph(), one.service)) for one in behind_one_name(state, model))
+    return [one for one in found if one.is_called or one.is_for_clients]
 
 
 def behind_one_name(state: ClusterState, model: Model) -> Iterator[SeparateDatabases]:

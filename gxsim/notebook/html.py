@@ -40,6 +40,7 @@ def answer_html(answer: Answer, *, tables: Sequence[str] = (), picture: str = ""
     return cell_html(
         f"<p><strong>{_lines(answer.sentences)}</strong></p>",
         paragraph([*answer.lines, *lacking]),
+        paragraph(answer.recorded),
         picture,
         *(grid_html(grid) for grid in answer.grids() if grid.rows or grid.note),
         *map(_advice_html, answer.advice),

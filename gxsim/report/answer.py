@@ -14,8 +14,9 @@ class Answer:
     """What a command prints, in any format.
 
     ``sentences`` answer the question that was asked: one to three, all that ``-q`` prints. ``lines`` follow them, the
-    most important first, then ``advice`` and ``grids``; ``details`` stand behind ``-v``. ``document`` is for programs,
-    ``main_table`` the table of it that ``-o csv`` prints. Grids and document are made only if they are printed.
+    most important first, then ``recorded`` (what others wrote, as a paragraph of its own), ``advice`` and ``grids``;
+    ``details`` stand behind ``-v``. ``document`` is for programs, ``main_table`` the table of it that ``-o csv``
+    prints. Grids and document are made only if they are printed.
 
     ``beginning`` gives the lines on the input, ``about`` says which assumed values the answer rests on
     (``ABOUT_OUTAGES``, …), ``closing`` are lines below the grids. ``is_of_namespace`` says that the command has
@@ -26,6 +27,7 @@ class Answer:
 
     sentences: Sequence[str] = ()
     lines: Sequence[str] = ()
+    recorded: Sequence[str] = ()
     advice: Sequence[AdviceList] = ()
     grids: Callable[[], Iterable[Grid]] = tuple
     details: Callable[[], Iterable[Grid]] = tuple

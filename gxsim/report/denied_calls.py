@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
+from pathlib import PurePath
 
 from gxsim.observe.denied_calls import DENIED_CALLS
 from gxsim.observe.table import Table
@@ -66,6 +67,7 @@ def _clause(rows: Iterable[Row], verb: str) -> str:
     calls = defaultdict[tuple[bool, str], dict[str, None]](dict)
     for one in rows:
         source, _, others = one["source"].partition(", ")
+        source = PurePath(source).name if PurePath(source).is_absolute() else source
         why = f"{one['why']} ({source}{' and others' if others else ''})" if source else one["why"]
         calls[one["lookup"], why][one["caller"] if one["lookup"] else f"{one['caller']} to {one['called']}"] = None
     parts = [

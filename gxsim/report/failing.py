@@ -182,17 +182,20 @@ def is_service_or_workload(kind: str) -> bool:
     return kind not in (PATH, CHANNEL, DNS.kind)
 
 
-def more_services(failing: Table, *, beside: Collection[str]) -> str:
-    """``2 more fail as a result, 1 more may fail``, *beside* the Services that are counted already; empty for none."""
+def more_services(failing: Table, *, beside: Collection[str], stands_alone: bool = False) -> str:
+    """``2 more fail as a result, 1 more may fail``, *beside* the Services that are counted already; empty for none.
+
+    Where the clause *stands alone*, it says what it counts.
+    """
     fail, may = (sum(row["object"] not in beside for row in dependents(failing, state)) for state in (FAILS, MAY_FAIL))
     parts = []
     if fail:
         verb = "fails" if fail == 1 else "fail"
-        parts.append(
-            f"{fail} more {verb} as a result" if beside else f"{counted(fail, 'Service')} {verb} by a dependency"
-        )
+        more = counted(fail, "more Service") if stands_alone else f"{fail} more"
+        parts.append(f"{more} {verb} as a result" if beside else f"{counted(fail, 'Service')} {verb} by a dependency")
     if may:
-        parts.append(f"{f'{may} more' if beside or fail else counted(may, 'Service')} may fail")
+        more = counted(may, "more Service") if stands_alone and not fail else f"{may} more"
+        parts.append(f"{more if beside or fail else counted(may, 'Service')} may fail")
     return ", ".join(parts)
 
 

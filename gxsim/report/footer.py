@@ -7,6 +7,7 @@ from dataclasses import asdict, replace
 from pathlib import PurePath
 from typing import Any
 
+from gxsim.dependencies.separate_databases import SeparateDatabases
 from gxsim.loader.case import Case
 from gxsim.model.cluster import KIND_NOT_MODELLED
 from gxsim.model.export_command import EXPORTED_KINDS, NEEDED_WITH
@@ -52,6 +53,7 @@ def footer(
     unknown, workloads = beginning.unknown_needs
     lines += one_run(beginning)
     lines += [f"Needs unknown: {unknown} of {counted(workloads, 'workload')} (see gxsim graph)."] if unknown else []
+    lines += _separate_databases([one for one in beginning.separate_databases if not one.is_called], full=full)
     own = beginning.with_problems_of(namespace)
     lines += [first, *_problems_at_start(own, full=full, option=option, most_characters=most_characters)]
     for category in [category for category in CATEGORIES if category not in without]:
@@ -101,7 +103,7 @@ def input_lines(
     """
     lines = missing_kinds(beginning, about=about, full=full, option=option, more_files=more_files)
     refused = _refused_needs(beginning, full=full, option=option)
-    separate = _separate_databases(beginning, full=full)
+    separate = _separate_databases([one for one in beginning.separate_databases if one.is_called], full=full)
     return [*separate, *refused, *lines, *first_lines(beginning.notes, full=full, option=option)]
 
 
@@ -114,9 +116,9 @@ def first_lines(notes: Sequence[Note], *, full: bool = False, option: str = "-v"
     return lines
 
 
-def _separate_databases(beginning: Beginning, *, full: bool) -> list[str]:
+def _separate_databases(databases: Sequence[SeparateDatabases], *, full: bool) -> list[str]:
     """A line for the first Service that leads to databases which do not share their data, or with *full* for each."""
-    found = sorted(beginning.separate_databases, key=lambda one: not one.is_stated)
+    found = sorted(databases, key=lambda one: not one.is_stated)
     if full or not found[1:]:
         return [one.sentences for one in found]
     return [f"{found[0].sentences} Likewise: {listed([one.service for one in found[1:]], MOST_NAMES)}."]
@@ -209,7 +211,7 @@ def with_missing(
 def footer_document(beginning: Beginning, *, about: Collection[str] = ()) -> dict[str, Any]:
     """The same for programs: ``missing``, ``beginning`` and ``notes``, which stand beside the tables of an answer."""
     counts = {name: getattr(beginning, name) for name in ("running", "given", "placed")}
-    separate = _separate_databases(beginning, full=True)
+    separate = _separate_databases(beginning.separate_databases, full=True)
     return {
         "missing": " ".join(missing_kinds(beginning, about=about)),
         "beginning": {

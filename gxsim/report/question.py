@@ -40,6 +40,7 @@ KINDS_OF_WORKLOAD = {  # what a word stands for where nothing has it as its name
     r"caches?": r"cache|redis|valkey|memcached",
     r"queues?|brokers?": r"queue|broker|kafka|rabbitmq|nats",
 }
+WORD = r"[\w./-]+"
 EXCEPT = r"\b(?:other than|except(?: for)?|besides|apart from) (?:the )?[\w./-]+"
 SURVIVAL = r"\b(?:survive|tolerate|withstand|stay (?:up|available|online)|keep (?:working|running|serving))\b"
 MAY_LOSE = r"^(?:is it (?:safe|ok|okay|fine) to|(?:can|could|may) (?:we|i)(?: safely| afford to)?) (?=lose\b)"
@@ -199,15 +200,19 @@ def _described(result: Result, name: str) -> str:
 
 
 def named_namespaces(result: Result, named: Named) -> list[str]:
-    """The namespaces in the question, but for words that are a subject, or the name or namespace of what is *named*."""
+    """The namespaces in the question, but for words that are a subject, or the name or namespace of what is *named*.
+
+    Beside what is named only the exact spelling counts: "Fabric" is then a product, and not the namespace ``fabric``.
+    """
     names = [*(row["service"] for row in named.services), *named.workloads, *named.jobs, *named.groups]
     taken = {part for name in names for part in name.split("/")}
     known = {name.partition("/")[0] for name in result.tables["workloads"].columns["workload"]}
-    words = dict.fromkeys(_words(result))
+    as_written = {word.rstrip(".") for word in re.findall(WORD, result.case.scenario.question)}
+    words = dict.fromkeys(word for word in _words(result) if not names or word in as_written)
     return [word for word in words if word in known and word not in taken and not subjects(word)]
 
 
 def _words(result: Result) -> list[str]:
     """Those of the question, without what it makes an exception of."""
     question = re.sub(EXCEPT, "", result.case.scenario.question.lower())
-    return [word.rstrip(".") for word in re.findall(r"[\w./-]+", question)]
+    return [word.rstrip(".") for word in re.findall(WORD, question)]

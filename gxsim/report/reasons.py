@@ -48,7 +48,8 @@ def _at_the_end(tables: Tables, is_meant: IsMeant) -> Iterator[str]:
     for cause, count in pods.most_common(1):
         row = next(row for row in rows if row["cause"] == cause)
         more = f"; likewise {counted(count - 1, 'more pod')}" if count > 1 else ""
-        yield f"A pod of {row['workload']} does not answer at the end: {row['why'].rstrip('.')}{more}."
+        fate = "does not come up" if row["never_up"] == row["pods"] else "does not answer at the end"
+        yield f"A pod of {row['workload']} {fate}: {row['why'].rstrip('.')}{more}."
 
 
 def _unscheduled(tables: Tables, is_meant: IsMeant) -> Iterator[str]:
@@ -63,7 +64,7 @@ def _unscheduled(tables: Tables, is_meant: IsMeant) -> Iterator[str]:
     ]
     if waits:
         waited_s, pod = max(waits)
-        yield f"{pod} is Pending for {duration(waited_s)}: {messages[pod].rstrip('.')}."
+        yield f"{pod} is Pending for {duration(waited_s)}: {messages[pod].partition(' preemption: ')[0].rstrip('.')}."
 
 
 def _of_services(tables: Tables, is_meant: IsMeant) -> Iterator[str]:

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from gxsim.consensus.leaderless import LEADERLESS
 from gxsim.controllers.horizontal_autoscaler import RESCALED
 from gxsim.dependencies.endpoints import ServiceSeries
-from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE
+from gxsim.dependencies.graph import CHANNEL, PATH, SERVICE, WRONG_ADDRESS
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.kernels.intervals import durations, runs
 from gxsim.model.names import namespace_in
@@ -85,6 +85,7 @@ from gxsim.study.result import Result
 Tables = Mapping[str, Table]
 MOST_SENTENCES = 3  # of the answer
 NOT_READ = "gxsim reads nothing in this question that the run answers."
+NO_NODE_LOST = "No node is lost."
 UNANSWERED = f"{NOT_READ} What happens:"
 PAST = {
     "moved": "moved",
@@ -103,7 +104,7 @@ class Findings(NamedTuple):
     tables: Tables
     of_users: list[str]  # these speak of all runs
     of_causes: list[str]
-    lost: str
+    lost: str  # empty where nothing is lost and something fails all the same
     last: list[str]
 
 
@@ -115,7 +116,8 @@ def headline(result: Result) -> str:
         meant += _short(tables)
     else:
         meant = [_services(result) if _tells_of_services(result) else "", _dependents(tables), *_short(tables)]
-    return " ".join([*outside(result.case), *of_users, *_first_run(result), *of_causes, lost, *_sentence(meant), *last])
+    parts = [*outside(result.case), *of_users, *_first_run(result), *of_causes, lost, *_sentence(meant), *last]
+    return " ".join(filter(None, parts)) or NO_NODE_LOST
 
 
 def is_away(result: Result, loss: Mapping[str, Any]) -> bool:
@@ -159,7 +161,8 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     quorum = _sentence([_quorum(tables)])
     returns = list(filter(None, [returns_sentence(tables["returns"], tables.get("ranges"))]))
     outage = _outage(tables, beside={service["service"] for service in named.services}) if has_news else ""
-    services = _sentence([outage or (_reduced(tables) if has_news else ""), _dependents(tables)])
+    fewer = outage or (_reduced(tables) if has_news else "")
+    services = _sentence([fewer, _dependents(tables, stands_alone=not fewer)])
     unserved = _sentence([_without_service(result, beside=named.workloads)])
     dead = _dead_endpoints(result) if has_news else ""
     requests, ledger = played_requests(tables), channel_facts(result)
@@ -168,8 +171,11 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     of_paths = of_users[:1] if PATH in tables["failing"].columns["kind"] else []
     question, names = result.case.scenario.question, [*named.workloads, *(row["service"] for row in named.services)]
     asked_for, groups = subjects(question), named.groups or [series.name for series in result.quorum]
+    of_node = [lost or NO_NODE_LOST] * asks_for_node(question, result.state.node_index)
+    never_up = never_up_facts(tables, names)
+    reasons = reason_facts(result, named) if "why" in asked_for and not never_up else []
     facts: dict[str, Callable[[], list[str]]] = {
-        "why": lambda: reason_facts(result, named),
+        "why": lambda: reasons,
         "restarts": lambda: restart_facts(result, named),
         "memory": lambda: list(_out_of_memory(result)) or ["No pod is killed or evicted for want of memory."],
         "quorum": lambda: [] if named.groups else quorum_facts(result, groups),
@@ -179,7 +185,7 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
         "placement": lambda: placement_facts(result),
         "load": lambda: load_facts(tables),
         "drain": lambda: drain_facts(result),
-        "recovery": lambda: [lost] * asks_for_node(question, result.state.node_index) + recovery_facts(tables),
+        "recovery": lambda: of_node + recovery_facts(tables),
         "rollout": lambda: _rollout_answer(result, names),
         "noticed": lambda: [lost] if len(tables["node_losses"]) else _sentence([dead]),
         "moves": lambda: _sentence([_moves(tables)]),
@@ -194,8 +200,9 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     }
     fates = (_fate_of_service(tables, one) + _against_limit(one, question) for one in named.services)
     asked = _sentence([*fates], capital=False)
-    asked += [*named_facts(result, named), *never_up_facts(tables, names)]
-    asked += [sentence for name in named_namespaces(result, named) for sentence in _of_namespace(result, tables, name)]
+    asked += [*named_facts(result, named), *never_up]
+    if not reasons:  # else a namespace only says whose reason is asked for
+        asked += [one for name in named_namespaces(result, named) for one in _of_namespace(result, tables, name)]
     of_doing = [subject for subject in asked_for if subject in ("rollout", "scaling")]  # a name says only whose it is
     asked[:0] = [sentence for subject in of_doing for sentence in facts[subject]()]
     by_subject = [facts[subject]() for subject in asked_for if subject not in of_doing]
@@ -209,7 +216,10 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     harm = [*(() if has_quorum else quorum), *(services if outage else unserved), *_down_throughout(result)]
     played = [*requests, *(() if CHANNEL in tables["failing"].columns["kind"] else ledger)]
     rest = [*unserved, *of_causes, *played, *services, *_sentence(_short(tables)), lost, *returns, *quorum]
-    rest += [*_sentence([_pods(tables), dead]), *last]
+    rest += [*_sentence(["" if "moves" in asked_for else _pods(tables), dead]), *last]
+    rest = list(filter(None, rest)) or [NO_NODE_LOST] * (not (asked or harm or (of_users and result.runs == 1)))
+    standing = [] if lost or of_paths else _standing_causes(result, tables)
+    harm, asked = [*standing, *harm], asked and [asked[0], *standing, *asked[1:]]
     of_lags, why_lags = _lags(result)
     if has_reached_limit(tables["lags"], result.timeline.horizon_s) or not (harm or of_paths):
         harm, asked = [*of_lags, *harm, *why_lags], asked and [asked[0], *of_lags, *asked[1:]]
@@ -379,10 +389,12 @@ def _findings(result: Result) -> Findings:
     away, tables = _without_absent_nodes(result, tables)
     if len(tables["node_losses"]) or len(tables["pods"]):
         lost = _lost(result, tables, start_s)
+    elif _is_anything_failing(result, tables):
+        lost = ""
     else:
         node = "No other node" if away else "No node"
         lost = f"{node} and no pod is lost." if replaced or removed else f"{node} is lost and no pod stops answering."
-    lost = " ".join([lost, *away] if len(tables["node_losses"]) else [*away, lost])
+    lost = " ".join([lost, *away] if len(tables["node_losses"]) else [*away, lost]).strip()
     of_load, of_callers = _request_sentences(tables, start_s)
     of_lags, why_lags = _lags(result)
     of_users = [
@@ -424,6 +436,20 @@ def _findings(result: Result) -> Findings:
     ]
     last = [*of_callers, *filter(None, [only_in_other_runs(tables.get("ranges"))])]
     return Findings(tables, of_users, of_causes, lost, last)
+
+
+def _is_anything_failing(result: Result, tables: Tables) -> bool:
+    """Whether requests, Services or writes fail for certain."""
+    return STATES[FAILS] in tables["failing"].columns["state"] or many_unanswered(tables) or bool(never_serving(result))
+
+
+def _standing_causes(result: Result, tables: Tables) -> list[str]:
+    """What in the input makes requests or writes fail without a fault: addresses of nothing, and network policies."""
+    from gxsim.report.denied_calls import denial_sentences  # start-up time: most runs follow no request
+
+    by_address = any(cause.startswith(f"{WRONG_ADDRESS}/") for cause in tables["failing"].columns["first_cause"])
+    addresses = wrong_addresses(result) if by_address else []
+    return [*addresses, *(denial_sentences(tables)[:1] if many_unanswered(tables) else ())]
 
 
 def _returns_by_image(result: Result) -> list[str]:
@@ -803,8 +829,9 @@ def _undetected_spans_s(service: ServiceSeries, horizon_s: float) -> list[float]
     return [float(hold_s[first:past].sum()) for first, past in zip(*runs(undetected > 0), strict=True)]
 
 
-def _dependents(tables: Tables) -> str:
-    return more_services(tables["failing"], beside={r["service"] for r in tables["services"].rows() if r["none_s"]})
+def _dependents(tables: Tables, *, stands_alone: bool = False) -> str:
+    silent = {row["service"] for row in tables["services"].rows() if row["none_s"]}
+    return more_services(tables["failing"], beside=silent, stands_alone=stands_alone)
 
 
 def _pods(tables: Tables) -> str:

@@ -41,7 +41,8 @@ def run_answer(result: Result, *, full: bool = False, is_cut: bool = True, names
         assumed = [f"The run rests on {counted(len(assumed), 'assumption')}; -v has them."]
     return Answer(
         sentences=[*filter(None, [scenario.question]), *sentences],
-        lines=[*recorded_lines(scenario), *(sentence for sentence in ranked if sentence not in sentences)],
+        lines=[sentence for sentence in ranked if sentence not in sentences],
+        recorded=recorded_lines(scenario),
         grids=lambda: main,
         details=lambda: [grid for grid in grids if grid.rows and _is_lesser(grid, result)],
         closing=[_scenario_line(result), *assumed],
@@ -58,7 +59,8 @@ def story(result: Result, *, full: bool = False) -> RenderableType:
     answer = run_answer(result, full=full)
     grids = [FittedGrid(grid, most_rows=LONGEST) for grid in (*answer.grids(), *(answer.details() if full else ()))]
     notes = footer(result.beginning, about=answer.about, full=full) if result.beginning is not None else []
-    opening, closing = (*answer.sentences, *answer.lines, ""), (*answer.closing, *notes)
+    recorded = (*answer.recorded, "") if answer.recorded else ()
+    opening, closing = (*answer.sentences, *answer.lines, "", *recorded), (*answer.closing, *notes)
     return Group(*map(text_line, opening), *grids, *map(text_line, closing))
 
 

@@ -80,6 +80,9 @@ spec:
     - {namespace: backend-mainnet, pod: postgres-1, node: srv1092158}
     - {namespace: backend-mainnet, pod: redis-0, node: srv1089624}
     - {namespace: backend-mainnet, pod: redis-1, node: srv1092158}
+    # chosen: no record says where the registry ran next. Prometheus stays: B docs/work-records/work_record_2025-12-14.md, part 5
+    - {namespace: registry, deployment: registry, nodes: [srv1089624]}
+    # testnet
     - {namespace: fabric-testnet, pod: orderer0-ordererorg-0, $patch: delete}
     - {namespace: fabric-testnet, pod: orderer1-ordererorg-0, $patch: delete}
     - {namespace: fabric-testnet, pod: orderer2-ordererorg-0, $patch: delete}

@@ -230,6 +230,7 @@ spec:
   stores:
     - {name: independent, namespace: backend-mainnet, workload: postgres, podsWithData: [postgres-0], noBackup: true,
        source: "B docs/operations/INFRASTRUCTURE_FIXES_2025-11-25.md, 25 Nov; I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec"}
+    # Neither configuration nor command of Redis has replicaof, so each of the three is a master.
     - {name: append-only file, namespace: backend-mainnet, workload: redis, powerLoss: [0s, 2s], noBackup: true,
        source: "B k8s/infrastructure/cache/redis-config.yaml, 16 Nov; I backup-strategy/BACKUP_AUDIT_20251214.md, 14 Dec"}
     - {name: Raft group, namespace: fabric, workload: "orderer*", replicas: 4, failover: [1s, 10s], restoreRate: [20M, 100M],

@@ -61,4 +61,7 @@ spec:
     # chosen: srv1089624, as the lists of the other three nodes lack them; gx has the rest of monitoring there, too
     - {namespace: ingress-nginx, deployment: ingress-nginx-controller, nodes: [srv1089624]}
     - {namespace: metallb-system, deployment: controller, nodes: [srv1089624]}
-    - {namespace: registry, deployment: registry, nodes: [srv1089624]}
+    # The audit of the node lacks these two; the list of all pods that was made before the reinstallation has them there:
+    # I commands-reference/MIGRATION_COMMANDS_LOG_PHASE3_ONWARDS.md, part 4.1, 13 Dec
+    - {namespace: monitoring, pod: prometheus-0, node: srv1117946}
+    - {namespace: registry, deployment: registry, nodes: [srv1117946]}
