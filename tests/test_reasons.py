@@ -17,8 +17,10 @@ def answer(files: list[Path], question: str, *faults: Object) -> str:
 
 def test_the_reason_is_that_of_the_workload_which_is_asked_for(tmp_path: Path) -> None:
     files = shop(tmp_path, more=[*application("lost", "nowhere"), *application("other", "nowhere")])
-    assert "A pod of shop/other does not answer at the end: 0/3 nodes" in answer(files, "Why is other down?")
-    assert "does not answer" not in answer(files, "Why is web down?")
+    text = answer(files, "Why is other down?")
+    assert "1 pod of shop/other does not come up: 0/3 nodes" in text
+    assert text.count("0/3 nodes") == 1
+    assert "0/3 nodes" not in answer(files, "Why is web down?")
 
 
 def test_a_pod_that_is_back_has_the_reason_of_the_scheduler(tmp_path: Path) -> None:

@@ -8,8 +8,8 @@ import yaml
 import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.report.footer import footer, input_lines
-from gxsim.report.question import Named, named_namespaces
 from gxsim.report.lose import paragraphs
+from gxsim.report.question import Named, named_namespaces
 from gxsim.report.story import answer_sentences, headline, ranked_sentences
 from tests.test_lose import node
 

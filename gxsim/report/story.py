@@ -18,6 +18,7 @@ from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
 from gxsim.observe.event_harms import memory_events
 from gxsim.observe.held_images import returns_by_image
+from gxsim.observe.lags import COMMITS
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, NOT_RECOVERED, SKEW, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.ready_pods import ready_pods
@@ -440,15 +441,21 @@ def _findings(result: Result) -> Findings:
 
 def _is_anything_failing(result: Result, tables: Tables) -> bool:
     """Whether requests, Services or writes fail for certain."""
-    return STATES[FAILS] in tables["failing"].columns["state"] or many_unanswered(tables) or bool(never_serving(result))
+    has_failed = STATES[FAILS] in tables["failing"].columns["state"] or many_unanswered(tables)
+    return has_failed or bool(never_serving(result) or _causes_of_no_commits(tables))
+
+
+def _causes_of_no_commits(tables: Tables) -> list[str]:
+    """The first cause of each channel that commits nothing; ``failing`` lacks those that never did."""
+    return [row["first_cause"] for row in tables["projections"].rows() if row["stage"] == COMMITS]
 
 
 def _standing_causes(result: Result, tables: Tables) -> list[str]:
     """What in the input makes requests or writes fail without a fault: addresses of nothing, and network policies."""
     from gxsim.report.denied_calls import denial_sentences  # start-up time: most runs follow no request
 
-    by_address = any(cause.startswith(f"{WRONG_ADDRESS}/") for cause in tables["failing"].columns["first_cause"])
-    addresses = wrong_addresses(result) if by_address else []
+    causes = (*tables["failing"].columns["first_cause"], *_causes_of_no_commits(tables))
+    addresses = wrong_addresses(result) if any(cause.startswith(f"{WRONG_ADDRESS}/") for cause in causes) else []
     return [*addresses, *(denial_sentences(tables)[:1] if many_unanswered(tables) else ())]
 
 
