@@ -61,4 +61,4 @@ def test_a_stated_need_fails_where_its_only_address_is_in_another_namespace(
     result = gxsim.run(scenario(shop(tmp_path, *[need("web", "db")] * is_needed, env=env)))
     assert ((0, 3600, "fails") in intervals(result, "shop/web")) == fails
     sentence = "shop/web calls db.old.svc.cluster.local, and there is no Service of this name."
-    assert (sentence in ranked_sentences(result)) == fails
+    assert (sentence in ranked_sentences(result)[:2]) == fails

@@ -114,7 +114,11 @@ def headline(answer: LossAnswer) -> str:
             meant += f"; {listed(unready, 2)} had none before"
     if lost and answer.without_majority:
         meant += f"; {_minority(answer)}"
-    if more := more_services(_beside_stores(answer), beside={row["service"] for row in answer.lost}):
+    requests = lost_requests(answer.failing_objects, answer.case.model, partial(_during, answer))
+    failing = _beside_stores(answer)
+    if requests:  # beside requests that fail, what only may is left to its own line
+        failing = FAILING.table(row for row in failing.rows() if row["state"] == STATES[FAILS])
+    if more := more_services(failing, beside={row["service"] for row in answer.lost}):
         meant += f"; {more}"
     if lost and lacking:
         meant += f"; {lacking}"
@@ -137,7 +141,7 @@ def headline(answer: LossAnswer) -> str:
     meant = "; ".join((meant, *left_behind_clauses(answer)))
     if answer.taken_down:
         meant = f"the changes take {listed(answer.taken_down, 2)} down before; {meant}"
-    if requests := lost_requests(answer.failing_objects, answer.case.model, partial(_during, answer)):
+    if requests:
         meant = f"{requests}; {meant}"
     elif without_data := answer.without_some_data:
         service, pods = next(iter(without_data.items()))
