@@ -39,7 +39,7 @@ licence, so only facts and figures are taken. Each incident is played on
 - A scenario *agrees* if all its expectations hold. They cover what is recorded and can be measured; the last column
   has the rest.
 - Not every incident was an outage. In some the record is what the operator worked out on paper; the last column says
-  so. The first sentence of a run does not always name the incident, even where the expectations hold.
+  so.
 - With the cause taken away, at least one expectation of each scenario fails; `tests/test_history.py` checks that.
 
 ## Replayed

@@ -4,6 +4,8 @@ from pathlib import Path
 
 import gxsim
 from gxsim.report.story import answer_sentences
+from gxsim.report.terminal import run_answer
+from gxsim.report.tiles import tiles
 from tests.small_channel import channel
 from tests.test_dependencies import Object, application, need, scenario, shop, stop
 from tests.test_lags import CUT, FRESH
@@ -18,9 +20,44 @@ def answer(files: list[Path], question: str, *faults: Object) -> str:
 def test_the_reason_is_that_of_the_workload_which_is_asked_for(tmp_path: Path) -> None:
     files = shop(tmp_path, more=[*application("lost", "nowhere"), *application("other", "nowhere")])
     text = answer(files, "Why is other down?")
-    assert "1 pod of shop/other does not come up: 0/3 nodes" in text
+    assert text.startswith(
+        "shop/other has no ready endpoint at the start, nor later; 1 pod does not come up: 0/3 nodes"
+    )
     assert text.count("0/3 nodes") == 1
     assert "0/3 nodes" not in answer(files, "Why is web down?")
+
+
+def test_a_service_that_keeps_its_endpoint_is_told_with_the_pod_that_never_comes_up(tmp_path: Path) -> None:
+    workload, service = application("half", "a", ports=[{"containerPort": 80, "hostPort": 80}])
+    workload["spec"]["replicas"] = 2
+    said = answer(shop(tmp_path, more=[workload, service]), "Does half get its second replica?")
+    assert said.startswith("shop/half keeps its endpoint throughout, but 1 pod does not come up: 0/3 nodes")
+
+
+def test_a_ready_workload_is_told_with_the_need_by_which_its_service_fails(tmp_path: Path) -> None:
+    workload, service = application("worker", "a")
+    service["metadata"] = service["metadata"] | {"name": "metrics"}
+    files = shop(tmp_path, need("worker", "db"), more=[workload, service])
+    first = answer(files, "What about worker?", stop("b")).partition(". ")[0]
+    assert first.startswith("shop/worker keeps a ready pod throughout, but fails by a dependency for ")
+    assert first.endswith("as it needs Service shop/db (first cause: Node/b)")
+
+
+def test_a_limit_that_is_weeks_off_is_told_only_in_full(tmp_path: Path) -> None:
+    result = gxsim.run(scenario(channel(tmp_path, FRESH | {"olderThan": "30d"}), CUT | {"duration": "2h"}))
+    short, full = (
+        " ".join([*one.sentences, *one.lines]) for one in (run_answer(result), run_answer(result, full=True))
+    )
+    assert "falls behind" in short
+    assert ("gets unready" in short, "gets unready" in full) == (False, True)
+
+
+def test_a_service_that_is_scaled_to_zero_is_in_no_tile_an_outage(tmp_path: Path) -> None:
+    workload, service = application("off", "a")
+    workload["spec"]["replicas"] = 0
+    without, longest, *_ = tiles(gxsim.run(scenario(shop(tmp_path, more=[workload, service]))))
+    assert (without.value[:5], without.note) == ("0 of ", "none loses its last one; 1 more scaled to 0")
+    assert longest.value == "none"
 
 
 def test_a_pod_that_is_back_has_the_reason_of_the_scheduler(tmp_path: Path) -> None:

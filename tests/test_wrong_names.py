@@ -30,7 +30,7 @@ def test_a_pod_without_its_claim_needs_the_claim_and_no_further_node(tmp_path: P
     (row,) = result.tables["unrecovered"].rows()
     assert row["cause"] == "missing claim"
     assert "claimName" in row["remedy"]
-    assert '1 pod of shop/store does not come up: persistentvolumeclaim "files" not found.' in answer_sentences(result)
+    assert answer_sentences(result)[0].endswith('1 pod does not come up: persistentvolumeclaim "files" not found.')
 
 
 def test_a_claim_that_a_quota_refuses_is_named_with_the_quota(tmp_path: Path) -> None:

@@ -5,18 +5,21 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
+import numpy as np
+
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import WRONG_ADDRESS
 from gxsim.model.fault import Effect
 from gxsim.observe.ready_pods import ReadyPods, ready_pods
 from gxsim.observe.rollouts import Course, last_rollouts
 from gxsim.observe.table import Table
-from gxsim.report.failing import NONE_ANSWERED
+from gxsim.report.failing import NONE_ANSWERED, by_dependency
+from gxsim.report.lost_disks import erased_claims, erased_data
 from gxsim.report.question import MOST_NAMED, Named
 from gxsim.report.unknown import why_data_is_unknown
 from gxsim.report.words import counted, duration, listed, percent, time_of_day
 from gxsim.state import PENDING
-from gxsim.state.selection import lasting_workloads
+from gxsim.state.selection import lasting_workloads, services_of_pods
 from gxsim.state.workloads import Resized
 from gxsim.study.result import Result
 
@@ -29,7 +32,7 @@ def named_facts(result: Result, named: Named) -> list[str]:
     """What became of the workloads, Jobs and consensus groups that are *named*, and which names are of nothing."""
     members = lasting_workloads(result.state) if named.workloads else {}
     ready = {pods.workload: pods for pods in ready_pods(result.timeline, {n: members[n] for n in named.workloads})}
-    parts = [f"{name} {of_workload(ready.get(name))}" for name in named.workloads]
+    parts = [_of_named_workload(result, name, members[name], ready.get(name)) for name in named.workloads]
     parts += [
         f"{name} selects no pod, and has no ready endpoint from the start to the end" for name in named.without_pods
     ]
@@ -45,15 +48,31 @@ def named_facts(result: Result, named: Named) -> list[str]:
     ]
 
 
-def never_up_facts(tables: Tables, workloads: Collection[str]) -> list[str]:
-    """Why pods of the first of these *workloads* that has such ones never come up."""
-    rows = [row for row in tables["unrecovered"].rows() if row["never_up"] and row["workload"] in workloads]
+def never_up_clause(tables: Tables, workload: str) -> str:
+    """``1 pod does not come up: why``; empty if *workload* has no such pod."""
+    rows = [row for row in tables["unrecovered"].rows() if row["never_up"] and row["workload"] == workload]
     if not rows:
-        return []
-    workload, why = rows[0]["workload"], rows[0]["why"]
-    pods = sum(row["never_up"] for row in rows if (row["workload"], row["why"]) == (workload, why))
+        return ""
+    why = rows[0]["why"]
+    pods = sum(row["never_up"] for row in rows if row["why"] == why)
     reason = why.partition(" preemption: ")[0].rstrip(".")
-    return [f"{counted(pods, 'pod')} of {workload} {'do' if pods > 1 else 'does'} not come up: {reason}."]
+    return f"{counted(pods, 'pod')} {'do' if pods > 1 else 'does'} not come up: {reason}"
+
+
+def with_harm(fate: str, *harms: str, is_kept: bool) -> str:
+    """The *fate* of pods or endpoints, and the *harms* that it does not show; after a "but" if it says *is kept*."""
+    harm = "; ".join(filter(None, harms))
+    return f"{fate}{', but' if is_kept else ';'} {harm}" if harm else fate
+
+
+def _of_named_workload(result: Result, name: str, members: Sequence[int], pods: ReadyPods | None) -> str:
+    """What became of the pods of a workload, and what it or a Service of its *members* lacks while they are ready."""
+    is_kept, lacks = pods is not None and pods.first_s is not None and not pods.none_s, ""
+    if is_kept:
+        is_member = np.zeros(len(result.state.pod_names), bool)
+        is_member[members] = True
+        lacks = by_dependency(result.tables["failing"], {name, *services_of_pods(result.state, is_member)})
+    return with_harm(f"{name} {of_workload(pods)}", lacks, never_up_clause(result.tables, name), is_kept=is_kept)
 
 
 def wrong_addresses(result: Result) -> list[str]:
@@ -136,6 +155,8 @@ def data_facts(result: Result) -> list[str]:
     """Which volumes are lost or out of reach, and what is not known of data."""
     volumes = list(result.tables["volumes"].rows())
     if lost := [row["claim"] for row in volumes if row["lost"]]:
+        if erased_claims(result.timeline).issuperset(lost):
+            return list(erased_data(result.timeline))
         return [f"The data of {counted(len(lost), 'volume')} is lost: {listed(lost, MOST_NAMED)}."]
     if emptied := emptied_facts(result):
         return emptied
@@ -324,8 +345,12 @@ def channel_facts(result: Result) -> list[str]:
         if stall_s(series):
             caught_up = f"has caught up at {time_of_day(drained(series), result.case.scenario.clock_s)}"
             end = "has not caught up by the end" if drained(series) is None else caught_up
-            outbox = f", with up to {most:,} commands in the outbox" if (most := int(series.most_outbox.max())) else ""
-            sentences.append(f"Channel {series.name} stalls for {duration(stall_s(series))}{outbox}, and {end}.")
+            outbox = f", up to {most:,} in the outbox" if (most := int(series.most_outbox.max())) else ""
+            stall, still = duration(stall_s(series)), duration(sum(pause.lasts_s for pause in series.pauses))
+            in_all = f" In all, stalled or idle, it stands still for {still}." if still != stall else ""
+            sentences.append(
+                f"Channel {series.name} stalls for {stall} while commands wait{outbox}, and {end}.{in_all}"
+            )
             continue
         latencies = (row for row in result.tables["ledger_latency"].rows() if row["channel"] == series.name)
         p99_s = next((row["p99_s"] for row in latencies if row["latency"] == "created_to_committed"), None)

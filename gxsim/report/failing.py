@@ -177,6 +177,17 @@ def dependents(failing: Table, state: int, kinds: Callable[[str], bool] = SERVIC
     return [r for r in failing.rows() if kinds(r["kind"]) and r["state"] == STATES[state] and not r["by_itself"]]
 
 
+def by_dependency(failing: Table, names: Collection[str]) -> str:
+    """``fails by a dependency for 5m, as it needs …``, of the worst Service or workload among *names*."""
+    rows = [one for one in failing.rows() if is_service_or_workload(one["kind"]) and one["object"] in names]
+    rows = [one for one in rows if not one["by_itself"]]
+    if certain := [one for one in rows if one["state"] == STATES[FAILS]]:
+        worst = max(certain, key=lambda one: one["failing_s"])
+        first = f" (first cause: {worst['first_cause']})" if worst["first_cause"] else ""
+        return f"fails by a dependency {for_how_long(worst)}, as {worst['why']}{first}"
+    return "may fail by a dependency" if rows else ""
+
+
 def is_service_or_workload(kind: str) -> bool:
     """Whether rows of *kind* are no part of ``first_sentences``."""
     return kind not in (PATH, CHANNEL, DNS.kind)

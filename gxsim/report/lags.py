@@ -12,6 +12,7 @@ from gxsim.units import counted, human_duration, listed
 Row = Mapping[str, Any]
 Moment = Callable[[float], str]  # a time of the run in words: "01:00:00", "5m after the loss"
 MOST_TARGETS = MOST_NAMED = 2
+SOON_S = 3 * 86400.0  # chosen: a fault is hardly left alone for longer than a weekend
 STAGES = {WRITES: "nothing is written", COMMITS: "the channel commits nothing", PROJECTS: "its projector fails"}
 
 
@@ -35,6 +36,13 @@ def lag_sentences(lags: Table, moment: Moment, *, end_s: float, now_s: float | N
             age = f"is {human_duration(end_s - first['from_s'])} old and grows" if now_s is None else "falls behind"
             behind = [] if reached else [f"{_subject(first)} {age}."]
             yield " ".join([*behind, _coming(coming, from_s)])
+
+
+def soon_and_far(lags: Table, end_s: float) -> tuple[Table, Table]:
+    """The *lags* whose limit comes within a few days after *end_s*, or the length of the run; and the others."""
+    last_s = end_s + max(SOON_S, end_s)
+    soon, far = ([row for row in lags.rows() if (row["limit_s"] <= last_s) == is_so] for is_so in (True, False))
+    return lags.schema.table(soon), lags.schema.table(far)
 
 
 def lag_causes(lags: Table, moment: Moment, *, end_s: float) -> Iterator[str]:

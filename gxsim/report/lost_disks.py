@@ -8,6 +8,12 @@ from gxsim.timeline import Timeline
 from gxsim.units import counted, listed
 
 
+def erased_claims(timeline: Timeline) -> set[str]:
+    """The claims of which ``erased_data`` speaks."""
+    disks = timeline.state.records.take(LostDisks)
+    return {one.claim for one in disks.volumes.values() if one.claim and one.node in disks.reinstalls}
+
+
 def erased_data(timeline: Timeline) -> Iterator[str]:
     """Which data is lost, and what that means for the pods that had it."""
     disks = timeline.state.records.take(LostDisks)

@@ -18,7 +18,7 @@ from gxsim.model.volume_drivers import ZONE
 from gxsim.observe.causes import OVER_QUOTA, text_of_cause
 from gxsim.observe.event_harms import memory_events
 from gxsim.observe.held_images import returns_by_image
-from gxsim.observe.lags import COMMITS
+from gxsim.observe.lags import COMMITS, WRITES
 from gxsim.observe.pods import key_of_pod
 from gxsim.observe.ranges import NO_ENDPOINT, NOT_RECOVERED, SKEW, UNAVAILABLE, WORKLOAD, by_figure
 from gxsim.observe.ready_pods import ready_pods
@@ -37,7 +37,7 @@ from gxsim.report.facts import (
     load_facts,
     many_unanswered,
     named_facts,
-    never_up_facts,
+    never_up_clause,
     no_pod_for,
     of_workload,
     pending_facts,
@@ -47,11 +47,19 @@ from gxsim.report.facts import (
     recovery_facts,
     resize_facts,
     rollout_facts,
+    with_harm,
     wrong_addresses,
 )
-from gxsim.report.failing import first_sentences, for_how_long, lost_requests, more_services
+from gxsim.report.failing import by_dependency, first_sentences, for_how_long, lost_requests, more_services
 from gxsim.report.jobs import job_sentences
-from gxsim.report.lags import cut_projections, has_reached_limit, lag_causes, lag_sentences, lagging_channels
+from gxsim.report.lags import (
+    cut_projections,
+    has_reached_limit,
+    lag_causes,
+    lag_sentences,
+    lagging_channels,
+    soon_and_far,
+)
 from gxsim.report.leases_and_voters import leases_and_voters
 from gxsim.report.lost_disks import erased_data
 from gxsim.report.one_namespace import is_only_of_others
@@ -173,8 +181,8 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
     question, names = result.case.scenario.question, [*named.workloads, *(row["service"] for row in named.services)]
     asked_for, groups = subjects(question), named.groups or [series.name for series in result.quorum]
     of_node = [lost or NO_NODE_LOST] * asks_for_node(question, result.state.node_index)
-    never_up = never_up_facts(tables, names)
-    reasons = reason_facts(result, named) if "why" in asked_for and not never_up else []
+    has_reason = any(never_up_clause(tables, name) for name in names)
+    reasons = reason_facts(result, named) if "why" in asked_for and not has_reason else []
     facts: dict[str, Callable[[], list[str]]] = {
         "why": lambda: reasons,
         "restarts": lambda: restart_facts(result, named),
@@ -199,9 +207,9 @@ def ranked_sentences(result: Result, namespace: str | None = None) -> list[str]:
             [] if named.services or named.workloads else [*[*of_paths, *outages][:1], *_others_kept(tables)] or kept
         ),
     }
-    fates = (_fate_of_service(tables, one) + _against_limit(one, question) for one in named.services)
+    fates = (_of_named_service(tables, one, question) for one in named.services)
     asked = _sentence([*fates], capital=False)
-    asked += [*named_facts(result, named), *never_up]
+    asked += named_facts(result, named)
     if not reasons:  # else a namespace only says whose reason is asked for
         asked += [one for name in named_namespaces(result, named) for one in _of_namespace(result, tables, name)]
     of_doing = [subject for subject in asked_for if subject in ("rollout", "scaling")]  # a name says only whose it is
@@ -289,6 +297,14 @@ def _others_kept(tables: Tables) -> list[str]:
     if len(names) < len(rows):
         return [f"{listed(names, MOST_NAMED)} {'do' if names[1:] else 'does'} not fail."]
     return [f"No other Service fails: {listed(names, MOST_NAMED)} {'keep' if names[1:] else 'keeps'} an endpoint."]
+
+
+def _of_named_service(tables: Tables, service: Mapping, question: str) -> str:
+    """The fate of a Service that the *question* names, with the pods of its name that never come up."""
+    fate = _fate_of_service(tables, service) + _against_limit(service, question)
+    is_whole = service["answering_at_start"] and not service["none_s"]
+    is_kept = is_whole and not by_dependency(tables["failing"], [service["service"]])
+    return with_harm(fate, never_up_clause(tables, service["service"]), is_kept=bool(is_kept))
 
 
 def _against_limit(service: Mapping, question: str) -> str:
@@ -470,8 +486,15 @@ def _lags(result: Result) -> tuple[list[str], list[str]]:
     moment = partial(time_of_day, start_s=result.case.scenario.clock_s)
     stopped = {row["object"] for row in tables["failing"].rows() if row["kind"] == CHANNEL}
     cut = cut_projections(tables["projections"], moment, beside=stopped | lagging_channels(tables["lags"]))
-    causes = [*lag_causes(tables["lags"], moment, end_s=end_s), *cut]
-    return list(lag_sentences(tables["lags"], moment, end_s=end_s)), causes
+    soon, far = soon_and_far(tables["lags"], end_s)
+    harmful = soon.schema.table([*soon.rows(), *(row for row in far.rows() if row["stage"] != WRITES)])
+    return list(lag_sentences(soon, moment, end_s=end_s)), [*lag_causes(harmful, moment, end_s=end_s), *cut]
+
+
+def far_limits(result: Result) -> list[str]:
+    """The limits of age that are too far off for the opening."""
+    end_s, moment = result.timeline.horizon_s, partial(time_of_day, start_s=result.case.scenario.clock_s)
+    return list(lag_sentences(soon_and_far(result.tables["lags"], end_s)[1], moment, end_s=end_s))
 
 
 def _first_run(result: Result) -> list[str]:
@@ -500,10 +523,10 @@ def _fate_of_service(tables: Tables, service: Mapping) -> str:
     kept = f"{name} keeps at least {fewest} of {at_start} endpoints"
     if fewest >= at_start:
         kept = f"{name} keeps {f'all {at_start} endpoints' if at_start > 1 else 'its endpoint'} throughout"
-    if failing_s:
-        return f"{kept}, but fails by a dependency for {duration(failing_s)}"
-    may_fail = any((row["kind"], row["object"]) == (SERVICE, name) for row in tables["failing"].rows())
-    return f"{kept}, but may fail by a dependency" if may_fail else kept
+    lacks = by_dependency(tables["failing"], [name])
+    if failing_s and not lacks:  # from the start, so that ``failing`` has no row
+        lacks = f"fails by a dependency for {duration(failing_s)}"
+    return with_harm(kept, lacks, is_kept=True)
 
 
 def _is_always_down(tables: Tables, service: str) -> bool:

@@ -14,7 +14,7 @@ from gxsim.report.incident import incident
 from gxsim.report.ranges import of_first_run
 from gxsim.report.recorded import recorded_lines
 from gxsim.report.sections import sections
-from gxsim.report.story import answer_sentences, ranked_sentences
+from gxsim.report.story import answer_sentences, far_limits, ranked_sentences
 from gxsim.report.words import counted, duration, listed
 from gxsim.study.result import Result
 
@@ -41,7 +41,7 @@ def run_answer(result: Result, *, full: bool = False, is_cut: bool = True, names
         assumed = [f"The run rests on {counted(len(assumed), 'assumption')}; -v has them."]
     return Answer(
         sentences=[*filter(None, [scenario.question]), *sentences],
-        lines=[sentence for sentence in ranked if sentence not in sentences],
+        lines=[sentence for sentence in ranked if sentence not in sentences] + (far_limits(result) if full else []),
         recorded=recorded_lines(scenario),
         grids=lambda: main,
         details=lambda: [grid for grid in grids if grid.rows and _is_lesser(grid, result)],

@@ -3,7 +3,8 @@
 from itertools import accumulate
 from typing import NamedTuple
 
-from gxsim.dependencies.graph import CONTROL_PLANE, SERVICE
+from gxsim.dependencies.build import graph_of
+from gxsim.dependencies.graph import CONTROL_PLANE, SERVICE, service_vertex
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.kernels.intervals import combine
 from gxsim.model.notes import UNKNOWN
@@ -33,23 +34,38 @@ def tiles(result: Result) -> list[Tile]:
     return [build(result) for build in (_without_endpoints, _longest_outage, _detected, _pending, _data_lost)]
 
 
+def _switched_off(result: Result) -> set[str]:
+    """The Services without any pod whose workloads are all scaled to 0: that is no outage."""
+    if not (empty := without_pods(result.tables)):
+        return set()
+    state, graph, names = result.state, graph_of(result.state, result.case.model), set[str]()
+    for name in empty:
+        backends = graph.backends.get(service_vertex(name), ())
+        owners = [state.owners[row] for workload in backends for row in graph.workloads[workload]]
+        if owners and not any(owner.replicas or owner.kind == "DaemonSet" for owner in owners):
+            names.add(name)
+    return names
+
+
 def _without_endpoints(result: Result) -> Tile:
     title, services = "Services without endpoints", list(result.tables["services"].rows())
-    empty = without_pods(result.tables)
+    off = _switched_off(result)
+    empty = [name for name in without_pods(result.tables) if name not in off]
     if not (services or empty):
         return Tile(title, "–", "no Service has pods in the input")
     hit = sorted((row for row in services if row["none_s"]), key=lambda row: -row["none_s"])
     names = list(dict.fromkeys([*never_serving(result), *(row["service"] for row in hit)]))
-    if names and empty:  # as the sentences count
-        note = f"{listed(names, MOST_NAMED)}; {len(empty)} more without any pod"
-        return Tile(title, f"{len(names)} of {len(services)}", note, "bad")
-    names += empty
-    note = listed(names, MOST_NAMED) if names else "none loses its last one"
-    return Tile(title, f"{len(names)} of {len(services) + len(empty)}", note, "bad" if names else "good")
+    if not services:
+        return Tile(title, f"{len(empty)} of {len(empty)}", listed(empty, MOST_NAMED), "bad")
+    notes = [listed(names, MOST_NAMED) if names else "none loses its last one"]
+    notes += [f"{len(empty)} more without any pod"] * bool(empty) + [f"{len(off)} more scaled to 0"] * bool(off)
+    tone: Tone = "bad" if names else "warn" if empty else "good"
+    return Tile(title, f"{len(names)} of {len(services)}", "; ".join(notes), tone)  # as the sentences count
 
 
 def _longest_outage(result: Result) -> Tile:
-    title, uptime = "Longest outage", list(result.tables["uptime"].rows())
+    title, off = "Longest outage", _switched_off(result)
+    uptime = [row for row in result.tables["uptime"].rows() if row["kind"] != SERVICE or row["object"] not in off]
     never = []  # what never works, though no fault is there from the start, has no outage to measure
     if all(event.time_s > SOONEST_S for event in result.timeline.fault_events):
         never = [row["object"] for row in uptime if row["failing_s"] >= result.timeline.horizon_s]

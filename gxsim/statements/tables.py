@@ -28,7 +28,12 @@ _JUDGED = (
 )
 _ON_RECORD = (
     Column("record_verdict", str, "The verdict on the cluster as recorded, or: not recorded", "Record's verdict"),
-    Column("record_value", str, "What gxsim finds in the record; empty where that has nothing on it", "Record"),
+    Column(
+        "record_value",
+        str,
+        "What gxsim finds on the recorded cluster; empty where that has nothing on it",
+        "On the recorded cluster",
+    ),
     Column("record_evidence", str, "How that value comes about", "Evidence"),
     Column("record_source", str, "Where it is recorded", "Source"),
     Column("record_command", str, "The command that shows the value of the record", "Command"),

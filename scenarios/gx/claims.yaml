@@ -133,7 +133,7 @@ spec:
       measure: pods(fabric-testnet/*), about
       scenario: ../testnet-devnet.yaml
       followsFrom: [ns.fabric_testnet.workloads]
-      record: {source: "I audit-outputs, 13 Dec"}
+      record: {source: "I audit-outputs, 13 Dec, which lists 9 pods: these 8 and a tools pod"}
     - id: ns.fabric_testnet.quota
       section: "2.1"
       value: {cpu_requests: 8, memory_requests_gb: 16, pvc: 5}

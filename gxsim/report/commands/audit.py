@@ -118,7 +118,7 @@ def _of_recorded_assertions(audit: Audit) -> Grid:
         for one in (_as_recorded(one) for one in audit.assertions.rows() if one["record_verdict"] != NOT_RECORDED)
     )
     columns = headings(ASSERTIONS, "id", "part", "stated", "record_value", "record_evidence")
-    title = "Each single value in the record"
+    title = "Each single value on the recorded cluster"
     return Grid(name=ASSERTIONS.name, title=title, columns=columns, rows=rows, records_below=WIDTH)
 
 
