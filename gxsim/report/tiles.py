@@ -55,12 +55,13 @@ def _without_endpoints(result: Result) -> Tile:
         return Tile(title, "–", "no Service has pods in the input")
     hit = sorted((row for row in services if row["none_s"]), key=lambda row: -row["none_s"])
     names = list(dict.fromkeys([*never_serving(result), *(row["service"] for row in hit)]))
-    if not services:
-        return Tile(title, f"{len(empty)} of {len(empty)}", listed(empty, MOST_NAMED), "bad")
-    notes = [listed(names, MOST_NAMED) if names else "none loses its last one"]
-    notes += [f"{len(empty)} more without any pod"] * bool(empty) + [f"{len(off)} more scaled to 0"] * bool(off)
-    tone: Tone = "bad" if names else "warn" if empty else "good"
-    return Tile(title, f"{len(names)} of {len(services)}", "; ".join(notes), tone)  # as the sentences count
+    if names and empty:  # as the sentences count
+        note = f"{listed(names, MOST_NAMED)}; {len(empty)} more without any pod"
+        return Tile(title, f"{len(names)} of {len(services)}", note, "bad")
+    names += empty
+    note = listed(names, MOST_NAMED) if names else "none loses its last one"
+    note += f"; {len(off)} more scaled to 0" * bool(off)
+    return Tile(title, f"{len(names)} of {len(services) + len(empty)}", note, "bad" if names else "good")
 
 
 def _longest_outage(result: Result) -> Tile:
