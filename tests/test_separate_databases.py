@@ -189,3 +189,37 @@ def test_a_run_begins_with_the_requests_and_names_the_pod_that_answers_without_i
     result = gxsim.simulate(gxsim.load([*files(tmp_path, SELECTOR, ONE_POD), scenario]))
     assert answer_sentences(result)[0].startswith("No request is answered for 9m")
     assert any("default/db-0 and default/db-1 answer, but have lost their" in one for one in ranked_sentences(result))
+
+
+def stated(folder: Path) -> Path:
+    return own(folder, "Model", stores=[{"name": "own", "namespace": "default", "workload": "db", "source": "test"}])
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_found"),
+    [
+        ("port: 5432", "port: 80", True),
+        ("port: 5432", "name: http, port: 8123}, {name: metrics, port: 9187", True),
+        (CLUSTER[CLUSTER.index("  volumeClaimTemplates") : CLUSTER.index("---\napiVersion: storage")], "", True),
+        ("port: 5432", "name: http-metrics, port: 9187", False),
+        (SELECTOR, f"{SELECTOR}\n  clusterIP: None", False),
+    ],
+    ids=["any port", "also metrics", "no claims", "only metrics", "headless"],
+)
+def test_a_stated_store_is_an_error_unless_its_service_is_headless_or_for_metrics(tmp_path, old, new, is_found):
+    found = findings(gxsim.check([cluster(tmp_path, old, new), stated(tmp_path)]))
+    assert found == [("error", "cluster.yaml", 5)] * is_found
+
+
+def test_the_service_of_an_exporter_beside_a_stated_store_is_no_finding(tmp_path):
+    path = cluster(tmp_path, IMAGE, f"{IMAGE}}}, {{name: e, image: postgres-exporter, ports: [{{containerPort: 9187}}]")
+    path.write_text(path.read_text().replace("port: 5432", "port: 9187"))
+    assert not findings(gxsim.check([path, stated(tmp_path)]))
+
+
+@pytest.mark.parametrize(("replicas", "is_separate"), [(1, False), (3, True)])
+def test_only_the_standby_that_a_change_adds_is_taken_to_replicate(tmp_path, replicas, is_separate):
+    path = cluster(tmp_path, "replicas: 3", f"replicas: {replicas}")
+    beginning = gxsim.lose(path, "c", duration_s="10m", changes=["replica=default/db"]).beginning
+    assert bool(beginning.separate_databases) == is_separate
+    assert any("taken to be a standby" in note.reason for note in beginning.notes) != is_separate

@@ -25,6 +25,7 @@ from gxsim.dependencies.states import DEGRADED, FAILS, WORKING, WORKS, States, S
 from gxsim.kernels.intervals import durations
 from gxsim.kernels.uptime import Windows, windows_of
 from gxsim.model.model import Model
+from gxsim.state import ClusterState
 from gxsim.timeline import Timeline
 
 
@@ -142,3 +143,11 @@ class Health:
 
 def _windows(steps: Steps) -> Windows:
     return windows_of(steps.times_s, steps.states != FAILS)
+
+
+def health_at_rest(state: ClusterState, model: Model) -> Health:
+    """That of a run from *state* in which nothing happens."""
+    timeline = Timeline(state)
+    timeline.record(0.0)
+    timeline.close(1.0)  # what is refused has to last for a time
+    return Health(timeline, model)

@@ -139,15 +139,21 @@ class RefusedAtStart(NamedTuple):
     fails: bool
 
 
-def refused_at_start(graph: Graph) -> list[RefusedAtStart]:
-    """The stated needs of *graph* that are refused for certain, and the lookups of what has any; each reason once."""
-    found: dict[str, RefusedAtStart] = {}
+def refused_and_stated(graph: Graph) -> Iterator[tuple[Dependency, RefusedNeed]]:
+    """The stated needs of *graph* that are refused for certain, and the lookups of what has any."""
     for need, refused in graph.restrictions.refused.items():
         is_stated = need.is_certain or (need.target == DNS and graph.first_lookup(need.source) is not None)
         if is_stated and refused.state != MAY_FAIL:
-            is_vital = need.is_certain and need.kind in (ANSWER, START, READY, ALIVE) and not need.group
-            one = RefusedAtStart(need.source, refused.why, is_vital and refused.state == FAILS)
-            found[one.why] = max(found.get(one.why, one), one, key=lambda own: own.fails)
+            yield need, refused
+
+
+def refused_at_start(graph: Graph) -> list[RefusedAtStart]:
+    """Those that are ``refused_and_stated``, each reason once."""
+    found: dict[str, RefusedAtStart] = {}
+    for need, refused in refused_and_stated(graph):
+        is_vital = need.is_certain and need.kind in (ANSWER, START, READY, ALIVE) and not need.group
+        one = RefusedAtStart(need.source, refused.why, is_vital and refused.state == FAILS)
+        found[one.why] = max(found.get(one.why, one), one, key=lambda own: own.fails)
     return list(found.values())
 
 

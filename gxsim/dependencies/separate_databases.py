@@ -14,14 +14,14 @@ from gxsim.dependencies.graph import SERVICE, Dependency, Graph, Vertex, service
 from gxsim.dependencies.states import FAILS, Steps
 from gxsim.dependencies.stores import store_of
 from gxsim.dependencies.workloads import POD
-from gxsim.model.cluster import Service
+from gxsim.model.cluster import Service, ServicePort
 from gxsim.model.model import Model
 from gxsim.model.needs import ANSWER, TELEMETRY
 from gxsim.model.pod import PodTemplate
-from gxsim.model.storage import Store
+from gxsim.model.storage import STANDBY_LABEL, Store
 from gxsim.nodes.datastores import keeps_data
-from gxsim.nodes.replication import CLIENT_PORTS, runs_alone, sets_up_replication
-from gxsim.state import NO_OWNER, ClusterState, root_of
+from gxsim.nodes.replication import CLIENT_PORTS, is_exporter, runs_alone, sets_up_replication
+from gxsim.state import NO_OWNER, PENDING, ClusterState, root_of
 from gxsim.state.selection import lasting_services
 from gxsim.units import listed
 
@@ -34,8 +34,9 @@ class SeparateDatabases:
     """One of the *pods* of each database behind *service*, ``namespace/name``, and their *workloads*.
 
     It *is stated* where the Model says that they have no replicas. Those *with_data* are the only ones that can answer;
-    None: each has what was written to it. The Service *is for clients* where it has an address and a database's port,
-    and *is called* where a known path or need uses it as a whole.
+    None: each has what was written to it. The Service *is for clients* where it has an address and a database's port;
+    of stated ones, any port that is not for metrics. It *is called* where
+    a known path or need uses it as a whole.
     """
 
     service: str
@@ -115,13 +116,13 @@ def behind_one_name(state: ClusterState, model: Model) -> Iterator[SeparateDatab
                 pods=tuple(one.name for one in separate),
                 is_stated=bool(stores),
                 with_data=with_data if any(store.pods_with_data for store in stores) else None,
-                is_for_clients=_is_for_clients(services[key]),
+                is_for_clients=_is_for_clients(services[key], separate),
             )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Member:
-    """A pod with lasting *claims*; *template* is that of its *workload*, *store* what the Model says of it."""
+    """A pod with its data in *claims*; *template* is that of its *workload*, *store* what the Model says of it."""
 
     name: str
     workload: Vertex
@@ -146,21 +147,38 @@ class _Member:
 
 
 def _members(state: ClusterState, model: Model) -> dict[int, _Member]:
-    """The active pods with a volume that outlives them, by their rows."""
+    """The active pods with a volume that outlives them or with an entry of ``stores``, by their rows."""
     stores, members = [store for store in model.stores if store.in_force], dict[int, _Member]()
-    has_claims = np.array([bool(template.lasting_claims) for template in state.templates], bool)
-    for pod in np.flatnonzero(state.pod_active & has_claims[state.pod_template]).tolist():
+    namespaces = {store.namespace for store in stores}
+    may_be = np.array([bool(one.lasting_claims) or one.namespace in namespaces for one in state.templates], bool)
+    for pod in np.flatnonzero(state.pod_active & may_be[state.pod_template]).tolist():
         own, root, name = state.templates[state.pod_template[pod]], root_of(state, pod), state.pod_names[pod]
         owner = None if root == NO_OWNER else state.owners[root]
         workload = Vertex(owner.kind, own.namespace, owner.name) if owner else Vertex(POD, own.namespace, name)
+        store = next((store for store in stores if store.is_about(workload.namespace, workload.name)), None)
+        if not (own.lasting_claims or store) or STANDBY_LABEL in own.labels:
+            continue
+        claims = own.lasting_claims or _places_without_claim(state, pod)
+        if workload.key in state.cluster.with_standby and (workload.kind == "StatefulSet" or not own.lasting_claims):
+            claims = [workload.written]  # a standby has the same data
         members[pod] = _Member(
             name=name,
             workload=workload,
             template=owner.template if owner else own,
-            claims=frozenset(own.lasting_claims),
-            store=next((store for store in stores if store.is_about(workload.namespace, workload.name)), None),
+            claims=frozenset(claims),
+            store=store,
         )
     return members
+
+
+def _places_without_claim(state: ClusterState, pod: int) -> list[str]:
+    """Where *pod* keeps data: on the NFS exports or in the folders of its node that it names, or else in itself."""
+    spec, node = state.templates[state.pod_template[pod]].manifest.get("spec") or {}, int(state.pod_node[pod])
+    volumes = spec.get("volumes") or ()
+    places = [f"nfs {one['nfs'].get('server')} {one['nfs'].get('path')}" for one in volumes if one.get("nfs")]
+    if node != PENDING:
+        places += [f"node {node} {one['hostPath'].get('path')}" for one in volumes if one.get("hostPath")]
+    return places or [f"pod {pod}"]
 
 
 def _separate(members: Sequence[_Member]) -> list[_Member]:
@@ -221,8 +239,19 @@ def on_pods_with_data(dependencies: Iterable[Dependency], found: Sequence[Separa
             )
 
 
-def _is_for_clients(service: Service) -> bool:
-    return not service.headless and any({port.port, port.target_port} & CLIENT_PORTS for port in service.ports)
+def _is_for_clients(service: Service, members: Sequence[_Member]) -> bool:
+    if service.headless:
+        return False
+    if stated := [one.template for one in members if one.store]:
+        return not service.ports or not all(_is_for_metrics(port, one) for port in service.ports for one in stated)
+    return any({port.port, port.target_port} & CLIENT_PORTS for port in service.ports)
+
+
+def _is_for_metrics(port: ServicePort, template: PodTemplate) -> bool:
+    """Whether *port* is named so, or is declared by an exporter beside the database."""
+    container = template.container_with(port.target_port)
+    is_of_sidecar = container is not None and len(template.containers) > 1 and is_exporter(container)
+    return is_of_sidecar or "metrics" in f"{port.name} {port.target_port}"
 
 
 def _is_called(graph: Graph, key: str) -> bool:

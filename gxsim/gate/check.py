@@ -14,6 +14,7 @@ from gxsim.gate import (
     drain_rules,
     image_rules,
     quota_rules,
+    refused_need_rules,
     restart_rules,
     selector_rules,
     single_point_rules,
@@ -35,6 +36,8 @@ from gxsim.study.case import Input, case_of
 
 RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     database_rules.database_findings,
+    refused_need_rules.refused_need_findings,
+    refused_need_rules.apart_group_findings,
     restart_rules.restart_findings,
     image_rules.image_findings,
     access_rules.open_grant_findings,
@@ -47,9 +50,10 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     quota_rules.quota_findings,
     drain_rules.drain_findings,
 ]
-# The rules of their findings, by what is at stake: data, pods that stay away, the whole cluster, outages, stuck work.
+# The rules of their findings, by what is at stake: data, calls, pods that stay away, the cluster, outages, stuck work.
 NAMES = (
     database_rules.RULE,
+    refused_need_rules.RULE,
     restart_rules.RULE,
     access_rules.OPEN_GRANT,
     access_rules.ESCALATION,
@@ -165,7 +169,7 @@ def check(
         obstacles=_obstacles(findings),
         fail_on=fail_on,
         namespace=namespace,
-        beginning=_beginning(inspection).with_needs(inspection.single_points.graph).with_notes(notes),
+        beginning=_beginning(inspection, findings).with_notes(notes),
     )
 
 
@@ -188,9 +192,13 @@ def _best_cut(inspection: Inspection, findings: Sequence[Finding]) -> BestCut | 
     return BestCut(best[0].advice, *inspection.locate([best[0].place]), best[1]) if best else None
 
 
-def _beginning(inspection: Inspection) -> Beginning:
-    """Where the pods come from; without nodes it is no news that they are Pending."""
-    beginning = replace(inspection.placed.beginning, separate_databases=())  # they are findings
-    if inspection.cluster.nodes:
-        return beginning
-    return replace(beginning, pending=PENDING_PODS.table(()), unready_services=(), without_nodes=len(beginning.pending))
+def _beginning(inspection: Inspection, findings: Sequence[Finding]) -> Beginning:
+    """Where the pods come from, less what *findings* say; without nodes it is no news that they are Pending."""
+    beginning = inspection.placed.beginning
+    if not inspection.cluster.nodes:
+        count = len(beginning.pending)
+        beginning = replace(beginning, pending=PENDING_PODS.table(()), unready_services=(), without_nodes=count)
+    beginning = beginning.with_needs(inspection.single_points.graph)
+    said = " ".join(one.message for one in findings if one.rule == refused_need_rules.RULE)
+    unsaid = tuple(one for one in beginning.refused_needs if one.why not in said)
+    return replace(beginning, separate_databases=(), refused_needs=unsaid)

@@ -9,18 +9,20 @@ import numpy as np
 from gxsim.dependencies.entries import EXPOSED, Entries
 from gxsim.dependencies.graph import (
     ALL_STATED,
+    CHANNEL,
     DNS,
     EXTERNAL,
     GROUP,
     HOSTS,
     NONE_FOUND,
+    ORGANISATION,
     PATH,
     SERVICE,
     Dependency,
     Vertex,
     service_vertex,
 )
-from gxsim.dependencies.states import FAILS
+from gxsim.dependencies.states import FAILS, failing_by_policies
 from gxsim.errors import ScenarioError
 from gxsim.gate.connection_changes import Block
 from gxsim.gate.findings import ERROR, WARNING, Key
@@ -55,7 +57,8 @@ class Cut:
     """*source* cannot reach *target* any more, or *may* not; *why* says so in a sentence, *purpose* what it is for.
 
     *shares* has the part of the requests of each path that fails for it. Nothing shows that a call is made
-    unless it *is_used*. It depends on where the pods of the workloads *placed* run.
+    unless it *is_used*. It depends on where the pods of the workloads *placed* run. The channels *stopped*
+    commit nothing without it; its target is a peer of *organisation*, if that is given.
     """
 
     source: Party
@@ -67,6 +70,8 @@ class Cut:
     shares: tuple[tuple[str, float], ...] = ()
     is_used: bool = True
     placed: tuple[Key, ...] = ()
+    stopped: tuple[str, ...] = ()
+    organisation: str = ""
 
     @property
     def pair(self) -> tuple[Vertex, Vertex]:
@@ -110,23 +115,40 @@ def _of_needs(sides: NetworkSides) -> Iterator[Cut]:
     before = defaultdict[tuple[Vertex, Vertex], set[int]](set)
     for need, refused in old.items():
         before[need.source, need.target].add(refused.state)
-    for need, refused in sides.new.graph.restrictions.refused.items():
+    graph, stopping = sides.new.graph, _stopping_channels(sides)
+    for need, refused in graph.restrictions.refused.items():
         if need.target == DNS or need.target.kind == GROUP or need.source.kind == PATH:
             continue
         known = before[Vertex(*sides.change.old_key(need.source)), need.target]
         if known.isdisjoint((refused.state, FAILS)) and (refused.state == FAILS or need.target.kind != EXTERNAL):
             is_needed = need.is_certain and need.kind != TELEMETRY
+            is_link, is_of_peer = need.source.kind in (CHANNEL, ORGANISATION), need.source.kind == ORGANISATION
+            organisation = f"organisation {need.source.name} of channel {need.source.namespace}" if is_of_peer else ""
+            source = _party(sides.new, need.caller if is_link and need.caller else need.source)
+            above = graph.above([need.source]) if stopping and refused.state == FAILS else ()
             yield Cut(
-                source=_party(sides.new, need.source),
+                source=_workloads(sides.new, source)[0] if is_link else source,
                 target=_party(sides.new, need.target),
                 severity=ERROR if is_needed and refused.state == FAILS else WARNING,
-                purpose=_purpose(need),
+                purpose=f"a peer of {organisation}" if organisation else _purpose(need),
                 why=refused.why,
                 may=refused.state != FAILS,
+                stopped=tuple(one.name for one in above if one in stopping),
+                organisation=organisation,
             )
 
 
+def _stopping_channels(sides: NetworkSides) -> set[Vertex]:
+    """Those that fail by policies after the change, and did not before."""
+    if not sides.new.graph.of_kind(CHANNEL):
+        return set()
+    old, new = ({*failing_by_policies(side.graph)} for side in (sides.old, sides.new))
+    return {one for one in new - old if one.kind == CHANNEL}
+
+
 def _purpose(need: Dependency) -> str:
+    if need.source.kind == CHANNEL:
+        return f"a link of channel {need.source.name}"
     return "a stated need" if need.is_certain else "an inferred need"
 
 
@@ -224,6 +246,7 @@ def _of_links(sides: NetworkSides) -> Iterator[Cut]:
     """Between members of groups, of channels, and of the monitoring."""
     old, new = (_refused_links(side) for side in (sides.old, sides.new))
     by_key = {party.key: party for party in sides.new.parties.workloads.values()}
+    graph, stopping = sides.new.graph, _stopping_channels(sides)
     for (kind, caller, called, port), (is_certain, why) in new.items():
         if old.get((kind, caller, called, port), (None,))[0] not in (is_certain, True):
             source, target = (
@@ -231,6 +254,7 @@ def _of_links(sides: NetworkSides) -> Iterator[Cut]:
             )
             severity, purpose = OF_LINKS[kind]
             verb = "cannot" if is_certain else "may not"
+            above = graph.above([target.vertex]) if stopping and is_certain and kind == LEDGER else ()
             yield Cut(
                 source=source,
                 target=target,
@@ -238,6 +262,7 @@ def _of_links(sides: NetworkSides) -> Iterator[Cut]:
                 purpose=purpose,
                 why=f"{source.vertex.name} {verb} reach {target.vertex.name} on {port}: {why}",
                 may=not is_certain,
+                stopped=tuple(one.name for one in above if one in stopping),
             )
 
 

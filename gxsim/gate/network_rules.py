@@ -107,8 +107,8 @@ def _blind_scrapers(cuts: Sequence[Cut]) -> dict[str, str]:
 
 
 def _weight(cut: Cut) -> float:
-    """The largest share of a path that fails, and 1 more where calls are known to be made."""
-    return cut.is_used + max((share for _, share in cut.shares), default=0.0)
+    """The largest share of a path or channel that fails, and 1 more where calls are known to be made."""
+    return cut.is_used + max((float(bool(cut.stopped)), *(share for _, share in cut.shares)))
 
 
 def _about(cut: Cut) -> Party:
@@ -126,7 +126,8 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
     first = cuts[0]
     pair, likewise = _of_lookups(cuts) if is_lookup else _of_pairs(cuts)
     purpose = f" ({first.purpose})" if first.purpose and not first.shares else ""
-    shares = _shares(cuts, is_certain=severity == ERROR)
+    effects = "; ".join(filter(None, (_shares(cuts, is_certain=severity == ERROR), _stopped(cuts))))
+    pair += f" ({first.organisation})" if first.organisation and not likewise else ""
     policies = (one.title for one in sides.new.policies.in_force if key_of_policy(one) == cause.key)
     deleted = _deleted_policy(sides, cause)
     subject = f"deleting {deleted}" if deleted else next(policies, "a network policy")
@@ -139,8 +140,8 @@ def _of_group(sides: NetworkSides, cause: Cause, cuts: Sequence[Cut], *, is_look
         severity=severity,
         before="allowed" if sides.old.own(first.source) else "",
         after="may be denied" if first.may else "denied",
-        message=". ".join(filter(None, (head + likewise + purpose, why[:1].upper() + why[1:], shares))),
-        summary=f"{subject} {'may cut' if first.may else 'cuts'} {pair}{f': {shares}' if shares else ''}",
+        message=". ".join((head + likewise + purpose, *(one[0].upper() + one[1:] for one in (why, effects) if one))),
+        summary=f"{subject} {'may cut' if first.may else 'cuts'} {pair}{f': {effects}' if effects else ''}",
         workloads=tuple(dict.fromkeys(key for cut in cuts for key in cut.placed)),
         weight=_weight(first),
     )
@@ -172,6 +173,14 @@ def _of_pairs(cuts: Sequence[Cut]) -> tuple[str, str]:
     others += [f"from {source} to {names}" for source, names in named[1:]]
     likewise = f"; the same {', and '.join(others)}" if others else ""
     return ", and ".join(f"{source} from {names}" for source, names in named), likewise
+
+
+def _stopped(cuts: Sequence[Cut]) -> str:
+    """Such as ``channel pay stops``."""
+    names = [*dict.fromkeys(name for cut in cuts for name in cut.stopped)]
+    if not names:
+        return ""
+    return f"channels {listed(names, MOST_NAMED)} stop" if names[1:] else f"channel {names[0]} stops"
 
 
 def _shares(cuts: Sequence[Cut], *, is_certain: bool) -> str:

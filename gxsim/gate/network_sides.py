@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gxsim.dependencies.build import graph_of
 from gxsim.dependencies.graph import Graph
-from gxsim.dependencies.health import Health
+from gxsim.dependencies.health import Health, health_at_rest
 from gxsim.gate.change import Change, Side
 from gxsim.gate.edits import at_path, differing_path
 from gxsim.gate.findings import FieldPath, Key
@@ -18,7 +18,6 @@ from gxsim.plan.open_ports import Connections
 from gxsim.plan.parties import Parties, Party
 from gxsim.security.connections import PortSet
 from gxsim.state import workload_of
-from gxsim.timeline import Timeline
 
 
 class Cause(NamedTuple):
@@ -44,10 +43,7 @@ class NetworkSide:
     @cached_property
     def health(self) -> Health:
         """That of a run in which nothing happens."""
-        timeline = Timeline(self.state)
-        timeline.record(0.0)
-        timeline.close(1.0)  # what is refused has to last for a time
-        return Health(timeline, self.case.model)
+        return health_at_rest(self.state, self.case.model)
 
     @cached_property
     def members_without_dns(self) -> set[str]:

@@ -14,10 +14,12 @@ from gxsim.dependencies.graph import (
     VOLUME,
     WEBHOOK,
     ZONE,
+    Graph,
     Vertex,
 )
+from gxsim.dependencies.refused_needs import refused_and_stated
 from gxsim.dependencies.single_points import SinglePoint, SinglePoints
-from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
+from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES, failing_by_policies
 from gxsim.dependencies.workloads import POD, TO_AN_END
 from gxsim.gate.findings import ERROR, WARNING, Finding, Key
 from gxsim.gate.inspection import Inspection
@@ -76,7 +78,21 @@ def lone_replicas(inspection: Inspection) -> list[str]:
     points = inspection.single_points
     lone = (one for one in points.found if _is_lone(points, one) and not points.state.pod_static[one.pods[0]])
     workloads = (vertex for point in lone for vertex in point.hit if vertex in points.graph.workloads)
-    return sorted(vertex.key for vertex in workloads if vertex.kind not in ONLY_WITH_SERVICE)
+    needed = _needed_in_vain(points.graph)
+    return sorted(vertex.key for vertex in workloads if vertex.kind not in ONLY_WITH_SERVICE and vertex not in needed)
+
+
+def _needed_in_vain(graph: Graph) -> set[Vertex]:
+    """What is needed, though its loss changes nothing: a policy refuses the need, or stops what has it already."""
+    needs = [need for need, _ in refused_and_stated(graph)]
+    needs += [need for one in failing_by_policies(graph) if one.kind != SERVICE for need in graph.needs(one)]
+    return {one for need in needs for one in (need.target, *graph.backends.get(need.target, ()))}
+
+
+def at_stake(points: SinglePoints, vertices: Iterable[Vertex]) -> str:
+    """``path buy and shop/web``: those of *vertices* that an answer names; empty without any."""
+    named = _named(points, vertices)
+    return _listed(named) if named else ""
 
 
 def unknown_without_nodes(inspection: Inspection) -> Iterator[str]:

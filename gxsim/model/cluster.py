@@ -436,6 +436,7 @@ class Cluster:
     ``webhooks`` are those that refuse new pods while their Service, whose pods are in the input, does not answer.
     ``pod_security`` is what the input shows of admission in each namespace that enforces a level.
     ``has_new_defaults`` says that a LimitRange or PriorityClass is newer than the templates, which lack its defaults.
+    ``with_standby`` are the workloads, as ``namespace/name``, whose second pod ``--with`` adds as a copy of the first.
     """
 
     nodes: tuple[Node, ...] = ()
@@ -475,6 +476,7 @@ class Cluster:
     access_objects: tuple[Written, ...] = field(default=(), compare=False)
     accounts: frozenset[tuple[str, str]] = frozenset()
     whole_lists: frozenset[tuple[str, str]] = frozenset()
+    with_standby: frozenset[str] = frozenset()
     pods_of_absent_nodes: tuple[Pod, ...] = ()  # as the input has them, where no node shape stands in for these nodes
     webhooks: tuple[Webhook, ...] = ()
     pod_security: Mapping[str, NamespaceSecurity] = field(default_factory=dict)

@@ -191,6 +191,7 @@ class Store:
         return self.pods_with_data is not None and not {pod, workload} & {*self.pods_with_data}
 
 
+STANDBY_LABEL = "gxsim/standby-of"  # of the pod that --with standby adds as a copy of a workload
 STATED_IN = {  # figure: the field that states it; what writes are held against follows from the model
     "growth": "amount_bytes",
     "relativeGrowth": "share",

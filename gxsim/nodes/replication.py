@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
-from gxsim.model.pod import PodTemplate
+from gxsim.model.pod import Container, PodTemplate
 from gxsim.nodes.datastores import keeps_data
 
 PLAIN_IMAGES = ("postgres", "postgis", "mysql", "mariadb", "redis", "valkey", "mongo")
@@ -24,10 +24,15 @@ OF_FILES = ("configMap", "secret", "projected")  # kinds of volumes that may hol
 TOKEN_VOLUME = "kube-api-access-"  # how the name of the volume begins that admission gives every pod
 
 
+def is_exporter(container: Container) -> bool:
+    """Whether its image is that of an exporter of metrics."""
+    return fnmatchcase(container.image_name, "*[-_]exporter")
+
+
 def runs_alone(template: PodTemplate) -> bool:
     """Whether its pods keep data with a plain image, and no script, file, option or helper might replicate it."""
     spec = template.manifest.get("spec") or {}
-    programs = [one for one in template.containers if not fnmatchcase(one.image_name, "*[-_]exporter")]
+    programs = [one for one in template.containers if not is_exporter(one)]
     if len(programs) != 1 or programs[0].image_name not in PLAIN_IMAGES or not keeps_data(template):
         return False
     container = next((one for one in spec.get("containers") or () if one.get("name") == programs[0].name), None)

@@ -19,6 +19,7 @@ from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.placement import PlacedPods, Placement
 from gxsim.model.pod import Pod, PodAffinityTerm, PodTemplate, Toleration, TopologySpreadConstraint
 from gxsim.model.selectors import LabelSelector, Requirement
+from gxsim.model.storage import STANDBY_LABEL
 from gxsim.plan.before_loss import with_nodes_up
 from gxsim.plan.more_servers import Servers, chosen_servers, with_servers_on
 from gxsim.plan.spare_nodes import on_any_node, uncordoned, with_toleration, with_worker_like
@@ -52,7 +53,6 @@ MEANINGS = {
     ZONE_SERVERS: "the same, spread over the zones",
     UP: "Ready as before its loss, with the pods that the snapshot shows on it and without their successors",
 }
-STANDBY_LABEL = "gxsim/standby-of"
 SETS = ("ReplicaSet", "ReplicationController")  # which replace no pod when their template changes
 KINDS = ("Deployment", "StatefulSet", *SETS)  # whose replicas and templates a user sets
 ALL_SERVERS = Target(kind="ControlPlane", name="")
@@ -166,6 +166,8 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
         if BUDGET in names:
             cluster = _with_budget(cluster, changeable(cluster)[target])
         reason = f"--with gives it {'; '.join(MEANINGS[name] for name in names)}"
+        if REPLICA in names and (old := changeable(cluster)[target]).replicas < 2 and old.claim_templates:
+            reason += "; the second is taken to be a standby, for which the application has to replicate its data"
         note = _note(f"{target.kind} {target.namespace}/{target.name}", reason)
         changed = replace(case, cluster=_applied(cluster, changeable(cluster)[target], own), notes=(*case.notes, note))
         if any(workload.live or workload.added for workload in changed.cluster.workloads):
@@ -266,7 +268,9 @@ def _applied(cluster: Cluster, old: Workload, changes: Sequence[Change]) -> Clus
     for key in (change.taint for change in changes if change.taint):
         new = replace(new, template=with_toleration(new.template, key))
     if REPLICA in names:
-        new = replace(new, replicas=2) if old.replicas < 2 else new
+        if old.replicas < 2:
+            new = replace(new, replicas=2)
+            cluster = replace(cluster, with_standby=cluster.with_standby | {f"{old.namespace}/{old.name}"})
         autoscalers = tuple(
             replace(one, least=max(one.least, 2), most=max(one.most, 2)) if one.target == old.full_key else one
             for one in autoscalers

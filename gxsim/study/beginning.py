@@ -150,7 +150,7 @@ class Beginning:
     def with_run(self, health: Health, *, has_outage: bool = True) -> "Beginning":
         """The same ``with_needs`` of the run of *health*, and with the groups whose members policies keep apart."""
         own, graph = self.with_needs(health.graph, has_outage=has_outage), health.graph
-        apart = tuple(_apart_at_start(health))
+        apart = tuple(apart_at_start(health))
         states = failing_without(graph, [group.source for group in apart if group.fails]) if apart else {}
         failing = (v.key for v, state in states.items() if (v.kind, state) == (SERVICE, FAILS))
         services = tuple(dict.fromkeys((*own.refused_services, *failing)))
@@ -254,7 +254,7 @@ def _idle_images(case: Case) -> Iterator[Note]:
             yield Note(category=NO_EFFECT, subject=f"localImages[{index}].image", reason=reason, first=True)
 
 
-def _apart_at_start(health: Health) -> Iterator[RefusedAtStart]:
+def apart_at_start(health: Health) -> Iterator[RefusedAtStart]:
     """The consensus groups and datastores of which a policy keeps one member from another at 0."""
     for group, links in health.own.voter_links.items():
         if (state := health.own(group).at(0.0)) and (why := links.why_apart(0.0)):
