@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 import gxsim
+from gxsim.dependencies.delays import node_delays
 from gxsim.dependencies.health import Health
 from gxsim.engine.raft_groups import leader_histories
 from gxsim.fabric.assembly import channel_of
@@ -14,7 +15,6 @@ from gxsim.fabric.channel import Channel
 from gxsim.rng import Streams
 from gxsim.study.result import Result
 from gxsim.study.simulate import simulate
-from gxsim.traffic.delays import node_delays
 
 ROOT = Path(__file__).parent.parent
 

@@ -11,6 +11,7 @@ import simpy
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from gxsim.dependencies.delays import great_circle_km, node_delays, user_delays
 from gxsim.dependencies.health import Health
 from gxsim.errors import InvariantError, ScenarioError
 from gxsim.kernels.histogram import BINS, bins_of, quantile
@@ -28,7 +29,6 @@ from gxsim.study.simulate import simulate
 from gxsim.traffic.arrivals import Source
 from gxsim.traffic.batches import Batch
 from gxsim.traffic.capacity import capacity
-from gxsim.traffic.delays import great_circle_km, node_delays, user_delays
 from gxsim.traffic.entry import Entry
 from gxsim.traffic.flow import Flow
 from gxsim.traffic.hops import Hops

@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from gxsim.dependencies.failover import changed_s
 from gxsim.errors import ScenarioError
 from gxsim.kernels.disruption import Disrupted, Disruption, customers
 from gxsim.kernels.keyed import service_times_of, uniform, uniforms
@@ -21,7 +22,6 @@ from gxsim.model.users import Dns
 from gxsim.report.outside import requests_outside
 from gxsim.rng import Streams
 from gxsim.study.simulate import simulate
-from gxsim.traffic.dns import changed_s
 from gxsim.traffic.run import Traffic, run_traffic
 from gxsim.traffic.tally import ANSWERED, CAUSES, EDGE_DOWN, SERVICE, VISITS
 from tests.reference.dispatch import FULL, LOST, SERVED, TIMED_OUT, Call, Dispatch, Failure, Rules, Visit

@@ -9,6 +9,7 @@ from gxsim.consensus.members import member_nodes
 from gxsim.dependencies.calls import Calls
 from gxsim.dependencies.channels import channel_dependencies, projection_dependencies, projection_vertex
 from gxsim.dependencies.cluster_names import host_vertex, named_service
+from gxsim.dependencies.entry_nodes import entry_dependencies
 from gxsim.dependencies.graph import (
     ALL_STATED,
     CONTROL_PLANE,
@@ -21,6 +22,7 @@ from gxsim.dependencies.graph import (
     INFERRED,
     NODE,
     NONE_FOUND,
+    PATH,
     SERVICE,
     UNKNOWN,
     UNRESOLVED,
@@ -139,7 +141,9 @@ def _build(
     channels = [d for ledger in model.ledgers for d in of_channel(ledger, model, workloads)]
     asked = dict.fromkeys(d.target for d in stated.dependencies if d.target in projections)
     channels += [d for vertex in asked for d in projection_dependencies(projections[vertex], model, workloads.owners)]
-    played = [*path_dependencies(model, workloads.backends, dns), *channels]
+    of_paths = list(path_dependencies(model, workloads.backends, dns))
+    paths = list(dict.fromkeys(d.source for d in of_paths if d.source.kind == PATH))
+    played = [*of_paths, *entry_dependencies(model, state.cluster, paths), *channels]
     stated.dependencies = list(_following_manifests(stated.dependencies, inferred, found))
     named = list(_as_in_manifests(_by_precedence(stated, played, inferred), inferred))
     named = list(with_wrong_addresses(named, inferred))

@@ -18,6 +18,7 @@ from gxsim.dependencies.graph import (
     DNS,
     DOMAIN,
     ENDED,
+    ENTRY,
     FROM_MODEL,
     GROUP,
     HOSTS,
@@ -217,6 +218,9 @@ class FirstCauses:
     # ---- what fails by itself -----------------------------------------------------------------------------------
 
     def _of_itself(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
+        if vertex.kind == ENTRY:
+            entered = self.own.entries.node(vertex, since_s)
+            return _Next(f"{'its' if fails else 'some of its'} users come in through {entered.name}", entered, since_s)
         if vertex.kind == NODE:
             return self._of_node(vertex, since_s)
         if vertex.kind == GROUP and fails and self.own.without_leader(vertex).at(since_s):
@@ -459,6 +463,8 @@ def _text(dependency: Dependency) -> str:
         return f"it is another name of {dependency.target.title}"
     if dependency.origin == INFERRED:
         return dependency.why or f"it may need {dependency.target.title}"
+    if dependency.target.kind == ENTRY:
+        return dependency.why
     if not dependency.is_certain or (dependency.target == DNS and dependency.origin == FROM_MODEL):
         return dependency.why
     several = f"{dependency.enough} of {dependency.group}, among them " if dependency.group else ""

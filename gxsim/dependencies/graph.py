@@ -14,6 +14,7 @@ from gxsim.security.verdicts import Verdict
 SERVICE, VOLUME, NODE, DISK, ZONE, LINK = "Service", "Volume", "Node", "Disk", "Zone", "Link"
 GROUP, CHANNEL, ORGANISATION, PATH, PROXY = "ConsensusGroup", "Channel", "Organisation", "Path", "Proxy"
 EXTERNAL, WEBHOOK, DOMAIN = "External", "Webhook", "FailureDomain"
+ENTRY = "Entry"  # the way in of a population that has an ``edge``, by the name of the population
 UNRESOLVED = "Unresolved"  # a host name of the cluster that no Service of the input has
 WRONG_ADDRESS = "Address"  # such a name, where the Model has the Service in another namespace; it always fails
 SLOW_DISK = "SlowDisk"  # the disks that one fault slows down, by its name, as a Link is named by its fault

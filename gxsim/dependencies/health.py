@@ -17,7 +17,7 @@ from gxsim.dependencies.cuts import (
     severed_onward,
 )
 from gxsim.dependencies.endpoints import ServiceSeries, service_series
-from gxsim.dependencies.graph import FROM_CHANNELS, FROM_PATHS, Dependency, RefusedNeed, Vertex
+from gxsim.dependencies.graph import ENTRY, FROM_CHANNELS, FROM_PATHS, Dependency, RefusedNeed, Vertex
 from gxsim.dependencies.kept_connections import with_kept_connections
 from gxsim.dependencies.own_states import OwnStates, vertex_of_fault
 from gxsim.dependencies.refusals import Refusals
@@ -48,7 +48,8 @@ class Health:
     @cached_property
     def states(self) -> States:
         """What follows from all dependencies."""
-        states = States(self.graph, self.own, cuts=self._cuts, caps=caps_of_paths(self.own))
+        entries = {entry: self.own(entry) for entry in self.graph.of_kind(ENTRY)}  # users reach a node that is cut off
+        states = States(self.graph, self.own, cuts=self._cuts, caps=caps_of_paths(self.own) | entries)
         return with_kept_connections(states, self.own, self.model)
 
     @cached_property

@@ -13,10 +13,12 @@ from gxsim.consensus.members import Members, member_nodes, member_pods
 from gxsim.dependencies.build import zone_of
 from gxsim.dependencies.channels import quiet_projections
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series
+from gxsim.dependencies.entry_nodes import EntryNodes
 from gxsim.dependencies.graph import (
     CONTROL_PLANE,
     DISK,
     DOMAIN,
+    ENTRY,
     GROUP,
     LINK,
     NODE,
@@ -75,6 +77,7 @@ class OwnStates:
         self.services = {service.key: service for service in self.state.cluster.services}
         self.groups = {group_vertex(group.name): group for group in voting_groups(self.state, model)}
         self.domains = {domain.name: domain for domain in model.failure_domains}
+        self.entries = EntryNodes(timeline, model)
         self._known: dict[Vertex, Steps] = dict.fromkeys(quiet_projections(model), FAILING)
         self._nodes: dict[Hashable, list[Vertex]] = {}  # these three by _nodes_key
         self._lost_nodes: dict[tuple[Hashable, float], Vertex | None] = {}
@@ -358,6 +361,7 @@ OF_KIND = {
     SLOW_DISK: OwnStates._of_link,
     DISK: OwnStates._of_disk,
     VOLUME: OwnStates._of_volume,
+    ENTRY: lambda own, vertex: own.entries.of(vertex),
     WRONG_ADDRESS: lambda own, vertex: FAILING,
 }
 

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.dependencies.first_causes import FirstCauses, why
-from gxsim.dependencies.graph import CHANNEL, DNS, PATH, SERVICE, Vertex
+from gxsim.dependencies.graph import CHANNEL, DNS, ENTRY, PATH, SERVICE, Vertex
 from gxsim.dependencies.health import Health, Interval
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES, is_selector
 from gxsim.observe.table import Column, Table, TableSchema
@@ -50,7 +50,7 @@ FAILING = TableSchema(
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim paths", "gxsim ledger"),
 )
-FIRST = (PATH, CHANNEL, DNS.kind, SERVICE)  # kinds in the order of the rows; workloads follow
+FIRST = (PATH, ENTRY, CHANNEL, DNS.kind, SERVICE)  # kinds in the order of the rows; workloads follow
 
 
 def health_table(health: Health, vertices: Iterable[Vertex] | None = None) -> Table:

@@ -14,7 +14,18 @@ import numpy as np
 
 from gxsim.dependencies.endpoints import ServiceSeries, ready_series, since
 from gxsim.dependencies.first_causes import FirstCauses
-from gxsim.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, NODE, PATH, SERVICE, Vertex, service_vertex
+from gxsim.dependencies.graph import (
+    CHANNEL,
+    CONTROL_PLANE,
+    DNS,
+    ENTRY,
+    GROUP,
+    NODE,
+    PATH,
+    SERVICE,
+    Vertex,
+    service_vertex,
+)
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import DEGRADED, is_selector
 from gxsim.errors import Argument, ScenarioError
@@ -88,7 +99,7 @@ from gxsim.study.seeds import check_runs, further_runs
 from gxsim.units import clock_s, listed
 
 DAY_S = 86_400.0
-OF_NO_NAMESPACE = (PATH, CHANNEL, DNS.kind)
+OF_NO_NAMESPACE = (PATH, ENTRY, CHANNEL, DNS.kind)
 WHY = Column("why", str, "Why it has no ready endpoint, or fewer; empty: it has")
 SERVICES_AFTER_LOSS = replace(SERVICES, columns=(*SERVICES.columns, WHY), given_by=("gxsim lose",))
 WORKLOADS_WITHOUT_SERVICE = TableSchema(

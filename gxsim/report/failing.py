@@ -1,10 +1,12 @@
 """What fails for want of something else, as sentences and as a grid: requests, channels, DNS, Services."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Any
 
+from gxsim.dependencies.entry_nodes import senders
 from gxsim.dependencies.first_causes import ONE_SIDE
-from gxsim.dependencies.graph import CHANNEL, DNS, GROUP, LINK, PATH, SERVICE, SLOW_DISK
+from gxsim.dependencies.graph import CHANNEL, DNS, ENTRY, GROUP, LINK, PATH, SERVICE, SLOW_DISK
 from gxsim.dependencies.states import FAILS, MAY_FAIL, STATES
 from gxsim.model.model import Model
 from gxsim.observe.health import FAILING, RETRY, WAIT, chain_of, is_policy
@@ -19,6 +21,7 @@ Span = Callable[[Row], str]  # for how long a row fails: "for 6m", "until repair
 ALL = 0.999  # of the requests
 ALIKE = 0.9  # of the longest time, for a path to be named with it; chosen
 NONE_ANSWERED = "no request is answered"
+COME_IN = "users come in through"
 OTHER_SIDE = "users on the side with all their steps are answered"
 BRIDGES = {RETRY: "after a retry", WAIT: "after a wait in a pool or queue"}
 
@@ -50,6 +53,8 @@ def first_sentences(
         hit = [one for one in paths if one not in spared]
         yield from _requests(hit, model, span=span, verb=verb, ranges=ranges, is_headed=is_headed)
         yield from _spared_requests(spared, played, span)
+    if not is_headed and (shut_out := _shut_out(failing, model, span)):
+        yield f"{shut_out[0].upper()}{shut_out[1:]}."
     for channel in (one for one in certain if one["kind"] == CHANNEL):
         why = channel["cut"] or f"it needs {_lacking([channel])}"
         yield f"Channel {channel['object']} stops {span(channel)}, as {why}."
@@ -63,6 +68,35 @@ def lost_requests(failing: Table, model: Model, span: Span, *, bridged: Table | 
 
     Paths that fail on one side of a partition only, or of whose *bridged* requests some are answered, do not count.
     """
+    clauses = (_of_paths(failing, model, span, bridged), _shut_out(failing, model, span))
+    return "; besides, ".join(filter(None, clauses))
+
+
+def _shut_out(failing: Table, model: Model, span: Span) -> str:
+    """``50% of the users get no answer for 1h, as they come in through w1``; empty where the paths say as much."""
+    rows = [one for one in failing.rows() if one["state"] == STATES[FAILS]]
+    entries = [one for one in rows if one["kind"] == ENTRY and not one["first_cause"].startswith(f"{LINK}/")]
+    if not entries:
+        return ""
+    longest, alike = _longest(entries)
+    populations, names = senders(model), [one["object"] for one in alike]
+    if len(names) == len(populations) and any(one["kind"] == PATH and _entry_nodes([one]) for one in rows):
+        return ""
+    who = f"the users of {listed(names, 3)}"
+    if all(one.rate for one in populations):
+        share = sum(one.rate for one in populations if one.name in names) / sum(one.rate for one in populations)
+        who += f" ({100 * share:.3g}% of the requests)"
+    return f"{who} get no answer {span(longest)}, as they come in through {_entry_nodes(alike)}"
+
+
+def _entry_nodes(rows: Sequence[Row]) -> str:
+    """The nodes through which the users of *rows* come in; empty unless all fail for these."""
+    nodes = [next((b for a, b in pairwise(chain_of(one)) if a.startswith(f"{ENTRY}/")), "") for one in rows]
+    return listed(list(dict.fromkeys(map(_plain, nodes))), 3) if all(nodes) else ""
+
+
+def _of_paths(failing: Table, model: Model, span: Span, bridged: Table | None) -> str:
+    """The clause of ``lost_requests`` on paths that fail for all users."""
     shares = {path.name: path.share for path in model.paths}
     spared = bridged.columns["path"] if bridged is not None else ()
     rows = (one for one in failing.rows() if (one["kind"], one["state"]) == (PATH, STATES[FAILS]))
@@ -72,7 +106,8 @@ def lost_requests(failing: Table, model: Model, span: Span, *, bridged: Table | 
         return ""
     longest, alike = _longest(paths)
     if (share := sum(shares[path["object"]] for path in alike)) >= ALL:
-        return f"{NONE_ANSWERED} {span(longest)}"
+        nodes = _entry_nodes(alike)
+        return f"{NONE_ANSWERED} {span(longest)}{f', as {COME_IN} {nodes}' if nodes else ''}"
     shortest = min(paths, key=lambda path: path["failing_s"])
     if sum(shares[path["object"]] for path in paths) >= ALL and all(_covers(path, shortest) for path in paths):
         return f"{NONE_ANSWERED} {span(shortest)}, and {100 * share:.0f}% fail {span(longest)}"
@@ -102,12 +137,20 @@ def _requests(
         share, names = sum(shares[path["object"]] for path in alike), [path["object"] for path in alike]
         which = f"{100 * share:.0f}% of the requests ({listed(names, 3)})" if share < ALL else "All requests"
         why = f"as they {'need' if verb == 'fail' else 'may need'} {_lacking(alike)}"
+        if nodes := _entry_nodes(alike):
+            why = f"as {COME_IN} {nodes}"
         text = f"{which} {verb} {span(longest)}, {why}"
         if all(path["why"].endswith(ONE_SIDE) for path in alike):
             text = f"{which} {verb} {span(longest)}, as links are cut: {OTHER_SIDE}"
         elif share >= ALL and verb == "fail" and not any(path["why"].endswith(ONE_SIDE) for path in alike):
             opening = "Requests need" if is_headed else f"{NONE_ANSWERED.capitalize()} {span(longest)}, as they need"
             text = f"{opening} {_lacking(alike)}"
+            if nodes:
+                text = (
+                    f"Requests need their entry, {nodes}"
+                    if is_headed
+                    else f"{NONE_ANSWERED.capitalize()} {span(longest)}, {why}"
+                )
         may_s = longest["may_fail_s"]
         varies = in_brackets(ranges, PATH, longest["object"], MAY_FAIL_FOR)
         beside = f"; they may fail for {human_duration(may_s)}{varies} more" if may_s > longest["failing_s"] else ""
@@ -190,7 +233,7 @@ def by_dependency(failing: Table, names: Collection[str]) -> str:
 
 def is_service_or_workload(kind: str) -> bool:
     """Whether rows of *kind* are no part of ``first_sentences``."""
-    return kind not in (PATH, CHANNEL, DNS.kind)
+    return kind not in (PATH, ENTRY, CHANNEL, DNS.kind)
 
 
 def more_services(failing: Table, *, beside: Collection[str], stands_alone: bool = False) -> str:

@@ -7,6 +7,7 @@ from numpy.typing import NDArray
 
 from gxsim.consensus.conditions import conditions
 from gxsim.consensus.history import LeaderHistory
+from gxsim.dependencies.delays import node_delays
 from gxsim.dependencies.health import Health
 from gxsim.engine.raft_groups import leader_history
 from gxsim.fabric.assembly import channel_of, paths_of
@@ -30,7 +31,6 @@ from gxsim.model.rates import write_rate
 from gxsim.observe.table import Table
 from gxsim.progress import SIMULATE, step
 from gxsim.rng import Streams
-from gxsim.traffic.delays import node_delays
 
 LEDGER_BIN_S = 60.0
 LEDGER_ASSUMPTIONS = (

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from gxsim.consensus.history import LeaderHistory
+from gxsim.dependencies.delays import delays_by_region
 from gxsim.dependencies.health import Health
 from gxsim.engine.raft_groups import leader_histories
 from gxsim.loader.case import Case
@@ -17,7 +18,6 @@ from gxsim.rng import Streams
 from gxsim.state.degradation import BANDWIDTH, LOSS
 from gxsim.study.quorum import answers
 from gxsim.timeline import Timeline
-from gxsim.traffic.delays import delays_by_region
 
 if TYPE_CHECKING:
     from gxsim.fabric.series import LedgerSeries

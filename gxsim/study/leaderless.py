@@ -1,11 +1,11 @@
 """Hands the dependency graph what the elections of a run come to."""
 
 from gxsim.consensus.leaderless import LEADERLESS, leaderless
+from gxsim.dependencies.delays import delays_by_region
 from gxsim.engine.raft_groups import leader_histories
 from gxsim.model.model import Model
 from gxsim.rng import Streams
 from gxsim.timeline import Timeline
-from gxsim.traffic.delays import delays_by_region
 
 
 def record_leaderless(timeline: Timeline, model: Model, seed: int) -> None:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 
 from gxsim.consensus.members import Members
+from gxsim.dependencies.delays import delays_by_region
 from gxsim.dependencies.graph import GROUP
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.refusals import Refusals
@@ -33,7 +34,6 @@ from gxsim.study.quorum_tables import (
 )
 from gxsim.study.start import started, tie_breaker
 from gxsim.timeline import Timeline
-from gxsim.traffic.delays import delays_by_region
 
 ROUND_TRIPS_S = {"1ms": 0.001, "5ms": 0.005}
 TRIALS = 20_000  # the 99 % quantile from 200 of them

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.dependencies.away_nodes import away, cut_off, node_changes_s
 from gxsim.kernels.intervals import runs
 from gxsim.model.cluster import Service
 from gxsim.model.pod import PodTemplate
@@ -20,7 +21,7 @@ from gxsim.state.degradation import OUTSIDE
 from gxsim.state.selection import members_of
 from gxsim.timeline import Timeline
 from gxsim.traffic.kube_proxy import ANYWHERE, Slices, alike, policy_of, usable, zones_of
-from gxsim.traffic.partitions import Side, away, cut_off, node_changes_s, sides
+from gxsim.traffic.partitions import Side, sides
 
 # Instead of a replica: the pod is gone from a node that lives; packets go nowhere; there is no endpoint; the pod hangs.
 REFUSED, SILENT, EMPTY, HANGING = -1, -2, -3, -4

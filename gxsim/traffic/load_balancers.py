@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kernels.intervals import at
+from gxsim.dependencies.failover import checked, first_healthy, preferred
 from gxsim.model.users import HealthCheck
 from gxsim.traffic.kube_proxy import LOCAL
 from gxsim.traffic.routes import Plan, Stop, is_external
@@ -48,12 +48,8 @@ def balanced(plan: Plan, balancer: LoadBalancer, population: int) -> tuple[NDArr
 
     Where no node passes them it is its own.
     """
-    own, hosts = int(plan.entry[population]), balancer.hosts
-    hosts = hosts[np.lexsort((plan.user_s[population, hosts], hosts != own))]
-    changes_s, healthy = healthy_hosts(plan, balancer, hosts)
-    nodes = hosts[np.argmax(healthy, axis=1)]
-    differs = np.diff(nodes, prepend=-1) != 0
-    return changes_s[differs], nodes[differs]
+    hosts = preferred(balancer.hosts, int(plan.entry[population]), plan.user_s[population])
+    return first_healthy(hosts, *healthy_hosts(plan, balancer, hosts))
 
 
 def healthy_hosts(plan: Plan, balancer: LoadBalancer, hosts: NDArray) -> tuple[NDArray, NDArray]:
@@ -64,22 +60,8 @@ def healthy_hosts(plan: Plan, balancer: LoadBalancer, hosts: NDArray) -> tuple[N
         outside = stop.endpoints.for_callers(external=True)
         epoch = np.searchsorted(outside.times_s, times_s, side="right") - 1
         passes &= np.array([outside.seen_from(host).has_ready[epoch] for host in hosts.tolist()]).T
-    verdicts = [_verdicts(balancer.check, times_s, column) for column in passes.T]
-    changes_s = np.unique(np.concatenate([changes_s for changes_s, _ in verdicts]))
-    return changes_s, np.array([at(*verdict, changes_s) for verdict in verdicts], bool).T
+    return checked(balancer.check, times_s, passes)
 
 
 def is_local(stop: Stop) -> bool:
     return stop.endpoints.for_callers(external=True).policy == LOCAL
-
-
-def _verdicts(check: HealthCheck, times_s: NDArray, passes: NDArray) -> tuple[NDArray, NDArray]:
-    """(changes,) from when on a node counts as healthy or not, which *passes* checks from each of *times_s* on."""
-    first = np.ceil(times_s / check.interval_s)  # the number of the first check that sees each
-    is_seen = np.diff(first, append=np.inf) > 0
-    first, results = first[is_seen], passes[is_seen]
-    differs = np.append(True, results[1:] != results[:-1])
-    first, results = first[differs], results[differs]
-    deciding = first + np.where(results, check.successes, check.failures) - 1
-    decides = deciding < np.append(first[1:], np.inf)
-    return np.append(-np.inf, deciding[decides] * check.interval_s), np.append(passes[0], results[decides])

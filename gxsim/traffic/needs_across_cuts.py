@@ -8,6 +8,7 @@ from collections.abc import Iterator
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.dependencies.away_nodes import away, node_changes_s
 from gxsim.dependencies.graph import GROUP, SERVICE, Dependency, Vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.states import FAILS
@@ -19,7 +20,6 @@ from gxsim.model.needs import ANSWER, DEGRADES
 from gxsim.state.degradation import OUTSIDE, change_times
 from gxsim.traffic.denials import Denial, Denials, Hop, denials_of
 from gxsim.traffic.endpoints import lives_of_pods, service_endpoints
-from gxsim.traffic.partitions import away, node_changes_s
 
 Mask = NDArray[np.bool_]  # (times,)
 

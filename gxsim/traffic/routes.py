@@ -8,6 +8,8 @@ from functools import cache
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.dependencies.away_nodes import away, node_changes_s
+from gxsim.dependencies.delays import node_delays, user_delays
 from gxsim.dependencies.graph import Graph, service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.dependencies.kept_connections import keeps_connections
@@ -24,11 +26,9 @@ from gxsim.model.users import Edge
 from gxsim.state.degradation import Degradation
 from gxsim.timeline import Timeline
 from gxsim.traffic.call_order import calls_of
-from gxsim.traffic.delays import node_delays, user_delays
 from gxsim.traffic.denials import EACH_CALL, EACH_CONNECTION, Denial, Denials, Hop, denials_of
 from gxsim.traffic.endpoints import Endpoints, edge_endpoints, service_endpoints, stopped_templates
 from gxsim.traffic.needs import connected_of, dns_reached_of, lookups_of, needs_met_of, without_data
-from gxsim.traffic.partitions import away, node_changes_s
 from gxsim.traffic.pool_sizes import PoolSizes, pool_sizes
 from gxsim.traffic.processors import Cores, replica_cores
 from gxsim.traffic.read_only import room_of

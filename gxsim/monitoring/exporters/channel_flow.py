@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.dependencies.delays import node_delays
 from gxsim.fabric.assembly import channel_of, paths_of
 from gxsim.fabric.capacity import COMMIT, PROJECTOR, limits, without_faults
 from gxsim.fabric.channel import Channel
@@ -25,7 +26,6 @@ from gxsim.monitoring.signals import (
     within,
 )
 from gxsim.timeline import SOONEST_S
-from gxsim.traffic.delays import node_delays
 
 AT_ONCE = 1e9  # per second: the rate of a stage that takes no time, and of which a backlog is gone at once
 WAITS_FROM = 0.5  # with so much of the fluid in a queue, a transaction is there more likely than not

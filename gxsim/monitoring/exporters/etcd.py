@@ -10,6 +10,7 @@ import numpy as np
 
 from gxsim.consensus.members import member_nodes
 from gxsim.consensus.profiles import PROFILES
+from gxsim.dependencies.delays import node_delays
 from gxsim.model.prometheus import ETCD
 from gxsim.monitoring.exporter import Endpoint, Exporter, Exposed
 from gxsim.monitoring.exporters.components import (
@@ -27,7 +28,6 @@ from gxsim.monitoring.run import Run
 from gxsim.monitoring.signals import HISTORY_S, Signal, combined, constant, counter, steps
 from gxsim.state.degradation import DISK_SLOW, OUTSIDE, change_times
 from gxsim.state.links import links_at
-from gxsim.traffic.delays import node_delays
 
 DISK_BOUNDS_S = tuple(0.001 * 2**power for power in range(14))
 ROUND_TRIP_BOUNDS_S = tuple(0.0001 * 2**power for power in range(16))

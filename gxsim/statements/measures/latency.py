@@ -9,6 +9,7 @@ from typing import TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.dependencies.delays import node_delays
 from gxsim.dependencies.graph import service_vertex
 from gxsim.dependencies.health import Health
 from gxsim.loader.case import Case
@@ -24,7 +25,6 @@ from gxsim.statements.measure import Measure, Measured, Range, not_measured
 from gxsim.statements.quantities import DURATION, figure
 from gxsim.statements.subject import Subject
 from gxsim.study.request_model import with_requests
-from gxsim.traffic.delays import node_delays
 from gxsim.traffic.endpoints import service_endpoints
 from gxsim.traffic.run import run_traffic
 from gxsim.units import listed

@@ -3,6 +3,7 @@
 import math
 
 from gxsim.dependencies.entries import EXPOSED
+from gxsim.dependencies.failover import changes
 from gxsim.model.model import Network
 from gxsim.plan.one_connection import Written
 from gxsim.statements.calm import calm_run
@@ -12,7 +13,6 @@ from gxsim.statements.measure import Measure, Measured, not_measured
 from gxsim.statements.measures.latency import calm_health, in_ms, named
 from gxsim.statements.quantities import NUMBER, RATE, TEXT
 from gxsim.statements.subject import Subject
-from gxsim.traffic.dns import changes
 from gxsim.traffic.endpoints import service_endpoints
 
 REGION = Network.__dataclass_fields__["region_label"].default

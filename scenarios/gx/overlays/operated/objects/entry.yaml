@@ -16,7 +16,7 @@ metadata:
 spec:
   ingressClassName: nginx
   rules:
-    - host: api.gxcoin.money
+    - host: api.gxcoin.example
       http:
         paths:
           - {path: /api/v1/auth, pathType: Prefix, backend: {service: {name: svc-identity, port: {number: 3001}}}}

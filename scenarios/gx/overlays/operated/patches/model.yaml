@@ -126,12 +126,16 @@ spec:
     - {from: fabric/StatefulSet/ca-org2, to: Service/ca-postgres, start: true, source: *fabric}
 
   # ---- users and request paths --------------------------------------------------------------------------------------
-  # The public name had one address, that of srv1089618, and no Nginx ran on the hosts (objects/entry.yaml).
+  # Recorded: on 17 Nov the public name had three A records behind Cloudflare's proxy, and the load balancer one address,
+  # that of srv1089618 (B docs/reports/2025-11-17-ssl-ingress-deployment.md). On 25 Dec the load balancer had the address of
+  # srv1089624, and ports 80 and 443 of the three other nodes were not accessible (I WORK_RECORD_2025-12-25.md, 10). On 13 Dec
+  # no Nginx ran on the hosts (objects/entry.yaml). So in both records one node let users in; when that changed is not recorded.
+  # chosen: on 13 Dec it is still srv1089618, all users reach it, and nothing moves them when it fails.
   dns: null
   edges: []
   populations:
     - {name: asia, latitude: 1.35, longitude: 103.82, edge: srv1089618, rate: 0.2, clients: 10,
-       source: "B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov: the address; chosen: a few testers, in Asia"}
+       source: "B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov: the load balancer's address; chosen: that it holds on 13 Dec; a few testers, in Asia"}
   # No API service calls another one, or Redis. chosen: one write in 100 s, so that an hour without commits shows; the record
   # has 103 blocks in six weeks (I WORK_RECORD_2025-12-13.md, session 5). No request goes to the five Services that send
   # to a port which their pods do not declare.
