@@ -1,4 +1,4 @@
-"""The nodes through which the users of a Model come in: what paths need of them, and when they let nobody in."""
+"""The nodes through which the users of a Model come in: what paths need of them, and when they fail."""
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
