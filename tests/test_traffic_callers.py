@@ -10,6 +10,7 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gxsim.dependencies.failover import _verdicts
 from gxsim.loader.case import Case
 from gxsim.loader.pre_stop import SLEEP
 from gxsim.model.users import HealthCheck
@@ -21,7 +22,6 @@ from gxsim.study.paths import PathsAnswer, paths
 from gxsim.study.simulate import simulate
 from gxsim.traffic.dns import answers
 from gxsim.traffic.endpoints import SILENT
-from gxsim.traffic.load_balancers import _verdicts
 from gxsim.traffic.pinning import pinned_at
 from gxsim.traffic.routes import Plan, found_from, plan_traffic
 from tests.small_world import HOST, path
