@@ -197,8 +197,8 @@ def test_a_sleep_among_commands_counts_unless_it_is_in_a_loop(command: str, slep
 def test_a_rollout_is_told_as_one_with_what_it_refuses(tmp_path: Path, unavailable: int) -> None:
     strategy = {"rollingUpdate": {"maxSurge": 1 - unavailable, "maxUnavailable": unavailable}}
     text = headline(simulate(world(tmp_path, deployment={"strategy": strategy})))
-    assert text.startswith("A rollout replaces 2 pods of default/web. No node and no pod is lost.")
-    assert "lost pod" not in text
+    assert text.startswith("A rollout replaces 2 pods of default/web.")
+    assert "lost" not in text  # no pod is, and nothing reassures where requests fail
     assert "default/web refuses" in text
 
 
