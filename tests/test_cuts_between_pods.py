@@ -84,3 +84,20 @@ def test_a_fault_whose_target_is_what_it_selects_is_among_those(tmp_path: Path) 
     assert gxsim.run(scenario(ensemble(tmp_path, ON_GROUP), apart, expect=["unavailable(shop/web) > 9m"])).passed
     with pytest.raises(ScenarioError, match="needs two sides"):
         gxsim.run(scenario(ensemble(tmp_path), cut("abc", "abc")))
+
+
+def test_pods_that_two_cuts_keep_from_a_database_have_a_link_as_their_first_cause(tmp_path: Path) -> None:
+    web, service = application("web", "a", readinessProbe=PROBE)
+    apart = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": "kubernetes.io/hostname"}
+    web["spec"]["replicas"] = 2
+    web["spec"]["template"]["spec"] |= {
+        "nodeSelector": {"for": "web"},
+        "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}},
+    }
+    nodes = [node(name) for name in "abc"]
+    for one in nodes[:2]:
+        one["metadata"]["labels"]["for"] = "web"
+    cluster = saved(tmp_path, "cluster.json", *nodes, web, service, *application("db", "c"))
+    files = [cluster, own(tmp_path, "Model", "needs.json", needs=[need("web", "db", "ready")])]
+    failing = gxsim.run(scenario(files, cut("a", "c"), cut("b", "c"))).tables["failing"]
+    assert {row["first_cause"].partition("/")[0] for row in failing.rows()} == {"Link"}

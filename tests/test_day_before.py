@@ -14,6 +14,7 @@ from gxsim.cli import app as command_line
 from gxsim.errors import ScenarioError
 from gxsim.loader.own_kinds import BEFORE, BEFORE_FOLDER, bundled, bundled_files, scenario_names
 from gxsim.report.commands.check import check_answer
+from gxsim.report.forecast_opening import forecast_sentences
 from tests.small_runs import Object, app, node, write
 from tests.test_check import SNAPSHOT
 from tests.test_restarts import no_claim, quota_of_pods, recording
@@ -95,3 +96,18 @@ def test_a_disk_is_full_later_by_the_images_that_the_kubelet_removes(
 def test_the_limit_for_images_is_that_of_the_kubelet(tmp_path: Path) -> None:
     limit = forecast_of_images(tmp_path, 0.4, kubelet={"imageGcHigh": 0.9}).image_limit
     assert (limit.days, limit.per_day_bytes) == (40, pytest.approx(GB))
+
+
+def test_the_limit_for_images_is_no_day_to_resize(tmp_path: Path) -> None:
+    sentences = forecast_sentences(forecast_of_images(tmp_path, 0.4), None)
+    assert any(one.startswith("Resize the disk of a before it is full (") for one in sentences)
+
+
+def test_a_date_assumes_the_growth_of_its_own_node() -> None:
+    answer = gxsim.forecast("gx/operated", horizon_days=60, paths=10)
+    assert answer.assumes[answer.levels.first_full()[0]][0] == "4.29 GB of images a day"
+
+
+def test_check_names_the_requests_that_stop_with_a_node_first() -> None:
+    messages = [row["message"] for row in gxsim.check("gx/operated").findings.rows() if row["object"] == "srv1117946"]
+    assert any(one.startswith("the loss of this node stops all requests, ") for one in messages)

@@ -10,6 +10,9 @@ import yaml
 from gxsim.plan.drain import DrainPlan, drain
 from gxsim.report.survival import drain_details, drain_grids, drain_sentences
 from gxsim.study.case import case_of
+from tests.test_dependencies import application, own
+from tests.test_dependencies import node as plain_node
+from tests.test_horizontal_autoscalers import saved
 from tests.test_lose import NODES, deployment, node
 from tests.test_roles import CNPG, SPILO, cloudnative_pg, made, patroni
 
@@ -172,3 +175,10 @@ def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> No
     (obstacle,) = drain(case_of(path), ["node-0"]).obstacles.rows()
     assert (obstacle["node"], obstacle["pod"], obstacle["cause"]) == ("node-0", "shop/mailer-abc-0", "preempted")
     assert obstacle["why"] == "shop/pay preempts it on node-1, and no other node fits"
+
+
+def test_requests_that_fail_are_said_right_after_the_duration(tmp_path: Path) -> None:
+    cluster = saved(tmp_path, "cluster.json", *map(plain_node, "ab"), *application("web", "a"))
+    path = {"name": "buy", "share": 1, "steps": [{"service": "shop/web"}], "source": "chosen"}
+    plan = drain(case_of([cluster, own(tmp_path, "Model", "paths.json", paths=[path])]), ["a"])
+    assert drain_sentences(plan)[1].startswith("No request is answered until uncordon, as they need ")

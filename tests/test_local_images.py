@@ -91,3 +91,12 @@ def test_a_rollout_that_never_gets_ready_is_to_be_undone(tmp_path: Path) -> None
     restart = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["default/web"]}, "at": "1m"}
     result = run(tmp_path, cluster(), [restart], "1h", podTimings=[{"ready": "inf"}])
     assert [row["remedy"].partition(":")[0] for row in result.tables["unrecovered"].rows()] == ["kubectl rollout undo"]
+
+
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_an_image_that_is_taken_to_be_on_a_node_is_an_assumption(tmp_path: Path, is_listed: bool) -> None:
+    objects = cluster("a", "b", "c", policy="Never")
+    if not is_listed:
+        del objects[0]["status"]["images"]
+    notes = lose(files(tmp_path, objects), "c", advise=False).state.notes
+    assert any("is taken to be on a," in note.reason for note in notes) is not is_listed

@@ -355,7 +355,7 @@ class FirstCauses:
                 return _Next("is cut off", Vertex(LINK, "", cut.fault), stopped_s)
         events = [e for e in self._events[state.pod_key(pod)] if stopped_s - RECENT_S <= e.time_s <= stopped_s]
         event = next((e for e in reversed(events) if e.time_s > self._started_s(pod, stopped_s)), None)
-        if cause := self._of_probes(workload, stopped_s, event, serves=self._at("pod_serving", pod, stopped_s) > 0):
+        if cause := self._of_probes(pod, stopped_s, event):
             return cause
         if disk := self._full_disk(pod, stopped_s):
             return _Next("ends on a full disk", disk, stopped_s)
@@ -371,9 +371,10 @@ class FirstCauses:
             return _Next(f"{text or 'stops'} ({fault.action} of {node.name})", node, stopped_s)
         return _Next(text or f"stops{_named(self._fault(stopped_s, effects=(Effect.CHANGES_OBJECTS,)))}")
 
-    def _of_probes(self, workload: Vertex, stopped_s: float, event: Event | None, *, serves: bool) -> _Next | None:
-        """The need whose lack made a pod of *workload* not Ready, or ended it with *event*."""
-        without_dns = None
+    def _of_probes(self, pod: int, stopped_s: float, event: Event | None) -> _Next | None:
+        """The need whose lack made *pod* not Ready, or ended it with *event*."""
+        workload, serves = self.own.pod_workloads[pod], self._at("pod_serving", pod, stopped_s) > 0
+        without_dns = cut_off = None
         for dependency in self.health.graph.needs(workload):
             target = dependency.target.title
             if dependency.older_than_s is not None:
@@ -391,11 +392,26 @@ class FirstCauses:
             for moment_s in (time_s, float(np.nextafter(time_s, 0.0))):
                 if self.states.of_target(dependency).at(moment_s) == FAILS:
                     return self._through(dependency, moment_s, text)
+            cut_off = cut_off or self._by_partition(pod, dependency, time_s, text)
             if self.health.graph.looks_up(workload) and dependency.target.kind in (SERVICE, *HOSTS):
                 lookup = next(need for need in self.health.graph.needs(workload) if need.target == DNS)
                 if without_dns is None and self.states.of_target(lookup).at(time_s) == FAILS:
                     without_dns = self._through(lookup, time_s, f"{text}, whose name it cannot look up")
-        return without_dns
+                cut_off = cut_off or self._by_partition(pod, lookup, time_s, f"{text}, whose name it asks of DNS")
+        return without_dns or cut_off
+
+    def _by_partition(self, pod: int, dependency: Dependency, time_s: float, text: str) -> _Next | None:
+        """The link that keeps *pod* from the target of *dependency*, whatever the other pods of its workload reach."""
+        for directly, how in (
+            (True, "from which it is cut off"),
+            (False, "whose pods on its side lack what they need"),
+        ):
+            for partition in self.health.partitions:
+                steps = partition.severed([pod], dependency, directly=directly)
+                for moment_s in (time_s, float(np.nextafter(time_s, 0.0))):
+                    if steps.at(moment_s) == FAILS:
+                        return _Next(f"{text}, {how}", Vertex(LINK, "", partition.cut.fault), moment_s, dependency)
+        return None
 
     def _full_disk(self, pod: int, time_s: float) -> Vertex | None:
         node = int(self.state.pod_node[pod])

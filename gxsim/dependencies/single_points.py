@@ -12,6 +12,7 @@ from gxsim.dependencies.build import graph_of, zone_of
 from gxsim.dependencies.graph import (
     GROUP,
     NODE,
+    PATH,
     SERVICE,
     VOLUME,
     ZONE,
@@ -42,7 +43,8 @@ class SinglePoint(NamedTuple):
     """The loss of *lost* takes too many members of *hit*; what *fails* and *may_fail* for want of them is beside.
 
     A consensus group is *lost* where each of its members is needed. *pods* are those of *hit* that go. *further*
-    counts the Services that also fail with a node or zone, and have a smaller single point in it.
+    counts the Services that also fail with a node or zone, and have a smaller single point in it; *further_paths*
+    are the request paths that do.
     """
 
     lost: Vertex
@@ -51,6 +53,7 @@ class SinglePoint(NamedTuple):
     fails: tuple[Vertex, ...]
     may_fail: tuple[Vertex, ...]
     further: int = 0
+    further_paths: tuple[Vertex, ...] = ()
 
 
 class SinglePoints:
@@ -220,4 +223,6 @@ def _beyond(point: SinglePoint, known: set[Vertex]) -> SinglePoint | None:
         for vertices in (point.hit, point.fails, point.may_fail)
     )
     further = sum(vertex.kind == SERVICE and vertex in known for vertex in (*point.hit, *point.fails))
-    return point._replace(hit=hit, fails=fails, may_fail=may_fail, further=further) if hit or fails else None
+    paths = tuple(vertex for vertex in point.fails if vertex.kind == PATH and vertex in known)
+    beyond = point._replace(hit=hit, fails=fails, may_fail=may_fail, further=further, further_paths=paths)
+    return beyond if hit or fails else None

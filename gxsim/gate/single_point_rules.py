@@ -139,7 +139,8 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
     if lost.kind == POD and points.workloads[point.pods[0]] in point.hit:  # its own Services go without saying
         fails = [one for one in fails if one not in point.hit or one.kind == GROUP]
     fails = [one for one in fails if one.kind == GROUP or _key(one) not in workloads]
-    effects = [f"stops {_listed(fails)}"] * bool(fails) + [f"may stop {_listed(may_fail)}"] * bool(may_fail)
+    effects = [f"stops {_stopped(points, point, fails)}"] * bool(fails or point.further_paths)
+    effects += [f"may stop {_listed(may_fail)}"] * bool(may_fail)
     effect, is_by_chance = ", and ".join(effects), _is_by_chance(inspection, point)
     remarks = "; ".join([*["where gxsim places the pods"] * is_by_chance, *_remarks(inspection, point)])
     has_quorum = lost.kind != ZONE and any(points.voters.get(one, 0) > 1 for one in point.hit)
@@ -158,6 +159,16 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
     )
     field = ("spec", "replicas") if lost.kind in (POD, GROUP) else ()
     return inspection.located(finding, [Place(cause, field), *map(Place, workloads)])
+
+
+def _stopped(points: SinglePoints, point: SinglePoint, fails: Sequence[Vertex]) -> str:
+    """*fails* in words; with a node or zone that stops paths which one pod there stops, too, all its paths first."""
+    if not point.further_paths:
+        return _listed(fails)
+    paths = _named(points, (*point.further_paths, *(one for one in fails if one.kind == PATH)))
+    requests = "all requests" if set(points.graph.of_kind(PATH)) <= set(paths) else _listed(paths)
+    others = [one for one in fails if one.kind != PATH]
+    return f"{requests}, as well as {_listed(others)}" if others else requests
 
 
 def _object(points: SinglePoints, point: SinglePoint) -> str:

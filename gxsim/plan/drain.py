@@ -17,6 +17,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.inputs import items_of
 from gxsim.loader.targets import find_node
 from gxsim.model.fault import Fault, FaultSelector
+from gxsim.model.model import Model
 from gxsim.nodes.empty_dirs import empty_dirs
 from gxsim.observe.answer import Answer
 from gxsim.observe.health import FAILING, failing_table, lasting_by_policies
@@ -130,6 +131,7 @@ class DrainPlan(Answer):
     ``assumed`` says which times of pods are not given: ``stop``, ``start``, ``stop and start``, or none; ``is_drawn``
     that some are stated as ranges. Of several ``runs`` this is the first, with the ``ranges`` of all; ``done_runs`` of
     them end. What is named ``fastest_…`` and ``slowest_…`` takes in all runs, each also with the ends of those times.
+    ``model`` has the request paths that ``failing`` names.
     """
 
     nodes: Table
@@ -154,6 +156,7 @@ class DrainPlan(Answer):
     fastest_helped_s: float | None = None
     slowest_helped_s: float | None = None
     advice: Mapping[str, Table] = field(default_factory=dict)
+    model: Model | None = field(default=None, repr=False)
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -291,6 +294,7 @@ def _run(
         failing = FAILING.table(row | causes.get((row["kind"], row["object"]), {}) for row in failing.rows())
     plan = _plan(state, order, drains, pods, obstacles, _helped_s(start, order, most_s, blocking))
     plan = replace(_with_outages(plan, start, drains.future, health), failing=failing, still_refused=frozenset(refused))
+    plan = replace(plan, model=case.model)
     if advice_of:
         replay = partial(_replayed, order, most_s)
         plan = replace(plan, advice=advice_of(loss=drains.future.loss, health=health, from_s=BEGIN_S, replay=replay))

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 from gxsim.plan.forecast import StorageForecast
 from gxsim.report.forecast import horizon, moment, time_ahead
 from gxsim.storage.amounts import decimal
-from gxsim.storage.forecast import Forecast, has_hard_limit
+from gxsim.storage.forecast import ALERT_SHARE, Forecast, has_hard_limit
 from gxsim.storage.plan import Row
 from gxsim.units import counted, listed
 
@@ -107,6 +107,8 @@ def _resize(answer: StorageForecast, start: date | None) -> Iterator[str]:
     for purchase in [purchase for purchase in answer.purchases if has_hard_limit(purchase.row)][:1]:
         disk, day = purchase.row, _day(purchase.by_days, start)
         by = day.replace("on ", "by ").replace("in ", "within ")
+        if (unused := disk.unused_images) and unused.limit == ALERT_SHARE:
+            by = f"before it is full (at {100 * unused.limit:.0f} % the kubelet only removes unused images)"
         needed = f"{decimal(purchase.needed_bytes)} to last {horizon(answer.levels)}"
         yield f"Resize the {_name(disk)} {by}: it has {decimal(disk.size_bytes)} and needs {needed}."
 

@@ -1,5 +1,6 @@
 """The grids of ``gxsim drain``."""
 
+import math
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -8,6 +9,7 @@ from typing import Any
 from gxsim.dependencies.graph import service_vertex
 from gxsim.dependencies.states import FAILS, STATES
 from gxsim.observe.causes import text_of_cause
+from gxsim.observe.health import FAILING
 from gxsim.observe.table import Table
 from gxsim.plan.drain import DRAINS, INTERRUPTED, DrainPlan
 from gxsim.plan.drain_obstacles import LOST_VOTER, NO_API_SERVER, NODE_DOWN, OBSTACLES
@@ -26,7 +28,7 @@ from gxsim.report.drain_outages import (
     runs_grids,
     services_sentence,
 )
-from gxsim.report.failing import dependents_grid
+from gxsim.report.failing import Row, dependents_grid, first_sentences, for_how_long
 from gxsim.report.grid import Cell, Grid, Heading, heading, headings, row
 from gxsim.report.ranges import of_first_run
 from gxsim.report.words import counted, duration, listed
@@ -131,6 +133,7 @@ def drain_sentences(plan: DrainPlan, namespace: str = "") -> list[str]:
     services = services_sentence(away, plan.runs, partial(_lasting, plan), namespace=namespace)
     voters = plan.obstacles.columns["cause"].count(LOST_VOTER)
     harm = [
+        *_users(plan),
         services * is_away,
         f"{counted(voters, 'member')} of a consensus group cannot vote afterwards." if voters else "",
         *lost_quorum_sentences(plan.quorums, lambda group: how_long(group, plan.runs, "for ", _lasting(plan))),
@@ -139,6 +142,25 @@ def drain_sentences(plan: DrainPlan, namespace: str = "") -> list[str]:
     ]
     holds = services if not is_away and (plan.done or len(away)) else ""
     return list(filter(None, [if_placed(course, plan.beginning), further, _remedy(plan), *harm, _helped(plan), holds]))
+
+
+def _users(plan: DrainPlan) -> list[str]:
+    """What the drains mean for requests, channels and name lookups, as far as these fail for certain."""
+    if plan.model is None:
+        return []
+    refused = {(vertex.kind, vertex.key) for vertex in plan.still_refused}
+
+    def span(one: Row) -> str:
+        if one["to_s"] is None:
+            return UNTIL[LONGER] if (one["kind"], one["object"]) in refused else _lasting(plan)
+        return for_how_long(one) + " in the first run" * (plan.runs > 1)
+
+    failing = FAILING.table(
+        one | {"failing_s": math.inf if one["to_s"] is None else one["failing_s"], "may_fail_s": one["may_fail_s"] or 0}
+        for one in plan.failing.rows()
+        if one["state"] == STATES[FAILS]
+    )
+    return list(first_sentences(failing, plan.model, span))
 
 
 def _remedy(plan: DrainPlan) -> str:

@@ -18,7 +18,7 @@ def deciding_inputs(row: Row, state: ClusterState, model: Model, *, from_traffic
     pairs = zip(model.growth, coupled(model, every=from_traffic).growth, strict=True)
     growth = [(stated, taken) for stated, taken in pairs if any(place.grows(taken) for place in there)]
     rates = {taken.name: taken.per_day_bytes for _, taken in growth}
-    rates |= {host.name: host.per_day_bytes for host in model.host_growth if host.name in row.holds}
+    rates |= _host_rates(row, state, model)
     fastest = sorted((name for name in rates if rates[name][1]), key=lambda name: -sum(rates[name]))[:MOST_NAMED]
     by_traffic = any(stated.per_day_bytes != taken.per_day_bytes for stated, taken in growth)
     backups = {b.name: b for place in there for b in place.backups(model.backups) if b.name in row.holds}
@@ -27,6 +27,19 @@ def deciding_inputs(row: Row, state: ClusterState, model: Model, *, from_traffic
         *(f"{span(*rates[name])} of {name} a day" for name in fastest),
         *(f"{backup.keep} copies of {backup.name}" for backup in backups.values()),
     ]
+
+
+def _host_rates(row: Row, state: ClusterState, model: Model) -> dict[str, tuple[int, int]]:
+    """By name, the lowest and highest growth a day of the hostGrowth entries that select the node of *row*."""
+    rates = dict[str, tuple[int, int]]()
+    if row.kind != "node":
+        return rates
+    labels = state.nodes[state.node_index[row.name]].labels
+    for host in model.host_growth:
+        if host.name in row.holds and host.node_selector.items() <= labels.items():
+            least, most = rates.get(host.name, (0, 0))
+            rates[host.name] = least + host.per_day_bytes[0], most + host.per_day_bytes[1]
+    return rates
 
 
 def left_out(state: ClusterState, model: Model) -> list[str]:
