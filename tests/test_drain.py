@@ -179,6 +179,6 @@ def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> No
 
 def test_requests_that_fail_are_said_right_after_the_duration(tmp_path: Path) -> None:
     cluster = saved(tmp_path, "cluster.json", *map(plain_node, "ab"), *application("web", "a"))
-    path = {"name": "buy", "share": 1, "steps": [{"service": "shop/web"}], "source": "chosen"}
+    path = {"name": "buy", "share": 1, "steps": ["shop/web"], "source": "chosen"}
     plan = drain(case_of([cluster, own(tmp_path, "Model", "paths.json", paths=[path])]), ["a"])
     assert drain_sentences(plan)[1].startswith("No request is answered until uncordon, as they need ")
