@@ -9,9 +9,9 @@ disagree:
   gx/2025-12-14-pods-cut-off:
     fails: ["ready(backend-mainnet/svc-governance) == 3"]
     why: >-
-      The record says that the pods of srv1089618 reached no database, and that svc-governance, whose probe asks the database,
-      had 3 of 3 pods ready. It does not say which pods were spared, or whether one of the three ran there. gxsim is given a
-      cut of all of them, and has one there.
+      The record says that the pods of srv1089618 reached no other node, and that svc-governance, whose probe asks the database,
+      had 3 of 3 pods ready. In gxsim it has none ready, though none runs there: postgres-0 and the one CoreDNS pod are on the
+      cut node, so the probes on the other nodes fail, too. The real cut must have spared something; the record does not say what.
 
 notReplayed:
   - day: 2025-11-16

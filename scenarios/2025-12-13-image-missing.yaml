@@ -6,11 +6,14 @@ spec:
   question: Does svc-tax get its third replica?
   base: gx/operated
   date: "2025-12-13"
-  patches: [gx/overlays/history/svc-tax-two-replicas.yaml, gx/overlays/history/svc-tax-image-cause.yaml]
+  patches:
+    - gx/overlays/history/svc-tax-two-replicas.yaml
+    - gx/overlays/history/images-on-all-nodes.yaml
+    - gx/overlays/history/svc-tax-image-cause.yaml
   horizon: 15m
   incident:
     happened: Images had been copied to some nodes by hand, and no registry had them; svc-tax ran 2 of 3 pods, and the third stayed in ImagePullBackOff.
-    differs: The record names neither the node without the image nor the time of the third replica; both are chosen.
+    differs: The record names neither the node without the image nor the time of the third replica; here only the two nodes that ran svc-tax at noon have the image, and the time is chosen.
     source: "gx-infra-arch: WORK_RECORD_2025-12-13.md, sessions 3 and 9, 13 Dec 2025"
   faults:
     # 2 of 2 at 15:00, and 2 of 3 at 18:30

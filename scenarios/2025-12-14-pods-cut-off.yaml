@@ -10,7 +10,7 @@ spec:
   horizon: 8m         # chosen: how long it lasted is not known
   incident:
     happened: Pods of srv1089618 reached no other node, no Service address and no DNS; outbox-submitter was in CrashLoopBackOff and svc-admin failed its check of the database there, until K3s was restarted.
-    differs: The same record has svc-governance at 3 of 3 ready and PostgreSQL replicating between nodes, which no cut of all these pods allows; it does not say which pods were spared.
+    differs: The record has svc-governance at 3 of 3 ready; here none is, though none runs on srv1089618, as postgres-0 and the one CoreDNS pod do, so that probes on the other nodes fail, too; the record does not say what the cut spared.
     source: &record "gx-infra-arch: WORK_RECORD_20251214.md, health check of 11:05, 14 Dec 2025"
   faults:
     - name: other-nodes

@@ -99,6 +99,17 @@ def test_the_worker_runs_two_of_three_databases_and_all_of_testnet(node_of: dict
     )
 
 
+def test_api_pods_run_where_the_audits_of_the_nodes_list_them(node_of: dict[str, str]) -> None:
+    """gx-infra-arch: audit-outputs, 13 Dec 2025."""
+    api = [(node, pod.split("-")[2]) for pod, node in node_of.items() if pod.startswith("backend-mainnet/svc-")]
+    on = {node: sorted(service for there, service in api if there == node) for node in NODES}
+    assert on["srv1089618"] == ["admin", "identity"]
+    assert on["srv1092158"] == sorted(
+        ["admin", "identity", "tax", "tokenomics", *2 * ["governance", "loanpool", "organization"]]
+    )
+    assert (len(on["srv1089624"]), on["srv1117946"]) == (9, [])
+
+
 def test_prometheus_runs_on_the_worker(node_of: dict[str, str]) -> None:
     assert node_of["monitoring/prometheus-0"] == "srv1117946"
 

@@ -1,5 +1,5 @@
 # svc-tax runs only where its image is, with two replicas: I WORK_RECORD_2025-12-13.md, session 3, 13 Dec.
-# chosen: which two nodes these are.
+# At noon it ran on srv1089624 and srv1092158 (gx/operated); chosen: one of the two pods is left on each.
 # B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
 apiVersion: apps/v1
 kind: Deployment
@@ -11,4 +11,4 @@ kind: Placement
 metadata: {name: svc-tax-two-replicas}
 spec:
   pods:
-    - {namespace: backend-mainnet, deployment: svc-tax, nodes: [srv1089618, srv1089624]}
+    - {namespace: backend-mainnet, deployment: svc-tax, nodes: [srv1089624, srv1092158]}

@@ -75,7 +75,7 @@ spec:
               podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: outbox-submitter}}}
       containers:
         - name: outbox-submitter
-          image: gx-protocol/outbox-submitter:2.0.8      # chosen: the version it was set to on 14 Dec (I WORK_RECORD_20251214.md)
+          image: gx-protocol/outbox-submitter:2.0.8      # it ran on 14 Dec (I WORK_RECORD_2025-12-14.md); chosen: on 13 Dec, too
           imagePullPolicy: IfNotPresent
           # a default in its code, written out for the port: B workers/outbox-submitter/src/index.ts, 10 Dec
           env: [{name: FABRIC_ORG2_PEER_ENDPOINT, value: "peer0-org2.fabric.svc.cluster.local:7051"}]

@@ -28,11 +28,11 @@ spec:
     - {namespace: metallb-system, workload: "*", cpu: 10m, memory: 50Mi, source: chosen}
     - {namespace: registry, workload: "*", cpu: 10m, memory: 50Mi, source: chosen}
   hostUsage:
-    - {nodeSelector: {kubernetes.io/hostname: srv1089618}, cpu: 900m, memory: 18.7Gi,
+    - {nodeSelector: {kubernetes.io/hostname: srv1089618}, cpu: 900m, memory: 19.3Gi,
        source: "the rest of 21Gi, with a second Fabric in Docker: I audit-outputs/vps3-*, 13 Dec; chosen: cpu"}
-    - {nodeSelector: {kubernetes.io/hostname: srv1089624}, cpu: 900m, memory: 4.7Gi,
+    - {nodeSelector: {kubernetes.io/hostname: srv1089624}, cpu: 900m, memory: 4.45Gi,
        source: "the rest of 7.0Gi: I audit-outputs/vps2-*, 13 Dec; chosen: cpu"}
-    - {nodeSelector: {kubernetes.io/hostname: srv1092158}, cpu: 900m, memory: 4.6Gi,
+    - {nodeSelector: {kubernetes.io/hostname: srv1092158}, cpu: 900m, memory: 4.25Gi,
        source: "the rest of 6.7Gi: I audit-outputs/vps5-*, 13 Dec; chosen: cpu"}
     - {nodeSelector: {kubernetes.io/hostname: srv1117946}, cpu: 300m, memory: 1.65Gi,
        source: "the rest of 5.2Gi: I audit-outputs/vps4-*, 13 Dec; chosen: cpu"}

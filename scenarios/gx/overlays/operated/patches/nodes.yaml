@@ -1,14 +1,16 @@
 # The nodes, and the operator's own images on each.
 # Sizes: I audit-outputs/vps2-* to vps5-*, 13 Dec. `df -h` and `free -h` count in powers of two, so 399G is 399Gi.
 #   chosen: nothing is reserved but the 5 % of the disk at which K3s evicts.
-# MetalLB gave out addresses (I audit-outputs/vps2-*, 13 Dec); chosen: ServiceLB of K3s was off, as no pod of it is listed.
+# MetalLB gave out addresses (I audit-outputs/vps2-*, 13 Dec). The server that joined that evening had ServiceLB off
+#   (I commands-reference/MIGRATION_COMMANDS_LOG_PHASE3_ONWARDS.md, 13 Dec); chosen: so had these, as no pod of it is listed.
 # Images were copied to nodes by hand, and no registry had them (I WORK_RECORD_2025-12-13.md, session 3).
 #   svc-identity 2.0.8 on the three servers: B docs/work-records/work_record_2025-12-10.md, 10 Dec.
 #   projector 2.0.8, imported on one node only: B docs/work-records/work_record_2025-12-11.md, 11 Dec.
 #   testnet's on srv1117946: B docs/work-records/2025-11-19-resource-cleanup-and-image-transfer.md, 19 Nov.
-#   chosen: each other image is on the nodes that run it, and on no other.
+#   Each other image is on the nodes that ran it (placement.yaml); chosen: on no other.
 #   Sizes of svc-identity, projector, outbox-submitter and chaincode: I audit-outputs/vps2-*, vps3-*, 13 Dec;
-#   chosen: other versions and the other API services are as large.
+#   of outbox-submitter 2.0.8 and five more API services: I WORK_RECORD_2025-12-14.md, 14 Dec.
+#   chosen: other versions are as large, and svc-tax is as large as svc-governance.
 # B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
 ---
 apiVersion: v1
@@ -21,13 +23,8 @@ status:
   allocatable: {cpu: "8", memory: 31Gi, ephemeral-storage: 379Gi}
   images:
     - {names: ["docker.io/gx-protocol/svc-identity:2.0.8"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-admin:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-tokenomics:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-organization:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-loanpool:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-governance:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-tax:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/outbox-submitter:2.0.8"], sizeBytes: 1140000000}
+    - {names: ["docker.io/gx-protocol/svc-admin:2.0.6"], sizeBytes: 1110000000}
+    - {names: ["docker.io/gx-protocol/outbox-submitter:2.0.8"], sizeBytes: 1360000000}
     - {names: ["docker.io/gx-protocol/projector:2.0.8"], sizeBytes: 1340000000}
     - {names: ["docker.io/gx-protocol/gxtv3-chaincode:2.11"], sizeBytes: 173000000}
 ---
@@ -41,12 +38,12 @@ status:
   allocatable: {cpu: "8", memory: 31Gi, ephemeral-storage: 379Gi}
   images:
     - {names: ["docker.io/gx-protocol/svc-identity:2.0.8"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-admin:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-tokenomics:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-organization:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-loanpool:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-governance:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-tax:2.0.6"], sizeBytes: 1610000000}
+    - {names: ["docker.io/gx-protocol/svc-admin:2.0.6"], sizeBytes: 1110000000}
+    - {names: ["docker.io/gx-protocol/svc-tokenomics:2.0.6"], sizeBytes: 1100000000}
+    - {names: ["docker.io/gx-protocol/svc-organization:2.0.6"], sizeBytes: 1100000000}
+    - {names: ["docker.io/gx-protocol/svc-loanpool:2.0.6"], sizeBytes: 1100000000}
+    - {names: ["docker.io/gx-protocol/svc-governance:2.0.6"], sizeBytes: 1100000000}
+    - {names: ["docker.io/gx-protocol/svc-tax:2.0.6"], sizeBytes: 1100000000}
 ---
 apiVersion: v1
 kind: Node
@@ -58,12 +55,12 @@ status:
   allocatable: {cpu: "8", memory: 31Gi, ephemeral-storage: 379Gi}
   images:
     - {names: ["docker.io/gx-protocol/svc-identity:2.0.8"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-admin:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-tokenomics:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-organization:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-loanpool:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-governance:2.0.6"], sizeBytes: 1610000000}
-    - {names: ["docker.io/gx-protocol/svc-tax:2.0.6"], sizeBytes: 1610000000}
+    - {names: ["docker.io/gx-protocol/svc-admin:2.0.6"], sizeBytes: 1110000000}
+    - {names: ["docker.io/gx-protocol/svc-tokenomics:2.0.6"], sizeBytes: 1100000000}
+    - {names: ["docker.io/gx-protocol/svc-organization:2.0.6"], sizeBytes: 1100000000}
+    - {names: ["docker.io/gx-protocol/svc-loanpool:2.0.6"], sizeBytes: 1100000000}
+    - {names: ["docker.io/gx-protocol/svc-governance:2.0.6"], sizeBytes: 1100000000}
+    - {names: ["docker.io/gx-protocol/svc-tax:2.0.6"], sizeBytes: 1100000000}
 ---
 apiVersion: v1
 kind: Node

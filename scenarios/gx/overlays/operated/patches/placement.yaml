@@ -1,5 +1,5 @@
 # Where pods ran: I audit-outputs/vps2-* to vps5-*, 13 Dec. Pods that are not named ran where gx has them;
-# for the one CoreDNS pod see I WORK_RECORD_20251214.md, 14 Dec.
+# for the one CoreDNS pod see I WORK_RECORD_20251214.md, 14 Dec. chosen: the rest of kube-system, which no audit lists, is beside it.
 # B is the repository gx-protocol-backend, I is gx-infra-arch; dates are of 2025.
 apiVersion: gxsim/v1alpha1
 kind: Placement
@@ -28,13 +28,15 @@ spec:
     - {namespace: backend-mainnet, pod: redis-2, node: srv1089618}
     - {namespace: backend-mainnet, deployment: outbox-submitter, nodes: [srv1089618]}
     - {namespace: backend-mainnet, deployment: projector, nodes: [srv1089618]}
-    # three replicas of each API service, spread over nodes; chosen: one on each server, as svc-identity had them on 17 Nov
-    # (B docs/infrastructure/POD_DISTRIBUTION_ANALYSIS.md)
+    # Each API service has three pods (vps2-*). The audits list those of srv1089618 (vps3-*) and srv1092158 (vps5-*), and none
+    # on srv1117946 (vps4-*); so the rest ran on srv1089624, whose audit has no list of its own pods.
+    - {namespace: backend-mainnet, deployment: svc-identity, nodes: [srv1089618, srv1089624, srv1092158]}
     - {namespace: backend-mainnet, deployment: svc-admin, nodes: [srv1089618, srv1089624, srv1092158]}
-    - {namespace: backend-mainnet, deployment: svc-organization, nodes: [srv1089618, srv1089624, srv1092158]}
-    - {namespace: backend-mainnet, deployment: svc-loanpool, nodes: [srv1089618, srv1089624, srv1092158]}
-    - {namespace: backend-mainnet, deployment: svc-governance, nodes: [srv1089618, srv1089624, srv1092158]}
-    - {namespace: backend-mainnet, deployment: svc-tax, nodes: [srv1089618, srv1089624, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-organization, nodes: [srv1089624, srv1092158, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-loanpool, nodes: [srv1089624, srv1092158, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-governance, nodes: [srv1089624, srv1092158, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-tax, nodes: [srv1089624, srv1089624, srv1092158]}
+    - {namespace: backend-mainnet, deployment: svc-tokenomics, nodes: [srv1089624, srv1089624, srv1092158]}
     - {namespace: backend-mainnet, deployment: svc-wallet, $patch: delete}
     - {namespace: backend-mainnet, deployment: api-gateway, $patch: delete}
 
@@ -58,7 +60,7 @@ spec:
     - {namespace: cert-manager, deployment: cert-manager, nodes: [srv1117946]}
     - {namespace: cert-manager, deployment: cert-manager-cainjector, nodes: [srv1117946]}
     - {namespace: cert-manager, deployment: cert-manager-webhook, nodes: [srv1117946]}
-    # chosen: srv1089624, as the lists of the other three nodes lack them; gx has the rest of monitoring there, too
+    # They ran (vps2-*), and the lists of the other three nodes lack them; so it is with the rest of monitoring, which gx has there
     - {namespace: ingress-nginx, deployment: ingress-nginx-controller, nodes: [srv1089624]}
     - {namespace: metallb-system, deployment: controller, nodes: [srv1089624]}
     # The audit of the node lacks these two; the list of all pods that was made before the reinstallation has them there:
