@@ -6,6 +6,7 @@ from gxsim.dependencies.graph import (
     CHANNEL,
     CONTROL_PLANE,
     DNS,
+    ENTRY,
     GROUP,
     NODE,
     PATH,
@@ -33,7 +34,7 @@ from gxsim.units import counted, listed
 RULE = "single-point"
 # What is at stake beside Services and workloads, in the order in which a sentence names it.
 NOUNS = {CONTROL_PLANE.kind: "", GROUP: "the quorum of", DNS.kind: "", PATH: "path", CHANNEL: "channel"}
-NOUNS |= {WEBHOOK: "webhook"}
+NOUNS |= {ENTRY: "requests from", WEBHOOK: "webhook"}
 OF_ALL, OF_DOUBT = 10.0, 0.5  # weights of the control plane, a quorum or DNS, and of what only may fail; chosen
 SINGLE_POINTS = TableSchema(
     "single_points",
