@@ -1,5 +1,6 @@
 """Images that no registry has, or that may not be pulled."""
 
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -7,7 +8,10 @@ import pytest
 
 from gxsim.gate.check import check
 from gxsim.nodes.image_pulls import full_name, is_named_by
+from gxsim.plan.explain import explain
+from gxsim.plan.headroom import headroom
 from gxsim.plan.lose import lose
+from gxsim.plan.size import size
 from gxsim.report.story import headline
 from tests.small_runs import Object, app, node, run, stop, write
 
@@ -100,3 +104,19 @@ def test_an_image_that_is_taken_to_be_on_a_node_is_an_assumption(tmp_path: Path,
         del objects[0]["status"]["images"]
     notes = lose(files(tmp_path, objects), "c", advise=False).state.notes
     assert any("is taken to be on a," in note.reason for note in notes) is not is_listed
+
+
+@pytest.mark.parametrize("model", [{"localImages": [{"image": "web"}]}, {}])
+def test_a_second_replica_brings_no_image_to_its_node(tmp_path: Path, model: Object) -> None:
+    objects = cluster(policy="IfNotPresent" if model else "Never")
+    for one in objects[:3]:
+        one["status"]["images"] = []
+    assert lose(files(tmp_path, objects, **model), "a", changes="replica=web", advise=False).is_outage
+
+
+@pytest.mark.parametrize(("holders", "lacking"), [("a", ["b and c"]), ("abc", [])])
+@pytest.mark.parametrize("ask", [partial(headroom, workload="web"), size, partial(explain, name="web")])
+def test_who_counts_places_names_those_without_the_image(tmp_path: Path, ask, holders: str, lacking: list) -> None:
+    notes = ask(files(tmp_path, cluster(*holders, policy="Never"))).beginning.notes
+    said = [note.reason for note in notes if note.first and note.subject == "that web:1 cannot be pulled"]
+    assert [reason.partition(" counts")[0] for reason in said] == [f"a place on {nodes}" for nodes in lacking]

@@ -223,3 +223,10 @@ def test_only_the_standby_that_a_change_adds_is_taken_to_replicate(tmp_path, rep
     beginning = gxsim.lose(path, "c", duration_s="10m", changes=["replica=default/db"]).beginning
     assert bool(beginning.separate_databases) == is_separate
     assert any("taken to be a standby" in note.reason for note in beginning.notes) != is_separate
+
+
+@pytest.mark.parametrize(("before", "after"), [(1, 3), (3, 1)])
+def test_whatif_names_the_databases_that_are_separate_after_the_change(tmp_path, before, after):
+    model = own(tmp_path, "Model", stores=[{"name": "own", "namespace": "default", "workload": "db", "source": "test"}])
+    answer = gxsim.whatif([cluster(tmp_path, "replicas: 3", f"replicas: {before}"), model], scale=f"sts/db={after}")
+    assert [len(one.pods) for one in answer.beginning.separate_databases] == [3] * (after == 3)

@@ -23,13 +23,16 @@ class LocalImages:
             self._keep(pod)
 
     def lets_start(self, pod: int) -> bool:
-        """Whether the node of *pod* has its images; it is taken to where the input does not say."""
+        """Whether the node of *pod* has its images; it is taken to where the input does not say.
+
+        A change that puts the pod there brings no image.
+        """
         state, node = self.state, self.state.pod_node.item(pod)
         unknown = list[str]()
         for container in self._never_pulled(state.pod_template.item(pod)):
             unpullable = self.images.obstacle(state, container, node)
             is_always = container.image_pull_policy == "Always"
-            if unpullable and (is_always or self.images.is_known(state, node, container.image)):
+            if unpullable and (is_always or self.images.is_missing(state, node, container.image)):
                 subject, reason = f"Pod {state.pod_key(pod)}", f"it does not start: {unpullable.why}"
                 state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, first=True))
                 return False

@@ -104,6 +104,7 @@ class Case:
     notes: tuple[Note, ...] = ()
     served_before: frozenset[str] = frozenset()
     ran_before: frozenset[str] = frozenset()
+    images_before: frozenset[tuple[str, str]] | None = None  # (node, image) before a change; None: there is none
     removed: Cluster = field(default_factory=Cluster, repr=False)
     document: Document | None = field(default=None, repr=False)
     own_documents: tuple[Document, ...] = field(default=(), repr=False)

@@ -66,6 +66,7 @@ class Images:
     waiting: set[int] = field(default_factory=set)  # pods that wait for a registry
     local: tuple[LocalImage, ...] = ()  # what no registry has
     emptied: set[int] = field(default_factory=set)  # nodes that have lost the images that they had at the start
+    before: frozenset[tuple[str, str]] | None = None  # ``Case.images_before``
 
     def entry_of(self, image: str) -> LocalImage | None:
         """The entry of the Model which says that no registry has *image*."""
@@ -103,6 +104,11 @@ class Images:
         entry = self.entry_of(image)
         is_stated = bool(entry and entry.nodes) or 0 < len(state.nodes[node].images) < MOST_LISTED
         return is_stated or node in self.emptied or self.has(state, node, image)
+
+    def is_missing(self, state: ClusterState, node: int, image: str) -> bool:
+        """Whether *image*, which is not known to be on *node*, is missing even for a pod that begins there."""
+        is_new_place = self.before is not None and (state.nodes[node].name, full_name(image)) not in self.before
+        return is_new_place or self.is_known(state, node, image)
 
     def keep(self, template: PodTemplate, node: int) -> None:
         """Take note that a pod of *template* runs on *node*: its images are there, and stay."""

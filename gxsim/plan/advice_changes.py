@@ -21,6 +21,7 @@ from gxsim.model.pod import Pod, PodAffinityTerm, PodTemplate, Toleration, Topol
 from gxsim.model.selectors import LabelSelector, Requirement
 from gxsim.model.storage import STANDBY_LABEL
 from gxsim.plan.before_loss import with_nodes_up
+from gxsim.plan.image_places import with_images_in_place
 from gxsim.plan.more_servers import Servers, chosen_servers, with_servers_on
 from gxsim.plan.spare_nodes import on_any_node, uncordoned, with_toleration, with_worker_like
 from gxsim.plan.volume_moves import nodes_for, with_moved_volumes
@@ -147,6 +148,8 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
     if up := [change.target.name for change in changes if change.name == UP]:
         notes = (_note(f"Node {name}", f"--with takes it to be {MEANINGS[UP]}") for name in up)
         case = replace(case, cluster=with_nodes_up(case.cluster, up), notes=(*case.notes, *notes))
+    if len(changes) > len(up):
+        case = with_images_in_place(case)
     for change in changes:
         if change.name == VOLUME:
             case = _with_moved_volume(case, change)

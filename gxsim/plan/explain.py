@@ -8,6 +8,7 @@ from gxsim.loader.targets import find_node, find_pods
 from gxsim.observe.answer import Answer
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.explain_failure import ExplainedFailure, asks_for_causes, explain_failure
+from gxsim.plan.image_places import notes_on_images
 from gxsim.plan.place import Placed, place
 from gxsim.scheduler import Framework
 from gxsim.state import PENDING, ClusterState
@@ -72,13 +73,14 @@ def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float 
     row = state.create(state.pod_names[pod], template, owner=owner, ordinal=int(ordinal))
     framework = Framework(state, placed.framework.profile)
     decision = framework.decide(row)
+    of_images = notes_on_images(state, [template])
     return Explained(
         pod=key,
         runs_on=state.nodes[node_before].name if node_before != PENDING else "",
         chosen=state.nodes[decision.node].name if decision.node != PENDING else "",
         message=decision.message(),
         nodes=_table(state, framework, row, only),
-        beginning=with_missing_kinds(placed.beginning, state, placed=[row]),
+        beginning=with_missing_kinds(placed.beginning, state, placed=[row]).with_notes(of_images),
     )
 
 

@@ -24,6 +24,7 @@ from gxsim.observe.nodes import has_disk_size
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.contention import UNREACHABLE
 from gxsim.plan.free_capacity import DEFAULT_SEARCH, Room, RoomsAfterLosses, Search, admitted, plain_pod, room
+from gxsim.plan.image_places import notes_on_images
 from gxsim.plan.increments import Increment, OnePod, OneReplica, Tenant
 from gxsim.plan.own_tenant import own_tenant, with_lacking_classes
 from gxsim.plan.peak import AUTOSCALERS, Peak, peak
@@ -226,14 +227,15 @@ def headroom(
     offers = [*replacements(case.removed.nodes), *(offer(placed.state, shape) for shape in items_of(buy))]
     notes = (*notes, *notes_on_types(node for _, node in offers))
     answer = headroom_of(placed.state, increment, placed.case.model, search, label=by, offers=offers, usage=usage)
-    new_volumes = notes_on_new_volumes(placed.case.cluster, _with_copy(placed.state, increment))
+    with_copy = _with_copy(placed.state, increment)
+    new_volumes = notes_on_new_volumes(placed.case.cluster, with_copy)
     started = with_missing_kinds(placed.beginning, placed.state, at_peak=True)
     if stranded := _stranded_pods(placed.state):
         nodes = listed([placed.state.nodes[node].name for node in _nodes_of(placed.state, stranded)])
         subject = f"{counted(len(stranded), 'pod')} of {nodes}"
         reason = "not Ready, so that their successors take their room on other nodes first"
         notes = (*notes, Note(category=ASSUMED, subject=subject, reason=reason, first=True))
-    return replace(answer, beginning=started.with_notes((*notes, *new_volumes)))
+    return replace(answer, beginning=started.with_notes((*notes, *new_volumes, *notes_on_images(with_copy))))
 
 
 def without_stranded(state: ClusterState, profile: Profile) -> ClusterState:

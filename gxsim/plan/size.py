@@ -32,6 +32,7 @@ from gxsim.plan.edited import edited_cluster
 from gxsim.plan.edits import edits, notes_on_growth
 from gxsim.plan.fewer_nodes import Removal, removal
 from gxsim.plan.headroom import without_stranded
+from gxsim.plan.image_places import notes_on_images
 from gxsim.plan.mix_search import Counts, Findings, MixSearch
 from gxsim.plan.place import TO_AN_END, Placed, place_case
 from gxsim.plan.pools import Pool, Pools, pools_of, shapes_with, with_network_disks, without_nodes
@@ -578,13 +579,13 @@ def _packing_table(packing: ClusterState | None) -> Table:
 
 
 def _beginning(placed: Placed, notes: Sequence[Note]) -> Beginning:
-    """That of *placed* with *notes*, and with one on the Jobs that have no pods."""
+    """That of *placed* with *notes*, and with those on Jobs that have no pods and on images."""
     running = {workload_of(placed.state, pod) for pod in np.flatnonzero(placed.state.pod_active).tolist()}
     jobs = (one for one in placed.case.cluster.workloads if one.kind in TO_AN_END and not one.finished)
     names = sorted({one.key for one in jobs if one.owner is None} - running)
     reason = f"no node is planned for pods that run to an end and do not run now: {listed(names, 3)}"
     of_jobs = [Note(category=LEFT_OUT, subject="Jobs and CronJobs", reason=reason, first=True)] * bool(names)
-    return placed.beginning.with_notes([*notes, *of_jobs])
+    return placed.beginning.with_notes([*notes, *of_jobs, *notes_on_images(placed.state)])
 
 
 def _dates(nodes: Iterable[Node]) -> tuple[str, ...]:

@@ -17,6 +17,7 @@ from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.diff import Difference, difference, moves_between, newly_pending
 from gxsim.plan.edits import Changes, edits, notes_on_growth
+from gxsim.plan.image_places import notes_on_images
 from gxsim.plan.place import Placed
 from gxsim.plan.quality import FIGURES, quality
 from gxsim.plan.replacements import refused_replacements
@@ -109,14 +110,19 @@ class WhatIf(Answer):
 
     @property
     def beginning(self) -> Beginning:
-        """Where the pods were before all changes, and what there is to say about the input and these."""
+        """Where the pods were before all changes, and what there is to say about the input and these.
+
+        The separate databases are those after the changes.
+        """
         started = with_missing_kinds(self.before.beginning, self.before.state, evicts=True)
         new_volumes = notes_on_new_volumes(self.before.case.cluster, self.after.state)
         gone = self.before.state.node_index.keys() - self.after.state.node_index.keys()
         _, of_servers = without_nodes(self.before.case.model, gone)
         of_outages = self.difference.notes_on_outages
         notes = (*self.after.case.cluster.notes, *new_volumes, *of_servers, *of_outages, *self.notes_on_changes)
-        return started.with_notes(notes)
+        of_room = (replace(note, first=False) for note in notes_on_images(self.after.state))  # the change is played
+        started = replace(started, separate_databases=self.after.beginning.separate_databases)
+        return started.with_notes((*notes, *of_room))
 
 
 @takes_case

@@ -39,7 +39,8 @@ def started(
     real one does, None by node name. The nodes in the rows *absent* have not joined yet.
     """
     state = ClusterState(case.cluster)
-    state.records.take(Images).local = case.model.local_images
+    images = state.records.take(Images)
+    images.local, images.before = case.model.local_images, case.images_before
     for node in absent:
         state.remove_node(node)
     framework = Framework(state, case.profile, ties=ties, budgets=lambda: live_budgets(state))
