@@ -53,7 +53,7 @@ def removal(
 ) -> Removal:
     """Take nodes out of the *state* of *case* one by one, the dearest by *costs* (nodes,) and then the emptiest first.
 
-    Servers stay, and so do nodes that are not Ready, and those with a volume or a pod that cannot leave.
+    Servers and entries stay, and so do nodes that are not Ready, and those with a volume or a pod that cannot leave.
     Ctrl-C ends the search with the nodes so far, once their losses are played.
     """
     if lacking := shortage_of(state, case.profile, survive, left_out):

@@ -13,6 +13,7 @@ from gxsim.model.model import Model
 from gxsim.model.volume_drivers import is_exclusive
 from gxsim.packing.groups import is_meant, waiting_in
 from gxsim.packing.layout import Layout
+from gxsim.plan.entry_nodes import entry_nodes
 from gxsim.plan.scale_down import DO_NOT_DISRUPT, SAFE, belongs_to_node
 from gxsim.plan.server_nodes import server_nodes
 from gxsim.scheduler import trial_state
@@ -85,9 +86,10 @@ def _neighbours(state: ClusterState, pod: int) -> Iterator[list[int]]:
 
 
 def nodes_that_may_go(state: ClusterState, model: Model, staying: Iterable[int]) -> NDArray[np.bool_]:
-    """(nodes,) True for those that are Ready, no servers, and have neither a claimed volume nor a *staying* pod."""
+    """(nodes,) True for those that are Ready, no servers or entries, and without a claimed volume or *staying* pod."""
     may_go: NDArray[np.bool_] = state.node_exists & (state.node_ready == READY)
     may_go[sorted(server_nodes(state, model))] = False
+    may_go[[state.node_index[name] for name in entry_nodes(model) if name in state.node_index]] = False
     may_go[[node for pod in staying if (node := int(state.pod_node[pod])) != PENDING]] = False
     may_go[[node for one in state.storage.volumes.values() if one.claim for node in disk_nodes(state, one)]] = False
     return may_go

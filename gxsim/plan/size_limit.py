@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from gxsim.model.model import Model
 from gxsim.packing.kinds import Survive
+from gxsim.plan.entry_nodes import entry_nodes
 from gxsim.plan.fewer_nodes import can_be_emptied
 from gxsim.plan.headroom import without_stranded
 from gxsim.plan.place import place_case
@@ -66,7 +67,8 @@ class Fewer(NamedTuple):
         """Where the nodes are what a removal leaves: without the emptiest that could go."""
         state = self.state
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
-        workers = sorted({*np.flatnonzero(state.node_exists).tolist()} - server_nodes(state, model))
+        staying = server_nodes(state, model) | {state.node_index.get(name) for name in entry_nodes(model)}
+        workers = [node for node in np.flatnonzero(state.node_exists).tolist() if node not in staying]
         node = next((node for node in sorted(workers, key=load.__getitem__) if can_be_emptied(state, node)), None)
         if node is None:
             return Limit(STAYING)

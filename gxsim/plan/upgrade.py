@@ -41,6 +41,7 @@ from gxsim.plan.drain_obstacles import (
 from gxsim.plan.drain_ranges import as_range, figures_of, ranges_of, wider
 from gxsim.plan.drain_runs import wider_fields
 from gxsim.plan.drain_times import extremes
+from gxsim.plan.entry_nodes import notes_on_entries
 from gxsim.plan.evictions import EVICTIONS, LONGER, evicted_pods, evictions, fates_since
 from gxsim.plan.upgrade_nodes import Order, order_of
 from gxsim.plan.upgrade_outages import (
@@ -264,6 +265,7 @@ def _run(
         started, played.future.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
     )
     notes = [*_notes(order, away_s if is_away_assumed else None), *ends.notes()]
+    notes += notes_on_entries(start.case.model, [node.name for node in start.state.nodes if node.ready])
     jobs = with_longer_jobs(plan.jobs, order.start, lambda own: play(own, progress=lambda share: None).future)
     if advice_of:
         replay = partial(_replayed, surge=surge, away_s=away_s, timeout_s=timeout_s)

@@ -17,6 +17,7 @@ from gxsim.observe.answer import Answer, by_name
 from gxsim.observe.table import Column, Table, TableSchema
 from gxsim.plan.diff import Difference, difference, moves_between, newly_pending
 from gxsim.plan.edits import Changes, edits, notes_on_growth
+from gxsim.plan.entry_nodes import notes_on_entries
 from gxsim.plan.image_places import notes_on_images
 from gxsim.plan.place import Placed
 from gxsim.plan.quality import FIGURES, quality
@@ -122,7 +123,7 @@ class WhatIf(Answer):
         notes = (*self.after.case.cluster.notes, *new_volumes, *of_servers, *of_outages, *self.notes_on_changes)
         of_room = (replace(note, first=False) for note in notes_on_images(self.after.state))  # the change is played
         started = replace(started, separate_databases=self.after.beginning.separate_databases)
-        return started.with_notes((*notes, *of_room))
+        return started.with_notes((*notes, *notes_on_entries(self.before.case.model, gone), *of_room))
 
 
 @takes_case
