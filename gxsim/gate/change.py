@@ -22,6 +22,7 @@ from gxsim.loader.updates import RefusedUpdate, left_out_objects, refused_update
 from gxsim.model.cluster import Cluster
 from gxsim.model.never_ready import idle_liveness_probes, why_never_ready
 from gxsim.model.pod import PodAffinityTerm, PodTemplate, TopologySpreadConstraint
+from gxsim.nodes.image_pulls import Images
 from gxsim.plan.keep_placement import place_sides, restarted_from
 from gxsim.plan.place import Placed
 from gxsim.plan.rolled_out import RolledOut
@@ -332,10 +333,16 @@ def _restarted_templates(old: Side, new: Side) -> Iterator[tuple[Key, PodTemplat
     selected = _selected_labels(old.state.cluster) | _selected_labels(new.state.cluster) if pairs else set()
     for key, (before, after) in pairs.items():
         is_as_sound = _defects(before, old.state.cluster) == _defects(after, new.state.cluster)
-        if is_as_sound and _essence(before, selected) == _essence(after, selected):
+        starts_alike = _never_pulled(before, old) == _never_pulled(after, new)
+        if is_as_sound and starts_alike and _essence(before, selected) == _essence(after, selected):
             yield key, after
         else:
             yield key, replace(before, annotations={**before.annotations, RESTARTED_AT: "now"})
+
+
+def _never_pulled(template: PodTemplate, side: Side) -> list[tuple[str, str]]:
+    """The images of *template* that a node must have, so that their tags and pull policies decide whether it starts."""
+    return [(one.image, one.image_pull_policy) for one in side.state.records.take(Images).never_pulled(template)]
 
 
 def _defects(template: PodTemplate, cluster: Cluster) -> tuple[object, ...]:

@@ -32,6 +32,7 @@ from gxsim.gate.rollout_rules import rollout_findings
 from gxsim.gate.schema_rules import schema_findings
 from gxsim.gate.service_rules import service_findings
 from gxsim.gate.sides import Sides, named_sides, sides_in_git
+from gxsim.gate.standing_rules import standing_findings
 from gxsim.gate.unread_fields import edited_unread_fields
 from gxsim.gate.waiting_rules import waiting_findings
 from gxsim.gate.workload_rules import workload_findings
@@ -208,7 +209,7 @@ def _findings(
     stopped, notes = loss_findings(change, losses, findings=pointing, moved=moved, crowded=crowded_nodes(survival))
     costs, prices = cost_findings(change)
     others = [*rollout_findings(change, findings), *stopped, *capacity_findings(change, survival), *costs]
-    return [*findings, *others, *waiting_findings(change, others)], notes + prices
+    return [*findings, *others, *waiting_findings(change, others), *standing_findings(change, others)], notes + prices
 
 
 def _permission_findings(change: Change) -> list[Finding]:

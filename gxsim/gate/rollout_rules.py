@@ -6,11 +6,12 @@ from itertools import groupby
 from math import inf
 from operator import itemgetter
 
-from gxsim.gate.change import Change
+from gxsim.gate.change import Change, Side
 from gxsim.gate.findings import ERROR, WARNING, FieldPath, Finding, Key, key_of, name_of
 from gxsim.gate.surge_rules import surge_findings
 from gxsim.gate.workload_rules import Pair
 from gxsim.loader.documents import steps
+from gxsim.nodes.image_pulls import Images
 from gxsim.plan.drain_obstacles import OUT_OF_MEMORY
 from gxsim.plan.refusals import FARGATE_SCHEDULER
 from gxsim.plan.rollouts import drain_harm, gap_s, is_longer
@@ -24,6 +25,7 @@ def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[
 
     That the pods of a CronJob do not get ready is left out where a *known* finding says why.
     """
+    yield from _stuck_anyway(change)
     if change.is_restart:
         return
     said = {
@@ -69,6 +71,28 @@ def _refused(change: Change) -> Iterator[Finding]:
             path=field,
             workloads=(key,),
         )
+
+
+def _stuck_anyway(change: Change) -> Iterator[Finding]:
+    """Rollouts that get no further than a restart would: an error only where fewer nodes have the new images."""
+    anyway = {row["workload"]: row["unready"] for row in change.restart.unready}
+    for row in change.rollout.unready:
+        if row["stuck"] and row["workload"] in anyway and row["unready"] <= anyway[row["workload"]]:
+            key, why = key_of(row["workload"]), f" ({row['why'].rstrip('.')})" if row["why"] else ""
+            old, new = (_nodes_with_images(side, key) for side in (change.old, change.new))
+            if new < old.intersection(change.new.state.node_index):
+                text, summary = f"the rollout gets stuck{why}", f"the rollout of {name_of(key)} gets stuck"
+                yield _finding(key, "not-ready", ERROR, ("stuck", "no image"), text, summary)
+                continue
+            text = f"the change will not roll out: it gets stuck, as any restart does{why}"
+            yield _finding(key, "not-ready", WARNING, ("stuck", "stuck"), text, f"{name_of(key)} will not roll out")
+
+
+def _nodes_with_images(side: Side, key: Key) -> set[str]:
+    """The nodes that have or can pull all images of the workload *key*."""
+    state, template = side.state, side.workloads[key].workload.template
+    images = state.records.take(Images)
+    return {node.name for row, node in enumerate(state.nodes) if not images.unpullable(state, template, row)}
 
 
 def _unready(change: Change) -> Iterator[Finding]:

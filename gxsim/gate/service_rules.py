@@ -13,7 +13,7 @@ from gxsim.loader.endpoints import KINDS, written_endpoints
 from gxsim.loader.fields import nearest_name
 from gxsim.loader.precedence import identity_of
 from gxsim.model.cluster import Service, ServicePort
-from gxsim.model.target_ports import undeclared_ports
+from gxsim.model.target_ports import declares, port_text, undeclared_ports
 
 SERVICE, EXTERNAL_NAME, EACH = "Service", "ExternalName", "*"
 # Where routes name Services. Sources: networking.k8s.io/v1, the Gateway API, route.openshift.io/v1.
@@ -108,7 +108,11 @@ def _unserved(
 
 
 def _declares(side: Side, workloads: list[Key], port: ServicePort) -> bool:
-    return any(side.workloads[key].workload.template.container_with(port.target_port) for key in workloads)
+    return any(declares(side.workloads[key].workload.template, port) for key in workloads)
+
+
+def _is_same_port(old: ServicePort, new: ServicePort) -> bool:
+    return old.name == new.name or (old.port, old.protocol) == (new.port, new.protocol)
 
 
 def _target_ports(change: Change, key: Key, old: Service, new: Service) -> Iterator[Finding]:
@@ -116,20 +120,19 @@ def _target_ports(change: Change, key: Key, old: Service, new: Service) -> Itera
     ports = [(index, port) for index, port in enumerate(new.ports) if isinstance(port.target_port, int)]
     workloads = _selected(change.new, new) if ports else []
     for index, port in ports if workloads else ():
-        alike = [one for one in old.ports if one.name == port.name] or [
-            one for one in old.ports if one.port == port.port
-        ]
+        alike = sorted((one for one in old.ports if _is_same_port(one, port)), key=lambda one: one.name != port.name)
         if not alike or _declares(change.new, workloads, port):
             continue
         if _declares(change.old, _selected(change.old, old), alike[0]):
-            is_edited = alike[0].target_port != port.target_port
-            what = f"targetPort {port.target_port} is no containerPort of {name_of(workloads[0])}"
+            before, after = (port_text(one.target_port, one.protocol) for one in (alike[0], port))
+            is_edited = before != after
+            what = f"targetPort {after} is no containerPort of {name_of(workloads[0])}"
             yield Finding(
                 object=name_of(key),
                 rule="no-endpoint",
                 severity=WARNING,
-                before=f"containerPort {alike[0].target_port}",
-                after=f"no containerPort {port.target_port}",
+                before=f"containerPort {before}",
+                after=f"no containerPort {after}",
                 message=f"requests to its port {port.port} likely fail ({what})",
                 summary=f"Service {name_of(key)}: {what}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),
@@ -142,14 +145,14 @@ def _new_target_ports(change: Change, key: Key, old: Service | None, new: Servic
     before = old.ports if old and _selected(change.old, old) else ()
     workloads = _selected(change.new, new)
     for one in undeclared_ports(new, [change.new.workloads[own].workload.template for own in workloads]):
-        if not any(port.name == one.port.name or port.port == one.port.port for port in before):
+        if not any(_is_same_port(port, one.port) for port in before):
             is_edited = old is None or old.ports != new.ports
             yield Finding(
                 object=name_of(key),
                 rule="no-endpoint",
                 severity=WARNING,
                 before="",
-                after=f"no containerPort {one.port.target_port}",
+                after=f"no containerPort {port_text(one.port.target_port, one.port.protocol)}",
                 message=f"requests to its port {one.port.port} likely fail (it {one.what})",
                 summary=f"Service {name_of(key)} {one.what}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),

@@ -9,6 +9,7 @@ import numpy as np
 
 from gxsim.dependencies.endpoints import service_series, since
 from gxsim.loader.case import Case
+from gxsim.nodes.image_pulls import Images
 from gxsim.observe.services import service_table
 from gxsim.observe.table import Column, TableSchema
 from gxsim.plan.drain import drain
@@ -16,7 +17,7 @@ from gxsim.plan.drain_obstacles import LOST_MAJORITY, LOST_VOTER, LOST_WEBHOOK, 
 from gxsim.plan.left_on_nodes import MOST_DRAINS, lost_for_good, on_its_node
 from gxsim.plan.place import Placed
 from gxsim.plan.rolled_out import RolledOut
-from gxsim.state import kind_of, top_owner, workload_of
+from gxsim.state import PENDING, kind_of, top_owner, workload_of
 from gxsim.study.beginning import pending_pods, unready_services
 from gxsim.study.play import Start
 from gxsim.study.rollout import APPLIED_S, Rollout, left_alone
@@ -42,7 +43,12 @@ UNREADY_ROLLOUTS = TableSchema(
         Column("workload", str, "Kind, namespace and name", "Workload"),
         Column("stuck", bool, "Whether new pods of a changed template wait, so that old ones go on"),
         Column("unready", int, "Pods that are not ready in the end", "Not ready"),
-        Column("why", str, "Why no node fits, what refuses them, or that they run out of memory", "Why"),
+        Column(
+            "why",
+            str,
+            "Why no node fits, what refuses them, or that they lack an image or memory",
+            "Why",
+        ),
     ),
     GIVEN_BY,
 )
@@ -134,12 +140,13 @@ def effects(
         gaps[name] = {"service": name, "none_s": gaps[name]["none_s"] if name in gaps else None, "for_good": True}
     interrupted = tuple(gaps[name] for name in sorted(gaps))
     had_lacked, lacks = _lacking(before), _lacking(placed)
+    reasons = _without_image(placed) | {name: lack.why for name, lack in lacks.items()}
     unready = [
         {
             "workload": f"{owner.kind} {owner.namespace}/{owner.name}",
             "stuck": is_update,
             "unready": pods,
-            "why": refusal or lacks.get(f"{owner.kind} {owner.namespace}/{owner.name}", NOTHING).why,
+            "why": refusal or reasons.get(f"{owner.kind} {owner.namespace}/{owner.name}", ""),
         }
         for owner, pods, is_update, refusal in (run.unready() if run else ())
     ]
@@ -162,6 +169,15 @@ def effects(
         interrupted=interrupted,
         interrupted_anyway=tuple(anyway.values()),
     )
+
+
+def _without_image(placed: Placed) -> dict[str, str]:
+    """Which image a pod cannot get on its node, by kind, namespace and name of its workload."""
+    state, images, reasons = placed.state, placed.state.records.take(Images), dict[str, str]()
+    for pod in np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_node != PENDING)).tolist():
+        if obstacle := images.unpullable(state, state.templates[state.pod_template[pod]], state.pod_node.item(pod)):
+            reasons.setdefault(f"{kind_of(state, pod)} {workload_of(state, pod)}", obstacle.why)
+    return reasons
 
 
 def still_waiting(before: Placed, after: Placed) -> Iterator[dict[str, Any]]:
