@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_network
 from typing import Any
 
 from gxsim.api.context import namespace_of
@@ -17,6 +17,8 @@ from gxsim.model.origin import CLUSTER_NAMESPACE
 Object = Mapping[str, Any]
 
 WITH_STATUS = (*WORKLOADS, "PodDisruptionBudget")  # by which an untouched export of another cluster is known
+# RFC 5737: they stand in for public addresses, though Python counts them as private.
+FOR_DOCUMENTATION = tuple(map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24")))
 
 
 @dataclass(slots=True)
@@ -140,7 +142,8 @@ def internal_ip(node: Object) -> str:
     with suppress(*READ_ERRORS):  # written by hand
         listed = (node.get("status") or {}).get("addresses") or ()
         addresses = [address["address"] for address in listed if address["type"] == "InternalIP"]
-        return addresses[0] if len(addresses) == 1 and ip_address(addresses[0]).is_private else ""
+        if len(addresses) == 1 and (only := ip_address(addresses[0])).is_private:
+            return "" if any(only in network for network in FOR_DOCUMENTATION) else addresses[0]
     return ""
 
 

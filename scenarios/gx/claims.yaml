@@ -325,7 +325,7 @@ spec:
       unit: "s, at most"
       measure: restarted(backend-mainnet/svc-identity) in s, at most
       scenario: ../pod-unresponsive.yaml
-      record: {source: "the probes in B k8s/backend/deployments/svc-identity.yaml, 16 Nov", scenario: record/pod-unresponsive.yaml}
+      record: {source: "the probes in B k8s/backend/deployments/svc-identity.yaml, 16 Nov", scenario: overlays/operated/pod-unresponsive.yaml}
     - id: ha.node_failure
       section: "3.5"
       value: [120, 300]
