@@ -191,8 +191,9 @@ def test_a_run_begins_with_the_requests_and_names_the_pod_that_answers_without_i
     assert any("default/db-0 and default/db-1 answer, but have lost their" in one for one in ranked_sentences(result))
 
 
-def stated(folder: Path) -> Path:
-    return own(folder, "Model", stores=[{"name": "own", "namespace": "default", "workload": "db", "source": "test"}])
+def stated(folder: Path, **fields) -> Path:
+    store = {"name": "own", "namespace": "default", "workload": "db", "source": "test"}
+    return own(folder, "Model", stores=[store | fields])
 
 
 @pytest.mark.parametrize(
@@ -223,6 +224,14 @@ def test_only_the_standby_that_a_change_adds_is_taken_to_replicate(tmp_path, rep
     beginning = gxsim.lose(path, "c", duration_s="10m", changes=["replica=default/db"]).beginning
     assert bool(beginning.separate_databases) == is_separate
     assert any("taken to be a standby" in note.reason for note in beginning.notes) != is_separate
+
+
+@pytest.mark.parametrize("has_named_pods", [False, True])
+def test_a_second_replica_is_no_standby_where_the_model_names_the_pods_with_data(tmp_path, has_named_pods):
+    paths = [cluster(tmp_path, "replicas: 3", "replicas: 1"), stated(tmp_path, podsWithData=["db-0"] * has_named_pods)]
+    beginning = gxsim.lose(paths, "c", duration_s="10m", changes=["replica=default/db"]).beginning
+    assert bool(beginning.separate_databases) == has_named_pods
+    assert any("by the Model it does not yet" in note.reason for note in beginning.notes) != has_named_pods
 
 
 @pytest.mark.parametrize(("before", "after"), [(1, 3), (3, 1)])

@@ -18,7 +18,7 @@ from gxsim.model.cluster import Service, ServicePort
 from gxsim.model.model import Model
 from gxsim.model.needs import ANSWER, TELEMETRY
 from gxsim.model.pod import PodTemplate
-from gxsim.model.storage import STANDBY_LABEL, Store
+from gxsim.model.storage import STANDBY_LABEL, Store, store_in_force
 from gxsim.nodes.datastores import keeps_data
 from gxsim.nodes.replication import CLIENT_PORTS, is_exporter, runs_alone, sets_up_replication
 from gxsim.state import NO_OWNER, PENDING, ClusterState, root_of
@@ -155,11 +155,12 @@ def _members(state: ClusterState, model: Model) -> dict[int, _Member]:
         own, root, name = state.templates[state.pod_template[pod]], root_of(state, pod), state.pod_names[pod]
         owner = None if root == NO_OWNER else state.owners[root]
         workload = Vertex(owner.kind, own.namespace, owner.name) if owner else Vertex(POD, own.namespace, name)
-        store = next((store for store in stores if store.is_about(workload.namespace, workload.name)), None)
+        store = store_in_force(stores, workload.namespace, workload.name)
         if not (own.lasting_claims or store) or STANDBY_LABEL in own.labels:
             continue
         claims = own.lasting_claims or _places_without_claim(state, pod)
-        if workload.key in state.cluster.with_standby and (workload.kind == "StatefulSet" or not own.lasting_claims):
+        is_standby = workload.key in state.cluster.with_standby and not (store and store.pods_with_data)
+        if is_standby and (workload.kind == "StatefulSet" or not own.lasting_claims):
             claims = [workload.written]  # a standby has the same data
         members[pod] = _Member(
             name=name,

@@ -1,7 +1,7 @@
 """How data grows, is copied and is lost: the storage part of ``kind: Model``."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, fields
 from fnmatch import fnmatchcase
 from typing import Any
@@ -264,3 +264,8 @@ class SampleStore:
 
     def __post_init__(self) -> None:
         _lower_end_first(self)
+
+
+def store_in_force(stores: Iterable[Store], namespace: str, workload: str) -> Store | None:
+    """The first of *stores* that is about a workload and is no variant to compare with."""
+    return next((store for store in stores if store.in_force and store.is_about(namespace, workload)), None)

@@ -18,6 +18,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.targets import Target
 from gxsim.model.cluster import Workload
 from gxsim.model.fault import Effect
+from gxsim.model.storage import store_in_force
 from gxsim.nodes.host_paths import host_paths
 from gxsim.observe.health import failing_table
 from gxsim.observe.table import Column, TableSchema
@@ -312,7 +313,8 @@ class Trials:
         moves = self._volume_moves(subject)
         is_alone = len(self.before.nodes_before(subject)) == 1
         yield from (moves[:count] for count in range(1, len(moves) + 1) if not is_alone)
-        if self.workloads[target].replicas < 2 and subject.kind != MAJORITY:
+        store = store_in_force(self.case.model.stores, target.namespace, target.name)
+        if self.workloads[target].replicas < 2 and subject.kind != MAJORITY and not (store and store.pods_with_data):
             more = [(REPLICA, *names) for names in ((), *more)]
         elif moves or self._unselected(subject, target):
             more = [names for names in more if names != (self.spread,)]

@@ -14,12 +14,13 @@ from gxsim.loader.fields import unknown_name
 from gxsim.loader.inputs import items_of
 from gxsim.loader.targets import Target, choose, find_node, find_pods
 from gxsim.model.cluster import Cluster, PodDisruptionBudget, Workload
+from gxsim.model.model import Model
 from gxsim.model.node import HOSTNAME
 from gxsim.model.notes import ASSUMED, Note
 from gxsim.model.placement import PlacedPods, Placement
 from gxsim.model.pod import Pod, PodAffinityTerm, PodTemplate, Toleration, TopologySpreadConstraint
 from gxsim.model.selectors import LabelSelector, Requirement
-from gxsim.model.storage import STANDBY_LABEL
+from gxsim.model.storage import STANDBY_LABEL, store_in_force
 from gxsim.plan.before_loss import with_nodes_up
 from gxsim.plan.image_places import with_images_in_place
 from gxsim.plan.more_servers import Servers, chosen_servers, with_servers_on
@@ -169,8 +170,8 @@ def with_changes(case: Case, changes: Iterable[Change]) -> Case:
         if BUDGET in names:
             cluster = _with_budget(cluster, changeable(cluster)[target])
         reason = f"--with gives it {'; '.join(MEANINGS[name] for name in names)}"
-        if REPLICA in names and (old := changeable(cluster)[target]).replicas < 2 and old.claim_templates:
-            reason += "; the second is taken to be a standby, for which the application has to replicate its data"
+        if REPLICA in names and (old := changeable(cluster)[target]).replicas < 2:
+            reason += _about_second_pod(old, case.model)
         note = _note(f"{target.kind} {target.namespace}/{target.name}", reason)
         changed = replace(case, cluster=_applied(cluster, changeable(cluster)[target], own), notes=(*case.notes, note))
         if any(workload.live or workload.added for workload in changed.cluster.workloads):
@@ -263,6 +264,15 @@ def _as_placed(case: Case, *, but: Target | None = None, but_pod: int | None = N
             pods.append(PlacedPods(namespace=namespace, pod=state.pod_names[pod], node=state.nodes[node].name))
     pods += [PlacedPods(namespace=key[0], deployment=key[1], nodes=tuple(names)) for key, names in nodes.items()]
     return Placement(pods=tuple(pods))
+
+
+def _about_second_pod(workload: Workload, model: Model) -> str:
+    """What is taken of the data of a second pod of *workload*; nothing where it keeps none, or the Model says it."""
+    store = store_in_force(model.stores, workload.namespace, workload.name)
+    if store.pods_with_data if store else not workload.claim_templates:
+        return ""
+    taken = "; the second is taken to be a standby, for which the application has to replicate its data"
+    return taken + ", which by the Model it does not yet" * bool(store and not store.replicas)
 
 
 def _applied(cluster: Cluster, old: Workload, changes: Sequence[Change]) -> Cluster:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from gxsim.model.model import Model
 from gxsim.model.notes import ABOUT_START_UPS, NO_EFFECT, Note
-from gxsim.model.storage import Store
+from gxsim.model.storage import Store, store_in_force
 from gxsim.nodes.durations import Timings
 from gxsim.state import NO_OWNER, ClusterState
 from gxsim.storage import databases
@@ -77,6 +77,6 @@ def recovery_notes(state: ClusterState, model: Model) -> Iterator[Note]:
 
 def _in_force(state: ClusterState, model: Model) -> Iterator[tuple[WorkloadKey, Store, StartTimes]]:
     for key, times in start_times(state, model).items():
-        store = next((store for store in model.stores if store.in_force and store.is_about(*key)), None)
+        store = store_in_force(model.stores, *key)
         if store is not None:
             yield key, store, times
