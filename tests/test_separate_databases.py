@@ -228,7 +228,8 @@ def test_only_the_standby_that_a_change_adds_is_taken_to_replicate(tmp_path, rep
 
 @pytest.mark.parametrize("has_named_pods", [False, True])
 def test_a_second_replica_is_no_standby_where_the_model_names_the_pods_with_data(tmp_path, has_named_pods):
-    paths = [cluster(tmp_path, "replicas: 3", "replicas: 1"), stated(tmp_path, podsWithData=["db-0"] * has_named_pods)]
+    fields = {"podsWithData": ["db-0"]} if has_named_pods else {}
+    paths = [cluster(tmp_path, "replicas: 3", "replicas: 1"), stated(tmp_path, **fields)]
     beginning = gxsim.lose(paths, "c", duration_s="10m", changes=["replica=default/db"]).beginning
     assert bool(beginning.separate_databases) == has_named_pods
     assert any("by the Model it does not yet" in note.reason for note in beginning.notes) != has_named_pods
