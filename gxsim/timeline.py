@@ -34,6 +34,7 @@ BLANKS = {"pod_node": -1}  # a pod's value before its row exists; 0 or False els
 
 SOONEST_S = 1e-6  # when a fault at 0 begins: it changes a cluster whose start is on record; tables say 0
 LevelKey = tuple[str, ...]  # what a level is of, such as ("control_plane",) or ("writable", node)
+RATES = {"disk_used": "disk_rate"}  # levels that grow between their records, and the level that says how fast
 
 
 class FaultEvent(NamedTuple):
@@ -149,13 +150,18 @@ class Timeline:
     def level(self, key: LevelKey, now: float, value: float) -> None:
         """Record that the level *key* is *value* from *now* on; equal values in a row are kept once."""
         times, values = self._levels.setdefault(key, ([], []))
-        if values and values[-1] == value:
+        if values and values[-1] == value and not self._grows(key):
             return
         if times and times[-1] == now:
             values[-1] = value
             return
         times.append(now)
         values.append(value)
+
+    def _grows(self, key: LevelKey) -> bool:
+        """Whether the level *key* has left its last value, so that the same value again is a change."""
+        rates = self._levels.get((RATES[key[0]], *key[1:])) if key[0] in RATES else None
+        return bool(rates and rates[1][-1])
 
     def add(self, event: FaultEvent) -> None:
         """Record that a fault begins or ends."""

@@ -82,15 +82,24 @@ def forecast_of_images(folder: Path, share: float, **model: Any) -> Any:
     disk["status"]["capacity"] = disk["status"]["allocatable"] | {"ephemeral-storage": str(100 * GB)}
     images = {"name": "images", "level": [50.5 * GB] * 2, "perDay": [GB, GB], "unusedShare": [share, share]}
     scenario = write(folder, [disk, *app("web")], [], "1h", hostGrowth=[images | {"source": "test"}], **model)
-    return gxsim.forecast(scenario, horizon_days=100, paths=10)
+    return gxsim.forecast(scenario, horizon_days=150, paths=10)
 
 
-@pytest.mark.parametrize(("share", "high", "days"), [(0, 0.85, 50), (0.4, 0.85, 70), (0.4, 1, 50)])
+@pytest.mark.parametrize(("share", "high", "days"), [(0, 0.85, 50), (0.4, 0.85, 117), (0.4, 1, 50)])
 def test_a_disk_is_full_later_by_the_images_that_the_kubelet_removes(
     tmp_path: Path, share: float, high: float, days: int
 ) -> None:
     disks = forecast_of_images(tmp_path, share, kubelet={"imageGcHigh": high}).tables["disks"].rows()
     assert next((row["p50_alert_days"], row["p50_full_days"]) for row in disks if row["name"] == "a") == (35, days)
+
+
+def test_a_run_removes_the_unused_share_of_new_images_as_the_forecast_does(tmp_path: Path) -> None:
+    disk: Object = node("a")
+    disk["status"]["capacity"] = disk["status"]["allocatable"] | {"ephemeral-storage": str(100 * GB)}
+    images = {"name": "images", "level": [50 * GB] * 2, "perDay": [100 * GB] * 2, "unusedShare": [0.5, 0.5]}
+    scenario = write(tmp_path, [disk, *app("web")], [], "30h", hostGrowth=[images | {"source": "test"}])
+    (row,) = gxsim.run(scenario).tables["disks"].rows()
+    assert row["used_most_bytes"] == pytest.approx(0.5 * (50 + 125) * GB, rel=0.01)
 
 
 def test_the_limit_for_images_is_that_of_the_kubelet(tmp_path: Path) -> None:
@@ -104,7 +113,7 @@ def test_the_limit_for_images_is_no_day_to_resize(tmp_path: Path) -> None:
 
 
 def test_a_date_assumes_the_growth_of_its_own_node() -> None:
-    answer = gxsim.forecast("gx/operated", horizon_days=60, paths=10)
+    answer = gxsim.forecast("gx/operated", horizon_days=200, paths=10)
     assert answer.assumes[answer.levels.first_full()[0]][0] == "4.29 GB of images a day"
 
 

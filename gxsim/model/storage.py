@@ -91,7 +91,10 @@ class HostGrowth:
     )
     level_bytes: tuple[int, int] = spec((0, 0), doc="Lowest and highest amount that is there", ge=0)
     unused_share: tuple[float, float] = spec(
-        (0.0, 0.0), doc="Lowest and highest share that image garbage collection may remove", ge=0, le=1
+        (0.0, 0.0),
+        doc="Lowest and highest share of level and growth that image garbage collection may remove",
+        ge=0,
+        le=1,
     )
     per_day_bytes: tuple[int, int] = spec((0, 0), doc="Lowest and highest growth per day", ge=0)
     retention_s: float | None = spec(None, doc="How long data is kept; absent: for ever", gt=0)

@@ -93,7 +93,7 @@ class DiskPressure:
 
     def _collects_s(self, now: float) -> NDArray[np.float64]:
         """(nodes,) the next image collection that finds too much used and images that nothing uses."""
-        collects = self.leases.online & (self.disks.unused_image_bytes >= 1.0)
+        collects = self.leases.online & ((self.disks.unused_image_bytes >= 1.0) | (self.disks.unused_image_rates > 0))
         if not collects.any():
             return np.full(len(collects), math.inf)
         falls_s = self.disks.falls_to_s(self._collected_below, now)
@@ -110,8 +110,8 @@ class DiskPressure:
         is_short = self._is_short(node, now)
         self.pressure.see(node, starved=is_short, now=now)
         self._next_s[node] = now + self.parameters.eviction_period_s
-        if is_short and self.disks.unused_image_bytes[node] >= 1.0:
-            self._remove_images(state, node, float(self.disks.unused_image_bytes[node]), now)
+        if is_short and (removable := self.disks.removable_bytes(node, now)) >= 1.0:
+            self._remove_images(state, node, removable, now)
             is_short = self._is_short(node, now)
         return is_short and self._evict(state, node, now)
 
@@ -128,7 +128,7 @@ class DiskPressure:
             amount = collected_bytes(
                 disk - self.disks.available_bytes(now)[node],
                 disk,
-                self.disks.unused_image_bytes[node],
+                self.disks.removable_bytes(node, now),
                 high_share=parameters.image_gc_high,
                 low_share=parameters.image_gc_low,
             )

@@ -84,6 +84,7 @@ class Contents:
     used_bytes: NDArray
     host_rate_bytes: NDArray
     unused_image_bytes: NDArray
+    unused_image_rate_bytes: NDArray | float = 0.0  # a part of host_rate_bytes
     claim_rates_bytes: Mapping[str, float] = field(default_factory=dict)
     container_bytes: float = 0.0
     container_rate_bytes: float = 0.0
@@ -135,6 +136,7 @@ class Disks:
         self.use = use = use or used(contents)
         self.levels, self.rate_bytes = use.levels, use.levels.rate
         self.unused_image_bytes, self.inodes_used = use.unused_image_bytes, use.inodes_used
+        self.unused_image_rates = np.broadcast_to(contents.unused_image_rate_bytes, self.disk_bytes.shape)
         self._pods, self._claim_rates, self._fills = use.pods, use.claim_rates, use.fills
 
     # ---- how full they are --------------------------------------------------------------------------------------
@@ -150,6 +152,10 @@ class Disks:
     def used_bytes(self, node: int, now: float) -> float:
         """What is on the disk of *node*."""
         return self.levels.at(node, now)
+
+    def removable_bytes(self, node: int, now: float) -> float:
+        """The images on *node* that nothing uses: those of the start, and those that have come since."""
+        return float(self.unused_image_bytes[node] + self.unused_image_rates[node] * self.levels.clock(node, now))
 
     def falls_to_s(self, available_bytes: NDArray | float, now: float) -> NDArray[np.float64]:
         """(nodes,) when so little is left: now where it is already, inf where it will not be."""
@@ -232,7 +238,8 @@ class Disks:
     def erase(self, node: int, now: float) -> None:
         """Everything on the disk of *node* is gone; what writes there goes on."""
         self.add(node, -self.used_bytes(node, now), now)
-        self.unused_image_bytes[node] = self.inodes_used[node] = 0.0
+        self.unused_image_bytes[node] -= self.removable_bytes(node, now)
+        self.inodes_used[node] = 0.0
         for fill in (*self._pods.values(), *self._fills.values()):
             if fill.node == node:
                 fill.amount_bytes, fill.clock_s = 0.0, float(self.levels.clock_s[node])

@@ -104,7 +104,11 @@ def _failing(answer: StorageForecast, row: int) -> Iterator[str]:
 
 
 def _resize(answer: StorageForecast, start: date | None) -> Iterator[str]:
-    for purchase in [purchase for purchase in answer.purchases if has_hard_limit(purchase.row)][:1]:
+    levels, purchases = answer.levels, [purchase for purchase in answer.purchases if has_hard_limit(purchase.row)]
+    if purchases and purchases[0].row.unused_images:  # its day at 85 % is no reason to name it before what is full
+        full = [levels.rows[i] for i in levels.first_full()]
+        purchases.sort(key=lambda one: full.index(one.row) if one.row in full else len(full))
+    for purchase in purchases[:1]:
         disk, day = purchase.row, _day(purchase.by_days, start)
         by = day.replace("on ", "by ").replace("in ", "within ")
         if (unused := disk.unused_images) and unused.limit == ALERT_SHARE:

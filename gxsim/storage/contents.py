@@ -41,11 +41,13 @@ def contents(state: ClusterState, model: Model) -> Contents | None:
         for i, row in enumerate(planned.rows)
         if row.kind == "volume" and not row.node and (row.holds or row.name in members)
     )
+    images = image_bytes(state, model.host_growth)
     return Contents(
         disk_bytes=sized(disk_bytes(state)),
         used_bytes=amounts[on_nodes, 0],
         host_rate_bytes=np.maximum(rates[on_nodes] - of_pods, 0.0),
-        unused_image_bytes=image_bytes(state, model.host_growth)[0],
+        unused_image_bytes=images.unused,
+        unused_image_rate_bytes=images.per_day / DAY_S,
         claim_rates_bytes=claims,
         container_bytes=container,
         container_rate_bytes=container_rate,

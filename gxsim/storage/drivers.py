@@ -30,6 +30,7 @@ class Source:
     retention_days: float | None = None
     purge_days: float = 1.0
     saved: bool = True
+    unused_share: float = 0.0  # of it that a kubelet may remove
 
     def levels(self, days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
         """(paths, days) what is there on *days*, in *out* if that is given."""

@@ -141,9 +141,9 @@ def forecast(
 def image_limit(
     state: ClusterState, model: Model, streams: Streams, ahead: Forecast, *, from_traffic: bool = False
 ) -> ImageLimit | None:
-    """That of the disk that is full first in *ahead*, or else of the fullest; None if its kubelet removes nothing."""
-    disks = [i for i, row in enumerate(ahead.rows) if row.kind == "node" and not np.isnan(ahead.dates[1, i, 1])]
-    first = min(disks, key=lambda i: (*ahead.dates[::-1, i, 1], ahead.rows[i].name), default=None)
+    """That of the disk with unused images that gets to 85 % first in *ahead*; None where no kubelet removes any."""
+    disks = [i for i, row in enumerate(ahead.rows) if row.unused_images and not np.isnan(ahead.dates[1, i, 1])]
+    first = min(disks, key=lambda i: (*ahead.dates[:, i, 1], ahead.rows[i].name), default=None)
     if first is None or not (unused := (disk := ahead.rows[first]).unused_images):
         return None
     planned = plan(state, model, Draws(streams, ahead.paths), from_traffic=from_traffic)
@@ -259,14 +259,9 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterat
     The level of a source on a day is a formula; that of copies takes all days before it. So the levels of the copies
     are kept from the search for the first days, or those of the rows where these are fewer.
     """
+    rows, (planned, needed) = planned.rows, _with_needed_rows(planned)
     sizes = np.nan_to_num([row.size_bytes for row in planned.rows], nan=np.inf, posinf=np.inf)
-    images = [row.unused_images for row in planned.rows]
-    limits = np.stack(
-        [
-            share * sizes + [one.removed_bytes(share) if one else 0.0 for one in images]
-            for share in (ALERT_SHARE, FULL_SHARE)
-        ]
-    )
+    limits = np.stack([ALERT_SHARE * sizes, FULL_SHARE * sizes])
     used = [np.flatnonzero(weights).tolist() for weights in planned.weights]
     copies = sorted({number for row in used for number in row if isinstance(planned.drivers[number], Copies)})
     keeps_rows = len(sizes) <= len(copies)
@@ -288,12 +283,25 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterat
             return driver.levels(shown.astype(float), slice(None))
         return kept[copies.index(number)]
 
-    for row, numbers in enumerate(used):
-        times = planned.weights[row, numbers]
-        level = kept[row] if keeps_rows else weighted_sum(map(level_of, numbers), times, kept.shape[1:])
-        if unused := images[row]:
-            level = unused.left(level, sizes[row])
-        yield first[:, row], np.ascontiguousarray(level.T)
+    def level_of_row(row: int) -> NDArray:
+        times = planned.weights[row, used[row]]
+        return kept[row] if keeps_rows else weighted_sum(map(level_of, used[row]), times, kept.shape[1:])
+
+    for row, unused in enumerate(one.unused_images for one in rows):
+        days, level = first[:, row], level_of_row(row)
+        if unused:
+            level = unused.left(level, level_of_row(needed[row]), sizes[row])
+            days = np.where(np.array([[ALERT_SHARE], [FULL_SHARE]]) > unused.limit, first[:, needed[row]], days)
+        yield days, np.ascontiguousarray(level.T)
+
+
+def _with_needed_rows(planned: Plan) -> tuple[Plan, dict[int, int]]:
+    """*planned* with one more row for each disk with unused images, which is without them; and its place, by disk."""
+    disks = [row for row, one in enumerate(planned.rows) if one.unused_images]
+    in_use = np.array([1 - one.unused_share if isinstance(one, Source) else 1.0 for one in planned.drivers])
+    rows = (*planned.rows, *(planned.rows[disk] for disk in disks))
+    weights = np.vstack([planned.weights, planned.weights[disks] * in_use])
+    return replace(planned, rows=rows, weights=weights), {disk: len(planned.rows) + at for at, disk in enumerate(disks)}
 
 
 def _daily_levels(planned: Plan, horizon_days: int, paths: int) -> Iterator[tuple[slice, NDArray]]:

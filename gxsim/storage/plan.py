@@ -155,12 +155,12 @@ def plan(
 
 
 def _with_unused_images(planned: Plan, state: ClusterState, model: Model) -> Plan:
-    (unused, held), limit = image_bytes(state, model.host_growth), model.kubelet.image_gc_high
+    (unused, _, share), limit = image_bytes(state, model.host_growth), model.kubelet.image_gc_high
 
     def with_images(row: Row) -> Row:
-        if row.kind != "node" or limit >= 1 or np.isnan(row.size_bytes) or not unused[at := state.node_index[row.name]]:
+        if row.kind != "node" or limit >= 1 or np.isnan(row.size_bytes) or not share[at := state.node_index[row.name]]:
             return row
-        images = UnusedImages(bytes=float(unused[at]), share=float(unused[at] / held[at]), limit=limit)
+        images = UnusedImages(bytes=float(unused[at]), share=float(share[at]), limit=limit)
         return dataclasses.replace(row, unused_images=images)
 
     return dataclasses.replace(planned, rows=tuple(map(with_images, planned.rows)))
@@ -215,6 +215,7 @@ class _Builder:
                 trend=np.zeros(self.draws.paths),
                 level=self.draws.between(f"level/{host.name}", host.level_bytes),
                 retention_days=_days(host.retention_s),
+                unused_share=sum(host.unused_share) / 2,
             )
         )
         if host.is_etcd_database:
