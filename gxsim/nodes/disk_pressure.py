@@ -128,7 +128,7 @@ class DiskPressure:
             amount = collected_bytes(
                 disk - self.disks.available_bytes(now)[node],
                 disk,
-                self.disks.removable_bytes(node, now),
+                np.array(self.disks.removable_bytes(node, now)),
                 high_share=parameters.image_gc_high,
                 low_share=parameters.image_gc_low,
             )
