@@ -1,0 +1,1 @@
+"""The availability of a system of parts that fail and are repaired: numbers in, numbers out."""

@@ -1,0 +1,167 @@
+"""Parts that fail, the effects of their failures, and the formula that says which effects take a subject down."""
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Literal, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+FALSE = 0
+TRUE = 1
+
+
+@dataclass(frozen=True)
+class Part:
+    """Something that fails and is repaired independently of all others.
+
+    It is up for an exponential time with the mean *mtbf_s*. Its repair takes a time that is uniform between the two
+    of *repair_s*, or exponential with their mean. It can fail again once it is repaired and its last effect has ended.
+    """
+
+    name: str
+    kind: str
+    mtbf_s: float
+    repair_s: tuple[float, float]
+    is_exponential: bool = False
+
+    @property
+    def mean_repair_s(self) -> float:
+        return (self.repair_s[0] + self.repair_s[1]) / 2
+
+
+@dataclass(frozen=True)
+class Effect:
+    """A basic event: what follows from the failure of the part with the index *part*, for some time.
+
+    It holds from *from_s* after the failure until the earlier of *until_s* after the failure and *after_repair_s*
+    after the repair; never, if that is not later than its beginning.
+    """
+
+    part: int
+    from_s: float = 0.0
+    until_s: float = math.inf
+    after_repair_s: float = 0.0
+
+
+class Gate(NamedTuple):
+    """One gate of a formula. *number* is the index of an event, the k of at_least, or the value of a constant."""
+
+    kind: Literal["constant", "event", "at_least", "not", "xor"]
+    number: int
+    inputs: tuple[int, ...] = ()
+
+
+class Formula:
+    """Gates over events, each known by its index in *gates*, where it stands after its inputs.
+
+    Equal gates are made once, and constants are folded. "Any" and "all" are at_least 1 and at_least all.
+    """
+
+    FALSE = FALSE
+    TRUE = TRUE
+
+    def __init__(self) -> None:
+        self.gates = [Gate("constant", FALSE), Gate("constant", TRUE)]
+        self._indices: dict[Gate, int] = {}
+
+    def event(self, index: int) -> int:
+        """The gate that is true while the effect with that index holds."""
+        return self._shared(Gate("event", int(index)))
+
+    def any_of(self, gates: Iterable[int]) -> int:
+        return self.at_least(1, gates)
+
+    def all_of(self, gates: Iterable[int]) -> int:
+        distinct = set(gates)
+        return self.at_least(len(distinct), distinct)
+
+    def at_least(self, count: int, gates: Iterable[int]) -> int:
+        """The gate that is true while *count* of *gates* are; one that is given twice counts twice."""
+        given = list(gates)
+        count = int(count) - given.count(TRUE)
+        inputs = sorted(int(gate) for gate in given if gate not in (FALSE, TRUE))
+        if count <= 0:
+            return TRUE
+        if count > len(inputs):
+            return FALSE
+        distinct = sorted(set(inputs))
+        if len(distinct) == 1:
+            return distinct[0]
+        if count in (1, len(inputs)):
+            count, inputs = min(count, len(distinct)), distinct
+        return self._shared(Gate("at_least", count, tuple(inputs)))
+
+    def negated(self, gate: int) -> int:
+        if gate in (FALSE, TRUE):
+            return TRUE - gate
+        if self.gates[gate].kind == "not":
+            return self.gates[gate].inputs[0]
+        return self._shared(Gate("not", 0, (gate,)))
+
+    def xor(self, one: int, other: int) -> int:
+        one, other = sorted((one, other))
+        if one == other:
+            return FALSE
+        if one in (FALSE, TRUE):
+            return self.negated(other) if one == TRUE else other
+        return self._shared(Gate("xor", 0, (one, other)))
+
+    def below(self, gates: Iterable[int]) -> list[int]:
+        """*gates* and all that they depend on, each after its inputs."""
+        found = set(gates)
+        waiting = list(found)
+        while waiting:
+            new = set(self.gates[waiting.pop()].inputs) - found
+            found |= new
+            waiting += new
+        return sorted(found)
+
+    def events_of(self, gates: Iterable[int]) -> list[int]:
+        """The indices of the events that *gates* depend on, ascending."""
+        return sorted(self.gates[gate].number for gate in self.below(gates) if self.gates[gate].kind == "event")
+
+    def evaluate(self, gates: Sequence[int], events: NDArray[np.bool_]) -> NDArray[np.bool_]:
+        """Whether each of *gates* is true, as (gates, cases), for *events* of the shape (events, cases)."""
+        cases = events.shape[1]
+        values: dict[int, NDArray[np.bool_]] = {}
+        for index in self.below(gates):
+            kind, number, inputs = self.gates[index]
+            if kind == "constant":
+                values[index] = np.full(cases, bool(number))
+            elif kind == "event":
+                values[index] = events[number]
+            elif kind == "not":
+                values[index] = ~values[inputs[0]]
+            elif kind == "xor":
+                values[index] = values[inputs[0]] ^ values[inputs[1]]
+            else:
+                values[index] = _at_least(number, [values[one] for one in inputs])
+        return np.array([values[gate] for gate in gates], dtype=np.bool_).reshape(len(gates), cases)
+
+    def _shared(self, gate: Gate) -> int:
+        if gate not in self._indices:
+            self._indices[gate] = len(self.gates)
+            self.gates.append(gate)
+        return self._indices[gate]
+
+
+def _at_least(count: int, rows: Sequence[NDArray[np.bool_]]) -> NDArray[np.bool_]:
+    true = np.zeros(len(rows[0]), dtype=np.min_scalar_type(len(rows)))
+    for row in rows:
+        true += row
+    return true >= count
+
+
+@dataclass(frozen=True)
+class System:
+    """Parts and what their failures do. Event i of *formula* is ``effects[i]``.
+
+    *subjects* has, by name, the gate that is true while that subject is down.
+    """
+
+    parts: Sequence[Part]
+    effects: Sequence[Effect]
+    formula: Formula
+    subjects: dict[str, int]
