@@ -506,6 +506,21 @@ with unittest.mock.patch({place!r}, stop):
     assert (ended.returncode, ended.stdout, ended.stderr) == (143, "", "Stopped.\n")
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no SIGTERM")
+def test_sigterm_stops_a_command_though_it_comes_in_a_callback_of_c_code() -> None:
+    program = """
+import ctypes, signal, time, unittest.mock, gxsim.cli
+def stop(*_, **__):
+    ctypes.CFUNCTYPE(None)(lambda: signal.raise_signal(signal.SIGTERM))()
+    while True:
+        time.sleep(0.01)
+with unittest.mock.patch("gxsim.cli.Help.parse_args", stop):
+    gxsim.cli.main()
+"""
+    ended = subprocess.run([sys.executable, "-c", program, "run"], capture_output=True, text=True, timeout=60)
+    assert (ended.returncode, ended.stdout, ended.stderr) == (143, "", "Stopped.\n")
+
+
 @pytest.mark.parametrize(
     "arguments",
     [

@@ -5,6 +5,7 @@ import errno
 import os
 import signal
 import sys
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from io import TextIOWrapper
@@ -237,6 +238,17 @@ def _end_as_by_ctrl_c() -> None:
         number = getattr(signal, name, None)
         if number and signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, _interrupt)
+    sys.unraisablehook = _stop_again
+
+
+def _stop_again(ignored: "sys.UnraisableHookArgs") -> None:
+    """Repeat a signal whose exception Python has dropped, as in a callback of C code; the compiler makes many."""
+    if not isinstance(stop := ignored.exc_value, KeyboardInterrupt):
+        sys.__unraisablehook__(ignored)
+        return
+    timer = threading.Timer(0.05, signal.raise_signal, [stop.args[0] if isinstance(stop, _Stopped) else signal.SIGINT])
+    timer.daemon = True
+    timer.start()
 
 
 class _Stopped(KeyboardInterrupt):
