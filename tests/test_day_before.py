@@ -102,6 +102,11 @@ def test_a_run_removes_the_unused_share_of_new_images_as_the_forecast_does(tmp_p
     assert row["used_most_bytes"] == pytest.approx(0.5 * (50 + 125) * GB, rel=0.01)
 
 
+def test_a_service_that_nothing_calls_stands_after_pods_that_could_not_start_again() -> None:
+    errors = [one["rule"] for one in gxsim.check("gx/before/2025-12-12").findings.rows() if one["severity"] == "error"]
+    assert errors[0] != errors[-1] == "separate-databases"
+
+
 def test_the_limit_for_images_is_that_of_the_kubelet(tmp_path: Path) -> None:
     limit = forecast_of_images(tmp_path, 0.4, kubelet={"imageGcHigh": 0.9}).image_limit
     assert (limit.days, limit.per_day_bytes) == (40, pytest.approx(GB))

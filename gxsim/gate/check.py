@@ -177,6 +177,8 @@ def _damage(finding: Finding) -> tuple[int, float]:
     """The place of *finding* among those of its severity: by what its rule puts at stake, then by how much of that."""
     if finding.severity == WARNING and finding.rule in LAST_WARNINGS:
         return len(NAMES) + LAST_WARNINGS.index(finding.rule), -finding.weight
+    if finding.rule == database_rules.RULE and not finding.weight:  # nothing is known to call that Service
+        return len(NAMES), 0.0
     return NAMES.index(finding.rule), -finding.weight
 
 

@@ -51,5 +51,6 @@ def _finding(databases: SeparateDatabases) -> Finding:
         summary=databases.summary,
         cause=key_of(f"{SERVICE} {databases.service}"),
         path=SELECTOR,
+        weight=float(databases.is_called),
         workloads=tuple(key_of(f"{one.kind} {one.key}") for one in databases.workloads),
     )
