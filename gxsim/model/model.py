@@ -197,24 +197,30 @@ class LocalImage:
     source: str = spec("", doc="Where the value comes from")
 
 
+FOR_AVAILABILITY = "only gxsim availability reads it"
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureRate:
     """How often something fails, and how long until it is repaired.
 
-    Answers about lost data read the repair of nodes and disks, and how often disks fail; the rest is for studies of
-    availability.
+    Answers about lost data read the repair of nodes and disks, and how often disks fail; `gxsim availability` reads
+    all, and has defaults for what is absent.
     """
 
-    target: str = spec(doc="What fails", choices=("node", "pod", "disk", "region"))
+    target: str = spec(
+        doc="What fails: `region` is cut off from the network, all nodes of a `zone` stop",
+        choices=("node", "pod", "disk", "region", "zone", "control-plane"),
+    )
     mtbf_s: float | None = spec(None, doc="Mean time between failures; absent: not stated", gt=0)
     mttr_s: tuple[float, float] = spec(doc="Shortest and longest time to repair", ge=0)
     source: str = spec(doc="Where the value comes from")
 
     @property
     def without_effect(self) -> Mapping[str, str]:
-        """The fields that change no answer for this target, and why."""
-        unread = {"pod": ("mtbf_s", "mttr_s"), "region": ("mtbf_s", "mttr_s"), "node": ("mtbf_s",)}
-        return dict.fromkeys(unread.get(self.target, ()), "no answer computes availability")
+        """The fields that change no answer for this target but that on availability."""
+        unread = {"disk": (), "node": ("mtbf_s",)}.get(self.target, ("mtbf_s", "mttr_s"))
+        return dict.fromkeys(unread, FOR_AVAILABILITY)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
