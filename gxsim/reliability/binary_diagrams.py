@@ -1,0 +1,125 @@
+"""The gates of a formula as binary decision diagrams, made by the library dd and handed over as arrays."""
+
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.reliability.system import FALSE, TRUE, Formula, Gate
+
+Function = Any  # of dd.cudd or of dd.autoref
+
+
+@dataclass(frozen=True)
+class BinaryDiagrams:
+    """Nodes that ask for the bit *level* and lead to *low* or *high*; the first two are FALSE and TRUE.
+
+    No edge is complemented, so a small probability is never computed as one minus a large one. The numbers of the
+    nodes follow from the functions alone. *roots* has the node of each gate that is not too large.
+    """
+
+    level: NDArray[np.int64]
+    low: NDArray[np.int64]
+    high: NDArray[np.int64]
+    roots: dict[int, int]
+
+
+@dataclass(frozen=True)
+class Coded:
+    """An event that holds where the bits *levels*, the lowest first, spell one of *codes*."""
+
+    levels: range
+    codes: frozenset[int]
+
+
+def binary_diagrams(
+    formula: Formula, roots: Sequence[int], *, events: Mapping[int, Coded], most_nodes: int
+) -> BinaryDiagrams:
+    """The diagrams of the gates *roots*, without those on the way to which one has more than *most_nodes* nodes."""
+    bits = max((event.levels.stop for event in events.values()), default=0)
+    manager = new_manager()
+    manager.configure(reordering=False)
+    manager.declare(*(f"x{level}" for level in range(bits)))
+    functions = {FALSE: manager.false, TRUE: manager.true}
+    with _deeper_recursion(bits):
+        for index in formula.below(roots):
+            gate = formula.gates[index]
+            if gate.kind == "event":
+                functions[index] = _event(manager, events[gate.number].levels, events[gate.number].codes)
+            elif gate.inputs and all(one in functions for one in gate.inputs):
+                function = _gate(manager, gate, [functions[one] for one in gate.inputs], most_nodes=most_nodes)
+                if function is not None:
+                    functions[index] = function
+    return _as_arrays(manager, {root: functions[root] for root in roots if root in functions}, bits)
+
+
+def new_manager() -> Any:
+    """A manager of CUDD where dd comes with it, else dd's own in Python. Imported here for the start-up time."""
+    try:
+        from dd import cudd
+    except ImportError:
+        from dd import autoref
+
+        return autoref.BDD()
+    return cudd.BDD(memory_estimate=2**28)
+
+
+@contextmanager
+def _deeper_recursion(bits: int) -> Iterator[None]:
+    """dd.autoref calls itself once for each bit."""
+    before = sys.getrecursionlimit()
+    sys.setrecursionlimit(before + 2 * bits)
+    try:
+        yield
+    finally:
+        sys.setrecursionlimit(before)
+
+
+def _event(manager: Any, levels: range, codes: frozenset[int]) -> Function:
+    functions = [manager.true if code in codes else manager.false for code in range(1 << len(levels))]
+    for level in reversed(levels):
+        bit, half = manager.var(f"x{level}"), len(functions) // 2
+        functions = [manager.ite(bit, high, low) for low, high in zip(functions[:half], functions[half:], strict=True)]
+    return functions[0]
+
+
+def _gate(manager: Any, gate: Gate, inputs: list[Function], *, most_nodes: int) -> Function | None:
+    if gate.kind == "not":
+        return ~inputs[0]
+    if gate.kind == "xor":
+        function = manager.apply("xor", *inputs)
+        return function if function.dag_size <= most_nodes else None
+    # From the last bit upwards, so that each step adds to the top of what is there.
+    inputs = sorted(inputs, key=lambda one: -sys.maxsize if one.var is None else -one.level)
+    reached = [manager.true] + [manager.false] * gate.number  # at least so many of the inputs so far
+    for done, function in enumerate(inputs, 1):
+        needed = range(max(1, gate.number - len(inputs) + done), min(done, gate.number) + 1)
+        for count in reversed(needed):
+            reached[count] = manager.ite(function, reached[count - 1], reached[count])
+        if reached[needed[len(needed) // 2]].dag_size > most_nodes:
+            return None
+    return reached[gate.number]
+
+
+def _as_arrays(manager: Any, roots: Mapping[int, Function], bits: int) -> BinaryDiagrams:
+    functions = [manager.false, manager.true]
+    numbers = {int(function): number for number, function in enumerate(functions)}
+
+    def number_of(function: Function) -> int:
+        number = numbers.setdefault(int(function), len(functions))
+        if number == len(functions):
+            functions.append(function)
+        return number
+
+    nodes = {gate: number_of(function) for gate, function in roots.items()}
+    rows = [(bits, FALSE, FALSE), (bits, TRUE, TRUE)]
+    while len(rows) < len(functions):
+        function = functions[len(rows)]
+        low, high = (~function.low, ~function.high) if function.negated else (function.low, function.high)
+        rows.append((function.level, number_of(low), number_of(high)))
+    level, low, high = np.array(rows, dtype=np.int64).T.copy()
+    return BinaryDiagrams(level, low, high, nodes)
