@@ -1,0 +1,124 @@
+"""The rules of ``dependencies.states`` as gates of a formula: when each vertex fails, given what fails by itself."""
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from gxsim.dependencies.graph import INFERRED, Dependency, Graph, Vertex, grouped
+from gxsim.dependencies.states import is_selector
+from gxsim.model.needs import ANSWER, ASYNCHRONOUS, DEGRADES
+from gxsim.reliability.system import FALSE, TRUE, Formula
+
+
+class Gates:
+    """The gate in *formula* that is true while a vertex of *graph* fails.
+
+    *own* gives the gate of what it does by itself, *cut* the one that is true while the source of a dependency lacks
+    a target that works. Only certain needs count, unless *counts_uncertain*. A cycle does not fail by itself.
+    """
+
+    def __init__(
+        self,
+        formula: Formula,
+        graph: Graph,
+        own: Callable[[Vertex], int],
+        *,
+        cut: Callable[[Dependency], int],
+        counts_uncertain: bool = False,
+    ):
+        self.formula, self.graph, self.own, self.cut = formula, graph, own, cut
+        self.counts_uncertain = counts_uncertain
+        self._by_needs = dict[Vertex, int]()
+        self._lasting = dict[Vertex, dict[Dependency, Dependency]]()
+
+    def solve(self, vertices: Sequence[Vertex]) -> dict[Vertex, int]:
+        """The gates of *vertices*. A cycle is unrolled from "nothing fails" as often as it has vertices."""
+        for component in strong_components(vertices, self._targets):
+            for _ in component:
+                for vertex in component:
+                    groups = grouped(self._needs(vertex))
+                    self._by_needs[vertex] = self.formula.any_of(self._of_group(group) for group in groups)
+        return {vertex: self._of(vertex) for vertex in vertices}
+
+    def _of(self, vertex: Vertex) -> int:
+        return self.formula.any_of([self.own(vertex), self._by_needs.get(vertex, FALSE)])
+
+    def _needs(self, vertex: Vertex) -> Mapping[Dependency, Dependency]:
+        """Those that can make *vertex* fail, as they act once probes have had their time, each with its original."""
+        if vertex not in self._lasting:
+            needs = {_lasting(need): need for need in self.graph.needs(vertex)}
+            self._lasting[vertex] = {
+                need: original
+                for need, original in needs.items()
+                if need.kind == ANSWER or (need.group and need.kind in (DEGRADES, ASYNCHRONOUS))
+            }
+        return self._lasting[vertex]
+
+    def _targets(self, vertex: Vertex) -> Iterator[Vertex]:
+        for need in filter(self._counts, self._needs(vertex)):
+            yield need.target
+            yield from self._reached(self._needs(vertex)[need])
+
+    def _counts(self, need: Dependency) -> bool:
+        return need.is_certain or self.counts_uncertain
+
+    def _reached(self, need: Dependency) -> Collection[Vertex]:
+        """The workloads behind its target that policies leave to *need*; none where they refuse nothing."""
+        refused = self.graph.restrictions.refused.get(need)
+        return refused.reached if refused else ()
+
+    def _of_group(self, group: Sequence[Dependency]) -> int:
+        first = group[0]
+        if is_selector(first):
+            return self._of_backends([need.target for need in group])
+        if first.kind == ASYNCHRONOUS:
+            return FALSE
+        enough = min(first.enough if first.group else 1, len(group))
+        return self.formula.at_least(len(group) - enough + 1, map(self._of_target, group))
+
+    def _of_target(self, need: Dependency) -> int:
+        if not self._counts(need):
+            return FALSE
+        original = self._needs(need.source)[need]
+        gates = [self._of(need.target), self.cut(original)]
+        if reached := self._reached(original):
+            gates.append(self.formula.all_of(map(self._of, reached)))
+        gate = self.formula.any_of(gates)
+        return FALSE if gate == TRUE and need.origin == INFERRED else gate  # it runs without its target
+
+    def _of_backends(self, workloads: Sequence[Vertex]) -> int:
+        """What the needs of its *workloads* make of a Service; its own gate says whether it has endpoints."""
+        by_needs = self.formula.any_of(self._by_needs.get(workload, FALSE) for workload in workloads)
+        return by_needs if len(workloads) == 1 else self.formula.all_of([by_needs, *map(self._of, workloads)])
+
+
+def _lasting(need: Dependency) -> Dependency:
+    """*need* once probes have had their time, and containers that end without its target have ended."""
+    return need.as_need_to_answer() if need.ends_after_s is None else replace(need, kind=ANSWER)
+
+
+def strong_components(roots: Iterable[Vertex], targets: Callable[[Vertex], Iterator[Vertex]]) -> Iterator[list[Vertex]]:
+    """The strongly connected components of what *roots* reach, each after all that it reaches.
+
+    Source: Tarjan, Depth-first search and linear graph algorithms, SIAM Journal on Computing 1 (1972).
+    """
+    lowest, open_vertices, done = dict[Vertex, int](), list[Vertex](), set[Vertex]()
+    for root in (root for root in roots if root not in lowest):
+        lowest[root], path = 0, [(root, 0, targets(root))]
+        open_vertices.append(root)
+        while path:
+            vertex, position, remaining = path[-1]
+            target = next(remaining, None)
+            if target is None:
+                path.pop()
+                if lowest[vertex] == position:
+                    component, open_vertices[position:] = open_vertices[position:], []
+                    done.update(component)
+                    yield component[::-1]
+                else:
+                    lowest[path[-1][0]] = min(lowest[path[-1][0]], lowest[vertex])
+            elif target not in lowest:
+                lowest[target] = len(open_vertices)
+                path.append((target, len(open_vertices), targets(target)))
+                open_vertices.append(target)
+            elif target not in done:
+                lowest[vertex] = min(lowest[vertex], lowest[target])

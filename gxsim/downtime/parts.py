@@ -1,0 +1,107 @@
+"""The parts of a cluster that fail at random, and the fault that plays the failure of each."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from gxsim.downtime.rates import CONTROL_PLANE, DISK, HOUR_S, LINK, NODE, POD, ZONE, Rate
+from gxsim.engine.components import COMPONENTS, ETCD, REGISTRY
+from gxsim.loader.targets import Target, targets
+from gxsim.model.fault import Fault, FaultSelector
+from gxsim.model.model import Model
+from gxsim.plan.loss import faults_of
+from gxsim.reliability.system import Part
+from gxsim.state import ClusterState
+from gxsim.state.degradation import PARTITION
+from gxsim.state.volume_nodes import disk_nodes
+from gxsim.study.play import node_stop
+
+BEGIN_S = 60.0  # of every failure that is played
+MOVES_WITHIN_S = 1800.0  # a failure that can last so long is played so long, to see which pods are moved
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failure:
+    """How *part* fails: by *fault*, which lasts *duration_s*. *pod* is the row of a part that is one.
+
+    *title* names it in a sentence: ``node worker-2``, ``region east``, ``link of zone a``.
+    """
+
+    part: Part
+    title: str
+    fault: Fault
+    duration_s: float
+    pod: int | None = None
+
+
+def failures_of(state: ClusterState, model: Model, rates: Mapping[str, Rate], pods: Iterable[int]) -> list[Failure]:
+    """Those of the nodes, disks, areas, links and control plane of *state*, and of *pods*."""
+    longest_s = 2 * HOUR_S + _longest_toleration_s(state)
+
+    def failure(kind: str, name: str, title: str, fault: Fault, pod: int | None = None) -> Failure:
+        part = Part(name, kind, rates[kind].mtbf_s, rates[kind].repair_s)
+        duration_s = round(min(max(part.mean_repair_s, min(part.repair_s[1], MOVES_WITHIN_S), 1.0), longest_s))
+        timed = replace(fault, name=title, at_s=BEGIN_S, duration_s=float(duration_s))
+        return Failure(part=part, title=title, fault=timed, duration_s=duration_s, pod=pod)
+
+    failures = [failure(*described) for described in (*_of_nodes(state), *_of_areas(state, model), *_of_components())]
+    for pod in pods:
+        key = state.pod_key(pod)
+        (fault,) = faults_of(state, [Target(kind="Pod", name=key, pods=(pod,))], BEGIN_S, None)
+        failures.append(failure(POD, key, f"pod {key}", fault, pod))
+    return failures
+
+
+def local_claims(state: ClusterState) -> dict[int, list[str]]:
+    """The claims whose data are on the disk of each node that has any."""
+    claims = dict[int, list[str]]()
+    for volume in (volume for volume in state.storage.volumes.values() if volume.claim):
+        for node in disk_nodes(state, volume):
+            claims.setdefault(node, []).append(volume.claim)
+    return claims
+
+
+def _of_nodes(state: ClusterState) -> Iterator[tuple[str, str, str, Fault]]:
+    names = _names_up(state, range(len(state.nodes)))
+    for name in names:
+        yield NODE, name, f"node {name}", _stop([name])
+    for name in _names_up(state, sorted(local_claims(state))):
+        erased = replace(_stop([name]), action="node-reinstall", parameters={"rejoinsEtcd": True})
+        yield DISK, name, f"disk of {name}", erased
+
+
+def _of_areas(state: ClusterState, model: Model) -> Iterator[tuple[str, str, str, Fault]]:
+    """A region that has zones fails only zone by zone; the same nodes have one link, whatever they are called."""
+    areas = [target for target in targets(state) if target.kind in ("Zone", "Region")]
+    in_zones = {node for area in areas if area.kind == "Zone" for node in area.nodes}
+    everything, linked = _names_up(state, range(len(state.nodes))), set[tuple[str, ...]]()
+    for area in areas:
+        title, names = f"{area.kind.lower()} {area.name}", _names_up(state, area.nodes)
+        if names and (area.kind == "Zone" or not in_zones.issuperset(area.nodes)):
+            yield ZONE, area.name, title, _stop(names)
+        if names and names != everything and names not in linked:
+            linked.add(names)
+            yield LINK, area.name, f"link of {title}", replace(_stop(names), kind="NetworkChaos", action=PARTITION)
+    for name in dict.fromkeys(domain.name for domain in model.failure_domains):
+        selector = FaultSelector(failure_domains=(name,))
+        if any(domain.has(node) for domain in model.failure_domains if domain.name == name for node in state.nodes):
+            yield ZONE, name, f"failure domain {name}", replace(_stop(()), selector=selector)
+
+
+def _of_components() -> Iterator[tuple[str, str, str, Fault]]:
+    for name in (name for name in COMPONENTS if name != REGISTRY):
+        action, parameters = ("quorum-loss", {}) if name == ETCD else ("component-stop", {"component": name})
+        yield CONTROL_PLANE, name, name, Fault(kind="ComponentChaos", action=action, parameters=parameters)
+
+
+def _stop(names: Sequence[str]) -> Fault:
+    return node_stop(names, BEGIN_S, None)
+
+
+def _names_up(state: ClusterState, nodes: Iterable[int]) -> tuple[str, ...]:
+    return tuple(state.nodes[node].name for node in nodes if state.node_exists[node] and not state.node_down[node])
+
+
+def _longest_toleration_s(state: ClusterState) -> float:
+    """After so long every pod that is ever evicted from a lost node has been."""
+    tolerations = (toleration for template in state.templates for toleration in template.tolerations)
+    return max((float(toleration.toleration_s or 0) for toleration in tolerations), default=0.0)

@@ -1,0 +1,161 @@
+"""Each part's failure on the clock, once: from when to when which replica and which object does not answer."""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from statistics import median
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.dependencies.graph import Graph, Vertex
+from gxsim.dependencies.health import Health
+from gxsim.dependencies.states import FAILS, WORKING, Steps
+from gxsim.downtime.parts import BEGIN_S, Failure
+from gxsim.kernels.intervals import count, runs, steps
+from gxsim.model.fault import Fault
+from gxsim.observe.pods import Successors
+from gxsim.plan.loss import RECOVERY_S
+from gxsim.state import PENDING
+from gxsim.study.play import Loss, Start, play
+
+
+class Place(NamedTuple):
+    """A *pod* of the start and its successors. Where it *needs_readiness* it is down while none of them is Ready."""
+
+    pod: int
+    needs_readiness: bool
+
+
+class Gap(NamedTuple):
+    """Whole seconds after the failure from when and until when something is down; it may never end."""
+
+    from_s: float
+    to_s: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Recovery:
+    """The gaps of the *places* and *vertices* that are down at some time of one run.
+
+    *start_s* is the median time that a replica took to answer after the repair, else after it had another node.
+    *moved* are the pods whose place another has taken.
+    """
+
+    places: Mapping[Place, Sequence[Gap]] = field(default_factory=dict)
+    vertices: Mapping[Vertex, Sequence[Gap]] = field(default_factory=dict)
+    start_s: float = 0.0
+    moved: frozenset[int] = frozenset()
+
+
+class Recoveries:
+    """Plays faults from *start*, and reads what becomes of *places* and *vertices*."""
+
+    def __init__(self, start: Start, places: Iterable[Place], vertices: Iterable[Vertex]):
+        self.start, self.places, self.vertices = start, frozenset(places), tuple(vertices)
+
+    def health(self, faults: Sequence[Fault], duration_s: float) -> Health:
+        """That of the run with *faults*, until the cluster has had time to recover from them."""
+        loss = Loss(faults=tuple(faults), horizon_s=BEGIN_S + duration_s + RECOVERY_S)
+        return Health(next(play(self.start, (), [loss])).timeline, self.start.case.model)
+
+    def of(self, failures: Sequence[Failure]) -> Recovery:
+        """What follows from *failures* at once, which last equally long."""
+        duration_s = failures[0].duration_s
+        return self.read(self.health([failure.fault for failure in failures], duration_s), duration_s)
+
+    def read(self, health: Health, duration_s: float) -> Recovery:
+        """The gaps of a run whose faults lasted *duration_s*."""
+        serving = health.timeline.changes("pod_serving")
+        times_s, rows, _ = health.own.answering
+        changed = {*rows[times_s > 0].tolist(), *serving.rows[serving.times_s > 0].tolist()}
+        lines = _successions(health, sorted(changed & {place.pod for place in self.places}))
+        concerned = (place for pod in lines for place in (Place(pod, True), Place(pod, False)) if place in self.places)
+        places = {place: gaps for place in concerned if (gaps := _of_place(health, place, lines[place.pod]))}
+        vertices = {vertex: gaps for vertex in self.vertices if (gaps := _of_steps(health.states.of(vertex)))}
+        returns_s = [
+            gap.to_s - duration_s
+            for gaps in places.values()
+            for gap in gaps
+            if gap.from_s < duration_s <= gap.to_s < math.inf
+        ]
+        moved = [pod for pod, line in lines.items() if len(line) > 1]
+        starts_s = returns_s or list(_start_times_s(health, [lines[pod][-1] for pod in moved])) or [0.0]
+        return Recovery(places=places, vertices=vertices, start_s=round(median(starts_s)), moved=frozenset(moved))
+
+
+def of_one_pod(recovery: Recovery, played: int, pod: int) -> Recovery:
+    """What the failure of the pod *played* did to its own place in *recovery*, for *pod* of the same workload."""
+    places = [Place(played, True), Place(played, False)]
+    gaps = {place._replace(pod=pod): recovery.places[place] for place in places if place in recovery.places}
+    return Recovery(places=gaps, start_s=recovery.start_s)
+
+
+def independent_sets(graph: Graph, workloads: Iterable[Vertex]) -> list[list[Vertex]]:
+    """*workloads* in sets that can fail in one run: no start or probe of one waits for another of its set."""
+    sets = list[tuple[list[Vertex], set[Vertex]]]()
+    for workload in workloads:
+        awaited = set(needed(graph, [need.target for need in graph.needs(workload) if need.acts_on_pods]))
+        fitting = (one for one in sets if workload not in one[1] and awaited.isdisjoint(one[0]))
+        if (chosen := next(fitting, None)) is None:
+            sets.append(chosen := ([], set()))
+        chosen[0].append(workload)
+        chosen[1].update(awaited)
+    return [members for members, _ in sets]
+
+
+def needed(graph: Graph, vertices: Iterable[Vertex]) -> list[Vertex]:
+    """*vertices* and all that they have a dependency of any kind on, themselves or through others."""
+    found = list(dict.fromkeys(vertices))
+    seen = set(found)
+    for vertex in found:
+        new = dict.fromkeys(need.target for need in graph.needs(vertex) if need.target not in seen)
+        seen.update(new)
+        found += new
+    return found
+
+
+def _successions(health: Health, pods: Sequence[int]) -> dict[int, list[int]]:
+    """Each of *pods* with those that took its place, one after the other."""
+    state, lines = health.timeline.state, defaultdict[int, list[int]](list)
+    successors, is_over = Successors(state), state.pod_terminating | ~state.pod_active
+    for first in pods:
+        pod = first
+        while pod != PENDING:
+            lines[first].append(pod)
+            stops_s = health.own.answering_of([pod])[0]
+            lost_s = float(stops_s[-1] if len(stops_s) else state.pod_created_s[pod])
+            pod = successors.take(pod, lost_s) if is_over[pod] else PENDING
+    return lines
+
+
+def _of_place(health: Health, place: Place, pods: Sequence[int]) -> list[Gap]:
+    if place.needs_readiness:
+        times_s, _, step = health.own.answering_of(pods)
+    else:
+        serving = [health.timeline.changes("pod_serving").of(pod) for pod in pods]
+        rows = np.repeat(np.arange(len(pods)), [len(times_s) for times_s, _ in serving])
+        times_s, values = (np.concatenate(column) for column in zip(*serving, strict=True))
+        times_s, _, step = steps(times_s, rows, values > 0)
+    times_s, up = count(np.append(0.0, times_s), np.append(0, step))
+    return _gaps(times_s, up == 0)
+
+
+def _of_steps(states: Steps) -> list[Gap]:
+    return [] if states is WORKING else _gaps(states.times_s, states.states == FAILS)
+
+
+def _gaps(times_s: NDArray, is_down: NDArray[np.bool_]) -> list[Gap]:
+    after_s = np.append(np.round(times_s - BEGIN_S).clip(min=0), np.inf).tolist()
+    gaps = (Gap(after_s[first], after_s[past]) for first, past in zip(*runs(is_down), strict=True))
+    return [gap for gap in gaps if gap.from_s < gap.to_s]
+
+
+def _start_times_s(health: Health, pods: Sequence[int]) -> Iterator[float]:
+    """How long each of *pods* that came to answer took to, once it had a node."""
+    for pod in pods:
+        bound_s, answers_s = health.timeline.changes("pod_node").of(pod)[0], health.own.answering_of([pod])[0]
+        if len(answers_s):
+            yield float(answers_s[0] - bound_s[0])
