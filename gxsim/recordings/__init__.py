@@ -28,6 +28,7 @@ from gxsim.recordings import (
     fabric,
     fabric_performance,
     failures,
+    fault_trees,
     limit_range,
     load_balancing,
     network_policy,
@@ -66,8 +67,9 @@ FAMILIES: tuple[Family, ...] = (
     pools.FAMILY,
     alerts.FAMILY,
     alertmanager.FAMILY,
+    fault_trees.FAMILY,
 )
-_SUFFIXES = (".json", ".json.gz", ".jsonl", ".jsonl.gz", ".csv", ".csv.gz")
+_SUFFIXES = (".json", ".json.gz", ".jsonl", ".jsonl.gz", ".csv", ".csv.gz", ".xml")
 _SHOWN = 20  # disagreements kept per family; the first are the ones to look at
 
 
@@ -269,12 +271,14 @@ def _recordings_in(folder: Path) -> Iterator[Path]:
 
 
 def _read(path: Path) -> Any:
-    """The parsed document: of JSON its value, of JSON lines and of CSV a list of rows; None for any other file."""
+    """The parsed document: of JSON its value, of JSON lines and CSV the rows, of XML a fault tree; else None."""
     if path.is_dir():
         return connectivity.Listed(path)
     if not path.name.lower().endswith(_SUFFIXES):
         return None
     suffixes = path.name.lower().split(".")
+    if suffixes[-1] == "xml":
+        return fault_trees.document_of(path)
     if "csv" in suffixes:
         return read_table(path).dicts()
     text = text_of(path)

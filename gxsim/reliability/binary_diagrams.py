@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 from gxsim.reliability.system import FALSE, TRUE, Formula, Gate
 
 Function = Any  # of dd.cudd or of dd.autoref
+_PAIRS_PER_NODE = 5_000  # a step may cost the product of two sizes, and cannot be stopped once it has begun
 
 
 @dataclass(frozen=True)
@@ -45,15 +46,21 @@ def binary_diagrams(
     manager.configure(reordering=False)
     manager.declare(*(f"x{level}" for level in range(bits)))
     functions = {FALSE: manager.false, TRUE: manager.true}
+    too_large: set[int] = set()
     with _deeper_recursion(bits):
-        for index in formula.below(roots):
-            gate = formula.gates[index]
-            if gate.kind == "event":
-                functions[index] = _event(manager, events[gate.number].levels, events[gate.number].codes)
-            elif gate.inputs and all(one in functions for one in gate.inputs):
-                function = _gate(manager, gate, [functions[one] for one in gate.inputs], most_nodes=most_nodes)
-                if function is not None:
-                    functions[index] = function
+        for needed in (formula.below([root]) for root in roots):
+            if not too_large.isdisjoint(needed):
+                continue
+            for index in [one for one in needed if one not in functions]:
+                gate = formula.gates[index]
+                if gate.kind == "event":
+                    function = _event(manager, events[gate.number].levels, events[gate.number].codes)
+                else:
+                    function = _gate(manager, gate, [functions[one] for one in gate.inputs], most_nodes=most_nodes)
+                if function is None:
+                    too_large.add(index)
+                    break
+                functions[index] = function
     return _as_arrays(manager, {root: functions[root] for root in roots if root in functions}, bits)
 
 
@@ -96,11 +103,15 @@ def _gate(manager: Any, gate: Gate, inputs: list[Function], *, most_nodes: int) 
     # From the last bit upwards, so that each step adds to the top of what is there.
     inputs = sorted(inputs, key=lambda one: -sys.maxsize if one.var is None else -one.level)
     reached = [manager.true] + [manager.false] * gate.number  # at least so many of the inputs so far
+    size = 1
     for done, function in enumerate(inputs, 1):
+        if size * function.dag_size > most_nodes * _PAIRS_PER_NODE:
+            return None
         needed = range(max(1, gate.number - len(inputs) + done), min(done, gate.number) + 1)
         for count in reversed(needed):
             reached[count] = manager.ite(function, reached[count - 1], reached[count])
-        if reached[needed[len(needed) // 2]].dag_size > most_nodes:
+        size = reached[needed[len(needed) // 2]].dag_size
+        if size > most_nodes:
             return None
     return reached[gate.number]
 

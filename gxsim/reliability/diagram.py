@@ -1,18 +1,21 @@
 """The decision diagram of one gate, whose nodes each ask for the state of one part."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
 from heapq import heappop, heappush
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.reliability.binary_diagrams import Coded, binary_diagrams
-from gxsim.reliability.part_order import ordered_parts
+from gxsim.reliability.part_order import depth_first, interleaved
 from gxsim.reliability.part_states import PartStates, Shares, states_of
-from gxsim.reliability.system import TRUE, System
+from gxsim.reliability.system import TRUE, Effect, Part, System
+
+# Each order of the parts with its share of the limit. The first is low, because a bad order is dear.
+_TRIES = ((interleaved, 0.05), (depth_first, 0.5), (interleaved, 1.0))
 
 
 @dataclass(frozen=True)
@@ -67,12 +70,33 @@ class Diagram:
         return np.concatenate([np.arange(2), *children])
 
 
-class Diagrams:
+def diagrams_of(system: System, roots: Sequence[int], most_nodes: int) -> dict[int, Diagram]:
+    """The diagram of each of the gates *roots* that is not too large in some order of the parts."""
+    found: dict[int, Diagram] = {}
+    states = cache(states_of)
+    for order, share in _TRIES:
+        limit = round(most_nodes * share)
+        if missing := [gate for gate in dict.fromkeys(roots) if gate not in found]:
+            shared = _Shared(system, missing, parts=order(system, missing), states=states, most_nodes=limit)
+            found |= {gate: diagram for gate in missing if (diagram := shared.of(gate))}
+    return found
+
+
+class _Shared:
     """The diagrams of the gates *roots* of a system, which share their nodes. A few bits spell the state of a part."""
 
-    def __init__(self, system: System, roots: Sequence[int], most_nodes: int) -> None:
+    def __init__(
+        self,
+        system: System,
+        roots: Sequence[int],
+        *,
+        parts: list[int],
+        states: Callable[[Part, tuple[Effect, ...]], PartStates],
+        most_nodes: int,
+    ) -> None:
         self._system = system
-        self._parts = ordered_parts(system, roots)
+        self._parts = parts
+        self._states_of = states
         self._bit_of: dict[int, int] = {}
         self._states: list[PartStates] = []
         self._levels: list[range] = []
@@ -99,7 +123,8 @@ class Diagrams:
             events_of[effect.part].append(event)
         coded = {}
         for part in self._parts:
-            of_part = states_of(self._system.parts[part], [self._system.effects[one] for one in events_of[part]])
+            effects = tuple(self._system.effects[event] for event in events_of[part])
+            of_part = self._states_of(self._system.parts[part], effects)
             first = self._levels[-1].stop if self._levels else 0
             levels = range(first, first + (len(of_part.states) - 1).bit_length())
             self._states.append(of_part)

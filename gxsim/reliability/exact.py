@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from gxsim.errors import GxsimError
 from gxsim.reliability.cut_sets import CutSets, minimal_cut_sets
-from gxsim.reliability.diagram import Diagram, Diagrams, Layer
+from gxsim.reliability.diagram import Diagram, Layer, diagrams_of
 from gxsim.reliability.system import FALSE, TRUE, System
 
 MOST_NODES = 200_000
@@ -22,8 +22,12 @@ class TooLarge(GxsimError):
     """The decision diagram of *subject* has more nodes than are allowed."""
 
     def __init__(self, subject: str, most_nodes: int) -> None:
-        super().__init__(f"the decision diagram of {subject} has more than {most_nodes:,} nodes")
+        super().__init__(subject, most_nodes)
         self.subject = subject
+        self.most_nodes = most_nodes
+
+    def __str__(self) -> str:
+        return f"the decision diagram of {self.subject} has more than {self.most_nodes:,} nodes"
 
 
 @dataclass(frozen=True)
@@ -69,9 +73,8 @@ def solve(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) -> di
 
 def solve_each(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) -> dict[str, Exact | TooLarge]:
     """As ``solve``, but a subject that is too large has TooLarge as its result, and the others have theirs."""
-    roots = list(dict.fromkeys(system.subjects.values()))
-    diagrams = Diagrams(system, roots, most_nodes)
-    solved = {gate: _exact(diagram, order) for gate in roots if (diagram := diagrams.of(gate))}
+    diagrams = diagrams_of(system, list(system.subjects.values()), most_nodes)
+    solved = {gate: _exact(diagram, order) for gate, diagram in diagrams.items()}
     return {name: solved.get(gate) or TooLarge(name, most_nodes) for name, gate in system.subjects.items()}
 
 

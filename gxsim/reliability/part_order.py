@@ -1,23 +1,41 @@
-"""The order in which a decision diagram asks about parts, on which its size depends."""
+"""Orders in which a decision diagram asks about parts, on which its size depends."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
 
 from gxsim.reliability.system import System
 
 _START = -1
 
 
-def ordered_parts(system: System, roots: Sequence[int]) -> list[int]:
-    """The parts that the gates *roots* depend on: depth first, each new one right after the part that was met last.
+def depth_first(system: System, roots: Sequence[int]) -> list[int]:
+    """The parts that the gates *roots* depend on, as they are first met. It suits a tree that was drawn by hand."""
+    return list(dict.fromkeys(_met(system, roots)))
 
-    The inputs of a gate are visited from the most widely shared to the least, so a zone is followed by its nodes, and
-    a node by its pods, whichever subjects they belong to.
+
+def interleaved(system: System, roots: Sequence[int]) -> list[int]:
+    """The same parts, each new one right after the part that was met before it.
+
+    So a zone is followed by its nodes, and a node by its pods, whichever subjects they belong to.
+    """
+    following: dict[int, int | None] = {_START: None}
+    for before, part in pairwise([_START, *_met(system, roots)]):
+        if part not in following:
+            following[part], following[before] = following[before], part
+    parts = [_START]
+    while (after := following[parts[-1]]) is not None:
+        parts.append(after)
+    return parts[1:]
+
+
+def _met(system: System, roots: Sequence[int]) -> Iterator[int]:
+    """The parts on a walk depth first, which takes the inputs of a gate from the most widely shared to the least.
+
+    A gate that is done stands for its least shared part.
     """
     gates = system.formula.gates
     rarest = _rarest_parts(system, roots)
-    following: dict[int, int | None] = {_START: None}
-    last = _START
     visited = set()
     waiting = list(reversed(roots))
     while waiting:
@@ -26,14 +44,7 @@ def ordered_parts(system: System, roots: Sequence[int]) -> list[int]:
             visited.add(gate)
             waiting += [gate, *sorted(gates[gate].inputs, key=lambda one: (rarest[one][0], -one))]
         elif gate in rarest:
-            part = rarest[gate][1]
-            if part not in following:
-                following[part], following[last] = following[last], part
-            last = part
-    parts = [_START]
-    while (after := following[parts[-1]]) is not None:
-        parts.append(after)
-    return parts[1:]
+            yield rarest[gate][1]
 
 
 def _rarest_parts(system: System, roots: Sequence[int]) -> dict[int, tuple[int, int]]:
