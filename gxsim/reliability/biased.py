@@ -288,7 +288,7 @@ class _Surroundings:
             reached_s = self._reached_s[index]
             while (short := (reached_s < self._horizon_s) & is_open).any():
                 is_back, case = np.nonzero(short)
-                repair_s = repair_times_s(part, self._generator.random(len(case)))
+                repair_s = repair_times_s(part, self._generator, len(case))
                 near_s = reached_s[short]
                 far_s = near_s + self._subject.busy_s(index, repair_s)
                 start_s, end_s = np.where(is_back, -far_s, near_s), np.where(is_back, -near_s, far_s)

@@ -120,11 +120,11 @@ def _subject(system: System, top: int, all_effects: list[list[Effect]]) -> Subje
     )
 
 
-def repair_times_s(part: Part, uniforms: Floats) -> Floats:
-    """The times of repair that belong to uniform numbers in [0, 1)."""
+def repair_times_s(part: Part, generator: np.random.Generator, count: int) -> Floats:
+    """The times of the next *count* repairs of *part*."""
     if part.is_exponential:
-        return np.log(1 - uniforms) * -part.mean_repair_s
-    return part.repair_s[0] + (part.repair_s[1] - part.repair_s[0]) * uniforms
+        return generator.standard_exponential(count) * part.mean_repair_s
+    return part.repair_s[0] + (part.repair_s[1] - part.repair_s[0]) * generator.random(count)
 
 
 def outages_of(subject: Subject, failures: Failures, window_s: tuple[float, float]) -> tuple[Floats, Floats]:

@@ -86,7 +86,7 @@ def _outages(subject: Subject, streams: Streams, duration_s: float) -> Iterator[
     lasting: list[Failures] = []
     open_since_s = np.empty(0)
     for from_s, until_s in itertools.pairwise(np.linspace(0, duration_s, windows + 1).tolist()):
-        failures = Failures.joined(lasting + [history.take(until_s) for history in histories])
+        failures = Failures.joined(lasting + [piece for history in histories for piece in history.take(until_s)])
         lasting = [failures.rows(np.flatnonzero(failures.end_s > until_s))]
         begin_s, end_s = outages_of(subject, _that_matter(failures, harmless), (from_s, until_s))
         if len(open_since_s) and len(begin_s) and begin_s[0] == from_s:
@@ -125,29 +125,33 @@ def _that_matter(failures: Failures, harmless: Flags) -> Failures:
 
 
 class _History:
-    """The failures of one part in order. Each takes two numbers of the part's stream, however they are asked for."""
+    """The failures of one part in order; they are the same however time is cut into windows."""
 
     def __init__(self, subject: Subject, index: int, streams: Streams):
         self._subject, self._index, self._part = subject, index, subject.parts[index]
-        self._generator = streams.generator("availability/failures", object_key("", self._part.kind, self._part.name))
+        key = object_key("", self._part.kind, self._part.name)
+        self._times_up = streams.generator("availability/failures", key)
+        self._repairs = streams.generator("availability/repairs", key)
         self._drawn_until_s = 0.0
-        self._waiting = Failures(np.empty(0, dtype=np.int64), np.empty(0), np.empty(0), np.empty(0))
+        self._waiting: list[Failures] = []
 
-    def take(self, until_s: float) -> Failures:
-        """The failures before *until_s* that were not taken yet."""
+    def take(self, until_s: float) -> list[Failures]:
+        """The failures before *until_s* that were not taken yet, in pieces."""
         while self._drawn_until_s < until_s:
             expected = (until_s - self._drawn_until_s) / (self._part.mtbf_s + self._part.mean_repair_s)
-            self._waiting = Failures.joined([self._waiting, self._draw(int(expected + 3 * math.sqrt(expected)) + 2)])
-        count = int(np.searchsorted(self._waiting.start_s, until_s))
-        taken, self._waiting = self._waiting.rows(slice(count)), self._waiting.rows(slice(count, None))
-        return taken
+            self._waiting.append(self._draw(int(expected + 3 * math.sqrt(expected)) + 2))
+        *taken, last = self._waiting
+        count = int(np.searchsorted(last.start_s, until_s))
+        self._waiting = [last.rows(slice(count, None))]
+        return [*taken, last.rows(slice(count))]
 
     def _draw(self, count: int) -> Failures:
-        uniforms = self._generator.random((count, 2))
-        repair_s = repair_times_s(self._part, uniforms[:, 1])
+        repair_s = repair_times_s(self._part, self._repairs, count)
         busy_s = self._subject.busy_s(self._index, repair_s)
-        cycles_s = busy_s - self._part.mtbf_s * np.log(1 - uniforms[:, 0])
-        cycles_s[0] += self._drawn_until_s
-        end_s = np.cumsum(cycles_s)
+        end_s = self._times_up.standard_exponential(count)
+        end_s *= self._part.mtbf_s
+        end_s += busy_s
+        end_s[0] += self._drawn_until_s
+        np.cumsum(end_s, out=end_s)
         self._drawn_until_s = float(end_s[-1])
         return Failures(np.full(count, self._index), end_s - busy_s, repair_s, end_s)

@@ -1,0 +1,90 @@
+"""The Monte Carlo estimators of availability beside a SimPy loop; prints the table of docs/speed.md.
+
+python -m benchmarks.estimators
+"""
+
+import random
+import statistics
+import time
+from collections.abc import Callable, Iterator
+
+import simpy
+
+from gxsim.reliability.histories import YEAR_S
+from gxsim.reliability.sampled import Estimate, estimate
+from gxsim.reliability.system import Effect, Formula, Part, System
+
+HOUR_S = 3600.0
+VOTERS = (2, 2, 1)
+SIMPY_YEARS = 10_000
+
+
+def quorum(mtbf_h: float, repair_h: float) -> System:
+    """Five orderers on three nodes."""
+    formula = Formula()
+    parts = [Part(f"node-{node}", "node", mtbf_h * HOUR_S, (0.0, 2 * repair_h * HOUR_S), True) for node in range(3)]
+    voters = [formula.event(node) for node, count in enumerate(VOTERS) for _ in range(count)]
+    return System(parts, [Effect(node) for node in range(3)], formula, {"quorum": formula.at_least(3, voters)})
+
+
+def services(nodes: int = 500, count: int = 499) -> System:
+    """Services of three pods on three nodes, down with two or all of them, and a product that needs them all."""
+    formula, choice = Formula(), random.Random(1)
+    parts = [Part(f"node-{node}", "node", 2000 * HOUR_S, (HOUR_S, 15 * HOUR_S)) for node in range(nodes)]
+    effects = [Effect(node, until_s=360) for node in range(nodes)]
+    effects += [Effect(node, after_repair_s=40) for node in range(nodes)]
+    subjects = {}
+    for service in range(count):
+        pods = []
+        for node in choice.sample(range(nodes), 3):
+            parts.append(Part(f"pod-{service}-{node}", "pod", 1000 * HOUR_S, (10, 60)))
+            effects.append(Effect(len(parts) - 1))
+            on_node = formula.event(node + nodes * (service % 4 == 0))  # every fourth waits for its volume
+            pods.append(formula.any_of([on_node, formula.event(len(effects) - 1)]))
+        subjects[f"service-{service}"] = formula.at_least(2 + service % 2, pods)
+    return System(parts, effects, formula, {**subjects, "product": formula.any_of(subjects.values())})
+
+
+def simpy_quorum(years: float) -> float:
+    """The unavailability of the quorum, with a process for each node."""
+    clock, chance = simpy.Environment(), random.Random(1)
+    lost, since_s, down_s = 0, 0.0, 0.0
+
+    def node(voters: int) -> Iterator[simpy.Event]:
+        nonlocal lost, since_s, down_s
+        while True:
+            for mean_h, change in ((2000, voters), (8, -voters)):
+                yield clock.timeout(chance.expovariate(1 / (mean_h * HOUR_S)))
+                down_s += (clock.now - since_s) * (lost >= 3)
+                lost, since_s = lost + change, clock.now
+
+    for voters in VOTERS:
+        clock.process(node(voters))
+    clock.run(years * YEAR_S)
+    return down_s / (years * YEAR_S)
+
+
+def shown(results: dict[str, Estimate]) -> str:
+    halves = [(one.high - one.low) / 2 / one.unavailability for one in results.values() if one.unavailability]
+    last = list(results.values())[-1]
+    if len(results) == 1:
+        return f"{last.unavailability:.3g} ± {halves[0]:.1%}"
+    return f"{len(halves)} with a value, median ± {statistics.median(halves):.0%}, widest ± {max(halves):.0%}"
+
+
+def row(work: str, run: Callable[[], str], rounds: int = 5) -> None:
+    times_s = []
+    for _ in range(rounds):
+        start_s = time.process_time()
+        result = run()
+        times_s.append(time.process_time() - start_s)
+    print(f"| {work} | {statistics.median(times_s):.2g} | {result} |")
+
+
+if __name__ == "__main__":
+    print("| work | CPU s | unavailability |\n|---|--:|---|")
+    row("quorum, 10 000 years in SimPy", lambda: f"{simpy_quorum(SIMPY_YEARS):.3g}", rounds=3)
+    row("quorum, 1 000 000 years", lambda: shown(estimate(quorum(2000, 8), seed=1, years=1e6)))
+    row("quorum at nine nines", lambda: shown(estimate(quorum(55_000, 1), seed=1)))
+    large = services()
+    row(f"{len(large.parts)} parts, {len(large.subjects)} subjects", lambda: shown(estimate(large, seed=1)), rounds=1)
