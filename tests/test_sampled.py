@@ -91,13 +91,13 @@ def test_an_outage_of_two_nodes_lasts_until_the_first_of_two_repairs(mtbf_h, yea
 
 def test_a_year_has_a_poisson_number_of_short_outages():
     result = estimate(alone(part("a", 8760 / 4, 8, is_exponential=False), Effect(0, until_s=360)), seed=1)["it"]
-    assert result.method == "renewal Monte Carlo" or result.is_within(0.01)
+    assert agrees(result, 0.1 / (8760 / 4 + 8)) and result.is_within(0.01)
     assert result.outages_per_year == pytest.approx(8760 / (8760 / 4 + 8), rel=0.02)
     assert result.outage_s == pytest.approx(dict.fromkeys((0.5, 0.9, 0.99), 360), abs=0.01)
     assert result.year_minutes == pytest.approx({0.5: 4 * 6, 0.9: 7 * 6, 0.99: 9 * 6}, abs=0.01)
 
 
-@pytest.mark.parametrize(("mtbf_h", "years"), [(10, 100), (10, None), (50_000, None)])
+@pytest.mark.parametrize(("mtbf_h", "years"), [(10, 400), (10, None), (50_000, None)])
 def test_estimates_agree_with_decision_diagrams(mtbf_h, years):
     system = moved_pods(mtbf_h)
     results = estimate(system, seed=1, years=years, precision=0.02)

@@ -16,7 +16,7 @@ Quantiles = dict[float, float | None]
 
 QUANTILES = (0.5, 0.9, 0.99)
 BEYOND_A_QUANTILE = 10  # so many samples must lie above a quantile for it to be known
-EVENTS = 20_000_000
+EVENTS = 10_000_000
 LEAST_EVENTS = 4096  # of one subject, however many there are
 FIRST_EVENTS = 100_000  # of the first count of a subject
 MOST_YEARS = 1_000_000  # time is a float: at its end it is exact to 4 ms
@@ -53,12 +53,13 @@ def estimate(
 ) -> dict[str, Estimate]:
     """An estimate for each subject of *system*, by the estimator that gives it the narrower interval.
 
-    The work on a subject ends when its interval is within *precision* of its value, or when its even share of
-    *events*, failures and drawn moments, is used up. With *years*, so many are simulated and counted, and nothing else.
+    The work on a subject ends when its interval is within *precision* of its value, or when its share of *events*
+    is used up: failures and drawn moments, shared by the number of parts. With *years*, so many are simulated and
+    counted, and nothing else.
     """
     streams = Streams(seed)
     subjects = subjects_of(system)
-    share = max(events // max(sum(one.gate not in (FALSE, TRUE) for one in subjects.values()), 1), LEAST_EVENTS)
+    parts = sum(len(subject.parts) for subject in subjects.values())
     estimates = {}
     for gate, subject in subjects.items():
         if subject.gate in (FALSE, TRUE):
@@ -66,6 +67,7 @@ def estimate(
         elif years is not None:
             estimates[gate] = _counted(count_outages(subject, streams, years * YEAR_S))
         else:
+            share = max(events * len(subject.parts) // parts, LEAST_EVENTS)
             estimates[gate] = _best(subject, streams, precision=precision, events=share)
     return {name: estimates[gate] for name, gate in system.subjects.items()}
 
